@@ -19,7 +19,7 @@ Exit status: 0 all scenarios are valid; 2 some are not.
 
 Example: sim check node-failure my.yaml --set duration=2m")]
 pub struct Check {
-    /// Scenario files, names of shipped scenarios (see `sim list`), or Compose files.
+    /// Scenario files, names of shipped scenarios (see `sim list`), manifests, or Compose files.
     #[arg(required = true)]
     scenarios: Vec<String>,
     /// Change a field before checking: cluster.nodes[0].count=5. Can be repeated.
@@ -28,6 +28,8 @@ pub struct Check {
     /// Print every warning. By default, similar ones share a line.
     #[arg(long, short)]
     verbose: bool,
+    #[command(flatten)]
+    plain: super::plain::PlainOptions,
 }
 
 impl Check {
@@ -40,9 +42,7 @@ impl Check {
                 }
                 continue;
             }
-            let loaded =
-                scenario::find(name).map_err(|error| vec![error]).and_then(|source| scenario::load(&source, &self.set));
-            match loaded {
+            match self.plain.load(name, &self.set) {
                 Ok(loaded) => {
                     for warning in scenario::warnings::lines(&loaded, self.verbose) {
                         print_out(&format!("warning: {warning}\n"));

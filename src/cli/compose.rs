@@ -1,7 +1,6 @@
 //! `sim run` with a Compose file: finds the files of the project, plays it on one Docker host, and
 //! prints what happened.
 
-use std::io::{self, Read};
 use std::path::Path;
 
 use clap::Args;
@@ -62,10 +61,9 @@ impl ComposeOptions {
         let mut files = match named {
             None => Vec::new(),
             Some("-") => {
-                let mut bytes = Vec::new();
-                // If this fails, the loader of scenarios reads again and reports the error.
-                io::stdin().lock().read_to_end(&mut bytes).ok()?;
-                input = Some(bytes).filter(|bytes| compose::is_project("-", bytes));
+                // If this fails, the reader of manifests reports the error.
+                let bytes = crate::scenario::manifest_files::standard_input().ok()?;
+                input = compose::is_project("-", bytes).then(|| bytes.to_vec());
                 input.as_ref()?;
                 vec!["-".to_owned()]
             }

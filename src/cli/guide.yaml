@@ -93,6 +93,7 @@ expectations:
   #- { never: {}, pods: { workload: web, state: failed, atLeast: 1 } }
   #- { eventually: true, nodeReady: { node: worker-2, ready: true } }
   #- { by: 10m, jobs: { workload: import, state: complete }, ... }
+  #- { atEnd: true, available: { workload: web } }
   #- { by: 8m, rollout: { workload: web, state: complete } }
   #- { atEnd: true, spread: { workload: web, maxSkew: 1 } }
   #- { atEnd: true, unavailable: { workload: web, atMostPodSeconds: 300 } }

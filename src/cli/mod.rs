@@ -19,6 +19,7 @@ mod memory;
 mod minimize;
 mod new;
 mod oracle;
+mod plain;
 mod plan;
 mod real;
 mod real_options;
@@ -67,6 +68,8 @@ Examples:
   sim run node-failure
   sim run node-failure --seed 7 --set 'traffic[0].rate=50/s' --out again
   sim run my.yaml --no-output --json
+  sim run k8s/ --nodes 5 --lose node/worker-1@3m
+  helm template . | sim run -
   sim run compose.yaml --kill db@30s
 
 To write your own scenario: sim new --help";

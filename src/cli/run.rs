@@ -7,8 +7,10 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::compose::{Common, ComposeOptions};
+use super::plain::PlainOptions;
 use super::{Outcome, print_errors, print_out, saved};
 use crate::base::Time;
+use crate::engine::audit::Audit;
 use crate::engine::record::Record;
 use crate::engine::{self, Options};
 use crate::host::sim;
@@ -28,8 +30,9 @@ use crate::sweep::slide::{self, Wanted};
 #[derive(Args)]
 #[command(after_help = super::RUN_HELP)]
 pub struct Run {
-    /// A scenario file (JSON or YAML), the name of a shipped scenario (see `sim list`), or a
-    /// Compose file or its folder. '-' reads a Compose file from standard input.
+    /// A scenario file (JSON or YAML), the name of a shipped scenario (see `sim list`), Kubernetes
+    /// manifests (a file or a folder), or a Compose file or its folder. '-' reads manifests or a
+    /// Compose file from standard input.
     #[arg(required_unless_present = "files")]
     scenario: Option<String>,
     /// The seed of the run, a whole number. Default: the seed in the scenario, or else 1.
@@ -81,6 +84,11 @@ pub struct Run {
     /// Write nothing to disk.
     #[arg(long, conflicts_with = "out")]
     no_output: bool,
+    /// Also write the audit log of the API servers: all writes, as JSON lines of audit.k8s.io/v1.
+    #[arg(long, value_name = "FILE")]
+    audit_log: Option<PathBuf>,
+    #[command(flatten)]
+    plain: PlainOptions,
     #[command(flatten)]
     compose: ComposeOptions,
 }
@@ -98,8 +106,10 @@ impl Run {
                 ("--figure", self.figure.is_some()),
                 ("--check", self.check == "full"),
                 ("--codec", self.codec),
+                ("--audit-log", self.audit_log.is_some()),
             ];
-            if let Some((option, _)) = of_scenarios.iter().find(|(_, is_given)| *is_given) {
+            let given = of_scenarios.into_iter().filter_map(|(option, is_given)| is_given.then_some(option));
+            if let Some(option) = given.chain(self.plain.given()).next() {
                 eprintln!("error: {option} is for scenarios, and this is a Compose file");
                 return Outcome::BadInput;
             }
@@ -111,13 +121,13 @@ impl Run {
         }
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let loaded = match scenario::find(self.scenario.as_deref().unwrap_or_default())
-            .map_err(|error| vec![error])
-            .and_then(|source| scenario::load(&source, &sets))
-        {
+        let loaded = match self.plain.load(self.scenario.as_deref().unwrap_or_default(), &sets) {
             Ok(loaded) => loaded,
             Err(errors) => return print_errors(&errors),
         };
+        if let (Some(_), Err(error)) = (&self.audit_log, loaded.needs_cluster("audit")) {
+            return print_errors(&[error]);
+        }
         if !self.quiet {
             for warning in scenario::warnings::lines(&loaded, self.verbose) {
                 eprintln!("warning: {warning}");
@@ -160,13 +170,21 @@ impl Run {
         let options = Options { codec: self.codec, shuffle_ties: self.shuffle_ties, check_full: self.check == "full" };
         let total = plan.length();
         let bar = self.bar(total.as_secs());
-        let record = sim::run(plan, options, &mut |progress| {
+        let mut show = |progress: sim::Progress| {
             if let Some(bar) = &bar {
                 bar.set_position(progress.elapsed.as_secs());
                 let speed = progress.elapsed.as_secs_f64() / bar.elapsed().as_secs_f64().max(1e-6);
                 bar.set_message(format!("{} · {speed:.0}x real time", clock(Time::ZERO + progress.elapsed)));
             }
-        });
+        };
+        let (record, logged) = match &self.audit_log {
+            None => (sim::run(plan, options, &mut show), Ok(())),
+            Some(path) => {
+                let (record, audit) = sim::Run::new(plan, options).audited(&mut show);
+                let logged = write_audit(path, &audit, &record);
+                (record, logged)
+            }
+        };
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
@@ -183,6 +201,9 @@ impl Run {
             if let Err(outcome) = saved(written) {
                 return outcome;
             }
+        }
+        if let Err(outcome) = saved(logged.map(|()| None)) {
+            return outcome;
         }
         self.print(&record, folder.as_deref());
         for violation in &record.violations {
@@ -230,6 +251,10 @@ impl Run {
         bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
         Some(bar)
     }
+}
+
+fn write_audit(path: &Path, audit: &Audit, record: &Record) -> Result<(), report::ReportError> {
+    report::files::write_to(path, |file| report::audit::write(audit, record, file))
 }
 
 /// Whether to print colours: only to a terminal, and only if `NO_COLOR` is unset or empty

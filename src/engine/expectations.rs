@@ -9,7 +9,7 @@ use super::record::Verdict;
 use super::recorder::Recorder;
 use super::service_level;
 use crate::base::{Map, Name, Time};
-use crate::objects::{Key, Kind, RolloutState};
+use crate::objects::{Key, Kind, Phase, RolloutState};
 use crate::wire::Member;
 
 /// An expectation with its current result.
@@ -185,6 +185,7 @@ impl Expectations {
                 };
                 (rollout.is_some_and(|rollout| rollout.state == *state), seen)
             }
+            Predicate::Available { workload } => available(observer, workload),
             Predicate::Spread { workload, topology_key, max_skew } => {
                 let skew = skew(observer, workload, topology_key);
                 (skew <= *max_skew, format!("skew {skew}"))
@@ -251,6 +252,21 @@ impl Expectations {
             // Only `super::docker` evaluates this.
             Predicate::Docker(_) => (false, "there is no Docker host".to_owned()),
         }
+    }
+}
+
+/// Whether a workload or bare pod is available, and a text with its state.
+fn available(observer: &Observer, workload: &Key) -> (bool, String) {
+    let Some(stored) = observer.get(workload) else { return (false, format!("there is no {workload}")) };
+    if let Some(pod) = stored.object.as_pod() {
+        let phase = pod.status.phase;
+        let seen = format!("{}, {}ready", phase.name(), if pod.is_ready() { "" } else { "not " });
+        return (pod.is_ready() || phase == Phase::Succeeded, seen);
+    }
+    let tally = observer.tally(workload);
+    match stored.object.rollout().filter(|it| it.is_update && it.state != RolloutState::Complete) {
+        Some(rollout) => (false, rollout.progress),
+        None => (tally.available >= tally.wanted, format!("{} of {} available", tally.available, tally.wanted)),
     }
 }
 

@@ -4,6 +4,8 @@
 pub mod record;
 
 #[doc(hidden)]
+pub mod audit;
+#[doc(hidden)]
 pub mod checks;
 #[doc(hidden)]
 pub mod clients;

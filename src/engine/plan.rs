@@ -363,6 +363,8 @@ pub enum When {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Predicate {
+    /// The workload has all its replicas, and no roll-out is going on.
+    Available { workload: Key },
     /// The number of a workload's pods in a state. This includes the pods of a Deployment's
     /// ReplicaSets.
     Pods { workload: Key, state: PodState, at_least: Option<u64>, at_most: Option<u64> },

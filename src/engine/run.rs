@@ -6,6 +6,7 @@
 //! which is checked against `deadline()` when it is due. A deadline that was moved later therefore
 //! costs one extra check.
 
+use super::audit::Audit;
 use super::checks::history::History;
 #[cfg(test)]
 use super::checks::planted::{Bug, Planted};
@@ -228,6 +229,8 @@ pub struct Engine<A, H> {
     pub actors: A,
     pub host: H,
     pub recorder: Recorder,
+    /// Set it to collect the writes to the API.
+    pub audit: Option<Audit>,
     queue: Queue,
     out: Outbox,
     /// Empty between steps. Kept to reuse its allocation.
@@ -277,6 +280,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             actors,
             host,
             recorder: Recorder::new(start),
+            audit: None,
             queue: Queue::new(),
             out: Outbox::new(),
             applied: Vec::new(),
@@ -485,6 +489,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.events += 1;
         self.trace
             .bytes(bytes_of(&[self.now.nanos(), index as u64 | u64::from(shape.tag) << 32, shape.number]).as_slice());
+        if let (Some(audit), Event::Api(server, input)) = (&mut self.audit, &event) {
+            audit.received(self.now, *server, input);
+        }
         self.out.begin(cause);
         self.actors.step(now, event, &mut self.out);
         self.perform(address);
@@ -540,6 +547,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
                         Bug::LostOnTheWay | Bug::None => {}
                     }
                     self.streams.written(address, conn, &message, self.events, history, violations);
+                    if let (Some(audit), Address::Api(server), Message::ApiResponse(response)) =
+                        (&mut self.audit, address, &message)
+                    {
+                        audit.answered(self.now, server, conn, response);
+                    }
                     self.actors.message_sent(self.now, (address, conn), &message, &mut self.recorder);
                     #[cfg(test)]
                     if bug == Bug::LostOnTheWay {

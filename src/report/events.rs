@@ -18,6 +18,16 @@ pub fn served(events: &[EventObject], nodes: &[Name], at: Time) -> Vec<Value> {
     existing.map(|(event, version)| object(event, version, revision(version), nodes)).collect()
 }
 
+/// Every write of an Event object in the order of time, with the object after it.
+pub fn writes<'e>(
+    events: &'e [EventObject],
+    nodes: &'e [Name],
+) -> impl Iterator<Item = (&'e EventObject, &'e EventVersion, Value)> {
+    let mut writes: Vec<_> = events.iter().flat_map(|event| event.versions().map(move |it| (event, it))).collect();
+    writes.sort_by_key(|(_, version)| version.at);
+    (1..).zip(writes).map(|(revision, (event, version))| (event, version, object(event, version, revision, nodes)))
+}
+
 fn object(event: &EventObject, version: &EventVersion, revision: usize, nodes: &[Name]) -> Value {
     let about = &event.about;
     let unix_nanos = EPOCH_UNIX_SECONDS as u64 * 1_000_000_000 + event.first.nanos();

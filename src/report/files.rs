@@ -77,3 +77,17 @@ pub fn write_whole(dir: &Path, name: &str, write: impl FnOnce(&Path) -> io::Resu
         }
     })
 }
+
+/// Writes a file that the command line names, as [`write_whole`] does. A pipe, device or link, such
+/// as `/dev/stdout`, is written directly, since renaming would replace it.
+pub fn write_to(path: &Path, write: impl FnOnce(&mut dyn io::Write) -> io::Result<()>) -> Result<(), ReportError> {
+    let buffered = |path: &Path| {
+        let mut file = io::BufWriter::new(fs::File::create(path)?);
+        write(&mut file).and_then(|()| io::Write::flush(&mut file))
+    };
+    let is_special = path.symlink_metadata().is_ok_and(|found| !found.is_file());
+    match (path.parent(), path.file_name().and_then(|name| name.to_str())) {
+        (Some(folder), Some(name)) if !is_special => write_whole(folder, name, buffered),
+        _ => buffered(path).map_err(|source| ReportError::Write { path: path.to_owned(), source }),
+    }
+}

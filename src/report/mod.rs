@@ -20,6 +20,8 @@
 //! `recovery.csv` from them, with the failed requests of [`failures`]. All outputs are made from
 //! these. To add a file, write an [`Exporter`] and list it in [`exporters`].
 
+#[doc(hidden)]
+pub mod audit;
 mod autoscalers;
 #[doc(hidden)]
 pub mod clients;

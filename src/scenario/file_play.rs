@@ -285,6 +285,10 @@ pub struct Expectation {
     /// How far the roll-out of a workload has come, as `kubectl rollout status` shows it.
     #[serde(default)]
     pub rollout: Option<Rollout>,
+    /// A workload has all the replicas that it wants, and no roll-out is going on. A bare Pod is
+    /// ready or has succeeded.
+    #[serde(default)]
+    pub available: Option<Available>,
     /// How evenly the pods of a workload are spread.
     #[serde(default)]
     pub spread: Option<Spread>,
@@ -433,6 +437,14 @@ pub struct Rollout {
     /// The state of the roll-out. Default complete.
     #[serde(default)]
     pub state: RolloutState,
+}
+
+/// A workload that must be available.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Available {
+    /// The workload, such as "web" or "statefulset/shop/db", or the bare Pod.
+    pub workload: String,
 }
 
 /// A state of a roll-out.

@@ -33,7 +33,13 @@ pub mod file_trace;
 #[doc(hidden)]
 pub mod file_traffic;
 mod gzip;
+#[doc(hidden)]
+pub mod loss;
 mod lower;
+#[doc(hidden)]
+pub mod manifest_files;
+#[doc(hidden)]
+pub mod plain;
 mod settings;
 mod shipped;
 #[doc(hidden)]
@@ -51,6 +57,7 @@ use crate::engine::plan::Plan;
 use crate::manifest::{self, Errors, Node, Place, Syntax, Value};
 pub use crate::manifest::{InputError, Warning};
 pub use gzip::unpacked;
+use manifest_files::ManifestFile;
 use settings::ChangedFiles;
 pub use shipped::{Shipped, shipped};
 #[doc(hidden)]
@@ -185,15 +192,21 @@ fn similar_file(shown: &str, path: &FilePath) -> Option<String> {
 /// Reads, checks and lowers a scenario. `sets` are changes as `PATH=VALUE`, which are made in this
 /// order before anything is checked.
 pub fn load(source: &Source, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+    load_with(source, sets, &[])
+}
+
+/// Like [`load`], for a scenario that refers to manifests from the command line by their
+/// [`ManifestFile::name`]. Errors in them have their places in these files.
+#[doc(hidden)]
+pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Result<Loaded, Vec<InputError>> {
     let one = |error: InputError| vec![error];
     let mut errors = Errors::default();
     let syntax = Syntax::of(&source.file, &source.text);
     let mut documents = manifest::parse_on(&source.file, &source.text, syntax, &mut errors).map_err(one)?;
-    if let Some(manifest) = documents.first().filter(|root| root.get("apiVersion").and(root.get("kind")).is_some()) {
+    if let Some(manifest) = documents.first().filter(|root| is_manifest(root)) {
         let message = "this is a Kubernetes manifest, not a scenario".to_owned();
-        return Err(one(InputError::new(&source.file, manifest.place, "", message).expecting(
-            "a scenario that names the manifest's file in \"workload\"; sim new writes a scenario to start from",
-        )));
+        return Err(one(InputError::new(&source.file, manifest.place, "", message)
+            .expecting("a scenario: sim run plays manifests, and writes their scenario.json into its output folder")));
     }
     if let Some(compose) = documents.first().filter(|root| is_compose(root)) {
         let message = "this is a Compose file, which only sim run and sim check read".to_owned();
@@ -209,7 +222,7 @@ pub fn load(source: &Source, sets: &[String]) -> Result<Loaded, Vec<InputError>>
         return Err(one(InputError::new(&source.file, place, "", message).expecting("one scenario")));
     }
     let mut root = documents.remove(0);
-    let mut files = ChangedFiles::default();
+    let mut files = ChangedFiles::new(given);
     for setting in sets {
         files.apply(source, &mut root, setting).map_err(one)?;
     }
@@ -246,10 +259,13 @@ pub fn may_be_scenario(path: &FilePath) -> bool {
     let Ok(text) = read_file(&name, path) else { return true };
     let Ok(documents) = manifest::parse(&name, &text, Syntax::of(&name, &text)) else { return true };
     documents.iter().any(|root| {
-        let is_manifest = root.get("apiVersion").and(root.get("kind")).is_some();
         let is_baseline = root.get("format").and(root.get("digest")).is_some();
-        !is_manifest && !is_baseline && FIELDS.iter().any(|field| root.get(field).is_some())
+        !is_manifest(root) && !is_baseline && FIELDS.iter().any(|field| root.get(field).is_some())
     })
+}
+
+fn is_manifest(root: &Node) -> bool {
+    root.get("apiVersion").and(root.get("kind")).is_some()
 }
 
 /// Whether a file describes services for `docker compose`.

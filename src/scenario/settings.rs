@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::manifest_files::ManifestFile;
 use super::{Source, read_file};
-use crate::manifest::{self, Errors, InputError, Node, Path, Step, Syntax, Value};
+use crate::manifest::{self, InputError, Node, Path, Step, Value};
 use crate::objects::Kind;
 use crate::objects::reference::FORMS;
 
@@ -18,19 +19,12 @@ const LISTS_OF_MANIFESTS: [&str; 3] = ["workload", "apply", "staticPods"];
 const MOST_LISTED: usize = 8;
 
 /// The manifest files that settings have changed, and where settings changed a manifest.
-#[derive(Default)]
 pub struct ChangedFiles {
+    /// The files from the command line, by their names.
+    given: BTreeMap<String, ManifestFile>,
     /// By the path of the field that names the file, for example `workload[1].file`.
     files: BTreeMap<String, ManifestFile>,
     settings: Vec<Applied>,
-}
-
-struct ManifestFile {
-    /// The name in the scenario.
-    name: String,
-    /// The name in errors.
-    shown: String,
-    documents: Vec<Node>,
 }
 
 /// A setting that changed a manifest.
@@ -66,6 +60,11 @@ enum Manifest {
 }
 
 impl ChangedFiles {
+    pub fn new(given: &[ManifestFile]) -> ChangedFiles {
+        let given = given.iter().map(|file| (file.name.clone(), file.clone())).collect();
+        ChangedFiles { given, files: BTreeMap::new(), settings: Vec::new() }
+    }
+
     /// Applies one `PATH=VALUE`. A value that is not valid JSON is a string. So is a number or
     /// boolean, if it replaces a string.
     pub fn apply(&mut self, source: &Source, root: &mut Node, setting: &str) -> Result<(), InputError> {
@@ -96,11 +95,11 @@ impl ChangedFiles {
         Ok(())
     }
 
-    /// The name and the changed documents of the file that the field at `path` names. `None` if no
-    /// setting has changed it.
+    /// The name and the changed documents of the file that the field at `path` names. `None` if
+    /// the file is to be read from the disk.
     pub fn documents(&self, path: &str, name: &str) -> Option<(&str, &[Node])> {
         // The paths are others if invalid parts of the scenario were removed.
-        let file = self.files.get(path).filter(|file| file.name == name)?;
+        let file = self.files.get(path).filter(|file| file.name == name).or(self.given.get(name))?;
         Some((file.shown.as_str(), file.documents.as_slice()))
     }
 
@@ -187,7 +186,7 @@ impl ChangedFiles {
             let field = shown(&field("file"));
             let file = match self.files.get(&field).filter(|file| file.name == name) {
                 Some(file) => file,
-                None => &*read.entry(field.clone()).or_insert(ManifestFile::read(source, name)?),
+                None => &*read.entry(field.clone()).or_insert(self.read(source, name)?),
             };
             for (number, document) in file.documents.iter().enumerate() {
                 let place = Manifest::File { field: field.clone(), document: number };
@@ -196,20 +195,16 @@ impl ChangedFiles {
         }
         Ok(objects)
     }
-}
 
-impl ManifestFile {
-    fn read(source: &Source, name: &str) -> Result<ManifestFile, InputError> {
+    fn read(&self, source: &Source, name: &str) -> Result<ManifestFile, InputError> {
+        if let Some(file) = self.given.get(name) {
+            return Ok(file.clone());
+        }
         let Some((shown, path)) = source.beside(name) else {
             return Err(InputError::new(&source.file, None, "", "a shipped scenario can't refer to files".to_owned()));
         };
         let bytes = read_file(&shown, &path)?;
-        let mut errors = Errors::default();
-        let documents = manifest::parse_on(&shown, &bytes, Syntax::of(&shown, &bytes), &mut errors)?;
-        match errors.into_vec().into_iter().next() {
-            Some(error) => Err(error),
-            None => Ok(ManifestFile { name: name.to_owned(), shown, documents }),
-        }
+        ManifestFile::parse(name, shown, &bytes)
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::SimHost;
 use crate::base::{Duration, Time};
+use crate::engine::audit::Audit;
 use crate::engine::plan::{Initial, Plan};
 use crate::engine::record::{Counts, NodeInfo, Record, ScenarioInfo};
 use crate::engine::{self, Cluster, Engine, Options, ending, steps};
@@ -28,13 +29,7 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
         return engine::docker::play(&plan, docker);
     }
     let mut run = Run::new(plan, options);
-    let mut at = run.plan.start;
-    let end = run.end();
-    while at < end && run.engine.recorder.violations.is_empty() {
-        at = (at + Duration::from_secs(1)).min(end);
-        run.engine.run_until(at);
-        progress(Progress { elapsed: at.since(run.plan.start), events: run.engine.events() });
-    }
+    run.play(progress);
     run.finish()
 }
 
@@ -62,6 +57,25 @@ impl Run {
         engine.actors.introduce(&mut engine.recorder);
         engine.preload(&preloaded);
         Run { plan, engine }
+    }
+
+    /// Plays to the end, or to the first violated invariant.
+    fn play(&mut self, progress: &mut dyn FnMut(Progress)) {
+        let (mut at, end) = (self.plan.start, self.end());
+        while at < end && self.engine.recorder.violations.is_empty() {
+            at = (at + Duration::from_secs(1)).min(end);
+            self.engine.run_until(at);
+            progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
+        }
+    }
+
+    /// Plays the whole run like [`run`], and collects the writes to the API.
+    pub fn audited(mut self, progress: &mut dyn FnMut(Progress)) -> (Record, Audit) {
+        let initial = self.engine.actors.observer().objects().values().cloned().collect();
+        self.engine.audit = Some(Audit::new(initial));
+        self.play(progress);
+        let audit = self.engine.audit.take().unwrap_or_default();
+        (self.finish(), audit)
     }
 
     pub fn end(&self) -> Time {

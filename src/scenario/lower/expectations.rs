@@ -115,6 +115,7 @@ impl Lowering<'_> {
             ("pods", written.pods.is_some()),
             ("jobs", written.jobs.is_some()),
             ("rollout", written.rollout.is_some()),
+            ("available", written.available.is_some()),
             ("spread", written.spread.is_some()),
             ("unavailable", written.unavailable.is_some()),
             ("nodeReady", written.node_ready.is_some()),
@@ -162,6 +163,11 @@ impl Lowering<'_> {
         }
         if let Some(rollout) = &written.rollout {
             return self.rollout_in_state(rollout, &at(path, "rollout"));
+        }
+        if let Some(file::Available { workload: name }) = &written.available {
+            let kinds: Vec<Kind> = workloads_and_pods().into_iter().filter(|kind| !kind.is_finite()).collect();
+            let workload = self.workload_key(name, &None, &format!("{path}.available.workload"), &kinds)?;
+            return Some((Predicate::Available { workload }, format!("{name} is available")));
         }
         if let Some(spread) = &written.spread {
             let kinds = workloads();

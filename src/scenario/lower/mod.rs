@@ -41,6 +41,7 @@ use crate::manifest::{self, Concern, Entry, Errors, InputError, Node, Path, Synt
 use crate::models::distribution::Distribution;
 use crate::objects::{Key, Kind, Object, ServedKinds};
 use topology::Topology;
+pub use workload::GIVEN_NAMESPACES;
 
 /// The most nodes of a cluster.
 const MAX_NODES: u64 = 100_000;
@@ -481,7 +482,7 @@ fn at(path: &str, field: &str) -> String {
 }
 
 /// Whether this is a valid DNS label (RFC 1123).
-fn is_label(text: &str) -> bool {
+pub fn is_label(text: &str) -> bool {
     let inner = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     !text.is_empty() && text.len() <= 63 && text.bytes().all(inner) && !text.starts_with('-') && !text.ends_with('-')
 }

@@ -15,7 +15,7 @@ use crate::operator::apply;
 use crate::scenario::file::{self, Scenario};
 
 /// Namespaces that every cluster has.
-const GIVEN_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
+pub const GIVEN_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
 /// The most copies of a manifest: as many as the largest cluster has nodes.
 const MAX_COPIES: u64 = 100_000;

@@ -1,0 +1,86 @@
+//! The options of `sim run` for plain Kubernetes manifests.
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use crate::manifest;
+use crate::scenario::loss::Loss;
+use crate::scenario::plain::{self, Plain, Target};
+use crate::scenario::{self, InputError, Loaded};
+
+/// The cluster on which manifests run, and what happens to it.
+#[derive(Args, Clone, Default)]
+#[command(next_help_heading = "Kubernetes manifests")]
+pub struct PlainOptions {
+    /// The number of nodes, which are spread over the zones a, b and c. Default 3.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    nodes: Option<u64>,
+    /// The resources of each node: cpu=8,memory=32Gi,nvidia.com/gpu=1. Default
+    /// cpu=4,memory=16Gi,pods=110.
+    #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
+    node_size: Option<Value>,
+    /// Apply the manifests to this cluster instead: a dump or a scenario.
+    #[arg(long, value_name = "CLUSTER", conflicts_with_all = ["nodes", "node_size"])]
+    cluster: Option<String>,
+    /// Also read the subfolders of a folder.
+    #[arg(long, short = 'R')]
+    recursive: bool,
+    /// Let machines lose power for good: node/worker-1@3m, zone/a or rack/a-rack-1. The default
+    /// time is 3m. Can be repeated, and works with scenarios, too.
+    #[arg(long, value_name = "WHAT[@TIME]", value_parser = Loss::parse)]
+    lose: Vec<Loss>,
+}
+
+impl PlainOptions {
+    /// Loads the manifests or the scenario of this name.
+    pub fn load(&self, named: &str, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+        if !plain::names_manifests(named) {
+            let source = scenario::find(named).map_err(|error| vec![error])?;
+            let loaded = plain::load_losing(&source, sets, &self.lose)?;
+            return match self.given().find(|option| *option != "--lose") {
+                Some(option) => {
+                    let message = "is for plain manifests, and this is a scenario".to_owned();
+                    Err(vec![InputError::new(option, None, "", message).expecting("--set 'cluster.nodes[0].count=5'")])
+                }
+                None => Ok(loaded),
+            };
+        }
+        let target = match &self.cluster {
+            Some(cluster) => Target::Cluster(scenario::find(cluster).map_err(|error| vec![error])?),
+            None => Target::Nodes { count: self.nodes.unwrap_or(3), size: self.node_size.clone().unwrap_or(json!({})) },
+        };
+        Plain { named, recursive: self.recursive, target, losses: &self.lose }.load(sets)
+    }
+
+    /// The options that the command line has.
+    pub fn given(&self) -> impl Iterator<Item = &'static str> {
+        let options = [
+            ("--nodes", self.nodes.is_some()),
+            ("--node-size", self.node_size.is_some()),
+            ("--cluster", self.cluster.is_some()),
+            ("--recursive", self.recursive),
+            ("--lose", !self.lose.is_empty()),
+        ];
+        options.into_iter().filter_map(|(option, is_given)| is_given.then_some(option))
+    }
+}
+
+/// Parses `cpu=8,memory=32Gi` into the `capacity` of a group of nodes.
+fn node_size(text: &str) -> Result<Value, String> {
+    let mut size = json!({});
+    for part in text.split(',') {
+        let (name, amount) = part.trim().split_once('=').ok_or("expected NAME=AMOUNT, as in cpu=8,memory=32Gi")?;
+        match name {
+            "cpu" | "memory" => size[name] = amount.into(),
+            "pods" => size[name] = amount.parse::<u64>().map_err(|_| "pods must be a whole number")?.into(),
+            "ephemeral-storage" => size["ephemeralStorage"] = amount.into(),
+            _ if name.contains('/') => size["extended"][name] = amount.into(),
+            _ => {
+                let known = ["cpu", "memory", "pods", "ephemeral-storage"];
+                let near = manifest::suggestion(name, known);
+                return Err(format!("expected {}, or a name such as nvidia.com/gpu{near}", known.join(", ")));
+            }
+        }
+    }
+    Ok(size)
+}

@@ -1,0 +1,113 @@
+//! Reads manifests that the command line names, as `kubectl apply -f` does: a file, the files of a
+//! folder, or standard input.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use super::read_file;
+use crate::manifest::{self, InputError, Node, Syntax, Value};
+
+/// The name of standard input in messages.
+pub const STANDARD_INPUT: &str = "standard input";
+
+/// The documents of a file of manifests.
+#[derive(Clone, Debug)]
+pub struct ManifestFile {
+    /// The name by which a scenario refers to it: `{ "file": NAME }`.
+    pub name: String,
+    /// The name in errors.
+    pub shown: String,
+    pub documents: Vec<Node>,
+}
+
+impl ManifestFile {
+    pub(super) fn parse(name: &str, shown: String, bytes: &[u8]) -> Result<ManifestFile, InputError> {
+        let documents = manifest::parse(&shown, bytes, Syntax::of(&shown, bytes))?;
+        Ok(ManifestFile { name: name.to_owned(), shown, documents })
+    }
+
+    /// The manifests of all objects, including the items of lists.
+    pub fn objects(&self) -> impl Iterator<Item = &Node> {
+        self.documents.iter().flat_map(|document| match document.get("items") {
+            Some(Node { value: Value::List(items), .. }) => items.as_slice(),
+            _ => std::slice::from_ref(document),
+        })
+    }
+}
+
+/// The bytes of standard input, up to the size limit of a file. They are read once, so that several
+/// readers can look at them.
+pub fn standard_input() -> Result<&'static [u8], InputError> {
+    static INPUT: LazyLock<std::io::Result<Vec<u8>>> = LazyLock::new(|| {
+        let mut bytes = Vec::new();
+        std::io::stdin().lock().take(manifest::MAX_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+    });
+    INPUT.as_deref().map_err(|error| InputError::new(STANDARD_INPUT, None, "", format!("cannot be read: {error}")))
+}
+
+/// Reads a file, a folder, or standard input for `-`. Files without documents are left out, and
+/// subfolders are read only if `recursive`. [`super::load_with`] loads a scenario that refers to
+/// the results.
+pub fn read(named: &str, recursive: bool) -> Result<Vec<ManifestFile>, Vec<InputError>> {
+    // No path begins with this, so the name hides no file beside a scenario.
+    let parse = |shown: &str, bytes: &[u8]| ManifestFile::parse(&format!("\0{shown}"), shown.to_owned(), bytes);
+    let from_disk = |path: &PathBuf| {
+        let shown = path.display().to_string();
+        parse(&shown, &read_file(&shown, path)?)
+    };
+    let is_folder = Path::new(named).is_dir();
+    let results = match named {
+        "-" => vec![standard_input().and_then(|bytes| parse(STANDARD_INPUT, bytes))],
+        _ if is_folder => {
+            in_folder(Path::new(named), recursive).map_err(|error| vec![error])?.iter().map(from_disk).collect()
+        }
+        _ => vec![from_disk(&named.into())],
+    };
+    let errors: Vec<InputError> = results.iter().filter_map(|result| result.as_ref().err().cloned()).collect();
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    let files: Vec<ManifestFile> = results.into_iter().flatten().filter(|file| !file.documents.is_empty()).collect();
+    if files.is_empty() {
+        let shown = if named == "-" { STANDARD_INPUT } else { named };
+        let error = InputError::new(shown, None, "", "has no manifests".to_owned());
+        let expected = "files that end in .yaml, .yml or .json, directly in the folder";
+        return Err(vec![if is_folder && !recursive { error.expecting(expected) } else { error }]);
+    }
+    Ok(files)
+}
+
+/// The number of manifest files in the subfolders of a folder.
+pub fn in_subfolders(folder: &str) -> usize {
+    let count = |recursive| in_folder(Path::new(folder), recursive).map_or(0, |files| files.len());
+    count(true).saturating_sub(count(false))
+}
+
+/// The manifest files of a folder, sorted by name.
+fn in_folder(folder: &Path, recursive: bool) -> Result<Vec<PathBuf>, InputError> {
+    let shown = folder.display().to_string();
+    for (markers, what, command) in [
+        (&["Chart.yaml"][..], "a Helm chart", "helm template"),
+        (&["kustomization.yaml", "kustomization.yml", "Kustomization"], "a kustomization", "kubectl kustomize"),
+    ] {
+        if markers.iter().any(|marker| folder.join(marker).is_file()) {
+            let message = format!("this is {what}: render it first, as in `{command} {shown} | sim run -`");
+            return Err(InputError::new(&shown, None, "", message));
+        }
+    }
+    let entries = std::fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let mut entries: Vec<PathBuf> =
+        entries.map_err(|error| InputError::new(&shown, None, "", format!("cannot be read: {error}")))?;
+    entries.sort();
+    let mut files = Vec::new();
+    for path in entries {
+        if !path.is_dir() {
+            let is_manifest = path.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json");
+            files.extend(is_manifest.then_some(path));
+        } else if recursive && !path.is_symlink() {
+            files.extend(in_folder(&path, true)?);
+        }
+    }
+    Ok(files)
+}

@@ -1,0 +1,275 @@
+//! Builds a scenario around plain Kubernetes manifests: a cluster, the namespaces that they lack,
+//! and the expectation that every workload becomes available.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::loss::Loss;
+use super::lower::GIVEN_NAMESPACES;
+use super::manifest_files::{self, ManifestFile};
+use super::units::format_duration;
+use super::{Loaded, Source, is_manifest, load_with, read_file, shipped};
+use crate::base::{Duration, Time};
+use crate::engine::plan::{Initial, Plan};
+use crate::manifest::{self, Concern, InputError, Node, Syntax, Warning};
+use crate::objects::volume::annotations::DEFAULT_CLASS;
+use crate::objects::{Key, Kind, Object};
+
+/// When the manifests are applied. All nodes are Ready by then.
+const APPLY_AT: Duration = Duration::from_secs(30);
+/// The time that a workload gets to become available: Kubernetes' default
+/// `progressDeadlineSeconds`. It also covers the six minutes until pods leave a lost node.
+const PATIENCE: Duration = Duration::from_secs(600);
+/// The time of a loss without `@TIME`.
+const LOSE_AT: Duration = Duration::from_secs(180);
+
+/// The cluster on which manifests run.
+pub enum Target {
+    /// Empty nodes in three zones. `size` has the fields of a node group's `capacity`.
+    Nodes { count: u64, size: Value },
+    /// A scenario. The manifests are applied on top of its workload.
+    Cluster(Source),
+}
+
+/// Manifests, and how to run them.
+pub struct Plain<'a> {
+    /// A file, a folder, or `-`.
+    pub named: &'a str,
+    pub recursive: bool,
+    pub target: Target,
+    pub losses: &'a [Loss],
+}
+
+/// Whether an argument names manifests instead of a scenario. A shipped scenario has precedence
+/// over a folder of the same name.
+pub fn names_manifests(named: &str) -> bool {
+    let path = Path::new(named);
+    if path.is_dir() {
+        return shipped().iter().all(|scenario| scenario.name != named);
+    }
+    let has_manifests = |text: &[u8]| {
+        let documents = manifest::parse_on(named, text, Syntax::of(named, text), &mut manifest::Errors::default());
+        documents.is_ok_and(|documents| documents.iter().any(is_manifest))
+    };
+    match named {
+        "-" => true,
+        _ => path.is_file() && read_file(named, path).is_ok_and(|text| has_manifests(&text)),
+    }
+}
+
+impl Plain<'_> {
+    /// Loads the scenario. `sets` change it as in [`super::load`].
+    pub fn load(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+        let mut files = namespaces_first(manifest_files::read(self.named, self.recursive)?);
+        let mut notes = Vec::new();
+        if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
+            notes.push("its subfolders are not read, as with kubectl: --recursive reads them".to_owned());
+        }
+        let cluster = match &self.target {
+            Target::Nodes { .. } => None,
+            Target::Cluster(source) => Some(super::load(source, &[])?),
+        };
+        let mut entries = missing_namespaces(&files, cluster.as_ref().map(|it| &it.plan), &mut notes);
+        if cluster.is_none() {
+            entries.extend(default_class(&files, &mut notes));
+        }
+        files.retain(|file| !file.documents.is_empty());
+        entries.extend(files.iter().map(|file| json!({ "file": file.name })));
+        let mut scenario = self.scenario(cluster.as_ref(), entries).map_err(|error| vec![error])?;
+
+        let shown = if self.named == "-" { manifest_files::STANDARD_INPUT } else { self.named };
+        let load = |scenario: &Value, sets: &[String]| {
+            let source =
+                Source { file: GENERATED.to_owned(), text: scenario.to_string().into(), folder: Some(".".into()) };
+            load_with(&source, sets, &files).map_err(|mut errors| {
+                errors.iter_mut().for_each(|it| attribute(shown, &mut it.file, &mut it.place, &mut it.path));
+                errors
+            })
+        };
+        // Only checked manifests say which workloads there are.
+        let checked = load(&scenario, sets)?.plan;
+        let own: BTreeSet<&str> =
+            files.iter().flat_map(ManifestFile::objects).map(|it| text(it, "metadata.name")).collect();
+        let before = cluster.as_ref().map_or(0, |cluster| cluster.plan.manifests().count());
+        let applied = checked.manifests().skip(before).filter(|object| own.contains(&*object.meta().name));
+        let applied: BTreeMap<Key, &Object> = applied.map(|object| (object.key(), object)).collect();
+        append(&mut scenario, "expectations", applied.into_values().filter_map(expectation));
+
+        let mut loaded = load(&scenario, sets)?;
+        for warnings in [&mut loaded.warnings, &mut loaded.assumptions] {
+            // The warnings about the cluster's own manifests have their places in its file.
+            warnings.retain(|it| cluster.is_none() || it.file != GENERATED || !it.path.starts_with("workload"));
+            warnings.iter_mut().for_each(|it| attribute(shown, &mut it.file, &mut it.place, &mut it.path));
+        }
+        if let Some(cluster) = cluster {
+            loaded.warnings.extend(cluster.warnings.into_iter().filter(|it| it.path.starts_with("workload")));
+        }
+        let note = |message| Warning {
+            concern: Concern::Other,
+            file: shown.to_owned(),
+            place: None,
+            path: String::new(),
+            message,
+        };
+        loaded.assumptions.extend(notes.into_iter().map(note));
+        Ok(loaded)
+    }
+
+    /// The scenario without expectations about the manifests, which `entries` lists.
+    fn scenario(&self, cluster: Option<&Loaded>, entries: Vec<Value>) -> Result<Value, InputError> {
+        let mut last = APPLY_AT;
+        let mut scenario = json!({ "version": 1 });
+        if let Target::Nodes { count, size } = &self.target {
+            let nodes = json!({ "name": "worker", "count": count, "zones": ["a", "b", "c"], "capacity": size });
+            scenario["cluster"] = json!({ "nodes": [nodes] });
+            scenario["workloadAt"] = format_duration(APPLY_AT).into();
+            scenario["workload"] = entries.into();
+        } else if let Some(cluster) = cluster {
+            cluster.needs_cluster("apply manifests to")?;
+            scenario = serde_json::from_str(&cluster.resolved).expect("a resolved scenario is JSON");
+            last = after_steps(&cluster.plan);
+            append(&mut scenario, "steps", [json!({ "at": format_duration(last), "apply": entries })]);
+        }
+        for loss in self.losses {
+            let at = loss.at.unwrap_or(LOSE_AT);
+            append(&mut scenario, "faults", [loss.fault(at)]);
+            last = last.max(at);
+        }
+        let duration = cluster.map_or(Duration::ZERO, |cluster| cluster.plan.duration).max(last + PATIENCE);
+        scenario["duration"] = format_duration(duration).into();
+        scenario["name"] = name(self.named).into();
+        Ok(scenario)
+    }
+}
+
+/// Loads a scenario with `losses` as further faults.
+pub fn load_losing(source: &Source, sets: &[String], losses: &[Loss]) -> Result<Loaded, Vec<InputError>> {
+    let loaded = super::load(source, sets)?;
+    if losses.is_empty() {
+        return Ok(loaded);
+    }
+    loaded.needs_cluster("lose").map_err(|error| vec![error])?;
+    let mut scenario: Value = serde_json::from_str(&loaded.resolved).expect("a resolved scenario is JSON");
+    append(&mut scenario, "faults", losses.iter().map(|loss| loss.fault(loss.at.unwrap_or(LOSE_AT))));
+    let sets = [sets, &[format!("faults={}", scenario["faults"])]].concat();
+    let of_option = |error| InputError { file: "--lose".to_owned(), place: None, path: String::new(), ..error };
+    super::load(source, &sets).map_err(|errors| errors.into_iter().map(of_option).collect())
+}
+
+/// The file name of the scenario, which no user sees.
+const GENERATED: &str = "\0generated.json";
+
+/// Points a message about the generated scenario to the option that caused it, or else to `shown`.
+fn attribute(shown: &str, file: &mut String, place: &mut Option<manifest::Place>, path: &mut String) {
+    if file == GENERATED {
+        let options = [("faults", "--lose"), ("duration", "--lose"), ("cluster.nodes[0].capacity", "--node-size")];
+        let option = options.iter().find(|(field, _)| path.starts_with(field));
+        (*file, *place, *path) = (option.map_or(shown, |(_, option)| option).to_owned(), None, String::new());
+    }
+}
+
+fn append(scenario: &mut Value, field: &str, more: impl IntoIterator<Item = Value>) {
+    match &mut scenario[field] {
+        Value::Array(list) => list.extend(more),
+        none => *none = more.into_iter().collect(),
+    }
+}
+
+fn text<'n>(object: &'n Node, path: &str) -> &'n str {
+    object.at(path).and_then(Node::as_str).unwrap_or_default()
+}
+
+fn is_namespace(object: &Node) -> bool {
+    (text(object, "apiVersion"), text(object, "kind")) == ("v1", "Namespace")
+}
+
+/// A time after all steps of a cluster's own scenario, and after the start of its workload.
+fn after_steps(plan: &Plan) -> Duration {
+    let last: Time = plan.steps.last().map_or(plan.start, |step| step.at);
+    last.since(plan.start) + APPLY_AT.scale(if plan.initial == Initial::Empty { 2 } else { 1 }, 1)
+}
+
+/// The name of the run: that of the file or folder, as a DNS label.
+fn name(named: &str) -> String {
+    let stem = Path::new(named).file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let label: String = stem.chars().map(|it| if it.is_ascii_alphanumeric() { it } else { '-' }).take(63).collect();
+    Some(label.trim_matches('-')).filter(|label| !label.is_empty()).unwrap_or("manifests").to_owned()
+}
+
+/// Moves Namespaces before all other objects, and keeps one of each. In a folder, `namespace.yaml`
+/// comes after `deployment.yaml`.
+fn namespaces_first(mut files: Vec<ManifestFile>) -> Vec<ManifestFile> {
+    let mut namespaces = BTreeMap::new();
+    for file in &mut files {
+        for document in file.documents.extract_if(.., |document| is_namespace(document)) {
+            let name = format!("\0\0{}", text(&document, "metadata.name"));
+            namespaces
+                .insert(name.clone(), ManifestFile { name, shown: file.shown.clone(), documents: vec![document] });
+        }
+    }
+    namespaces.into_values().chain(files).collect()
+}
+
+/// Entries that create the namespaces which neither the manifests nor the cluster have.
+fn missing_namespaces(files: &[ManifestFile], cluster: Option<&Plan>, notes: &mut Vec<String>) -> Vec<Value> {
+    let objects = || files.iter().flat_map(ManifestFile::objects);
+    let of_cluster = cluster.into_iter().flat_map(Plan::manifests).filter(|it| it.kind() == Kind::Namespace);
+    let created = objects().filter(|it| is_namespace(it)).map(|it| text(it, "metadata.name"));
+    let known: BTreeSet<&str> = created.chain(of_cluster.map(|it| &*it.meta().name)).chain(GIVEN_NAMESPACES).collect();
+    // An invalid name is reported at the object that has it.
+    let used: BTreeSet<&str> =
+        objects().map(|it| text(it, "metadata.namespace")).filter(|name| super::lower::is_label(name)).collect();
+    let missing: Vec<&str> = used.difference(&known).copied().collect();
+    if !missing.is_empty() {
+        notes.push(format!("missing namespaces are created: {}", missing.join(", ")));
+    }
+    let entry = |name| json!({ "manifest": { "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } } });
+    missing.into_iter().map(entry).collect()
+}
+
+/// The entry of a default StorageClass, if the manifests claim volumes and bring no such class.
+fn default_class(files: &[ManifestFile], notes: &mut Vec<String>) -> Option<Value> {
+    let objects = || files.iter().flat_map(ManifestFile::objects);
+    let brings_one = objects().filter(|it| text(it, "kind") == "StorageClass").any(|class| {
+        let is_default = class.at("metadata.annotations").and_then(|it| it.get(DEFAULT_CLASS)?.as_str());
+        is_default == Some("true") || text(class, "metadata.name") == "standard"
+    });
+    let claims = |object: &Node| {
+        let volumes = ["spec.volumes", "spec.template.spec.volumes", "spec.jobTemplate.spec.template.spec.volumes"];
+        let is_ephemeral = |list: &Node| matches!(&list.value, manifest::Value::List(all) if all.iter().any(|it| it.get("ephemeral").is_some()));
+        text(object, "kind") == "PersistentVolumeClaim"
+            || object.at("spec.volumeClaimTemplates").is_some()
+            || volumes.into_iter().filter_map(|path| object.at(path)).any(is_ephemeral)
+    };
+    if brings_one || !objects().any(claims) {
+        return None;
+    }
+    notes.push("assumed: a default StorageClass \"standard\", whose volumes stay in their zone".to_owned());
+    Some(json!({ "manifest": {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": { "name": "standard", "annotations": { DEFAULT_CLASS: "true" } },
+        "provisioner": "disks.example.com",
+        "volumeBindingMode": "WaitForFirstConsumer",
+    } }))
+}
+
+/// The implied expectation about an object. `None` if it runs no pods of its own.
+fn expectation(object: &Object) -> Option<Value> {
+    let (kind, meta) = (object.kind(), object.meta());
+    let runs_pods = kind.is_workload() || kind == Kind::Pod;
+    if !runs_pods || meta.name.is_empty() || meta.controller().is_some() || object.to_json()["spec"]["suspend"] == true
+    {
+        return None;
+    }
+    let workload = format!("{}/{}/{}", kind.name().to_lowercase(), meta.namespace, meta.name);
+    Some(if kind == Kind::CronJob {
+        json!({ "atEnd": true, "jobs": { "workload": workload, "state": "failed", "atMost": 0 } })
+    } else if kind.is_finite() {
+        json!({ "atEnd": true, "jobs": { "workload": workload } })
+    } else {
+        json!({ "atEnd": true, "available": { "workload": workload } })
+    })
+}
