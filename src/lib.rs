@@ -13,7 +13,7 @@
 //! | --- | --- |
 //! | 10 | `main.rs`, [`cli`] |
 //! | 9 | [`validate`], [`regress`], [`minimize`], [`sizing`] |
-//! | 8 | [`sweep`] |
+//! | 8 | [`sweep`], [`import`] |
 //! | 7 | [`scenario`], [`report`] |
 //! | 6 | [`host`] |
 //! | 5 | [`engine`], [`compose`] |
@@ -47,6 +47,8 @@ pub mod controllers;
 pub mod docker;
 #[doc(hidden)]
 pub mod etcd;
+#[doc(hidden)]
+pub mod import;
 #[doc(hidden)]
 pub mod kubelet;
 #[doc(hidden)]

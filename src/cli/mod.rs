@@ -13,6 +13,7 @@ mod compose;
 mod describe;
 mod explain;
 mod get;
+mod import;
 mod instant;
 mod list;
 mod memory;
@@ -103,6 +104,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Verb {
     Run(run::Run),
+    Import(import::Import),
     Sweep(sweep::Sweep),
     Minimize(minimize::Minimize),
     Regress(regress::Regress),
@@ -150,6 +152,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
     };
     match arguments.verb {
         Verb::Run(verb) => verb.run(),
+        Verb::Import(verb) => verb.run(),
         Verb::Sweep(verb) => verb.run(),
         Verb::Minimize(verb) => verb.run(),
         Verb::Regress(verb) => verb.run(),

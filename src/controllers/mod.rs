@@ -99,6 +99,9 @@ pub struct Config {
     /// kube-controller-manager has no such setting.
     pub kinds: ServedKinds,
     pub version: KubernetesVersion,
+    /// The time of the dump, if the cluster is imported. The tolerations of earlier taints have
+    /// been running since these were added.
+    pub imported_at: Option<Time>,
     /// Where the metrics of autoscalers come from. Default: there are none.
     pub metrics: Arc<MetricSources>,
     /// Time that a driver takes to create a volume. Default 3 s. This and the next three defaults
@@ -133,6 +136,7 @@ impl Default for Config {
             gc_workers: 20,
             kinds: ServedKinds::default(),
             version: KubernetesVersion::default(),
+            imported_at: None,
             metrics: Arc::default(),
             volume_provision_time: Duration::from_secs(3),
             volume_delete_time: Duration::from_secs(1),
@@ -155,7 +159,7 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
         Adapter::boxed(endpoint_slice::EndpointSliceController::new(config.workers)),
         Adapter::boxed(node_lifecycle::NodeLifecycleController::new(shared, seed.stream("eviction loop"))),
         Adapter::boxed(node_lifecycle::NodeTaintController::default()),
-        Adapter::boxed(taint_eviction::TaintEvictionController::default()),
+        Adapter::boxed(taint_eviction::TaintEvictionController::new(config.imported_at)),
         Adapter::boxed(pod_gc::PodGarbageCollector::new(config.pod_gc_period, config.terminated_pod_gc_threshold)),
         Adapter::boxed(disruption::DisruptionController::new(&config.kinds)),
         Adapter::boxed(garbage_collector::GarbageCollector::new(config.gc_workers, config.kinds.clone())),

@@ -39,6 +39,8 @@ pub struct TaintEvictionController {
     /// Names of the nodes with NoExecute taints.
     tainted: BTreeSet<Name>,
     timers: Map<Key, Timer>,
+    /// See [`super::Config::imported_at`].
+    imported_at: Option<Time>,
 }
 
 /// When a pod is evicted (`at`), when the timer was set (`since`), and the number of failed
@@ -88,6 +90,10 @@ fn no_execute(node: &Node) -> impl Iterator<Item = &Taint> {
 }
 
 impl TaintEvictionController {
+    pub fn new(imported_at: Option<Time>) -> TaintEvictionController {
+        TaintEvictionController { imported_at, ..TaintEvictionController::default() }
+    }
+
     /// Sets, keeps or cancels the timer of a pod on a node (`processPodOnNode`).
     fn process(&mut self, now: Time, key: &Key, stored: &Stored, node: Option<&Node>, out: &mut Requests<Item>) {
         let Some(pod) = stored.object.as_pod() else { return };
@@ -101,7 +107,10 @@ impl TaintEvictionController {
             Stay::For(stay) => {
                 // A running timer is kept, even if the node has other taints by now.
                 if self.timers.get(key).is_none_or(|timer| timer.since + stay >= now + stay) {
-                    self.set_timer(key, now, now + stay, out);
+                    let added = no_execute(node).filter_map(|taint| taint.time_added).max();
+                    let since = added.map(|added| added.max(pod.meta.creation_timestamp.unwrap_or(added)));
+                    let since = since.filter(|since| Some(*since) < self.imported_at).unwrap_or(now);
+                    self.set_timer(key, now, since + stay, out);
                 }
             }
         }

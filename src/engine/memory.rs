@@ -44,7 +44,12 @@ const OPERATIONS_PER_SECOND_MAX: u64 = 200_000;
 /// Estimates the peak memory of a run of this plan, in bytes.
 pub fn estimate(plan: &Plan) -> u64 {
     let nodes = plan.nodes.len() as u64;
-    let all = plan.manifests().map(Object::pods).fold(0, u64::saturating_add);
+    // The pods of an imported workload are objects of the plan, too.
+    let all = plan
+        .manifests()
+        .filter(|object| object.meta().controller().is_none())
+        .map(Object::pods)
+        .fold(0, u64::saturating_add);
     let created = match plan.initial {
         super::plan::Initial::Empty => all,
         super::plan::Initial::Running => {

@@ -26,13 +26,14 @@ pub mod expectations;
 mod faults;
 #[doc(hidden)]
 pub mod host;
+#[doc(hidden)]
+pub mod imported;
 mod job_runs;
 #[doc(hidden)]
 pub mod memory;
 mod metrics;
 #[doc(hidden)]
 pub mod observer;
-#[doc(hidden)]
 pub mod plan;
 #[doc(hidden)]
 pub mod profile;

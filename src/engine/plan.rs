@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 pub use super::docker::DockerPlan;
 pub use super::faults::*;
+use super::imported::Imported;
 pub use super::service_level::quantile_name;
 use crate::base::random::Seed;
 use crate::base::{Duration, Name, Time};
@@ -61,6 +62,8 @@ pub struct Plan {
     /// The manifests, in the order in which they are applied.
     pub workload: Vec<Arc<Object>>,
     pub initial: Initial,
+    /// The state of a real cluster at the start. The workload is applied on top of it.
+    pub imported: Option<Imported>,
     /// The behaviour of containers, by the name of their workload or bare pod: `NAME` in all
     /// namespaces, or `NAMESPACE/NAME`. Others use `Behaviour::default()`.
     pub behaviours: BTreeMap<Name, Behaviour>,
@@ -144,7 +147,8 @@ impl Plan {
     pub fn begins(&self, process: Address) -> Time {
         let is_client =
             matches!(process, Address::Operator | Address::Traffic(_) | Address::EtcdClient(_) | Address::Etcdctl);
-        if is_client || self.initial == Initial::Running || self.starts.within == Duration::ZERO {
+        let is_running = self.initial == Initial::Running || self.imported.is_some();
+        if is_client || is_running || self.starts.within == Duration::ZERO {
             return self.start;
         }
         self.start
@@ -153,13 +157,14 @@ impl Plan {
                 .duration_between(Duration::ZERO, self.starts.within)
     }
 
-    /// All manifests: those of the workload and those that steps apply.
+    /// All manifests: imported objects, those of the workload and those that steps apply.
     pub fn manifests(&self) -> impl Iterator<Item = &Object> {
         let applied = self.steps.iter().filter_map(|step| match &step.action {
             Action::Apply(objects) => Some(objects),
             _ => None,
         });
-        self.workload.iter().chain(applied.flatten()).map(|object| &**object)
+        let imported = self.imported.iter().flat_map(|imported| &imported.objects);
+        imported.chain(&self.workload).chain(applied.flatten()).map(|object| &**object)
     }
 
     /// An empty plan: no cluster, and a duration of zero.
@@ -186,6 +191,7 @@ impl Plan {
             timings: Timings::default(),
             workload: Vec::new(),
             initial: Initial::Empty,
+            imported: None,
             behaviours: BTreeMap::new(),
             traffic: Vec::new(),
             metrics: BTreeMap::new(),

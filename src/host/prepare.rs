@@ -39,7 +39,7 @@ fn fix_cluster_ips(plan: &mut Plan) -> Vec<PodIp> {
     // Start at the end of 10.96.0.0/16, because the API server allocates from the beginning.
     let mut next = u32::from(std::net::Ipv4Addr::new(10, 96, 255, 254));
     let mut ip_of = |service: &Key, object: &mut Arc<Object>| -> Option<PodIp> {
-        if object.key() != *service {
+        if object.kind() != service.kind() || object.key() != *service {
             return None;
         }
         let Object::Service(found) = &**object else { return None };
@@ -53,7 +53,7 @@ fn fix_cluster_ips(plan: &mut Plan) -> Vec<PodIp> {
         *object = Arc::new(Object::Service(fixed));
         Some(ip)
     };
-    let Plan { workload, steps, traffic, .. } = plan;
+    let Plan { workload, steps, traffic, imported, .. } = plan;
     let applied = |step: &mut Step| match &mut step.action {
         Action::Apply(objects) => std::mem::take(objects),
         _ => Vec::new(),
@@ -62,7 +62,8 @@ fn fix_cluster_ips(plan: &mut Plan) -> Vec<PodIp> {
     let ips = traffic
         .iter()
         .map(|source| {
-            let mut objects = workload.iter_mut().chain(later.iter_mut().flatten());
+            let imported = imported.iter_mut().flat_map(|imported| &mut imported.objects);
+            let mut objects = imported.chain(workload.iter_mut()).chain(later.iter_mut().flatten());
             // Without a manifest, the service has no address, so all connections to it are refused.
             objects.find_map(|object| ip_of(&source.service, object)).unwrap_or(PodIp(0))
         })

@@ -136,13 +136,18 @@ impl Admitted {
         }
         missing?;
         self.check_place(pod, place)?;
+        self.add(pod);
+        Ok(())
+    }
+
+    /// Counts a pod as admitted, without checks.
+    pub fn add(&mut self, pod: &Pod) {
         self.pods += 1;
         self.host_ports.extend(pod.spec.host_ports());
-        for (resource, quantity) in requests {
+        for (resource, quantity) in pod.spec.requests() {
             let wanted = amount(&resource, &quantity);
             *self.requested.entry(resource).or_default() += wanted;
         }
-        Ok(())
     }
 
     /// How much of each resource is missing for the pod.

@@ -469,7 +469,14 @@ impl Heartbeat {
         status.allocatable.clone_from(&env.shape.allocatable);
         status.images = images();
         status.rest.default_to("nodeInfo", || NodeStatus::info(env.config.version));
-        set_conditions(&mut status.conditions, self.problem(env), env.pressure, env.now);
+        let (own, lasting) =
+            (env.pressure, env.config.imported_nodes.get(&env.shape.name).copied().unwrap_or_default());
+        let pressure = Pressure {
+            memory: own.memory || lasting.memory,
+            disk: own.disk || lasting.disk,
+            pid: own.pid || lasting.pid,
+        };
+        set_conditions(&mut status.conditions, self.problem(env), pressure, env.now);
         node
     }
 

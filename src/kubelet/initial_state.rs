@@ -69,15 +69,24 @@ impl RunningPod {
         self.worker.indexes().map(|index| self.worker.new_container(index, shape)).collect()
     }
 
+    /// The containers as the runtime lists them. Times that the pod's status lacks are `at`.
+    pub fn listed(&self, at: Time) -> Vec<ContainerInfo> {
+        let info = |index: u16| {
+            let record = &self.worker.containers[usize::from(index)];
+            let exit = Exit { code: 0, oom_killed: false, at: record.exit.map_or(at, |exit| exit.at) };
+            ContainerInfo {
+                container: self.worker.id(index),
+                started_at: record.started_at.or(Some(at)),
+                exit: self.worker.is_regular_init(index).then_some(exit),
+            }
+        };
+        self.worker.indexes().map(info).collect()
+    }
+
     /// The status that the kubelet reports once it has observed all containers as running and
     /// ready.
     pub fn status(mut self, ip: PodIp, at: Time) -> PodStatus {
-        let info = |index: u16| ContainerInfo {
-            container: self.worker.id(index),
-            started_at: Some(at),
-            exit: self.worker.is_regular_init(index).then_some(Exit { code: 0, oom_killed: false, at }),
-        };
-        let containers: Vec<ContainerInfo> = self.worker.indexes().map(info).collect();
+        let containers = self.listed(at);
         let sandbox = SandboxInfo { pod: self.worker.uid().clone(), identity: self.worker.identity(), ip };
         self.worker.admitted = true;
         self.worker.adopt(Some(&sandbox), &containers.iter().collect::<Vec<_>>());

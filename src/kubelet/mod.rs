@@ -73,6 +73,7 @@ pub use initial_state::{RunningPod, listed_images, node_lease, ready_node, run};
 use pod_lifecycle::STATUS_PASS;
 use pod_manager::PodManager;
 use runtime_health::RuntimeHealth;
+pub use static_pods::{MIRROR, is_mirror, static_pod};
 
 /// A timer that fires later than this was overdue because the process had been stopped. Our choice:
 /// a real host wakes its processes some milliseconds late.
@@ -123,6 +124,9 @@ pub struct Config {
     /// Whether pods wait for the ConfigMaps and Secrets that they refer to, as those of a real
     /// kubelet do. Otherwise all of them are assumed to exist. Default false.
     pub strict_references: bool,
+    /// The nodes of an imported cluster, with the pressure that each reported. It lasts, because
+    /// its cause is unknown.
+    pub imported_nodes: Arc<BTreeMap<Name, eviction::Pressure>>,
 }
 
 impl Default for Config {
@@ -147,6 +151,7 @@ impl Default for Config {
             node_sync_period: Duration::from_secs(1),
             version: KubernetesVersion::default(),
             strict_references: false,
+            imported_nodes: Arc::default(),
         }
     }
 }

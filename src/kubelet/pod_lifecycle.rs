@@ -32,7 +32,7 @@ impl PodWorker {
     /// Starts the pod's next operation if it has one, then reports its status if it has changed.
     pub fn sync(&mut self, shared: &mut Shared, env: &mut Env) {
         // A blocked sync loop starts nothing. It resumes with `catch_up`.
-        if self.stage == Stage::Sync && !env.runtime.sync_loop_blocked(env.now) {
+        if self.stage == Stage::Sync && !env.runtime.sync_loop_blocked(env.now) && !self.is_left_unhealthy() {
             if self.phase().is_terminal() {
                 self.finish(shared, env);
             } else {

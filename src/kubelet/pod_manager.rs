@@ -194,6 +194,12 @@ impl PodManager {
         if worker.is_api_terminal() || (nothing_runs && deleting) {
             worker.stage = if nothing_runs && !deleting { Stage::Terminated } else { Stage::Terminating };
             worker.grace_until = env.now;
+        } else if worker.is_left_unhealthy()
+            || (self.shared.first_start && !nothing_runs && env.config.imported_nodes.contains_key(&env.shape.name))
+        {
+            // The real kubelet has admitted the pod, perhaps when the node had other labels.
+            self.shared.admitted.add(worker.pod());
+            worker.admitted = true;
         } else {
             let node = env.session.cache().node(&env.shape.name);
             let is_shutting_down = env.runtime.is_shutting_down;

@@ -117,6 +117,9 @@ impl PodWorker {
     pub(super) fn status(&self, now: Time) -> PodStatus {
         let known = &self.pod().status;
         let mut status = known.clone();
+        if self.is_left_unhealthy() {
+            return status;
+        }
         // An admitted pod is not reported as finished before its containers have stopped. Otherwise
         // the scheduler would give its resources to another pod too early (k/k
         // `pkg/kubelet/status/status_manager.go`, mergePodStatus).

@@ -9,6 +9,7 @@ use super::static_pods::is_static;
 use super::volumes::PendingVolumes;
 use super::{NodeShape, oom};
 use crate::base::{Cause, Duration, Name, Revision, Time};
+use crate::objects::imported::UNHEALTHY;
 use crate::objects::pod::{PodIp, RestartPolicy};
 use crate::objects::{Container, ContainerState, Object, Pod, Stored, Uid};
 use crate::wire::container::{ContainerId, Exit, NewContainer, PodIdentity, ProbeKind};
@@ -366,6 +367,11 @@ impl PodWorker {
 
     pub fn is_running(&self, index: u16) -> bool {
         self.containers[usize::from(index)].state == State::Running
+    }
+
+    /// Whether the pod was unhealthy in an imported cluster, and stays as it is.
+    pub fn is_left_unhealthy(&self) -> bool {
+        self.stage == Stage::Sync && self.pod().meta.annotation(UNHEALTHY).is_some()
     }
 
     pub fn is_api_terminal(&self) -> bool {

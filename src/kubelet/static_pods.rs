@@ -10,8 +10,9 @@ use std::sync::Arc;
 use super::pod_manager::PodManager;
 use super::{Env, Token};
 use crate::base::{Cause, Duration, Name, Revision, Time, stable_hash};
+use crate::objects::imported::UNHEALTHY;
 use crate::objects::scheduling::TolerationOperator;
-use crate::objects::{Key, Kind, Meta, Object, OwnerReference, Pod, Stored, TaintEffect, Toleration, Uid};
+use crate::objects::{Key, Kind, Meta, Object, OwnerReference, Pod, PodStatus, Stored, TaintEffect, Toleration, Uid};
 use crate::wire::ApiError;
 use crate::wire::api::{DeleteOptions, Part, Patch, Reason, Verb};
 use crate::wire::container::{ContainerInfo, SandboxInfo};
@@ -23,7 +24,7 @@ const HASH: &str = "kubernetes.io/config.hash";
 /// When the kubelet first read the manifest.
 const SEEN: &str = "kubernetes.io/config.seen";
 /// On mirror pods: the hash of the static pod's manifest.
-const MIRROR: &str = "kubernetes.io/config.mirror";
+pub const MIRROR: &str = "kubernetes.io/config.mirror";
 /// Back-off after a failed request about a mirror pod. Upstream tries again with the pod's next
 /// sync.
 const RETRY: Duration = Duration::from_secs(10);
@@ -34,12 +35,15 @@ pub(super) fn is_static(pod: &Pod) -> bool {
 }
 
 /// Whether the pod only shows the state of a static pod.
-pub(super) fn is_mirror(pod: &Pod) -> bool {
+pub fn is_mirror(pod: &Pod) -> bool {
     pod.meta.annotation(MIRROR).is_some()
 }
 
 /// The pod that a manifest becomes on this node. Its name ends in that of the node.
-fn static_pod(manifest: &Pod, node: &Name, now: Time) -> Pod {
+pub fn static_pod(manifest: &Pod, node: &Name, now: Time) -> Pod {
+    if is_mirror(manifest) {
+        return behind_mirror(manifest, node, now);
+    }
     let mut pod = manifest.clone();
     let hash = stable_hash(&(node, manifest));
     let hash = Name::from(format!("{:016x}{hash:016x}", stable_hash(&hash)));
@@ -57,6 +61,21 @@ fn static_pod(manifest: &Pod, node: &Name, now: Time) -> Pod {
     pod.node = Some(node.clone());
     pod.status.qos_class = pod.spec.qos_class().into();
     pod
+}
+
+/// The static pod that an imported mirror pod shows. A node that replaces the mirror's node starts
+/// the same manifest anew.
+fn behind_mirror(mirror: &Pod, node: &Name, now: Time) -> Pod {
+    let mut pod = mirror.clone();
+    pod.meta.owner_references.clear();
+    pod.meta.annotations.update(|annotations| {
+        pod.meta.uid = annotations.remove(MIRROR).unwrap_or_default();
+        annotations.insert(SOURCE.into(), "file".into());
+    });
+    let Some(other) = mirror.node.as_ref().filter(|other| *other != node) else { return pod };
+    pod.meta.name = mirror.meta.name.trim_end_matches(&format!("-{other}")).into();
+    pod.meta.annotations.update(|annotations| drop(annotations.remove(UNHEALTHY)));
+    static_pod(&Pod { status: PodStatus::default(), ..pod }, node, now)
 }
 
 /// The mirror pod of a static pod. Its owner is the node, so that both are deleted together.

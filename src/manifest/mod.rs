@@ -14,6 +14,7 @@ mod check;
 mod error;
 mod json;
 mod kinds;
+pub mod lenient;
 mod objects;
 mod path;
 mod prune;
@@ -29,10 +30,12 @@ pub use path::{Path, Step, indexed, parse_path, set};
 pub use prune::Pruned;
 pub use text::text;
 pub use tree::{Entry, Node, Place, Value};
-pub use yaml::{Document, Tagged};
+pub use yaml::{Document, Tagged, parse_quickly};
 
 /// Maximum size of a file: 64 MiB.
 pub const MAX_BYTES: usize = 64 << 20;
+/// Maximum size of a scenario with an imported cluster: 1 GiB.
+const MAX_IMPORTED_BYTES: usize = 1 << 30;
 /// Maximum depth of nested values.
 pub const MAX_DEPTH: usize = 64;
 /// Maximum number of values in a file, after the expansion of YAML aliases.
@@ -108,9 +111,18 @@ pub fn parse_compose(file: &str, bytes: &[u8], errors: &mut Errors) -> Result<Ve
     yaml::parse_compose(file, &text(file, bytes)?, errors)
 }
 
+/// The size limit of a file that begins with these bytes.
+pub fn max_bytes(beginning: &[u8]) -> usize {
+    let has = |field: &[u8]| beginning.windows(field.len()).take(4 << 20).any(|found| found == field);
+    if has(b"\nimported:") || has(b"\"imported\":") { MAX_IMPORTED_BYTES } else { MAX_BYTES }
+}
+
 fn check_size(file: &str, bytes: &[u8]) -> Result<(), InputError> {
-    if bytes.len() > MAX_BYTES {
-        let message = format!("the file has {} bytes; the limit is {MAX_BYTES} (64 MiB)", bytes.len());
+    if bytes.len() > MAX_BYTES
+        && let limit = max_bytes(bytes)
+        && bytes.len() > limit
+    {
+        let message = format!("the file has {} bytes; the limit is {limit} ({} MiB)", bytes.len(), limit >> 20);
         return Err(InputError::new(file, None, "", message));
     }
     Ok(())

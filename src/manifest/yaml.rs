@@ -22,6 +22,49 @@ pub fn parse_compose<'a>(file: &'a str, text: &'a str, errors: &'a mut Errors) -
     Reader::new(file, text, errors, Some(Vec::new())).documents()
 }
 
+/// Parses one document without positions, which is several times faster. `None` if it has an error,
+/// an alias or a tag: [`parse`] deals with those.
+pub fn parse_quickly(text: &str) -> Option<serde_json::Value> {
+    use serde_json::Value as Json;
+    // The open lists and maps, each with the key that waits for its value.
+    let mut open: Vec<(Json, Option<String>)> = Vec::new();
+    let mut root = Json::Null;
+    for event in Parser::new_from_str(text) {
+        let value = match event.ok()?.0 {
+            Event::Scalar(text, style, _, None) => match open.last_mut() {
+                Some((Json::Object(_), key @ None)) => {
+                    *key = Some(text.into_owned());
+                    continue;
+                }
+                _ if style != ScalarStyle::Plain => Json::String(text.into_owned()),
+                _ => match plain(&text) {
+                    Value::String(text) => Json::String(text),
+                    value => Node { value, place: None }.to_json(),
+                },
+            },
+            Event::SequenceStart(..) if open.len() < MAX_DEPTH => {
+                open.push((Json::Array(Vec::new()), None));
+                continue;
+            }
+            Event::MappingStart(..) if open.len() < MAX_DEPTH => {
+                open.push((Json::Object(serde_json::Map::new()), None));
+                continue;
+            }
+            Event::SequenceEnd | Event::MappingEnd => open.pop()?.0,
+            Event::Scalar(..) | Event::Alias(_) | Event::SequenceStart(..) | Event::MappingStart(..) => return None,
+            Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentStart(_) | Event::DocumentEnd => {
+                continue;
+            }
+        };
+        match open.last_mut() {
+            Some((Json::Array(items), _)) => items.push(value),
+            Some((Json::Object(fields), key)) => drop(fields.insert(key.take()?, value)),
+            _ => root = value,
+        }
+    }
+    Some(root)
+}
+
 /// A document of a Compose file.
 #[derive(Clone, Debug)]
 pub struct Document {

@@ -16,11 +16,14 @@
 //!
 //! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
 
+mod past;
 mod pause;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
+
+pub use past::Past;
 
 use super::consumption::Consumption;
 use super::distribution::Distribution;
@@ -474,13 +477,15 @@ impl ContainerEngine {
         pod: &Uid,
         identity: &PodIdentity,
         containers: &[NewContainer],
+        past: Option<&Past>,
         workloads: &mut Workloads,
     ) -> Option<PodIp> {
-        let ip = self.addresses.take(&self.by_ip)?;
+        let ip = past.and_then(|past| past.ip).or_else(|| self.addresses.take(&self.by_ip))?;
         self.add_sandbox(pod.clone(), identity.clone(), ip);
         for (index, from) in containers.iter().enumerate() {
             let NewContainer { name, image, init, .. } = from;
-            let id = ContainerId { pod: pod.clone(), index: index as u16, attempt: 0 };
+            let attempt = past.map_or(0, |past| past.containers[index].container.attempt);
+            let id = ContainerId { pod: pod.clone(), index: index as u16, attempt };
             self.images.entry(image.clone()).or_insert(0);
             let mut container = Container::new(from, Cause::NONE);
             if *init {
@@ -497,6 +502,9 @@ impl ContainerEngine {
                 let process = self.containers.get_mut(&id).and_then(|container| container.process.as_mut());
                 process.expect("just begun").ready_at = at;
             }
+        }
+        if let Some(past) = past {
+            self.backdate(past);
         }
         Some(ip)
     }

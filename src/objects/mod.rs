@@ -13,6 +13,7 @@
 
 pub mod condition;
 pub mod disruption;
+pub mod imported;
 pub mod int_or_string;
 pub mod key;
 pub mod kinds;

@@ -20,6 +20,7 @@ pub use super::file_traffic::*;
 use super::timings::Timings;
 use super::units::{Amount, Bandwidth, Bytes, Instant, Probability, Span};
 use crate::base::KubernetesVersion;
+use crate::engine::imported::Knowledge;
 
 /// A scenario: a cluster, its workload, what happens to it, and what is expected of it.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
@@ -50,6 +51,10 @@ pub struct Scenario {
     /// a `trace` is placed by the scheduler alone.
     #[serde(default)]
     pub cluster: Option<Cluster>,
+    /// The nodes and objects of a real cluster, written by `sim import`. The run starts with them,
+    /// and `workload` is applied on top.
+    #[serde(default)]
+    pub imported: Option<Imported>,
     /// A Docker host without Kubernetes, instead of a cluster.
     #[serde(default)]
     pub docker: Option<DockerHost>,
@@ -100,6 +105,17 @@ pub struct Scenario {
     /// `--set` gives it. Default: the latencies under `cluster`.
     #[serde(default)]
     pub profile: Option<String>,
+}
+
+/// The state of a real cluster.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Imported {
+    /// What the dump shows besides the objects, and what it leaves unknown.
+    #[serde(default)]
+    pub knowledge: Knowledge,
+    /// The objects with their UIDs and statuses, each as JSON text.
+    pub objects: Vec<String>,
 }
 
 fn one() -> u64 {

@@ -168,12 +168,17 @@ fn read_file(shown: &str, path: &FilePath) -> Result<Vec<u8>, InputError> {
         return cannot("it is a folder");
     } else if !kind.is_file() && !handed_over {
         return cannot("it is a pipe or a device, not a file");
-    } else if kind.len() > manifest::MAX_BYTES as u64 {
-        return cannot(&format!("it has {} bytes; the limit is {} (64 MiB)", kind.len(), manifest::MAX_BYTES));
     }
     let file = std::fs::File::open(path).map_err(fail)?;
     let mut text = Vec::new();
-    file.take(manifest::MAX_BYTES as u64 + 1).read_to_end(&mut text).map_err(fail)?;
+    (&file).take(manifest::MAX_BYTES as u64 + 1).read_to_end(&mut text).map_err(fail)?;
+    if text.len() > manifest::MAX_BYTES {
+        let limit = manifest::max_bytes(&text);
+        if kind.len() > limit as u64 {
+            return cannot(&format!("it has {} bytes; the limit is {limit} ({} MiB)", kind.len(), limit >> 20));
+        }
+        file.take((limit - manifest::MAX_BYTES) as u64).read_to_end(&mut text).map_err(fail)?;
+    }
     Ok(text)
 }
 

@@ -47,7 +47,7 @@ pub use filters::Rejection;
 pub use nodes::{NodeInfo, NodeTable, Slot};
 pub use place::place_all;
 pub use placement::{Part, PlacementPolicy, demand_of_spec};
-pub use pods::{Amounts, PodInfo};
+pub use pods::{Amounts, PodInfo, normalized_image};
 pub use preemption::{Candidate, CandidateLimits, Nomination, Preemption};
 pub use profile::{Arguments, DEFAULT_SCHEDULER, FILTERS, Profile, ProfileConfig, Profiles, SCORES};
 pub use queue::{ClusterEvent, Delays, QueuedPod, SchedulingQueue};

@@ -289,6 +289,7 @@ impl Setting {
         };
         let faults: Vec<FaultPlan> = self.faults.iter().map(fault).collect();
         let plan = Plan {
+            imported: None,
             heartbeats: Default::default(),
             name: "engine".into(),
             description: Name::default(),

@@ -15,6 +15,7 @@ mod explain;
 mod faults;
 mod fidelity;
 mod heartbeats;
+mod import;
 mod incidents;
 mod inputs;
 mod kubectl;

@@ -10,7 +10,7 @@
 //! Not modelled: the label `pod-template-generation`.
 
 mod decision;
-mod eligibility;
+pub mod eligibility;
 #[cfg(test)]
 mod tests;
 

@@ -21,6 +21,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 
+pub use revision::{TEMPLATE_HASH_LABEL, equal_but_for_hash};
 use std::sync::Arc;
 
 use super::ownership::{self, Orphans, living_owner, owner_of};

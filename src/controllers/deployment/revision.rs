@@ -17,7 +17,7 @@ use crate::objects::{
 use crate::wire::api::{Part, Verb};
 
 pub(super) const REVISION: &str = Deployment::REVISION;
-pub(super) const TEMPLATE_HASH_LABEL: &str = "pod-template-hash";
+pub const TEMPLATE_HASH_LABEL: &str = "pod-template-hash";
 /// Annotations that are not copied from a Deployment to its ReplicaSets.
 const NOT_COPIED: [&str; 6] = [
     "kubectl.kubernetes.io/last-applied-configuration",
@@ -50,7 +50,7 @@ pub(super) fn age(meta: &Meta) -> (Option<Time>, &Name) {
 }
 
 /// Whether two templates are equal, apart from the `pod-template-hash` label.
-fn equal_but_for_hash(a: &PodTemplate, b: &PodTemplate) -> bool {
+pub fn equal_but_for_hash(a: &PodTemplate, b: &PodTemplate) -> bool {
     let labels = |template: &PodTemplate| {
         let mut labels = template.meta.labels.iter().filter(|(key, _)| **key != *TEMPLATE_HASH_LABEL).peekable();
         std::iter::from_fn(move || labels.next().map(|(key, value)| (key.clone(), value.clone()))).collect::<Vec<_>>()

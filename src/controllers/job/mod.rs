@@ -30,7 +30,8 @@ use std::sync::Arc;
 use serde_json::json;
 
 use self::decision::{Decision, Memory, decide};
-use self::pods::{FINALIZER, is_tracked};
+pub use self::pods::FINALIZER;
+use self::pods::is_tracked;
 use super::expectations::Expectations;
 use super::ownership::{living_owner, owner_of};
 use super::{Answers, Controller, Items, Requests, SyncResult};

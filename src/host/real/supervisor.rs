@@ -100,6 +100,9 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.initial == Initial::Running {
         why.push("\"initial\": \"running\" can only be simulated: a real cluster starts empty".to_owned());
     }
+    if plan.imported.is_some() {
+        why.push("an imported cluster can only be simulated".to_owned());
+    }
     if plan.study.is_some() {
         why.push("a trace without a cluster can only be simulated".to_owned());
     } else if plan.docker.is_some() {

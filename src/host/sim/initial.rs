@@ -376,37 +376,46 @@ impl Start<'_> {
             .chain(dependents)
             .chain(of_volumes)
             .chain(pods.into_iter().map(|(pod, _)| pod.into()));
-        let mut kvs = Vec::with_capacity(count);
-        let mut all = Vec::with_capacity(count);
-        // A store begins at revision 1.
-        let mut revision = Revision(1);
-        let pair = |key: Arc<str>, value: Value, revision: Revision| KeyValue {
-            key,
-            value,
-            create_revision: revision,
-            mod_revision: revision,
-            version: 1,
-            lease: LeaseId::default(),
-            cause: Cause::NONE,
-        };
-        for object in objects {
-            revision.0 += 1;
-            let key = object.key();
-            if let Some(address) = Creator::address_key(&object) {
-                kvs.push(pair(address.as_str().into(), Value::bytes(key.path().as_bytes()), revision));
-            }
-            let object = Arc::new(object);
-            kvs.push(pair(key.path().clone(), Value::object(object.clone()), revision));
-            all.push(Stored { key, revision, cause: Cause::NONE, object });
-        }
-        kvs.sort_by(|one, other| one.key.cmp(&other.key));
-        let snapshot = StoreSnapshot { revision, compacted: revision, kvs, ..StoreSnapshot::default() };
-        let records = EtcdMember::boot_records(snapshot, Term(1), Configuration::of(plan.first_members()));
-        for member in plan.first_members() {
-            host.preload_disk(Address::Etcd(member), records.clone());
-        }
-        all
+        store(plan, objects.map(Arc::new), count, host)
     }
+}
+
+/// Writes `count` objects to the disks of the etcd members, and returns them with their revisions.
+pub(super) fn store(
+    plan: &Plan,
+    objects: impl Iterator<Item = Arc<Object>>,
+    count: usize,
+    host: &mut SimHost,
+) -> Vec<Stored> {
+    let mut kvs = Vec::with_capacity(count);
+    let mut all = Vec::with_capacity(count);
+    // A store begins at revision 1.
+    let mut revision = Revision(1);
+    let pair = |key: Arc<str>, value: Value, revision: Revision| KeyValue {
+        key,
+        value,
+        create_revision: revision,
+        mod_revision: revision,
+        version: 1,
+        lease: LeaseId::default(),
+        cause: Cause::NONE,
+    };
+    for object in objects {
+        revision.0 += 1;
+        let key = object.key();
+        if let Some(address) = Creator::address_key(&object) {
+            kvs.push(pair(address.as_str().into(), Value::bytes(key.path().as_bytes()), revision));
+        }
+        kvs.push(pair(key.path().clone(), Value::object(object.clone()), revision));
+        all.push(Stored { key, revision, cause: Cause::NONE, object });
+    }
+    kvs.sort_by(|one, other| one.key.cmp(&other.key));
+    let snapshot = StoreSnapshot { revision, compacted: revision, kvs, ..StoreSnapshot::default() };
+    let records = EtcdMember::boot_records(snapshot, Term(1), Configuration::of(plan.first_members()));
+    for member in plan.first_members() {
+        host.preload_disk(Address::Etcd(member), records.clone());
+    }
+    all
 }
 
 /// Binds a pod to a node and starts it there.
@@ -416,12 +425,12 @@ fn run(pod: &mut Pod, node: &NodePlan, at: Time, host: &mut SimHost) {
     let seen = kubelet::run(stored(pod.clone().into()), at);
     let (engine, workloads) = host.place(node.machine);
     let containers = seen.containers(&node.shape);
-    if let Some(ip) = engine.place(at, &pod.meta.uid, &seen.identity(), &containers, workloads) {
+    if let Some(ip) = engine.place(at, &pod.meta.uid, &seen.identity(), &containers, None, workloads) {
         pod.status = seen.status(ip, at);
     }
 }
 
 /// Adds a key for functions that need one. The revision is not known yet.
-fn stored(object: Object) -> Stored {
+pub(super) fn stored(object: Object) -> Stored {
     Stored::new(Revision::ZERO, Cause::NONE, Arc::new(object))
 }

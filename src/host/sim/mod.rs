@@ -9,6 +9,7 @@
 mod connections;
 mod damaged_records;
 pub(super) mod holds;
+mod imported;
 mod initial;
 mod lifecycle;
 mod machines;
@@ -93,6 +94,8 @@ pub struct SimHost {
     pub(super) runtimes: Map<MachineId, ContainerEngine>,
     /// The machine of each block of pod addresses.
     blocks: Vec<MachineId>,
+    /// The machines of imported pods. Their addresses are not from the blocks of their machines.
+    imported_addresses: Map<PodIp, MachineId>,
     pub(super) registry: Registry,
     /// When the registry will be woken. [`Time::NEVER`] if no wake-up is queued.
     registry_armed: Time,
@@ -182,6 +185,7 @@ impl SimHost {
                 plan.machines.iter().map(|machine| machine.bandwidth).collect(),
                 seed.stream("registry"),
             ),
+            imported_addresses: Map::default(),
             registry_armed: Time::NEVER,
             shared_runtime: SharedDaemon::new(plan.runtime.sharing.as_deref().cloned().unwrap_or_default()),
             shared_runtime_armed: Time::NEVER,

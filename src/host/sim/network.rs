@@ -168,7 +168,7 @@ impl SimHost {
     }
 
     fn pod(&self, ip: PodIp) -> Option<(Address, MachineId)> {
-        let machine = self.blocks.get(block_of(ip)? as usize)?;
+        let machine = self.imported_addresses.get(&ip).or_else(|| self.blocks.get(block_of(ip)? as usize))?;
         Some((Address::Pod(ip), *machine))
     }
 

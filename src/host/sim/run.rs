@@ -47,9 +47,10 @@ impl Run {
         cluster.keep_databases();
         let places = cluster.places(outside);
         let mut host = SimHost::new(plan.clone(), &places);
-        let preloaded = match plan.initial {
-            Initial::Empty => Vec::new(),
-            Initial::Running => super::initial::preload(&plan, &mut host),
+        let preloaded = match (&plan.imported, plan.initial) {
+            (Some(imported), _) => super::imported::preload(&plan, imported, &mut host),
+            (None, Initial::Empty) => Vec::new(),
+            (None, Initial::Running) => super::initial::preload(&plan, &mut host),
         };
         let starts: Vec<_> = places.iter().map(|(address, _)| (*address, plan.begins(*address))).collect();
         let faults = plan.faults.clone();

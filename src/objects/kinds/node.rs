@@ -98,6 +98,9 @@ pub mod labels {
     pub const HOSTNAME: &str = "kubernetes.io/hostname";
     pub const ZONE: &str = "topology.kubernetes.io/zone";
     pub const REGION: &str = "topology.kubernetes.io/region";
+    /// The labels for zone and region before Kubernetes 1.17.
+    pub const OLD_ZONE: &str = "failure-domain.beta.kubernetes.io/zone";
+    pub const OLD_REGION: &str = "failure-domain.beta.kubernetes.io/region";
     /// What the kubelet of a Linux machine sets, unless the labels of the node say something else.
     /// Old manifests select nodes by the `beta` labels.
     pub const PLATFORM: [(&str, &str); 4] = [

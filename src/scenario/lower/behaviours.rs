@@ -52,8 +52,13 @@ impl Lowering<'_> {
     /// For each container of a workload: whether it is an init container that runs to completion.
     fn containers_of(&self, name: &str) -> BTreeMap<String, bool> {
         let mut known = BTreeMap::new();
-        let name = Reference::parse(name).map_or(name, |reference| reference.name);
-        for object in self.objects.iter().filter(|(key, _)| key.name() == name).map(|(_, object)| object) {
+        let (name, namespace) =
+            Reference::parse(name).map_or((name, None), |reference| (reference.name, reference.namespace));
+        let keys = match namespace {
+            Some(_) => self.named(name, namespace, &super::workload::workloads_and_pods()),
+            None => self.objects.keys().filter(|key| key.name() == name).cloned().collect(),
+        };
+        for object in keys.iter().map(|key| &self.objects[key]) {
             let Some(spec) = object.pod_spec() else { continue };
             known.extend(spec.containers.iter().map(|container| (container.name.to_string(), false)));
             let initial = spec.init_containers.iter();
@@ -193,9 +198,15 @@ impl Lowering<'_> {
     /// Otherwise such Jobs would never end.
     pub fn jobs(&mut self, behaviours: &mut BTreeMap<Name, plan::Behaviour>) {
         let jobs = self.objects.keys().filter(|key| key.kind().is_finite());
-        let jobs: Vec<(Name, Name)> = jobs.map(|key| (Name::new(key.name()), of_one(key))).collect();
+        let is_imported = |key: &crate::objects::Key| key.kind() == crate::objects::Kind::Job && self.is_imported(key);
+        let jobs: Vec<(Name, Name, bool)> =
+            jobs.map(|key| (Name::new(key.name()), of_one(key), is_imported(key))).collect();
         let (mut without, mut endless) = (Vec::new(), Vec::new());
-        for (name, in_namespace) in jobs {
+        for (name, in_namespace, is_imported) in jobs {
+            // An imported Job without an entry has finished. One with an entry runs on.
+            if is_imported && !behaviours.contains_key(&in_namespace) {
+                continue;
+            }
             let is_shared = !behaviours.contains_key(&in_namespace) && behaviours.contains_key(&name);
             let key = if is_shared { name.clone() } else { in_namespace };
             let behaviour = behaviours.entry(key).or_insert_with(|| {
@@ -206,7 +217,7 @@ impl Lowering<'_> {
             behaviour.stop_code = TERMINATED;
             behaviour.containers.values_mut().for_each(|container| container.stop_code = TERMINATED);
             let all = behaviour.containers.values().chain([&*behaviour]);
-            if all.into_iter().all(|one| one.exits_after.is_none() && one.failures.is_none()) {
+            if !is_imported && all.into_iter().all(|one| one.exits_after.is_none() && one.failures.is_none()) {
                 endless.push(name);
             }
         }

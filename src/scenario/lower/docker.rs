@@ -73,6 +73,7 @@ impl Lowering<'_> {
             ("policy", scenario.policy.is_some()),
             ("workload", !scenario.workload.is_empty()),
             ("workloadAt", scenario.workload_at.is_some()),
+            ("imported", scenario.imported.is_some()),
             ("initial", scenario.initial == file::Initial::Running),
             ("behaviours", !scenario.behaviours.is_empty()),
             ("metrics", !scenario.metrics.is_empty()),

@@ -46,6 +46,7 @@ impl Lowering<'_> {
         for mut found in
             [self.idle_selectors(), self.missing_targets(), self.missing_ports(), unfit, unbound, self.odd_amounts()]
         {
+            found.retain(|doubt| !self.is_imported(&doubt.key));
             let more = found.len().saturating_sub(MOST);
             found.truncate(MOST);
             for Doubt { key, concern, message } in found {

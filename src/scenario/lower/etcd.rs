@@ -360,6 +360,7 @@ impl Lowering<'_> {
             ("policy", scenario.policy.is_some()),
             ("workloadAt", scenario.workload_at.is_some()),
             ("traffic", !scenario.traffic.is_empty()),
+            ("imported", scenario.imported.is_some()),
             ("initial", scenario.initial == file::Initial::Running),
         ];
         for (field, _) in needs.into_iter().filter(|(_, given)| *given) {

@@ -12,6 +12,7 @@ mod expectation_words;
 mod expectations;
 pub(super) mod faults;
 mod idle;
+mod imported;
 mod kubelet;
 mod policy;
 mod profile;
@@ -82,7 +83,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         etcd_steps: Vec::new(),
         etcd_clients_recorded: Vec::new(),
         written_out: None,
-        has_trace_nodes: false,
+        has_other_nodes: false,
     };
     let plan = match (&scenario.docker, &scenario.cluster, &scenario.trace) {
         (Some(host), ..) => {
@@ -157,15 +158,16 @@ pub struct Lowering<'a> {
     /// `resolved`, with random faults replaced by those that were drawn; `None` if no fault is
     /// random.
     written_out: Option<Node>,
-    /// Whether the trace has nodes.
-    has_trace_nodes: bool,
+    /// Whether a trace or an imported cluster has nodes.
+    has_other_nodes: bool,
 }
 
 impl Lowering<'_> {
     fn scenario(&mut self, scenario: &Scenario, cluster: &file::Cluster) -> Plan {
         self.name(scenario);
         self.frame(scenario);
-        self.has_trace_nodes = scenario.trace.as_ref().is_some_and(|trace| trace.nodes.is_some());
+        self.has_other_nodes =
+            scenario.trace.as_ref().is_some_and(|trace| trace.nodes.is_some()) || scenario.imported.is_some();
         let mut parts = self.cluster(cluster);
         let mut timings = cluster.timings.lower();
         let release = cluster.kubernetes_version.0;
@@ -178,6 +180,7 @@ impl Lowering<'_> {
         if timings.scheduler.leader == by_timings {
             self.leader_timings(&by_timings, "cluster.timings.scheduler");
         }
+        let imported = scenario.imported.as_ref().map(|written| self.imported(written, &parts, &mut timings));
         let mut workload = self.workload(scenario);
         // Lower steps before everything that may refer to the objects that they apply.
         let mut steps = self.steps(&scenario.steps);
@@ -208,6 +211,7 @@ impl Lowering<'_> {
         timings.scheduler.policy = scenario.policy.as_ref().map(|written| self.placement_policy(written, cluster));
         let initial = match scenario.initial {
             file::Initial::Empty => plan::Initial::Empty,
+            file::Initial::Running if imported.is_some() => plan::Initial::Empty,
             file::Initial::Running => plan::Initial::Running,
         };
         if let Some(at) = scenario.workload_at {
@@ -253,6 +257,7 @@ impl Lowering<'_> {
             timings,
             workload,
             initial,
+            imported,
             behaviours,
             traffic,
             metrics,

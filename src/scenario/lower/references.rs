@@ -47,7 +47,7 @@ impl Lowering<'_> {
     }
 
     /// The objects of this name. Without a namespace: those in "default", or else all.
-    fn named(&self, name: &str, namespace: Option<&str>, kinds: &[Kind]) -> Vec<Key> {
+    pub fn named(&self, name: &str, namespace: Option<&str>, kinds: &[Kind]) -> Vec<Key> {
         let in_namespace = |namespace: &str| -> Vec<Key> {
             let keys = kinds.iter().map(|kind| Key::new(*kind, namespace, name));
             keys.filter(|key| self.objects.contains_key(key)).collect()

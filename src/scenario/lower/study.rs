@@ -48,6 +48,7 @@ impl Lowering<'_> {
             ("duration", scenario.duration.is_some()),
             ("workload", !scenario.workload.is_empty()),
             ("workloadAt", scenario.workload_at.is_some()),
+            ("imported", scenario.imported.is_some()),
             ("initial", scenario.initial == file::Initial::Running),
             ("behaviours", !scenario.behaviours.is_empty()),
             ("traffic", !scenario.traffic.is_empty()),

@@ -154,6 +154,10 @@ impl Lowering<'_> {
     fn forbidden_changes(&self, object: &Object) -> Vec<Violation> {
         let meta = object.meta();
         let Some(first) = self.objects.get(&object.key()).filter(|_| !meta.name.is_empty()) else { return Vec::new() };
+        // The API server judges changes of imported objects during the run.
+        if self.is_imported(&object.key()) {
+            return Vec::new();
+        }
         // After a deletion, the object is created anew.
         if [&meta.name, &meta.namespace].iter().any(|name| self.deleted_names.contains(name.as_str())) {
             return Vec::new();
@@ -202,7 +206,7 @@ impl Lowering<'_> {
     /// The reason why an object cannot be applied at this point; `None` if it can.
     fn misplaced(&self, object: &Object, again: bool) -> Option<String> {
         let key = object.key();
-        let is_twice = !again && !key.name().is_empty() && self.objects.contains_key(&key);
+        let is_twice = !again && !key.name().is_empty() && self.objects.contains_key(&key) && !self.is_imported(&key);
         is_twice.then(|| format!("{key} is applied twice"))
     }
 

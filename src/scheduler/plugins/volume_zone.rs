@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
 use crate::base::Name;
-use crate::objects::node::labels::{REGION, ZONE};
+use crate::objects::node::labels::{OLD_REGION, OLD_ZONE, REGION, ZONE};
 use crate::objects::{Object, PersistentVolume};
 use crate::scheduler::nodes::NodeInfo;
 use crate::scheduler::queue::ClusterEvent;
@@ -17,8 +17,6 @@ type Topology = (&'static str, BTreeSet<Name>);
 
 struct State(Vec<Topology>);
 
-const OLD_ZONE: &str = "failure-domain.beta.kubernetes.io/zone";
-const OLD_REGION: &str = "failure-domain.beta.kubernetes.io/region";
 const LABELS: [&str; 4] = [OLD_ZONE, OLD_REGION, ZONE, REGION];
 
 /// The zones and regions of a volume. Several zones are separated by `__`

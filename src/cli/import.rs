@@ -1,0 +1,93 @@
+//! `sim import`: turns a dump of a real cluster into a scenario.
+
+use std::fs;
+use std::path::Path;
+
+use clap::Args;
+
+use super::{Outcome, print_errors, print_out, print_unchanged, saved};
+use crate::base::text::printable;
+use crate::import::{self, Options};
+use crate::report::ReportError;
+use crate::report::files::write_whole;
+use crate::scenario::InputError;
+
+/// Turn a dump of a real cluster into a scenario.
+///
+/// The scenario starts with everything running where it runs. The values of Secrets, ConfigMaps and
+/// environment variables are left out.
+#[derive(Args)]
+#[command(after_help = help())]
+pub struct Import {
+    /// Files, folders or archives of one cluster, or - for standard input: the output of kubectl
+    /// get (YAML or JSON), kubectl cluster-info dump and kubectl top, a support bundle,
+    /// must-gather, an Insights archive or a Velero backup.
+    #[arg(required = true, value_name = "DUMP")]
+    dumps: Vec<String>,
+    /// The scenario to write, or - for standard output. Without it, only the summary is printed.
+    #[arg(long, short, value_name = "FILE", alias = "output")]
+    out: Option<String>,
+    /// Every kind was exported: if the dump has no objects of a kind, the cluster has none.
+    #[arg(long)]
+    complete: bool,
+    /// Replace names, labels and images by invented ones.
+    #[arg(long)]
+    mask: bool,
+    /// Name every object in the summary and in warnings, not only the first few.
+    #[arg(long, short)]
+    verbose: bool,
+}
+
+fn help() -> String {
+    format!(
+        "Export every kind that matters (\"kubectl get all\" has no nodes and no budgets), then import it:\n  {}\n  \
+         sim import dump.yaml --complete -o cluster.yaml\n\n\
+         Exit status: 0 the dump was imported; 2 it can't be read, is truncated or has no nodes; 3 the file can't be written.",
+        import::export_command()
+    )
+}
+
+impl Import {
+    pub fn run(self) -> Outcome {
+        let file = self.out.as_deref().filter(|out| *out != "-");
+        if let Some(file) = file
+            && let Ok(target) = fs::canonicalize(file)
+            && self.dumps.iter().any(|dump| fs::canonicalize(dump).is_ok_and(|dump| dump == target))
+        {
+            let error = InputError::new(file, None, "", "the scenario would overwrite the dump".to_owned());
+            return print_errors(&[error.expecting("another file after -o")]);
+        }
+        let options =
+            Options { complete: self.complete, mask: self.mask, name: file.map(str::to_owned), verbose: self.verbose };
+        let cluster = match import::dumps(&self.dumps, &options) {
+            Ok(cluster) => cluster,
+            Err(errors) => return print_errors(&errors),
+        };
+        if let Some(file) = file
+            && let Err(outcome) = saved(write(Path::new(file), &cluster.source.text).map(|()| None))
+        {
+            return outcome;
+        }
+        let summary: String = cluster.summary.iter().map(|line| format!("{}\n", printable(line))).collect();
+        if self.out.is_some() && file.is_none() {
+            print_unchanged(&String::from_utf8_lossy(&cluster.source.text));
+            eprint!("{summary}");
+        } else {
+            print_out(&summary);
+        }
+        cluster.warnings.iter().for_each(|warning| eprintln!("warning: {}", printable(warning)));
+        if self.out.is_none() {
+            eprintln!("No scenario was written: add -o cluster.yaml");
+        }
+        Outcome::Held
+    }
+}
+
+fn write(path: &Path, text: &[u8]) -> Result<(), ReportError> {
+    // A device, a pipe or a link must not be replaced by a file.
+    let is_special = path.symlink_metadata().is_ok_and(|found| !found.is_file());
+    match path.parent().zip(path.file_name()).filter(|_| !is_special) {
+        Some((folder, name)) => write_whole(folder, &name.to_string_lossy(), |part| fs::write(part, text)),
+        None => fs::write(path, text).map_err(|source| ReportError::Write { path: path.to_owned(), source }),
+    }
+}

@@ -1,0 +1,32 @@
+//! The warnings of an import. Each finding gets one line, however many objects it concerns.
+
+use std::collections::BTreeSet;
+
+/// The number of objects or files that a line names.
+const NAMED: usize = 5;
+
+/// Findings with their subjects, in the order in which they first occurred.
+#[derive(Default)]
+pub struct Notes(Vec<(String, BTreeSet<String>)>);
+
+impl Notes {
+    pub fn add(&mut self, finding: impl AsRef<str>, subject: impl ToString) {
+        match self.0.iter_mut().find(|(known, _)| known == finding.as_ref()) {
+            Some((_, subjects)) => drop(subjects.insert(subject.to_string())),
+            None => self.0.push((finding.as_ref().to_owned(), [subject.to_string()].into())),
+        }
+    }
+
+    pub fn lines(&self, verbose: bool) -> Vec<String> {
+        self.0.iter().map(|(finding, subjects)| format!("{finding}: {}", some_of(subjects, verbose))).collect()
+    }
+}
+
+/// `a, b, c, d, e and 3 more`, or all names if `verbose`.
+pub fn some_of(names: impl IntoIterator<Item = impl ToString>, verbose: bool) -> String {
+    let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
+    if verbose || names.len() <= NAMED + 1 {
+        return names.join(", ");
+    }
+    format!("{} and {} more", names[..NAMED].join(", "), names.len() - NAMED)
+}

@@ -1,0 +1,120 @@
+//! Lowers `imported`: reads the objects of a real cluster, and adds a machine for each Node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::cluster::{DEFAULT_REGION, Parts, Spot};
+use super::{Lowering, short};
+use crate::base::Name;
+use crate::engine::imported::Imported;
+use crate::engine::plan::Timings;
+use crate::kubelet::{self, eviction::Pressure};
+use crate::objects::imported::SAME_SPEC;
+use crate::objects::node::labels;
+use crate::objects::{Conditions, Key, Node, Object, Taint};
+use crate::scenario::file;
+
+/// The most nodes: each needs a block of pod addresses beside those that the dump uses.
+const MAX_NODES: usize = 20_000;
+
+/// Labels that name the pool of a node, which becomes its group.
+const POOL_LABELS: [&str; 5] = [
+    "cloud.google.com/gke-nodepool",
+    "eks.amazonaws.com/nodegroup",
+    "kubernetes.azure.com/agentpool",
+    "karpenter.sh/nodepool",
+    "node.cluster.x-k8s.io/pool",
+];
+
+impl Lowering<'_> {
+    pub fn imported(&mut self, written: &file::Imported, parts: &Parts, timings: &mut Timings) -> Imported {
+        let mut objects = Vec::with_capacity(written.objects.len());
+        for (index, text) in written.objects.iter().enumerate() {
+            match self.imported_object(text) {
+                Ok(object) => objects.push(object),
+                Err(message) => {
+                    self.has_unknown_names = true;
+                    self.error(&format!("imported.objects[{index}]"), message, |error| {
+                        error.expecting("an object as sim import writes it")
+                    });
+                }
+            }
+        }
+        let nodes: Vec<&Node> = objects.iter().filter_map(|object| object.as_node()).collect();
+        if !(1..=MAX_NODES).contains(&nodes.len()) {
+            self.error("imported.objects", format!("there are {} Nodes", nodes.len()), |error| {
+                error.expecting(format!("1 to {MAX_NODES}"))
+            });
+        }
+        // The control plane is near its nodes.
+        let region = nodes.iter().map(|node| node.region()).find(|region| !region.is_empty()).unwrap_or(DEFAULT_REGION);
+        for machine in self.topology.machines.iter_mut().filter(|machine| machine.region == DEFAULT_REGION) {
+            machine.region = Name::new(region);
+        }
+        nodes.iter().for_each(|node| self.imported_node(node, region, parts));
+        for pod in objects.iter().filter_map(|object| object.as_pod()).filter(|pod| kubelet::is_mirror(pod)) {
+            if let Some(id) = pod.node.as_ref().and_then(|node| self.topology.node_by_name.get(node)) {
+                self.topology.nodes[id.0 as usize].shape.static_pods.push(Arc::new(pod.clone()));
+            }
+        }
+        timings.kubelet.imported_nodes =
+            Arc::new(nodes.iter().map(|node| (node.meta.name.clone(), pressure(node))).collect());
+        timings.controllers.imported_at = Some(self.start);
+        Imported { objects, knowledge: written.knowledge.clone() }
+    }
+
+    /// Whether the object comes from the dump, and no manifest has changed it so far.
+    pub fn is_imported(&self, key: &Key) -> bool {
+        !self.places.contains_key(key) && self.objects.get(key).is_some_and(|object| !object.meta().uid.is_empty())
+    }
+
+    fn imported_object(&mut self, text: &str) -> Result<Arc<Object>, String> {
+        let value = serde_json::from_str(text).map_err(|error| format!("not valid JSON: {error}"))?;
+        let mut object = Object::from_json(value)?;
+        if let Object::Pod(pod) = &mut object
+            && let Some(Value::String(name)) = pod.spec.rest.get(SAME_SPEC)
+        {
+            let earlier = self.objects.get(&Key::pod(&pod.meta.namespace, name)).and_then(|pod| pod.pod_spec());
+            pod.spec = earlier
+                .ok_or_else(|| format!("spec.{SAME_SPEC}: no earlier pod has the name \"{}\"", short(name)))?
+                .clone();
+        }
+        let meta = object.meta();
+        if meta.name.is_empty() || meta.uid.is_empty() || meta.namespace.is_empty() == object.kind().namespaced() {
+            return Err("the name, namespace or uid of the object is missing or wrong".to_owned());
+        }
+        object.set_defaults();
+        let object = Arc::new(object);
+        match self.objects.insert(object.key(), object.clone()) {
+            Some(_) => Err(format!("{} is there twice", object.key())),
+            None => Ok(object),
+        }
+    }
+
+    fn imported_node(&mut self, node: &Node, region: &str, parts: &Parts) {
+        let (name, label) = (&node.meta.name, |key: &str| node.meta.label(key).map(Name::as_str));
+        let zone = label(labels::ZONE).unwrap_or("none");
+        let rack = label(labels::RACK).or_else(|| label("topology.kubernetes.io/rack"));
+        let rack = rack.map_or_else(|| format!("{zone}-rack-1"), str::to_owned);
+        let spot = Spot { region: label(labels::REGION).unwrap_or(region), zone, rack: &rack };
+        let group = Name::new(POOL_LABELS.into_iter().find_map(label).unwrap_or("imported"));
+        // Controllers derive the other taints from the node's state.
+        let is_own = |taint: &&Taint| !taint.key.starts_with("node.kubernetes.io/");
+        let taints = node.spec.taints.iter().filter(is_own).cloned().collect();
+        let size = (&node.status.capacity, &node.status.allocatable);
+        if !self.add_node(name, &spot, size, &BTreeMap::new(), taints, &group, &parts.disk, parts.bandwidth) {
+            self.error("cluster.nodes", format!("an imported node has the name \"{name}\""), |error| {
+                error.expecting("another prefix")
+            });
+        }
+        self.topology.nodes.last_mut().expect("a node was added").shape.labels = (*node.meta.labels).clone();
+    }
+}
+
+fn pressure(node: &Node) -> Pressure {
+    let [memory, disk, pid] =
+        ["MemoryPressure", "DiskPressure", "PIDPressure"].map(|kind| node.status.conditions.is_true(kind));
+    Pressure { memory, disk, pid }
+}

@@ -1,0 +1,247 @@
+//! `sim import`: an imported cluster that nobody touches stays as it is.
+
+mod formats;
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use clustersim::base::Duration;
+use clustersim::host::sim::Run;
+use clustersim::import::{self, Cluster, Options};
+use clustersim::objects::imported::{LAST_APPLIED, REDACTED};
+use clustersim::objects::{Key, Kind, Object, Pod};
+use clustersim::{engine, scenario};
+use serde_json::{Value, json};
+
+use crate::runs::for_each;
+
+const SHOP: &str = "web-shop/dump.yaml.gz";
+
+fn recorded(name: &str, options: &Options) -> Cluster {
+    import::cluster(&format!("tests/dumps/{name}"), options).unwrap()
+}
+
+/// The items of a recorded list.
+fn items(name: &str) -> Vec<Value> {
+    let packed = fs::read(format!("tests/dumps/{name}")).unwrap();
+    let list = clustersim::manifest::parse_quickly(std::str::from_utf8(&scenario::unpacked(&packed).unwrap()).unwrap());
+    list.unwrap()["items"].as_array().unwrap().clone()
+}
+
+fn list(items: &[Value]) -> Value {
+    json!({ "apiVersion": "v1", "items": items, "kind": "List" })
+}
+
+/// Imports a folder with these files, or the only file. The error is the first one.
+fn imported(files: &[(String, String)]) -> Result<Cluster, String> {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    let path = folder.path().join(if let [(only, _)] = files { only } else { "" });
+    import::dumps(&[path.display().to_string()], &Options::default()).map_err(|errors| errors[0].to_string())
+}
+
+fn of_text(text: impl ToString) -> Result<Cluster, String> {
+    imported(&[("dump".to_owned(), text.to_string())])
+}
+
+fn text(cluster: &Cluster) -> &str {
+    std::str::from_utf8(&cluster.source.text).unwrap()
+}
+
+fn start(cluster: &Cluster, sets: &[String]) -> Run {
+    let plan = scenario::load(&cluster.source, sets).unwrap().plan;
+    Run::new(plan, engine::Options::default())
+}
+
+/// All objects at this second of the run.
+fn at(run: &mut Run, second: u64) -> BTreeMap<Key, Object> {
+    run.engine.run_until(run.plan.start + Duration::from_secs(second));
+    assert_eq!(run.engine.recorder.violations, Vec::<String>::new());
+    run.engine
+        .actors
+        .observer()
+        .objects()
+        .values()
+        .map(|stored| (stored.key.clone(), (*stored.object).clone()))
+        .collect()
+}
+
+fn pods(objects: &BTreeMap<Key, Object>) -> impl Iterator<Item = &Pod> {
+    objects.values().filter_map(Object::as_pod)
+}
+
+/// Checks that no pod and no budget changes, apart from the Jobs that are due.
+fn assert_steady(cluster: &Cluster, seconds: u64) {
+    let mut run = start(cluster, &[]);
+    let (before, after) = (at(&mut run, 0), at(&mut run, seconds));
+    for (key, object) in &before {
+        if object.as_pod().is_some_and(Pod::is_active) || key.kind() == Kind::PodDisruptionBudget {
+            assert_eq!(after.get(key).map(Object::to_json), Some(object.to_json()), "{key}");
+        }
+    }
+    for (key, object) in after.iter().filter(|(key, _)| key.kind() == Kind::Pod && !before.contains_key(*key)) {
+        let owner = object.meta().controller().unwrap().key(key.namespace()).unwrap();
+        assert!(owner.kind() == Kind::Job && !before.contains_key(&owner), "{key} is new");
+    }
+    assert!(!cluster.warnings.concat().contains("budgets allow"), "{:?}", cluster.warnings);
+}
+
+#[test]
+fn nothing_happens_in_a_cluster_that_nobody_touches() {
+    let dumps = [
+        ("get-all-yaml.yaml.gz", 45, 12_970),
+        ("cluster-info-dump.tar.gz", 18, 2_650),
+        ("must-gather.tar.gz", 15, 2_580),
+        ("custom-resources.yaml.gz", 7, 3_100),
+        (SHOP, 27, 10_800),
+    ];
+    for_each(&dumps, |(name, count, cpu)| {
+        for (mask, seconds) in [(false, 600), (true, 60)] {
+            let cluster = recorded(name, &Options { mask, ..Options::default() });
+            let objects = at(&mut start(&cluster, &[]), 0);
+            let bound = || pods(&objects).filter(|pod| pod.node.is_some() && pod.is_active());
+            let requested = bound().filter_map(|pod| pod.spec.requests().get("cpu").map(|cpu| cpu.milli_value()));
+            assert_eq!((bound().count(), requested.sum::<i64>()), (*count, *cpu), "{name}");
+            assert_steady(&cluster, seconds);
+        }
+    });
+}
+
+#[test]
+fn pods_keep_node_address_age_and_restarts() {
+    let objects = at(&mut start(&recorded(SHOP, &Options::default()), &[]), 30);
+    for real in items(SHOP).iter().filter(|item| item["kind"] == "Pod" && item["spec"]["hostNetwork"] != true) {
+        let own = objects[&Object::from_json(real.clone()).unwrap().key()].to_json();
+        for field in [
+            "/metadata/uid",
+            "/metadata/creationTimestamp",
+            "/spec/nodeName",
+            "/status/podIP",
+            "/status/containerStatuses/0/restartCount",
+            "/status/containerStatuses/0/state/running",
+        ] {
+            assert_eq!(own.pointer(field), real.pointer(field), "{field}");
+        }
+    }
+}
+
+#[test]
+fn unhealthy_things_stay_unhealthy() {
+    let cluster = recorded("get-all.json.gz", &Options::default());
+    assert!(cluster.warnings.concat().contains("pods on nodes that are not in the dump are left out"));
+    let mut run = start(&cluster, &[]);
+    let [before, early, late, end] = [0, 150, 200, 600].map(|second| at(&mut run, second));
+    let down: Vec<_> = end.values().filter_map(Object::as_node).filter(|node| !node.is_ready()).collect();
+    assert_eq!(down.len(), 1);
+    let is_lost = |pod: &Pod| pod.node.as_ref() == Some(&down[0].meta.name);
+    for pod in pods(&before).filter(|pod| pod.is_active() && !is_lost(pod)) {
+        let later = end[&Key::pod(&pod.meta.namespace, &pod.meta.name)].as_pod().unwrap();
+        assert_eq!((&later.node, &later.status.container_statuses), (&pod.node, &pod.status.container_statuses));
+    }
+    // The node has been unreachable for two of the five minutes that pods tolerate.
+    let [before, early, late] =
+        [before, early, late].map(|objects| pods(&objects).filter(|pod| is_lost(pod) && pod.is_active()).count());
+    assert!(early == before && late < before, "{before} {early} {late}");
+}
+
+#[test]
+fn missing_owners_are_derived_and_restore_their_pods() {
+    for kinds in [&["Node", "Pod"][..], &["Node", "Pod", "Deployment"], &["Node", "Pod", "ReplicaSet"]] {
+        let mut kept = items(SHOP);
+        kept.retain(|item| kinds.iter().any(|kind| item["kind"] == *kind));
+        let cluster = of_text(list(&kept)).unwrap();
+        assert!(cluster.summary[1].contains("budgets"), "{:?}", cluster.summary);
+        assert_steady(&cluster, 60);
+        let steps = json!([{ "at": "20s", "drain": "general-a-7xk2p" }, { "at": "20s", "delete": { "kind": "Pod", "namespace": "data", "name": "db-2" } }]);
+        let objects = at(&mut start(&cluster, &[format!("steps={steps}")]), 180);
+        assert_eq!(pods(&objects).filter(|pod| pod.is_ready()).count(), 27, "{kinds:?}");
+        assert_ne!(
+            objects[&Key::pod("data", "orders-queue-0")].as_pod().unwrap().node.as_deref(),
+            Some("general-a-7xk2p")
+        );
+    }
+}
+
+#[test]
+fn an_old_replica_set_that_differs_only_in_redacted_values_stays_old() {
+    let mut all = items(SHOP);
+    let is_api = |item: &&Value| {
+        item["kind"] == "ReplicaSet" && item["metadata"]["labels"]["app"] == "api" && item["spec"]["replicas"] == 2
+    };
+    let current = all.iter().find(is_api).unwrap();
+    let hash = current["metadata"]["labels"]["pod-template-hash"].as_str().unwrap();
+    let mut old: Value = serde_json::from_str(&current.to_string().replace(hash, "old")).unwrap();
+    (old["spec"]["replicas"], old["status"], old["metadata"]["uid"]) = (json!(0), json!({}), json!("old"));
+    old["metadata"]["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
+    old["metadata"]["annotations"] = json!({ "deployment.kubernetes.io/revision": "0" });
+    old["spec"]["template"]["spec"]["containers"][0]["env"][0]["value"] = json!("other");
+    all.push(old);
+    assert_steady(&of_text(list(&all)).unwrap(), 60);
+}
+
+#[test]
+fn a_cluster_of_2019_keeps_its_ages_and_zones() {
+    let old =
+        list(&items(SHOP)).to_string().replace("\"2026-", "\"2019-").replace("\"apps/v1\"", "\"extensions/v1beta1\"");
+    let cluster =
+        of_text(old.replace("topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone")).unwrap();
+    assert_eq!(cluster.summary[0], "5 nodes, 27 running pods, 7 budgets, as of 2019-12-17 14:19 UTC");
+    let plan = start(&cluster, &[]).plan;
+    assert!(
+        plan.start.to_rfc3339().starts_with("2047-12-17T14:19")
+            && plan.machines.iter().any(|machine| machine.zone == "eu-1c")
+    );
+    assert_eq!(plan.behaviours["shop/web"].ready_after.mean(), Duration::from_secs(8));
+    assert_eq!(plan.behaviours["shop/search"].ready_after.mean(), Duration::from_secs(60));
+    assert_steady(&cluster, 60);
+}
+
+#[test]
+fn confidential_values_are_left_out() {
+    let mut all = items(SHOP);
+    let applied = json!({ "stringData": { "password": "hunter2" } }).to_string();
+    for kind in ["Secret", "ConfigMap"] {
+        let meta = json!({ "name": "a", "namespace": "shop", "annotations": { LAST_APPLIED: applied, "example.com/original": applied } });
+        all.push(json!({ "apiVersion": "v1", "kind": kind, "metadata": meta, "data": { "password": "hunter2" } }));
+    }
+    for item in &mut all {
+        for at in ["/spec/containers/0", "/spec/template/spec/containers/0"] {
+            item.pointer_mut(at)
+                .into_iter()
+                .for_each(|container| container["env"] = json!([{ "name": "A", "value": "hunter2" }]));
+        }
+    }
+    let cluster = of_text(list(&all)).unwrap();
+    assert!(!text(&cluster).contains("hunter2"));
+    let web = &at(&mut start(&cluster, &[]), 0)[&Key::new(Kind::Deployment, "shop", "web")];
+    let applied: Value = serde_json::from_str(web.meta().annotation(LAST_APPLIED).unwrap()).unwrap();
+    assert_eq!(applied["spec"]["replicas"], REDACTED);
+    assert_eq!(
+        applied["spec"]["template"]["spec"]["containers"][0]["name"],
+        *web.pod_spec().unwrap().containers[0].name
+    );
+}
+
+#[test]
+fn masking_hides_names_and_always_gives_the_same_run() {
+    let [one, other] = [(); 2].map(|()| recorded(SHOP, &Options { mask: true, ..Options::default() }));
+    assert!(text(&one) == text(&other));
+    for name in ["shop", "checkout", "storefront", "general", "registry.example"] {
+        assert!(!text(&one).contains(name), "{name}");
+    }
+    assert!(at(&mut start(&one, &[]), 30) == at(&mut start(&other, &[]), 30));
+}
+
+#[test]
+fn requests_reach_imported_pods() {
+    let traffic = json!([{ "service": "api", "namespace": "shop", "rate": "5/s", "start": "10s" }]);
+    let expectations = json!([{ "atEnd": true, "failedRequests": { "traffic": 0, "atMost": "0%" } }]);
+    let sets = ["duration=40s".to_owned(), format!("traffic={traffic}"), format!("expectations={expectations}")];
+    let mut run = start(&recorded(SHOP, &Options::default()), &sets);
+    at(&mut run, 40);
+    assert!(run.finish().expectations[0].held);
+}
