@@ -72,6 +72,16 @@ pub fn cell(text: &str) -> Cow<'_, [u8]> {
     }
 }
 
+/// Limits in thousandths, as `at most 2.5%`, `at least 1.0%` or `1.0% to 2.5%`.
+pub fn per_mille_range(at_least: u64, at_most: u64) -> String {
+    let [least, most] = [at_least, at_most].map(|share| format!("{}.{}%", share / 10, share % 10));
+    match (at_least, at_most) {
+        (0, _) => format!("at most {most}"),
+        (_, 1000) => format!("at least {least}"),
+        _ => format!("{least} to {most}"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

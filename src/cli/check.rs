@@ -71,7 +71,7 @@ impl Check {
                     let steps = plan.steps.iter().filter(|step| *step.description != *APPLY_WORKLOAD);
                     print_out(&format!(
                         "{name}: {}, {}, {}, {}, {}, {} s of virtual time: ok\n",
-                        count(plan.nodes.len(), "node"),
+                        count(plan.first_nodes().count(), "node"),
                         count(plan.manifests().count(), "object"),
                         count(steps.count() + plan.etcd_steps.len(), "step"),
                         count(plan.faults.len(), "fault"),

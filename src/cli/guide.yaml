@@ -52,6 +52,9 @@ steps:
   #- { at: 3m, drain: worker-1, drainTimeout: 2m, mayFail: true }
   # With kubectl's flags, and its refusal to delete pods that would be lost:
   #- { at: 3m, drain: { node: worker-1, ignoreDaemonsets: true, timeout: 2m } }
+  #- { at: 3m, replaceNodes: { selector: worker-1, surge: 1, provisioningDelay: 30s } }
+  #- { at: 3m, restart: { workload: web } }
+  #- { at: 3m, taint: { node: worker-1, key: repair, effect: NoExecute } }
   #- { at: 3m, cordon: worker-1 }
   #- { at: 3m, uncordon: worker-1 }
   #- { at: 3m, scale: { workload: web, replicas: 6 } }
@@ -91,6 +94,8 @@ expectations:
   - { within: { fault: 0, limit: 5m }, pods: { workload: web, atLeast: 4 } }
   #- { always: { from: 2m, until: 3m }, pods: { workload: web, atLeast: 3 } }
   #- { never: {}, pods: { workload: web, state: failed, atLeast: 1 } }
+  #- { never: {}, pods: { workload: web, state: pending, reason: cpu, atLeast: 1 } }
+  #- { atEnd: true, restarts: { workload: web, atMost: 2 } }
   #- { eventually: true, nodeReady: { node: worker-2, ready: true } }
   #- { by: 10m, jobs: { workload: import, state: complete }, ... }
   #- { atEnd: true, available: { workload: web } }

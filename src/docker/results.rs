@@ -6,6 +6,7 @@ use super::client::status_word;
 use super::host::{HostFact, HostRecord, What};
 use super::state::{ContainerState, Health, Status};
 use crate::base::random::Seed;
+use crate::base::text::per_mille_range;
 use crate::base::{Duration, Name, Time};
 
 /// Requests that clients send to a container at random times, whether or not others were answered.
@@ -62,7 +63,7 @@ pub enum Claim {
         restarts: (Option<u64>, Option<u64>),
     },
     /// At most this share of the requests failed so far, per mille.
-    FailedRequests { requests: usize, at_most: u64 },
+    FailedRequests { requests: usize, at_least: u64, at_most: u64 },
 }
 
 impl Claim {
@@ -72,8 +73,8 @@ impl Claim {
             Claim::Container { container, condition, exit_code, restarts } => {
                 (container, condition, exit_code, restarts)
             }
-            Claim::FailedRequests { at_most, .. } => {
-                return format!("at most {}.{}% of the requests failed", at_most / 10, at_most % 10);
+            Claim::FailedRequests { at_least, at_most, .. } => {
+                return format!("{} of the requests failed", per_mille_range(*at_least, *at_most));
             }
         };
         let mut parts = Vec::new();
@@ -143,7 +144,7 @@ impl HostResults {
                     && restarts.1.is_none_or(|most| count <= most);
                 (holds, describe(state))
             }
-            Claim::FailedRequests { requests, at_most } => {
+            Claim::FailedRequests { requests, at_least, at_most } => {
                 let Some(served) = self.requests.get(*requests) else { return (false, "no requests".to_owned()) };
                 let failed = served.failed.partition_point(|(failed, _)| *failed <= at);
                 let until_last = failed.checked_sub(1).map_or(0, |last| served.failed[last].1);
@@ -153,7 +154,10 @@ impl HostResults {
                 let passed = at.min(served.end).since(served.start).nanos();
                 let sent = (u128::from(served.sent) * u128::from(passed)).div_ceil(u128::from(length)) as u64;
                 let sent = sent.max(until_last);
-                (failed * 1000 <= sent * at_most, format!("{failed} of {sent} requests failed"))
+                (
+                    (at_least * sent.max(1)..=at_most * sent).contains(&(failed * 1000)),
+                    format!("{failed} of {sent} requests failed"),
+                )
             }
         }
     }

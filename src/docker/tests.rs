@@ -310,9 +310,9 @@ fn requests_fail_while_their_container_does_not_serve() {
     assert_eq!(results.judge(&claim(ContainerIs::Is(Status::Paused)), end), (false, "running".to_owned()));
     assert!(results.judge(&claim(ContainerIs::Missing), Time::ZERO).0);
     assert_eq!(claim(ContainerIs::Is(Status::Exited)).words(), "web has exited and was not restarted");
-    let failed = |at_most| results.judge(&Claim::FailedRequests { requests: 0, at_most }, end).0;
+    let failed = |at_most| results.judge(&Claim::FailedRequests { requests: 0, at_least: 0, at_most }, end).0;
     assert!(failed(250) && !failed(100));
-    assert!(results.judge(&Claim::FailedRequests { requests: 0, at_most: 0 }, Time::from_secs(19)).0);
+    assert!(results.judge(&Claim::FailedRequests { requests: 0, at_least: 0, at_most: 0 }, Time::from_secs(19)).0);
 }
 
 #[test]

@@ -224,6 +224,11 @@ impl Cluster {
         std::mem::replace(&mut self.expectations, empty).finish(end, &self.observer, recorder)
     }
 
+    /// The operator, once it has started.
+    pub fn operator(&mut self) -> Option<&mut Operator> {
+        self.operator.as_mut()
+    }
+
     /// The observer, which holds the newest committed version of every object.
     pub fn observer(&self) -> &Observer {
         &self.observer

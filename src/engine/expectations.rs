@@ -163,6 +163,20 @@ impl Expectations {
                 };
                 (within(count, at_least, at_most), format!("{count} {word}"))
             }
+            Predicate::WaitingPods { workload, phase, reason, at_least, at_most } => {
+                let pods = observer.pods(workload).filter(|pod| pod.status.phase == *phase);
+                let (meant, others): (Vec<_>, Vec<_>) =
+                    pods.partition(|pod| pod.waiting_reasons().any(|text| text.contains(reason.as_str())));
+                let mut seen = format!("{} {} for this reason", meant.len(), phase.name());
+                if let Some(other) = others.iter().find_map(|pod| pod.waiting_reasons().last()) {
+                    seen.push_str(&format!(" (another reason: {})", super::ending::unschedulable(other)));
+                }
+                (within(meant.len() as u64, at_least, at_most), seen)
+            }
+            Predicate::Restarts { workload, at_least, at_most } => {
+                let count = observer.restarts(workload);
+                (within(count, at_least, at_most), format!("{count} restart{}", if count == 1 { "" } else { "s" }))
+            }
             Predicate::Jobs { workload, state, at_least, at_most } => {
                 let runs = observer.runs(now, workload);
                 let count = match state {
@@ -206,7 +220,7 @@ impl Expectations {
                 let changes = recorder.etcd_elections.saturating_sub(1);
                 (within(changes, at_least, at_most), format!("{changes} leader changes"))
             }
-            Predicate::FailedRequestsPerMille { traffic, at_most } => {
+            Predicate::FailedRequestsPerMille { traffic, at_least, at_most } => {
                 let clients = self.clients.get(*traffic).cloned().unwrap_or(0..0);
                 let (mut sent, mut failed) = (0, 0);
                 for client in clients {
@@ -214,7 +228,10 @@ impl Expectations {
                     sent += more;
                     failed += lost;
                 }
-                (failed * 1000 <= at_most * sent, format!("{failed} of {sent} requests failed"))
+                (
+                    (at_least * sent.max(1)..=at_most * sent).contains(&(failed * 1000)),
+                    format!("{failed} of {sent} requests failed"),
+                )
             }
             Predicate::EtcdLeader { present } => {
                 let seen = recorder.etcd_leader.map_or("no leader".to_owned(), |leader| format!("{leader} leads"));

@@ -48,6 +48,8 @@ pub struct Observer {
     /// (active, ready) pods of each workload, updated with each change of a pod.
     active: Map<Key, (u64, u64)>,
     runs: JobRuns,
+    /// The restarts of containers since the start, by workload or pod without a controller.
+    restarts: Map<Key, u64>,
     violations: Vec<String>,
     /// (pods, cpu in milli-CPU, memory in bytes) requested on each node, by node name.
     requested: Map<Name, (u32, i64, i64)>,
@@ -147,6 +149,11 @@ impl Observer {
         keys.filter_map(|key| self.truth.get(key)?.object.as_pod()).chain(self.bare_pod(workload))
     }
 
+    /// The restarts of a workload's containers since the start, also in pods that are gone.
+    pub fn restarts(&self, workload: &Key) -> u64 {
+        self.restarts.get(workload).copied().unwrap_or(0)
+    }
+
     /// The runs of a Job or CronJob until `now`.
     pub fn runs(&self, now: Time, workload: &Key) -> Runs {
         self.runs.until(now, workload, self.get(workload).and_then(|stored| stored.object.as_cron_job()))
@@ -224,6 +231,10 @@ impl Observer {
         }
         if key.kind() == Kind::Pod {
             self.check_bound_once(key, old, new, revision);
+            let restarts = |version: Option<&Stored>| Some(version?.object.as_pod()?.restarts());
+            if let Some((before, now)) = restarts(old).zip(restarts(new)).filter(|(before, now)| now > before) {
+                *self.restarts.entry(workload.as_ref().unwrap_or(key).clone()).or_default() += now - before;
+            }
             for (version, sign) in [(old, -1), (new, 1)] {
                 if let Some(pod) = version.and_then(|stored| stored.object.as_pod()) {
                     self.count(pod, sign);

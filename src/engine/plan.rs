@@ -210,6 +210,11 @@ impl Plan {
         self.api_servers.is_empty()
     }
 
+    /// The nodes that exist at the start.
+    pub fn first_nodes(&self) -> impl Iterator<Item = &NodePlan> {
+        self.nodes.iter().filter(|node| !node.joins_later)
+    }
+
     /// The initial etcd members.
     pub fn first_members(&self) -> Vec<Member> {
         (1..=self.etcd_initial as u16).map(Member).collect()
@@ -248,6 +253,8 @@ pub struct NodePlan {
     pub shape: kubelet::NodeShape,
     /// The name of the node's group in the scenario.
     pub group: Name,
+    /// Whether the node replaces another one. Its machine is off until a step orders it.
+    pub joins_later: bool,
 }
 
 /// The settings of all components.
@@ -374,6 +381,10 @@ pub enum Predicate {
     /// The number of a workload's pods in a state. This includes the pods of a Deployment's
     /// ReplicaSets.
     Pods { workload: Key, state: PodState, at_least: Option<u64>, at_most: Option<u64> },
+    /// The number of a workload's pods in a phase that wait for a reason with this text.
+    WaitingPods { workload: Key, phase: Phase, reason: Name, at_least: Option<u64>, at_most: Option<u64> },
+    /// The restarts of containers in a workload's pods since the start.
+    Restarts { workload: Key, at_least: Option<u64>, at_most: Option<u64> },
     /// The number of Jobs in a state since the start: the Job itself, or the runs of a CronJob.
     Jobs { workload: Key, state: JobState, at_least: Option<u64>, at_most: Option<u64> },
     /// The roll-out of the workload's current template.
@@ -388,7 +399,7 @@ pub enum Predicate {
     /// The number of changes of the etcd leader since the start, without the first election.
     EtcdLeaderChanges { at_least: Option<u64>, at_most: Option<u64> },
     /// The failed requests of a traffic source since the start, per mille of those sent.
-    FailedRequestsPerMille { traffic: usize, at_most: u64 },
+    FailedRequestsPerMille { traffic: usize, at_least: u64, at_most: u64 },
     /// The availability and response times of the requests of these traffic sources.
     ServiceLevel { traffic: Vec<usize>, level: ServiceLevel },
     /// Whether etcd has a leader, checked once per second.

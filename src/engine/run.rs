@@ -357,6 +357,20 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.actors.preload(self.now, stored, &mut self.recorder, &mut self.out);
     }
 
+    /// Lets a fault begin now that the plan does not have. It does not end. Returns its number.
+    pub fn add_fault(&mut self, fault: FaultPlan) -> u32 {
+        let number = self.faults.len() as u32;
+        self.faults.push(FaultPlan { at: self.now, until: None, ..fault });
+        self.played.push(None);
+        self.queue.push(self.now, Pending::any(Event::Fault { fault: number, begins: true }, Cause::NONE));
+        number
+    }
+
+    /// Reads the deadline of an actor again, after it was changed from outside.
+    pub fn rearm(&mut self, address: Address) {
+        self.arm(self.directory.index(address));
+    }
+
     /// Runs everything that is due up to and including `until`, or up to the first broken
     /// invariant.
     pub fn run_until(&mut self, until: Time) {

@@ -7,8 +7,8 @@ use super::observer::Observer;
 use super::plan::{Action, Plan};
 use super::record::{Entry, UnfinishedStep};
 use crate::base::{Name, Time};
-use crate::objects::{Key, Kind, Pod, PodDisruptionBudget};
-use crate::operator::{APPLY_WORKLOAD, Drain, WORKLOAD};
+use crate::objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
+use crate::operator::{APPLY_WORKLOAD, Drain, NodePair, Replacement, WORKLOAD};
 use crate::wire::fact::What;
 
 /// The unfinished steps of a run that ended at `end`, in the order of the scenario. If the run was
@@ -63,11 +63,15 @@ pub fn failed(plan: &Plan, facts: &[Entry]) -> Vec<UnfinishedStep> {
     failed.collect()
 }
 
-fn waiting_for(action: &Action, observer: &Observer) -> String {
+/// What a step that has begun is waiting for.
+pub fn waiting_for(action: &Action, observer: &Observer) -> String {
     match action {
         Action::Drain(drain) => holding_up(drain, observer),
         Action::Delete { key, .. } => still_there(key, observer),
+        Action::ReplaceNodes(replacement) => replacing(replacement, observer),
         Action::Apply(_)
+        | Action::Restart { .. }
+        | Action::Taint(_)
         | Action::Scale { .. }
         | Action::SetImage { .. }
         | Action::Patch { .. }
@@ -77,6 +81,28 @@ fn waiting_for(action: &Action, observer: &Observer) -> String {
 }
 
 const NO_ANSWER: &str = "the API server had not answered";
+
+/// The pairs of nodes whose replacement has not ended, each with whether its drain has begun.
+pub fn pairs_left<'r>(replacement: &'r Replacement, observer: &Observer) -> Vec<(&'r NodePair, bool)> {
+    let node = |name: &str| observer.get(&Key::node(name)).and_then(|stored| stored.object.as_node());
+    let left = replacement.pairs.iter().filter_map(|pair| {
+        let (old, new) = (node(&pair.drain.node), node(&pair.new_name));
+        let may_drain = replacement.surge == 0 || new.is_some_and(Node::has_joined);
+        (old.is_some() || new.is_none()).then_some((pair, may_drain && old.is_some()))
+    });
+    left.collect()
+}
+
+/// `1 of 3 nodes replaced; the drain of worker-2: web-1 waits for the budget ...`
+fn replacing(replacement: &Replacement, observer: &Observer) -> String {
+    let (left, all) = (pairs_left(replacement, observer), replacement.pairs.len());
+    let why = match left.first() {
+        Some((pair, true)) => format!("the drain of {}: {}", pair.drain.node, holding_up(&pair.drain, observer)),
+        Some((pair, false)) => format!("{} had not joined", pair.new_name),
+        None => NO_ANSWER.to_owned(),
+    };
+    format!("{} of {all} nodes replaced; {why}", all - left.len())
+}
 
 /// The reason why an object still exists after its deletion was requested.
 fn still_there(key: &Key, observer: &Observer) -> String {
@@ -96,9 +122,11 @@ fn still_there(key: &Key, observer: &Observer) -> String {
     }
 }
 
-/// What the drain of a node is waiting for: budgets that allow no eviction, or pods that have not
-/// ended yet.
-fn holding_up(drain: &Drain, observer: &Observer) -> String {
+/// Budgets that allow no eviction, each with the names of the pods that wait for it.
+pub type HeldPods<'o> = BTreeMap<Key, (&'o PodDisruptionBudget, Vec<&'o str>)>;
+
+/// The pods that a drain is waiting for: those that a budget protects, and the others.
+pub fn pods_left<'o>(drain: &Drain, observer: &'o Observer) -> (HeldPods<'o>, Vec<&'o str>) {
     let objects = || observer.objects().values().map(|stored| &*stored.object);
     let pods = || objects().filter_map(|object| object.as_pod()).filter(|pod| pod.node.as_ref() == Some(&drain.node));
     let budget_of = |pod: &Pod| -> Option<&PodDisruptionBudget> {
@@ -108,7 +136,7 @@ fn holding_up(drain: &Drain, observer: &Observer) -> String {
                 && budget.selects(&pod.meta.labels)
         })
     };
-    let mut held: BTreeMap<Key, (&PodDisruptionBudget, Vec<&str>)> = BTreeMap::new();
+    let mut held = HeldPods::new();
     let mut others = Vec::new();
     for pod in pods().filter(|pod| drain.deletes(pod)) {
         match budget_of(pod).filter(|_| !pod.meta.is_deleting() && !drain.disable_eviction) {
@@ -119,6 +147,13 @@ fn holding_up(drain: &Drain, observer: &Observer) -> String {
             None => others.push(&*pod.meta.name),
         }
     }
+    (held, others)
+}
+
+/// What the drain of a node is waiting for: budgets that allow no eviction, or pods that have not
+/// ended yet.
+fn holding_up(drain: &Drain, observer: &Observer) -> String {
+    let (held, others) = pods_left(drain, observer);
     let mut reasons: Vec<String> = held
         .values()
         .map(|(budget, pods)| {

@@ -491,8 +491,8 @@ impl PodWorker {
     /// the grace period.
     pub fn stop(&mut self, index: u16, env: &mut Env) {
         let hook =
-            self.spec(index).0.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref()?.sleep.as_ref());
-        let sleep = hook.map(|sleep| Duration::from_secs(sleep.seconds));
+            self.spec(index).0.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref()?.sleep_seconds());
+        let sleep = hook.map(Duration::from_secs);
         let (id, left) = (self.id(index), self.grace_until.since(env.now));
         let record = self.record(index);
         match (record.stop, sleep) {

@@ -1,5 +1,6 @@
 //! The operator runs the steps of a scenario as a person would with kubectl: apply, delete, scale,
-//! set image, patch, cordon, drain (kubernetes/kubectl `pkg/cmd`).
+//! set image, patch, rollout restart, taint, cordon, drain (kubernetes/kubectl `pkg/cmd`). It also
+//! replaces nodes ([`Replacement`]).
 //!
 //! Each step is a task of its own, and tasks run side by side. A step ends when its command would
 //! return: `set image` and `scale` at once, `drain` and `delete` when the pods or objects are gone.
@@ -14,17 +15,22 @@
 pub mod apply;
 pub mod drain;
 pub mod etcdctl;
+mod replace;
+mod taint;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::base::{Cause, Duration, Map, Name, Stream, Time};
 use crate::client::{Reply, Session, SessionConfig, SessionOutput};
-use crate::objects::{Key, Kind, Object, Stored};
+use crate::objects::{Key, Kind, Node, Object, Stored};
 use crate::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Scope, Verb};
 use crate::wire::fact::{Fact, Subject, What};
 use crate::wire::{Actor, Address, ApiError, ClientMessage, Input, Outbox};
 pub use drain::Drain;
+use replace::PairTask;
+pub use replace::{NodePair, Replacement};
+pub use taint::TaintChange;
 
 /// The number in facts about the workload that is applied at the start, which is not a step.
 pub const WORKLOAD: u32 = u32::MAX;
@@ -35,6 +41,7 @@ pub const APPLY_WORKLOAD: &str = "apply the workload";
 /// An action of a person, with its time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Step {
+    /// With [`Time::NEVER`], the step waits for [`Operator::begin`].
     pub at: Time,
     /// `scale deployment/web to 5`
     pub description: Name,
@@ -72,6 +79,12 @@ pub enum Action {
         node: Name,
     },
     Drain(Drain),
+    /// `kubectl rollout restart`
+    Restart {
+        key: Key,
+    },
+    Taint(TaintChange),
+    ReplaceNodes(Replacement),
 }
 
 /// Pause before kubectl retries an eviction that a PodDisruptionBudget refused.
@@ -101,11 +114,25 @@ enum Stage {
     DrainEvict {
         left: Vec<Key>,
     },
+    /// Reads a Node, then updates its taints.
+    Taint,
+    /// The numbers of the pairs of nodes whose replacement has begun, and has ended.
+    Replace {
+        begun: usize,
+        ended: usize,
+    },
+    /// The machine of a new node starts,
+    Boot,
+    /// and the task waits until the node is Ready.
+    Join,
+    /// Turns off the machine of a drained node, and deletes its Node.
+    Remove,
     Finished,
 }
 
 struct Task {
-    /// The number of the scenario's step; `None` for the workload that is applied at the start.
+    /// The number of the scenario's step; `None` for the workload that is applied at the start,
+    /// and for a pair of nodes.
     step: Option<u32>,
     action: Action,
     description: Name,
@@ -119,12 +146,14 @@ struct Task {
     next: Time,
     /// Number of requests without an answer.
     waiting: usize,
-    /// Apply: the object was read, and its create or update was sent.
+    /// Apply, taint: the object was read, and its create or update was sent.
     written: bool,
     /// Drain: when it fails.
     gives_up: Time,
     /// Drain: pods whose eviction a budget has refused. Only the first refusal is recorded.
     protected: BTreeSet<Key>,
+    /// Drain: set if it is a part of the replacement of nodes.
+    pair: Option<Box<PairTask>>,
 }
 
 impl Task {
@@ -132,7 +161,10 @@ impl Task {
         let stage = match &action {
             Action::Apply(_) => Stage::Apply { nth: 0 },
             Action::Drain(_) => Stage::DrainCordon,
+            Action::Taint(_) => Stage::Taint,
+            Action::ReplaceNodes(_) => Stage::Replace { begun: 0, ended: 0 },
             Action::Delete { .. }
+            | Action::Restart { .. }
             | Action::Scale { .. }
             | Action::SetImage { .. }
             | Action::Patch { .. }
@@ -156,6 +188,7 @@ impl Task {
             written: false,
             gives_up,
             protected: BTreeSet::new(),
+            pair: None,
         }
     }
 }
@@ -203,6 +236,12 @@ impl Operator {
         self
     }
 
+    /// Lets a step without a time begin.
+    pub fn begin(&mut self, now: Time, step: u32) {
+        let number = self.tasks.iter().position(|task| task.step == Some(step)).expect("the plan has the step");
+        self.with_task(number, |operator| operator.tasks[number].next = now);
+    }
+
     /// Continues the tasks whose time has come, in the order of their numbers.
     fn run_due(&mut self, now: Time, out: &mut Outbox) {
         let mut numbers: Vec<usize> = self.due.iter().take_while(|(at, _)| *at <= now).map(|&(_, at)| at).collect();
@@ -246,7 +285,23 @@ impl Operator {
             let error = ApiError::new(Reason::Timeout, format!("global timeout reached: {timeout} (left: {left})"));
             return self.fail(number, &error, out);
         }
+        let pair = task.pair.as_ref().map(|part| &part.pair);
+        if let Some(pair) = pair.filter(|_| task.stage == Stage::Boot) {
+            out.power(pair.new, true);
+            task.stage = Stage::Join;
+        }
+        let read_node = |name: &Name| (Verb::Get { key: Key::node(name), fresh: true }, Token::Task(number));
         let verbs: Vec<(Verb, Token)> = match (&task.stage, &task.action) {
+            (Stage::Replace { .. }, _) => return self.start_pairs(now, number, out),
+            (Stage::Taint, Action::Taint(change)) => vec![read_node(&change.node)],
+            (Stage::Join, _) => pair.iter().map(|pair| read_node(&pair.new_name)).collect(),
+            (Stage::Remove, Action::Drain(drain)) => {
+                pair.iter().for_each(|pair| out.power(pair.old, false));
+                vec![(
+                    Verb::Delete { key: Key::node(&drain.node), options: DeleteOptions::default() },
+                    Token::Task(number),
+                )]
+            }
             (Stage::Apply { nth }, Action::Apply(objects)) => match objects.get(*nth) {
                 Some(object) => vec![(Verb::Get { key: object.key(), fresh: true }, Token::Task(number))],
                 None => Vec::new(),
@@ -262,7 +317,7 @@ impl Operator {
             (Stage::DeleteWait { .. }, Action::Delete { key, .. }) => {
                 vec![(Verb::Get { key: key.clone(), fresh: true }, Token::Task(number))]
             }
-            (Stage::Simple, action) => match patch(action) {
+            (Stage::Simple, action) => match patch(action, now) {
                 Some((key, patch)) => {
                     let part = if matches!(action, Action::Scale { .. }) { Part::Scale } else { Part::Main };
                     vec![(Verb::Patch { key, patch, part }, Token::Task(number))]
@@ -342,6 +397,27 @@ impl Operator {
                 task.waiting += 1;
                 self.session.send(now, 0, verb, Token::Task(number), out);
             }
+            (Stage::Taint, Action::Taint(change), Ok(Reply::Object(live))) if !task.written => {
+                match change.update(&live) {
+                    Ok(verb) => {
+                        task.written = true;
+                        task.waiting += 1;
+                        self.session.send(now, 0, verb, Token::Task(number), out);
+                    }
+                    Err(_) if task.is_repeated => self.finish(number, out),
+                    Err(error) => self.fail(number, &error, out),
+                }
+            }
+            (Stage::Taint, _, Err(error)) if error.reason == Reason::Conflict => {
+                (task.written, task.next) = (false, now)
+            }
+            (Stage::Join, _, Ok(Reply::Object(live))) if live.object.as_node().is_some_and(Node::has_joined) => {
+                self.continue_pair(now, number, out)
+            }
+            (Stage::Join, ..) => task.next = now + POLL,
+            (Stage::Remove, _, Ok(_) | Err(ApiError { reason: Reason::NotFound, .. })) => {
+                self.continue_pair(now, number, out)
+            }
             (Stage::DrainCordon, _, Ok(_)) => {
                 task.stage = Stage::DrainList;
                 self.go_on(now, number, out);
@@ -355,7 +431,9 @@ impl Operator {
                 let is_deleting = |pod: &&Stored| pod.object.meta().is_deleting();
                 let left: Vec<Key> = concerned().filter(|pod| !is_deleting(pod)).map(|pod| pod.key.clone()).collect();
                 let terminating = concerned().any(|pod| is_deleting(&pod));
-                if left.is_empty() && !terminating {
+                if left.is_empty() && !terminating && task.pair.is_some() {
+                    (task.stage, task.next) = (Stage::Remove, now);
+                } else if left.is_empty() && !terminating {
                     self.finish(number, out);
                 } else if left.is_empty() {
                     task.next = now + POLL;
@@ -444,6 +522,15 @@ impl Operator {
     fn fail(&mut self, number: usize, error: &ApiError, out: &mut Outbox) {
         let task = &mut self.tasks[number];
         task.has_failed = true;
+        if let Some(part) = &task.pair {
+            let (parent, error) =
+                (part.parent, ApiError::new(error.reason, format!("{}: {error}", part.pair.drain.node)));
+            self.finish(number, out);
+            if !self.tasks[parent].has_failed {
+                self.fail(parent, &error, out);
+            }
+            return;
+        }
         let step = task.step.unwrap_or(WORKLOAD);
         let text = format!("{}: {error}", task.description);
         out.record(Fact {
@@ -493,23 +580,33 @@ fn is_passing(error: &ApiError) -> bool {
 }
 
 /// The patch of an action that needs only one; `None` for the others.
-fn patch(action: &Action) -> Option<(Key, Patch)> {
+fn patch(action: &Action, now: Time) -> Option<(Key, Patch)> {
     match action {
         Action::Scale { key, replicas } => {
             Some((key.clone(), Patch::Merge(serde_json::json!({"spec": {"replicas": replicas}}))))
         }
         Action::SetImage { key, container, image } => {
             let containers = serde_json::json!([{"name": container, "image": image}]);
-            let template = key.kind().template_path().into_iter().flat_map(|path| path.split('.').rev());
-            let spec = serde_json::json!({"spec": {"containers": containers}});
-            let body = template.fold(spec, |inner, field| serde_json::json!({field: inner}));
-            Some((key.clone(), Patch::Strategic(body)))
+            Some(patch_template(key, serde_json::json!({"spec": {"containers": containers}})))
+        }
+        Action::Restart { key } => {
+            let annotations =
+                serde_json::json!({"kubectl.kubernetes.io/restartedAt": now.truncate_to_second().to_rfc3339()});
+            Some(patch_template(key, serde_json::json!({"metadata": {"annotations": annotations}})))
         }
         Action::Patch { key, fields } => Some((key.clone(), Patch::Strategic(fields.clone()))),
         Action::Cordon { node } => Some(cordon(node, true)),
         Action::Uncordon { node } => Some(cordon(node, false)),
-        Action::Apply(_) | Action::Delete { .. } | Action::Drain(_) => None,
+        Action::Apply(_) | Action::Delete { .. } | Action::Drain(_) | Action::Taint(_) | Action::ReplaceNodes(_) => {
+            None
+        }
     }
+}
+
+/// The patch that sets these fields in the pod template of a workload.
+fn patch_template(key: &Key, fields: serde_json::Value) -> (Key, Patch) {
+    let template = key.kind().template_path().into_iter().flat_map(|path| path.split('.').rev());
+    (key.clone(), Patch::Strategic(template.fold(fields, |inner, field| serde_json::json!({field: inner}))))
 }
 
 fn cordon(node: &str, unschedulable: bool) -> (Key, Patch) {

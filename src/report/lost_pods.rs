@@ -9,6 +9,11 @@ use super::picture::count;
 use super::text::{Line, listed};
 use crate::wire::fact::What;
 
+/// Whether the step with this description drains nodes.
+fn drains(description: &str) -> bool {
+    description.starts_with("drain ") || description.starts_with("replace the nodes ")
+}
+
 /// Adds `drain worker-1 deleted 1 pod that nothing creates again: default/tool`.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let model = &report.model;
@@ -17,7 +22,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
         let Some(deleted) = pod.deleted else { continue };
         let had_ended = pod.states.iter().any(|&(at, state)| state == PodState::Finished && at < deleted.at);
         match model.root(deleted.fact) {
-            What::StepBegan { description, .. } if description.starts_with("drain ") && !had_ended => {
+            What::StepBegan { description, .. } if drains(description) && !had_ended => {
                 lost.entry(description).or_default().push(pod);
             }
             _ => {}

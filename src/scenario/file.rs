@@ -13,6 +13,7 @@ pub use super::file_docker::*;
 pub use super::file_drain::*;
 pub use super::file_etcd::*;
 pub use super::file_faults::*;
+pub use super::file_maintenance::*;
 pub use super::file_play::*;
 use super::file_scheduler::SchedulerSettings;
 pub use super::file_trace::*;

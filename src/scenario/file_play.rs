@@ -11,6 +11,7 @@ use super::file_etcd::{
     ClientOperations, EtcdCompact, EtcdLeader, EtcdMemberAdd, EtcdMemberReplace, EtcdMembers, EtcdSnapshotRestore,
     LongestWriteGap,
 };
+use super::file_maintenance::{ReplaceNodes, Restart, TaintNode};
 use super::file_traffic::Slo;
 use super::units::{Percent, Probability, Span};
 
@@ -130,6 +131,15 @@ pub struct Step {
     /// --timeout`. Default: no limit.
     #[serde(default)]
     pub drain_timeout: Option<Span>,
+    /// Upgrades a node pool: a new node joins, then an old one is cordoned, drained and removed.
+    #[serde(default)]
+    pub replace_nodes: Option<ReplaceNodes>,
+    /// Starts a roll-out with the same images, as `kubectl rollout restart` does.
+    #[serde(default)]
+    pub restart: Option<Restart>,
+    /// Adds a taint to a node or removes it, as `kubectl taint --overwrite` does.
+    #[serde(default)]
+    pub taint: Option<TaintNode>,
     /// Makes a process a member of etcd.
     #[serde(default)]
     pub etcd_member_add: Option<EtcdMemberAdd>,
@@ -279,6 +289,9 @@ pub struct Expectation {
     /// The number of pods of a workload in a state.
     #[serde(default)]
     pub pods: Option<Pods>,
+    /// The number of restarts of a workload's containers since the start.
+    #[serde(default)]
+    pub restarts: Option<Restarts>,
     /// The number of Jobs in a state: a Job, or the runs of a CronJob.
     #[serde(default)]
     pub jobs: Option<Jobs>,
@@ -362,10 +375,32 @@ pub struct Pods {
     /// The state of the pods that count. Default ready.
     #[serde(default)]
     pub state: PodState,
+    /// With the state pending or running: only pods that wait for this reason. It is a part of the
+    /// scheduler's message ("Insufficient cpu"), or of a container's reason ("ImagePull",
+    /// "CrashLoopBackOff"). Default: all pods in the state.
+    #[serde(default)]
+    pub reason: Option<String>,
     /// The smallest number allowed. Default: no limit.
     #[serde(default)]
     pub at_least: Option<u64>,
     /// The largest number allowed. Default: no limit.
+    #[serde(default)]
+    pub at_most: Option<u64>,
+}
+
+/// A count of restarts of containers, including those in pods that are gone.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Restarts {
+    /// The workload, such as a Deployment, or the bare Pod.
+    pub workload: String,
+    /// The namespace. Default "default".
+    #[serde(default)]
+    pub namespace: Option<String>,
+    /// The fewest restarts allowed. Default: no limit.
+    #[serde(default)]
+    pub at_least: Option<u64>,
+    /// The most restarts allowed. Default: no limit.
     #[serde(default)]
     pub at_most: Option<u64>,
 }
@@ -524,6 +559,10 @@ pub struct FailedRequests {
     /// The index of the source in `traffic`, from 0. Default 0.
     #[serde(default)]
     pub traffic: u64,
-    /// The largest allowed share of the requests that were sent.
-    pub at_most: Percent,
+    /// The largest allowed share of the requests that were sent. Default: no limit.
+    #[serde(default)]
+    pub at_most: Option<Percent>,
+    /// The smallest share that must fail, to show that a fault does harm. Default: no limit.
+    #[serde(default)]
+    pub at_least: Option<Percent>,
 }

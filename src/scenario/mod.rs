@@ -25,6 +25,8 @@ pub mod file_etcd;
 #[doc(hidden)]
 pub mod file_faults;
 #[doc(hidden)]
+pub mod file_maintenance;
+#[doc(hidden)]
 pub mod file_play;
 #[doc(hidden)]
 pub mod file_scheduler;
@@ -40,6 +42,8 @@ mod lower;
 pub mod manifest_files;
 #[doc(hidden)]
 pub mod plain;
+#[doc(hidden)]
+pub mod node_selection;
 mod settings;
 mod shipped;
 #[doc(hidden)]

@@ -100,7 +100,7 @@ fn sleep(object: &Object, seconds: u64) -> Option<(String, String)> {
     let (spec, template) = (object.pod_spec()?, object.kind().template_path()?);
     let container = spec.containers.iter().find(|container| !container.ports.is_empty()).or(spec.containers.first())?;
     let hook = container.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref());
-    let seconds = seconds + hook.and_then(|hook| hook.sleep.as_ref()).map_or(0, |sleep| sleep.seconds);
+    let seconds = seconds + hook.and_then(|hook| hook.sleep_seconds()).unwrap_or(0);
     if seconds >= spec.grace_period_seconds() {
         return None;
     }

@@ -177,6 +177,11 @@ pub enum Effect {
     /// From an operator: stop the process if it runs, replace the records on its disk by these, and
     /// start it.
     Provision(Box<Provision>),
+    /// From an operator: start the machine of a new node, or turn off that of an old one for good.
+    Power {
+        node: super::NodeId,
+        on: bool,
+    },
     /// From the proxy's watcher: a change of endpoints, which each node's proxy applies after its
     /// own delay.
     Endpoints(Box<EndpointChange>),
@@ -414,6 +419,10 @@ impl Outbox {
 
     pub fn provision(&mut self, process: Address, disk: Vec<DiskRecord>) {
         self.push(Effect::Provision(Box::new(Provision { process, disk })));
+    }
+
+    pub fn power(&mut self, node: super::NodeId, on: bool) {
+        self.push(Effect::Power { node, on });
     }
 
     pub fn endpoints(&mut self, change: EndpointChange) {

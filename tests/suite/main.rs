@@ -21,6 +21,7 @@ mod inputs;
 mod kubectl;
 mod kubelet;
 mod linearizability;
+mod maintenance;
 mod manual;
 mod minimize;
 mod openb;

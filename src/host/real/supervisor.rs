@@ -118,6 +118,9 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.behaviours.values().any(Behaviour::has_limits) {
         why.push("\"serving\" in behaviours can only be simulated".to_owned());
     }
+    if plan.nodes.iter().any(|node| node.joins_later) {
+        why.push("\"replaceNodes\" can only be simulated".to_owned());
+    }
     if plan.nodes.len() > NODES_MAX {
         why.push(format!("{} nodes are too many: a real run has addresses for {NODES_MAX}", plan.nodes.len()));
     }

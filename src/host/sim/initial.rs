@@ -134,7 +134,7 @@ impl Start<'_> {
     }
 
     fn nodes(&mut self) {
-        for planned in &self.plan.nodes {
+        for planned in self.plan.first_nodes() {
             let shape = &planned.shape;
             let node = kubelet::ready_node(shape, self.plan.timings.kubelet.version, self.at);
             let status = node.status.clone();
@@ -291,7 +291,7 @@ impl Start<'_> {
             }
         }
         self.bind_volumes(reserved);
-        for (node, planned) in self.nodes.iter_mut().zip(&self.plan.nodes) {
+        for (node, planned) in self.nodes.iter_mut().zip(self.plan.first_nodes()) {
             let (engine, _) = host.place(planned.machine);
             node.status.images = kubelet::listed_images(engine.images());
         }

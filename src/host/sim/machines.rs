@@ -1,6 +1,6 @@
 //! Machines: power, a disk and cores, and the faults that hit them.
 
-use super::holds::Holds;
+use super::holds::{Hold, Holds};
 use super::shutdown::Shutdown;
 use crate::base::random::Seed;
 use crate::base::{Cause, Incarnation, Time};
@@ -77,12 +77,20 @@ impl Machine {
     }
 }
 
+/// Stands for the number of a fault while the machine of a node does not exist yet, or any more.
+pub const NOT_PROVISIONED: u32 = u32::MAX;
+
 /// All machines of a plan.
 pub fn all(plan: &plan::Plan, seed: Seed) -> Vec<Machine> {
     let mut machines: Vec<Machine> =
         plan.machines.iter().map(|machine| Machine::new(machine, plan.start, seed)).collect();
     for (number, node) in plan.nodes.iter().enumerate() {
-        machines[node.machine.0 as usize].kubelet = Some(Address::Kubelet(NodeId(number as u32)));
+        let machine = &mut machines[node.machine.0 as usize];
+        machine.kubelet = Some(Address::Kubelet(NodeId(number as u32)));
+        if node.joins_later {
+            (machine.powered, machine.boot) = (false, Incarnation(0));
+            machine.holds.begin(NOT_PROVISIONED, Hold::Down, Cause::NONE);
+        }
     }
     machines
 }

@@ -438,6 +438,13 @@ impl Host for SimHost {
                 SimHost::push_life(queue, now, process, Life::Stop, cause);
                 self.start(now, process, cause, queue);
             }
+            Effect::Power { node, on } => {
+                let machine = self.plan.nodes[node.0 as usize].machine;
+                match on {
+                    true => self.power_on(now, machines::NOT_PROVISIONED, machine, cause, queue),
+                    false => self.power_off(now, machines::NOT_PROVISIONED, machine, true, cause, queue),
+                }
+            }
             // The engine handles these itself.
             Effect::Record(..) | Effect::History(_) => unreachable!("facts do not reach the host"),
         }

@@ -79,6 +79,13 @@ impl Run {
         (self.finish(), audit)
     }
 
+    /// Lets a step of the plan begin now. Its own time must be [`Time::NEVER`].
+    pub fn begin_step(&mut self, step: u32) {
+        let now = self.engine.now();
+        self.engine.actors.operator().expect("the operator starts with the run").begin(now, step);
+        self.engine.rearm(crate::wire::Address::Operator);
+    }
+
     pub fn end(&self) -> Time {
         self.plan.start + self.plan.length()
     }

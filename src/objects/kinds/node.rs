@@ -210,6 +210,11 @@ impl NodeStatus {
 }
 
 impl Node {
+    /// Whether the node is Ready, and no longer has the taint of a new node.
+    pub fn has_joined(&self) -> bool {
+        self.is_ready() && self.taint(taints::NOT_READY, TaintEffect::NoSchedule).is_none()
+    }
+
     pub fn is_ready(&self) -> bool {
         self.status.conditions.is_true("Ready")
     }

@@ -12,6 +12,7 @@ pub mod generic;
 pub mod go_sort;
 pub mod look;
 pub mod page;
+pub mod select;
 pub mod workload;
 
 use std::collections::BTreeSet;

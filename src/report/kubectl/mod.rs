@@ -16,13 +16,12 @@ pub mod go_template;
 pub mod go_value;
 pub mod jsonpath;
 pub mod resources;
-pub mod select;
 pub mod table;
 pub mod yaml;
 
 use std::collections::BTreeSet;
 
-pub use crate::objects::print::{Instant, World, age, go_sort, look};
+pub use crate::objects::print::{Instant, World, age, go_sort, look, select};
 pub use describe::Describe;
 pub use get::Get;
 

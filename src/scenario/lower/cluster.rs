@@ -291,7 +291,7 @@ impl Lowering<'_> {
             static_pods: Vec::new(),
         };
         let id = NodeId(self.topology.nodes.len() as u32);
-        self.topology.nodes.push(plan::NodePlan { machine, shape, group: group.clone() });
+        self.topology.nodes.push(plan::NodePlan { machine, shape, group: group.clone(), joins_later: false });
         self.topology.node_by_name.insert(name.clone(), id).is_none()
     }
 
@@ -374,23 +374,28 @@ impl Lowering<'_> {
     fn taints(&mut self, written: &[file::Taint], path: &str) -> Vec<Taint> {
         let mut taints: Vec<Taint> = Vec::new();
         for (index, taint) in written.iter().enumerate() {
-            let effect = match taint.effect {
-                file::Effect::NoSchedule => TaintEffect::NoSchedule,
-                file::Effect::PreferNoSchedule => TaintEffect::PreferNoSchedule,
-                file::Effect::NoExecute => TaintEffect::NoExecute,
-            };
-            self.label_key(&taint.key, &format!("{path}[{index}].key"));
-            self.label_value(&taint.value, &format!("{path}[{index}].value"));
-            if taints.iter().any(|other| other.key == *taint.key && other.effect == effect) {
+            let taint = self.taint(taint, &format!("{path}[{index}]"));
+            if taints.iter().any(|other| other.key == taint.key && other.effect == taint.effect) {
                 self.error(
                     &format!("{path}[{index}]"),
                     "another taint has the same key and effect".to_owned(),
                     |error| error,
                 );
             }
-            taints.push(Taint { key: Name::new(&taint.key), value: Name::new(&taint.value), effect, time_added: None });
+            taints.push(taint);
         }
         taints
+    }
+
+    pub fn taint(&mut self, taint: &file::Taint, path: &str) -> Taint {
+        let effect = match taint.effect {
+            file::Effect::NoSchedule => TaintEffect::NoSchedule,
+            file::Effect::PreferNoSchedule => TaintEffect::PreferNoSchedule,
+            file::Effect::NoExecute => TaintEffect::NoExecute,
+        };
+        self.label_key(&taint.key, &at(path, "key"));
+        self.label_value(&taint.value, &at(path, "value"));
+        Taint { key: Name::new(&taint.key), value: Name::new(&taint.value), effect, time_added: None }
     }
 
     fn network(&mut self, written: &file::Network) -> plan::Network {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::faults::reboot;
 use super::{Lowering, at, compose};
 use crate::base::random::Seed;
+use crate::base::text::per_mille_range;
 use crate::base::{Duration, Name, Time};
 use crate::compose::play;
 use crate::docker::host::{Act, HostPlan, Machine};
@@ -238,9 +239,10 @@ impl Lowering<'_> {
                 self.error(&at(path, "failedRequests"), message, |error| error.expecting("an entry of \"traffic\""));
                 return None;
             };
-            let share = format!("{}.{}%", failed.at_most.0 / 10, failed.at_most.0 % 10);
-            let text = format!("at most {share} of the requests to {} failed", source.container);
-            return Some((Claim::FailedRequests { requests: number, at_most: failed.at_most.0 }, text));
+            let (at_least, at_most) = self.failed_shares(failed, &at(path, "failedRequests"));
+            let share = per_mille_range(at_least, at_most);
+            let text = format!("{share} of the requests to {} failed", source.container);
+            return Some((Claim::FailedRequests { requests: number, at_least, at_most }, text));
         }
         let Some(container) = &written.container else {
             self.error(path, "this condition needs a cluster".to_owned(), |error| {

@@ -93,7 +93,9 @@ pub fn former(written: &file::Expectation, traffic: &[Traffic]) -> Option<String
     if let Some(bounds) = &written.etcd_leader_changes {
         return Some(format!("{}changes of etcd's leader", counted(bounds.at_least, bounds.at_most)));
     }
-    if let Some(failed) = written.failed_requests.as_ref().filter(|failed| failed.at_most.0 == 0) {
+    if let Some(failed) =
+        written.failed_requests.as_ref().filter(|failed| failed.at_most.is_some_and(|most| most.0 == 0))
+    {
         let source = traffic.get(usize::try_from(failed.traffic).ok()?)?;
         return Some(format!("at most 0.0% of the requests to {} failed", source.service.name()));
     }

@@ -2,6 +2,7 @@
 
 use super::workload::{workloads, workloads_and_pods};
 use super::{Lowering, at, expectation_words as words};
+use crate::base::text::per_mille_range;
 use crate::base::{Name, Time};
 use crate::engine::plan::{Expectation, JobState, PodState, Predicate, Traffic, When};
 use crate::objects::{Kind, Phase, RolloutState};
@@ -113,6 +114,7 @@ impl Lowering<'_> {
     pub fn one_observation(&mut self, written: &file::Expectation, path: &str) -> bool {
         let given = [
             ("pods", written.pods.is_some()),
+            ("restarts", written.restarts.is_some()),
             ("jobs", written.jobs.is_some()),
             ("rollout", written.rollout.is_some()),
             ("available", written.available.is_some()),
@@ -156,7 +158,22 @@ impl Lowering<'_> {
                 file::PodState::Failed => PodState::Phase(Phase::Failed),
             };
             let text = words::pods(pods, &workload, words::verbs(pods.state));
+            if let Some(reason) = &pods.reason {
+                let PodState::Phase(phase @ (Phase::Pending | Phase::Running)) = state else {
+                    let message = "pods in this state wait for nothing".to_owned();
+                    self.error(&at(&path, "reason"), message, |error| error.expecting("the state pending or running"));
+                    return None;
+                };
+                let (text, at_least, at_most) = (format!("{text} ({reason})"), pods.at_least, pods.at_most);
+                return Some((
+                    Predicate::WaitingPods { workload, phase, reason: Name::new(reason), at_least, at_most },
+                    text,
+                ));
+            }
             return Some((Predicate::Pods { workload, state, at_least: pods.at_least, at_most: pods.at_most }, text));
+        }
+        if let Some(restarts) = &written.restarts {
+            return self.restarts(restarts, &at(path, "restarts"));
         }
         if let Some(jobs) = &written.jobs {
             return self.jobs_in_state(jobs, &at(path, "jobs"));
@@ -235,12 +252,31 @@ impl Lowering<'_> {
             });
             return None;
         };
-        let (service, most) = (source.service.name(), failed.at_most.0);
-        let text = match most {
+        let (service, (at_least, at_most)) = (source.service.name(), self.failed_shares(failed, &path));
+        let text = match at_most {
             0 => format!("no request to {service} failed"),
-            _ => format!("at most {}.{}% of the requests to {service} failed", most / 10, most % 10),
+            _ => format!("{} of the requests to {service} failed", per_mille_range(at_least, at_most)),
         };
-        Some((Predicate::FailedRequestsPerMille { traffic: failed.traffic as usize, at_most: failed.at_most.0 }, text))
+        Some((Predicate::FailedRequestsPerMille { traffic: failed.traffic as usize, at_least, at_most }, text))
+    }
+
+    /// The smallest and the largest share of failed requests, per mille.
+    pub fn failed_shares(&mut self, failed: &file::FailedRequests, path: &str) -> (u64, u64) {
+        let (at_least, at_most) = (failed.at_least.map(|share| share.0), failed.at_most.map(|share| share.0));
+        if at_least.zip(at_most).is_some_and(|(least, most)| least > most) {
+            self.error(path, "\"atLeast\" is greater than \"atMost\"".to_owned(), |error| error);
+        } else {
+            self.bounds(at_least, at_most, path);
+        }
+        (at_least.unwrap_or(0), at_most.unwrap_or(1000))
+    }
+
+    fn restarts(&mut self, written: &file::Restarts, path: &str) -> Option<(Predicate, String)> {
+        let (name, at_least, at_most) = (&written.workload, written.at_least, written.at_most);
+        self.bounds(at_least, at_most, path);
+        let workload = self.workload_key(name, &written.namespace, &at(path, "workload"), &workloads_and_pods())?;
+        let text = words::several(at_least, at_most, &format!("restart#s in {name}"), ["happened"; 2]);
+        Some((Predicate::Restarts { workload, at_least, at_most }, text))
     }
 
     fn rollout_in_state(&mut self, rollout: &file::Rollout, path: &str) -> Option<(Predicate, String)> {

@@ -135,7 +135,13 @@ impl Lowering<'_> {
                 }
                 // What another change leaves behind is not known here.
                 Action::Apply(_) | Action::Patch { .. } | Action::Delete { .. } => break,
-                Action::Scale { .. } | Action::Cordon { .. } | Action::Uncordon { .. } | Action::Drain { .. } => {}
+                Action::Scale { .. }
+                | Action::Cordon { .. }
+                | Action::Uncordon { .. }
+                | Action::Drain { .. }
+                | Action::Restart { .. }
+                | Action::Taint(_)
+                | Action::ReplaceNodes(_) => {}
             }
         }
         for (number, message) in idle {

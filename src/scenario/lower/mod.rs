@@ -14,6 +14,7 @@ pub(super) mod faults;
 mod idle;
 mod imported;
 mod kubelet;
+mod maintenance;
 mod policy;
 mod profile;
 mod random_faults;

@@ -52,7 +52,7 @@ impl Lowering<'_> {
     }
 
     /// The fields of a step that are kubectl's.
-    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 8] {
+    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 11] {
         [
             ("apply", step.apply.is_some()),
             ("delete", step.delete.is_some()),
@@ -62,6 +62,9 @@ impl Lowering<'_> {
             ("cordon", step.cordon.is_some()),
             ("uncordon", step.uncordon.is_some()),
             ("drain", step.drain.is_some()),
+            ("replaceNodes", step.replace_nodes.is_some()),
+            ("restart", step.restart.is_some()),
+            ("taint", step.taint.is_some()),
         ]
     }
 
@@ -153,6 +156,15 @@ impl Lowering<'_> {
         if let Some(name) = &step.uncordon {
             self.node(name, &at(path, "uncordon"))?;
             return Some((format!("uncordon {name}"), Action::Uncordon { node: Name::new(name) }));
+        }
+        if let Some(replace) = &step.replace_nodes {
+            return self.replace_nodes(replace, &at(path, "replaceNodes"));
+        }
+        if let Some(restart) = &step.restart {
+            return self.restart(restart, &at(path, "restart"));
+        }
+        if let Some(taint) = &step.taint {
+            return self.taint_node(taint, &at(path, "taint"));
         }
         let path = at(path, "drain");
         let drain = match step.drain.as_ref()? {

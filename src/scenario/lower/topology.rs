@@ -1,6 +1,6 @@
 //! Finds the machines and processes that a scenario names.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::faults::Draft;
 use super::workload::workloads_and_pods;
@@ -22,6 +22,8 @@ pub struct Topology {
     pub schedulers: Vec<MachineId>,
     pub nodes: Vec<NodePlan>,
     pub node_by_name: BTreeMap<Name, NodeId>,
+    /// The nodes that the steps so far replace.
+    pub replaced: BTreeSet<Name>,
 }
 
 /// The processes that a component's name refers to.
@@ -304,7 +306,7 @@ impl Lowering<'_> {
 
     /// Some of the worker nodes among these machines, chosen by the seed.
     fn choose_nodes(&mut self, machines: &[MachineId], choice: Choice, path: &str) -> Machines {
-        let nodes = self.topology.nodes.iter().map(|node| node.machine);
+        let nodes = self.topology.nodes.iter().filter(|node| !node.joins_later).map(|node| node.machine);
         let mut nodes: Machines = nodes.filter(|machine| machines.contains(machine)).collect();
         if let Choice::Count(count) = choice
             && count > nodes.len() as u64

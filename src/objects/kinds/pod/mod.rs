@@ -226,6 +226,24 @@ pub struct UsedClaim<'a> {
 }
 
 impl Pod {
+    /// The restarts of all its containers.
+    pub fn restarts(&self) -> u64 {
+        let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
+        statuses.map(|status| u64::from(status.restart_count)).sum()
+    }
+
+    /// Why the pod has no node, and why its containers wait: `Unschedulable`, the scheduler's
+    /// message, `ImagePullBackOff`.
+    pub fn waiting_reasons(&self) -> impl Iterator<Item = &str> {
+        let unscheduled = self.status.conditions.get("PodScheduled").filter(|_| self.node.is_none());
+        let statuses = self.status.init_container_statuses.iter().chain(&self.status.container_statuses);
+        let of_containers = statuses.filter_map(|status| match &status.state {
+            ContainerState::Waiting { reason, .. } => Some(&**reason),
+            ContainerState::Running { .. } | ContainerState::Terminated { .. } => None,
+        });
+        unscheduled.into_iter().flat_map(|condition| [&*condition.reason, &*condition.message]).chain(of_containers)
+    }
+
     /// The claims that the pod's volumes use, in order. The claim of an ephemeral volume has the
     /// name `POD-VOLUME` (component-helpers `storage/ephemeral`).
     pub fn claims(&self) -> impl Iterator<Item = UsedClaim<'_>> {

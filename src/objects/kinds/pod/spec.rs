@@ -242,6 +242,22 @@ pub struct SleepAction {
     pub seconds: u64,
 }
 
+impl Hook {
+    /// How long the hook sleeps: with the action `sleep`, or with a command that begins with
+    /// `sleep N`, also in a shell. `None` if its duration is not known.
+    pub fn sleep_seconds(&self) -> Option<u64> {
+        if let Some(sleep) = &self.sleep {
+            return Some(sleep.seconds);
+        }
+        let command = self.rest.get("exec")?["command"].as_array()?.iter().filter_map(|word| word.as_str());
+        let words = command.flat_map(|word| word.split([' ', ';', '&', '\n'])).filter(|word| !word.is_empty());
+        let names = words.filter_map(|word| word.rsplit('/').next());
+        let mut words = names.skip_while(|word| ["sh", "bash", "ash", "-c", "-ec"].contains(word));
+        words.next().filter(|program| *program == "sleep")?;
+        words.next()?.trim_end_matches('s').parse::<u32>().ok().map(u64::from)
+    }
+}
+
 impl Container {
     /// An init container with `restartPolicy: Always`.
     pub fn is_sidecar(&self) -> bool {

@@ -42,7 +42,7 @@ impl WithoutEffect {
     fn lifecycle(&mut self, lifecycle: &Lifecycle, at: &str) {
         self.rest(&lifecycle.rest, at);
         for (name, hook) in [("preStop", &lifecycle.pre_stop), ("postStart", &lifecycle.post_start)] {
-            if let Some(hook) = hook {
+            if let Some(hook) = hook.as_ref().filter(|hook| name != "preStop" || hook.sleep_seconds().is_none()) {
                 self.rest(&hook.rest, &format!("{at}.{name}"));
             }
         }

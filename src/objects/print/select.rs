@@ -82,7 +82,8 @@ impl Selector {
         self.matches(|key| Some(field(object, key)))
     }
 
-    fn matches(&self, value: impl Fn(&str) -> Option<String>) -> bool {
+    /// Whether an object matches. `value` returns its label or field with a key.
+    pub fn matches(&self, value: impl Fn(&str) -> Option<String>) -> bool {
         self.0.iter().all(|term| match term {
             Term::Equals(key, wanted) => value(key).as_ref() == Some(wanted),
             Term::Differs(key, unwanted) => value(key).as_ref() != Some(unwanted),

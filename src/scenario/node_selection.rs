@@ -1,0 +1,31 @@
+//! Finds nodes by a name, a group or a label selector.
+
+use std::collections::BTreeSet;
+
+use crate::engine::plan::NodePlan;
+use crate::manifest::{InputError, short};
+use crate::objects::print::select::Selector;
+
+/// The nodes that `text` stands for: at least one. The caller adds file and place to the error.
+pub fn select<'n>(nodes: &[&'n NodePlan], text: &str) -> Result<Vec<&'n NodePlan>, InputError> {
+    let those = |is_meant: &dyn Fn(&NodePlan) -> bool| {
+        Some(nodes.iter().copied().filter(|node| is_meant(node)).collect::<Vec<_>>()).filter(|found| !found.is_empty())
+    };
+    let name = text.strip_prefix("node/").unwrap_or(text);
+    // An empty selector would match all nodes. It is more likely an unset variable of a script.
+    let selector = Selector::labels(text).ok().filter(|_| text.contains(char::is_alphanumeric));
+    let matches = |node: &NodePlan| {
+        selector.as_ref().is_some_and(|it| it.matches(|key| node.shape.labels.get(key).map(ToString::to_string)))
+    };
+    let named = those(&|node| node.shape.name == *name).or_else(|| those(&|node| node.group == *text));
+    named.or_else(|| those(&matches)).ok_or_else(|| {
+        let mut known = BTreeSet::new();
+        for node in nodes {
+            known.extend([node.shape.name.to_string(), node.group.to_string()]);
+            known.extend(node.shape.labels.iter().map(|(key, value)| format!("{key}={value}")));
+        }
+        InputError::new("", None, "", format!("no node matches \"{}\"", short(text)))
+            .expecting("the name of a node or of a group, or a label selector such as pool=general")
+            .suggesting(name, known.iter().map(String::as_str))
+    })
+}
