@@ -12,7 +12,7 @@
 //! | layer | modules |
 //! | --- | --- |
 //! | 10 | `main.rs`, [`cli`] |
-//! | 9 | [`validate`], [`regress`], [`minimize`], [`sizing`] |
+//! | 9 | [`validate`], [`regress`], [`minimize`], [`sizing`], [`whatif`] |
 //! | 8 | [`sweep`], [`import`] |
 //! | 7 | [`scenario`], [`report`] |
 //! | 6 | [`host`] |
@@ -75,6 +75,8 @@ pub mod sweep;
 pub mod traffic;
 #[doc(hidden)]
 pub mod validate;
+#[doc(hidden)]
+pub mod whatif;
 #[doc(hidden)]
 pub mod wire;
 

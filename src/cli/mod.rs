@@ -2,7 +2,8 @@
 //! arguments become typed ones here. No other module knows about the terminal.
 //!
 //! Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 the input or the
-//! command line is wrong; 3 the environment lacks something, such as a writable output folder.
+//! command line is wrong; 3 the environment lacks something, such as a writable output folder;
+//! 4 the answer is unsure.
 
 mod bench;
 mod build;
@@ -32,11 +33,12 @@ mod run;
 mod schema;
 mod sweep;
 mod validate;
+mod whatif;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 /// The result of a verb, which decides the exit status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,6 +49,8 @@ pub enum Outcome {
     BadInput,
     /// The environment lacks something: memory, a writable folder, a container runtime.
     Lacking,
+    /// The answer depends on something that is not known.
+    Unsure,
 }
 
 impl From<Outcome> for ExitCode {
@@ -55,7 +59,7 @@ impl From<Outcome> for ExitCode {
             Outcome::Held => 0,
             Outcome::Failed => 1,
             Outcome::BadInput => 2,
-            Outcome::Lacking => 3,
+            Outcome::Lacking => 3,Outcome::Unsure => 4,
         })
     }
 }
@@ -85,7 +89,7 @@ To write your own scenario: sim new --help";
     arg_required_else_help = true,
     after_help = "\
 Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 the input or the command line is wrong; \
-3 the environment lacks something, such as memory or a writable folder.
+3 the environment lacks something, such as memory or a writable folder; 4 sim whatif is unsure.
 
 Start with: sim list, then sim run node-failure. Each verb has its own help: sim run --help
 
@@ -105,6 +109,7 @@ struct Arguments {
 enum Verb {
     Run(run::Run),
     Import(import::Import),
+    Whatif(whatif::Whatif),
     Sweep(sweep::Sweep),
     Minimize(minimize::Minimize),
     Regress(regress::Regress),
@@ -140,8 +145,10 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
-    let arguments = match Arguments::try_parse_from(arguments) {
-        Ok(arguments) => arguments,
+    let words: Vec<OsString> = arguments.into_iter().collect();
+let matches = Arguments::command().try_get_matches_from(&words);
+let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
+Ok(parsed) => parsed,
         Err(error) => {
             // `--help` and `--version` are errors for clap, but have status 0.
             let outcome = if error.use_stderr() { Outcome::BadInput } else { Outcome::Held };
@@ -153,6 +160,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
     match arguments.verb {
         Verb::Run(verb) => verb.run(),
         Verb::Import(verb) => verb.run(),
+Verb::Whatif(verb) => verb.run(&matches, &words),
         Verb::Sweep(verb) => verb.run(),
         Verb::Minimize(verb) => verb.run(),
         Verb::Regress(verb) => verb.run(),

@@ -74,7 +74,7 @@ impl<'r> Reasons<'r> {
             group.pods += 1;
             group.since = group.since.min(since);
         }
-        for (workload, why) in self.refusals() {
+        for (workload, why) in refusals(observer, self.events) {
             let tally = observer.tally(&workload);
             if tally.current < tally.wanted {
                 let state = Name::new(NOT_CREATED);
@@ -176,19 +176,19 @@ impl<'r> Reasons<'r> {
             },
         }
     }
+}
 
-    /// The workloads whose last creation of a pod was refused, for example because of a quota.
-    fn refusals(&self) -> BTreeMap<Key, Name> {
-        let failed = self.events.iter().filter(|event| event.reason == *"FailedCreate");
-        let refusals = failed.filter_map(|event| {
-            let creator = self.observer.get(&event.about.key)?;
-            let owner = creator.object.meta().controller().and_then(|owner| owner.key(event.about.key.namespace()));
-            // Error creating: pods "web-7d4b9c8d5f-x2x4f" is forbidden: exceeded quota: ...
-            let (_, why) = event.versions().last()?.message.split_once(" is forbidden: ")?;
-            Some((owner.unwrap_or_else(|| event.about.key.clone()), Name::new(why)))
-        });
-        refusals.collect()
-    }
+/// The workloads whose last creation of a pod was refused, for example because of a quota.
+pub fn refusals(observer: &Observer, events: &[EventObject]) -> BTreeMap<Key, Name> {
+    let failed = events.iter().filter(|event| event.reason == *"FailedCreate");
+    let refusals = failed.filter_map(|event| {
+        let creator = observer.get(&event.about.key)?;
+        let owner = creator.object.meta().controller().and_then(|owner| owner.key(event.about.key.namespace()));
+        // Error creating: pods "web-7d4b9c8d5f-x2x4f" is forbidden: exceeded quota: ...
+        let (_, why) = event.versions().last()?.message.split_once(" is forbidden: ")?;
+        Some((owner.unwrap_or_else(|| event.about.key.clone()), Name::new(why)))
+    });
+    refusals.collect()
 }
 
 /// How a container ended when it ended last. `None` if it never did.

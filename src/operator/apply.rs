@@ -6,6 +6,8 @@
 //!   then sets their defaults.
 //! - All other fields stay, so that others can set them: defaults, the status, or the replicas that
 //!   an autoscaler chooses.
+//! - A value that an import has removed equals any value, unless the last applied manifest is known
+//!   to have had another one.
 //!
 //! kubectl keeps the last applied manifest in an annotation of the object. The simulated operator
 //! is the only user of kubectl and remembers it, so objects keep their size.
@@ -14,12 +16,10 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
+use crate::objects::imported::{LAST_APPLIED, REDACTED};
 use crate::objects::merge_key::merge_key;
 use crate::objects::{Object, Stored};
 use crate::wire::api::{Part, Verb};
-
-/// The last applied manifest, in objects that a real kubectl has applied.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The update that makes `live` match the manifest. `None` if it matches already. `last` is the
 /// manifest that was applied before.
@@ -61,6 +61,20 @@ fn sets(manifest: &Map<String, Value>, name: &str) -> bool {
     manifest.get(name).is_some_and(|value| !value.is_null())
 }
 
+/// Whether two values are equal, apart from those in `known` that an import has removed.
+fn may_equal(known: &Value, new: &Value) -> bool {
+    match (known, new) {
+        (Value::Array(known), Value::Array(new)) => {
+            known.len() == new.len() && known.iter().zip(new).all(|(known, new)| may_equal(known, new))
+        }
+        (Value::Object(known), Value::Object(new)) => {
+            known.len() == new.len()
+                && known.iter().all(|(name, known)| new.get(name).is_some_and(|new| may_equal(known, new)))
+        }
+        _ => known == new || known == REDACTED,
+    }
+}
+
 fn merge(live: &mut Map<String, Value>, manifest: &Map<String, Value>, last: Option<&Map<String, Value>>) {
     if let Some(last) = last {
         live.retain(|name, _| sets(manifest, name) || !sets(last, name));
@@ -68,6 +82,7 @@ fn merge(live: &mut Map<String, Value>, manifest: &Map<String, Value>, last: Opt
     for (name, value) in manifest.iter().filter(|(_, value)| !value.is_null()) {
         let last = last.and_then(|last| last.get(name));
         match (live.get_mut(name), value) {
+            (Some(live), _) if may_equal(live, value) && last.is_none_or(|last| may_equal(last, value)) => {}
             (Some(Value::Object(live)), Value::Object(manifest)) => {
                 merge_object(name == "strategy", live, manifest, last);
             }

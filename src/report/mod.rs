@@ -72,7 +72,7 @@ pub mod tables;
 pub mod text;
 #[doc(hidden)]
 pub mod timeline;
-mod waiting;
+pub(crate) mod waiting;
 
 #[cfg(test)]
 mod line_tests;

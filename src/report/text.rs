@@ -165,7 +165,7 @@ impl Line {
 }
 
 /// `a, b and c`, or `a, b, c and 5 more`.
-pub(super) fn listed(names: impl Iterator<Item = String>) -> String {
+pub(crate) fn listed(names: impl Iterator<Item = String>) -> String {
     const MOST: usize = 3;
     let mut names: Vec<String> = names.collect();
     if names.len() > MOST {

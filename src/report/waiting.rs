@@ -21,7 +21,7 @@ pub(super) fn of_workload(record: &Record, workload: &Key) -> String {
 }
 
 /// The same for several groups. The reasons of most pods come first.
-pub(super) fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> String {
+pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> String {
     // Pods of several workloads can wait for the same reason. So can those on several lost nodes.
     let mut joined: BTreeMap<(&str, &str, bool), (WaitingPods, Vec<&str>)> = BTreeMap::new();
     for group in groups {

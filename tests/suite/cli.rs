@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 /// Runs `sim` in a folder.
-fn sim_in(folder: &Path, arguments: &[&str]) -> Output {
+pub fn sim_in(folder: &Path, arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(folder).output().unwrap()
 }
 
@@ -13,15 +13,15 @@ fn sim(arguments: &[&str]) -> Output {
     sim_in(folder.path(), arguments)
 }
 
-fn printed(output: &Output) -> &str {
+pub fn printed(output: &Output) -> &str {
     std::str::from_utf8(&output.stdout).unwrap()
 }
 
-fn complaints(output: &Output) -> &str {
+pub fn complaints(output: &Output) -> &str {
     std::str::from_utf8(&output.stderr).unwrap()
 }
 
-fn status(output: &Output) -> i32 {
+pub fn status(output: &Output) -> i32 {
     output.status.code().expect("sim exits by itself")
 }
 

@@ -41,6 +41,7 @@ mod stories;
 mod swarm;
 mod sweep;
 mod tidy;
+mod whatif;
 mod workloads;
 
 // Shared by the modules above.

@@ -16,7 +16,7 @@
 //! `replicas + maxSurge`.
 
 mod revision;
-mod scaling;
+pub mod scaling;
 mod status;
 #[cfg(test)]
 mod tests;

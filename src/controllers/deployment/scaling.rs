@@ -36,7 +36,7 @@ pub(super) fn fenceposts(deployment: &Deployment) -> (u64, u64) {
 }
 
 /// How many pods may be unavailable: maxUnavailable, but not more than `replicas`.
-pub(super) fn max_unavailable(deployment: &Deployment) -> u64 {
+pub fn max_unavailable(deployment: &Deployment) -> u64 {
     fenceposts(deployment).1.min(wanted(deployment))
 }
 

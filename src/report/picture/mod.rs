@@ -73,8 +73,13 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
         subtitle.push_str(&count(scenario.etcd_members.into(), "etcd member"));
     }
     canvas.text(MARGIN, 62.0, &subtitle).size(15.0).colour(palette::SUBTLE).draw();
+    self::legend(canvas, legend);
+}
+
+/// Draws the legend below the title and subtitle.
+pub fn legend(canvas: &mut Canvas, entries: &[(Swatch, String)]) {
     let mut x = MARGIN;
-    for (swatch, label) in legend {
+    for (swatch, label) in entries {
         canvas.swatch(x, 90.0, swatch);
         x += 28.0 + canvas.text(x + 28.0, 90.0, label).size(14.0).colour(palette::SUBTLE).draw() + 24.0;
     }

@@ -17,6 +17,8 @@ mod object;
 mod waiting;
 mod words;
 
+pub use conclusion::scheduling::plain as why_unschedulable;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::text::printable;

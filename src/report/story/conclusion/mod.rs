@@ -10,7 +10,7 @@ mod node;
 mod others;
 mod play;
 mod pod;
-mod scheduling;
+pub(super) mod scheduling;
 mod service;
 mod shortage;
 mod trouble;

@@ -1,0 +1,282 @@
+//! `sim whatif`: what a change does to a cluster.
+
+use std::ffi::OsString;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::{ArgMatches, Args};
+
+use super::{Outcome, memory, print_errors, print_out, saved, whole};
+use crate::base::Duration;
+use crate::base::text::printable;
+use crate::engine;
+use crate::import;
+use crate::report::files::{make_folder, write_whole};
+use crate::scenario::InputError;
+use crate::scenario::loss::Loss;
+use crate::scenario::units::{parse_duration, parse_probability};
+use crate::sweep::plan::{Seeds, quoted};
+use crate::whatif::answer::{Answer, Verdict};
+use crate::whatif::change::Change;
+use crate::whatif::experiment::{Experiment, Question};
+use crate::whatif::{self, Unplayable, markdown, picture, text};
+
+/// The end of the help.
+const HELP: &str = "\
+OBJECT is [NAMESPACE/]KIND/NAME. Changes can be repeated. They run in their order, each once the cluster is steady.
+
+Verdicts, the gravest first:
+  BLOCKED   a change misses its own goal: a drain, a roll-out or a scale-up does not finish
+  HARM      a pod is lost for good, replicas are missing at the end, a Service has no ready
+            endpoint, a workload falls below its budget, or requests fail
+  UNSURE    the result depends on something that is not in the dump, or is not modelled
+
+Exit status: 0 no harm found; 1 harm or blocked; 2 the input or the command line is wrong; 3 a file can't be written, \
+or the machine lacks memory; 4 unsure.
+
+Examples:
+  sim whatif dump.yaml --drain worker-1
+  sim whatif dump.yaml --scale shop/deployment/search=2 --replace-nodes pool=general
+  sim whatif cluster.yaml --base old/ --apply new/ --markdown report.md
+  helm template . | sim whatif cluster.yaml --apply -
+
+To get a dump: sim import --help";
+
+/// The number of seeds by default.
+const SEEDS: u64 = 5;
+/// The longest `--until`: a week.
+const LONGEST: Duration = Duration::from_secs(7 * 86_400);
+const PICTURE: &str = "whatif.png";
+
+/// Find out what a change does to a cluster, before you make it.
+///
+/// Plays the same seeds with and without the change. Prints a verdict, the gravest harm with its
+/// cause, what to do instead, and what was assumed.
+#[derive(Args)]
+#[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]")]
+pub struct Whatif {
+    /// A dump of a cluster (see `sim import`), an imported scenario, or any other scenario.
+    cluster: String,
+    /// Apply these manifests in both runs first, so that the change is not blamed for drift.
+    #[arg(long, value_name = "DIR")]
+    base: Option<String>,
+    /// Also read the subfolders of --apply and --base.
+    #[arg(long, short = 'R')]
+    recursive: bool,
+    /// Every kind was exported: the cluster has no objects of kinds that the dump lacks.
+    #[arg(long)]
+    complete: bool,
+    /// Let drains delete pods without a controller, as `kubectl drain --force` does.
+    #[arg(long)]
+    drain_force: bool,
+    /// How many nodes are replaced at the same time. With 0, the old node goes first. Default: 1.
+    #[arg(long, value_name = "N", requires = "replace_nodes")]
+    surge: Option<u64>,
+    /// The time from the order of a new node until it starts. Default: 1m.
+    #[arg(long, value_name = "T", requires = "replace_nodes", value_parser = |text: &str| time(text, 0))]
+    provisioning_delay: Option<Duration>,
+    /// The most virtual time from the first change on. Runs end earlier if nothing changes any more.
+    #[arg(long, value_name = "T", default_value = "30m", value_parser = |text: &str| time(text, 1))]
+    until: Duration,
+    /// The share of a Service's requests that may fail in any minute. One request always may.
+    #[arg(long, value_name = "PERCENT", default_value = "0.1%", value_parser = share)]
+    max_failed: f64,
+    /// The seeds of the runs: 0..5 means 0 to 4. Default: five seeds, from that of the scenario on.
+    #[arg(long, value_name = "A..B")]
+    seeds: Option<String>,
+    /// Run with this seed only.
+    #[arg(long, value_name = "N", value_parser = whole, conflicts_with = "seeds")]
+    seed: Option<u64>,
+    /// Change a field of the scenario in both runs, as with `sim run`. Can be repeated.
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<String>,
+    /// Exit with status 0 if the verdict is unsure.
+    #[arg(long)]
+    allow_unsure: bool,
+    /// Print JSON instead of text.
+    #[arg(long)]
+    json: bool,
+    /// Print lists in full.
+    #[arg(long, short)]
+    verbose: bool,
+    /// Append a report in Markdown to this file.
+    #[arg(long, value_name = "FILE")]
+    markdown: Option<PathBuf>,
+    /// The folder for whatif.png and whatif.json. Default: output/NAME-whatif.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Write no folder.
+    #[arg(long, conflicts_with = "out")]
+    no_output: bool,
+    #[command(flatten)]
+    changes: Changes,
+}
+
+#[derive(Args)]
+#[group(required = true, multiple = true)]
+#[command(next_help_heading = "Changes")]
+struct Changes {
+    /// Apply manifests, as client-side `kubectl apply -f` does.
+    #[arg(long, value_name = "FILE|DIR|-")]
+    apply: Vec<String>,
+    /// Delete an object.
+    #[arg(long, value_name = "OBJECT")]
+    delete: Vec<String>,
+    /// Set the number of replicas.
+    #[arg(long, value_name = "OBJECT=N", value_parser = Change::scale)]
+    scale: Vec<Change>,
+    /// Roll out another image.
+    #[arg(long, value_name = "OBJECT[:CONTAINER]=IMAGE", value_parser = Change::set_image)]
+    set_image: Vec<Change>,
+    /// Replace all pods, as `kubectl rollout restart` does.
+    #[arg(long, value_name = "OBJECT")]
+    restart: Vec<String>,
+    /// Drain nodes, as `kubectl drain --ignore-daemonsets --delete-emptydir-data` does.
+    #[arg(long, value_name = "NODE|SELECTOR")]
+    drain: Vec<String>,
+    /// Upgrade a node pool: for each node, a new one joins, and the old one is drained and removed.
+    #[arg(long, value_name = "SELECTOR")]
+    replace_nodes: Vec<String>,
+    /// Machines lose power for good. With @TIME: that long after the first change has begun.
+    #[arg(long, value_name = "node/X|zone/Y|rack/Z[@TIME]", value_parser = Loss::parse)]
+    lose: Vec<Loss>,
+}
+
+impl Changes {
+    /// In the order of the command line.
+    fn in_order(&self, matches: &ArgMatches) -> Vec<Change> {
+        let each = |texts: &[String], change: fn(String) -> Change| texts.iter().cloned().map(change).collect();
+        let by_flag: [(&str, Vec<Change>); 8] = [
+            ("apply", each(&self.apply, Change::Apply)),
+            ("delete", each(&self.delete, Change::Delete)),
+            ("scale", self.scale.clone()),
+            ("set_image", self.set_image.clone()),
+            ("restart", each(&self.restart, Change::Restart)),
+            ("drain", each(&self.drain, Change::Drain)),
+            ("replace_nodes", each(&self.replace_nodes, Change::ReplaceNodes)),
+            ("lose", self.lose.iter().cloned().map(Change::Lose).collect()),
+        ];
+        let placed = by_flag.into_iter().flat_map(|(id, all)| matches.indices_of(id).into_iter().flatten().zip(all));
+        let mut placed: Vec<(usize, Change)> = placed.collect();
+        placed.sort_by_key(|(index, _)| *index);
+        placed.into_iter().map(|(_, change)| change).collect()
+    }
+}
+
+/// Parses a time of at least so many seconds.
+fn time(text: &str, least: u64) -> Result<Duration, String> {
+    let time = parse_duration(text).filter(|time| (Duration::from_secs(least)..=LONGEST).contains(time));
+    time.ok_or_else(|| format!("expected a time from {least}s to 7d, such as 90s or 2h"))
+}
+
+fn share(text: &str) -> Result<f64, String> {
+    let share = parse_probability(text).filter(|share| text.ends_with('%') || *share == 0.0);
+    share.ok_or_else(|| "expected 0% to 100%, such as 0.5%".to_owned())
+}
+
+impl Whatif {
+    /// `matches` are those of the whole command line, and `words` is its text.
+    pub fn run(self, matches: &ArgMatches, words: &[OsString]) -> Outcome {
+        let changes = self.changes.in_order(matches.subcommand_matches("whatif").expect("this is the verb"));
+        let answer = match self.prepare(changes).map_err(|errors| print_errors(&errors)).and_then(play) {
+            Ok(answer) => answer,
+            Err(outcome) => return outcome,
+        };
+        let json = serde_json::to_string_pretty(&answer).expect("an answer is plain data") + "\n";
+        print_out(&if self.json { json.clone() } else { text::text(&answer, self.verbose) });
+        if let Err(outcome) = self.append_report(&answer, words).and_then(|()| self.write_folder(&answer, &json)) {
+            return outcome;
+        }
+        match answer.verdict {
+            Verdict::Blocked | Verdict::Harm => Outcome::Failed,
+            Verdict::Unsure if !self.allow_unsure => Outcome::Unsure,
+            Verdict::Unsure | Verdict::NoHarmFound => Outcome::Held,
+        }
+    }
+
+    fn prepare(&self, changes: Vec<Change>) -> Result<(Experiment, Seeds), Vec<InputError>> {
+        let inputs = self.changes.apply.iter().chain(&self.base).chain([&self.cluster]);
+        if inputs.filter(|name| *name == "-").count() > 1 {
+            return Err(vec![InputError::new("-", None, "", "standard input can be read only once".to_owned())]);
+        }
+        let seeds = self.seeds.as_deref().map(Seeds::parse).transpose().map_err(|error| vec![error])?;
+        let cluster =
+            import::cluster(&self.cluster, &import::Options { complete: self.complete, ..Default::default() })?;
+        let question = Question {
+            changes,
+            base: self.base.clone(),
+            recursive: self.recursive,
+            sets: self.set.clone(),
+            force: self.drain_force,
+            surge: self.surge,
+            provisioning: self.provisioning_delay,
+            limit: self.until,
+            max_failed: self.max_failed,
+            complete: self.complete,
+        };
+        let experiment = Experiment::new(&cluster.source, question)?;
+        for warning in cluster.warnings.into_iter().chain(experiment.warnings.iter().map(ToString::to_string)) {
+            eprintln!("warning: {}", printable(&warning));
+        }
+        let first = self.seed.unwrap_or(experiment.plan.seed);
+        let count = if self.seed.is_some() { 1 } else { SEEDS.min((u64::MAX - first).saturating_add(1)) };
+        Ok((experiment, seeds.unwrap_or(Seeds { first, count })))
+    }
+
+    fn append_report(&self, answer: &Answer, words: &[OsString]) -> Result<(), Outcome> {
+        let Some(path) = &self.markdown else { return Ok(()) };
+        let report = markdown::markdown(answer, &command(words));
+        let file = std::fs::OpenOptions::new().append(true).create(true).open(path);
+        file.and_then(|mut file| file.write_all(report.as_bytes())).map_err(|error| {
+            eprintln!("error: {}: cannot be written: {error}", path.display());
+            Outcome::Lacking
+        })
+    }
+
+    fn write_folder(&self, answer: &Answer, json: &str) -> Result<(), Outcome> {
+        if self.no_output {
+            return Ok(());
+        }
+        let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-whatif", answer.cluster)));
+        let written = make_folder(&folder)
+            .and_then(|()| write_whole(&folder, "whatif.json", |path| std::fs::write(path, json)))
+            .and_then(|()| write_whole(&folder, PICTURE, |path| picture::draw(answer).save(path)));
+        saved(written.map(|()| None))?;
+        if !self.json {
+            print_out(&format!("Both runs: {}\n", folder.join(PICTURE).display()));
+        }
+        Ok(())
+    }
+}
+
+/// Plays as many seeds at a time as cores and memory allow.
+fn play((experiment, seeds): (Experiment, Seeds)) -> Result<Answer, Outcome> {
+    let needed = engine::memory::estimate(&experiment.plan).max(1).saturating_mul(2);
+    let fitting = memory::available().map_or(seeds.count, |available| seeds.count.min(available / needed));
+    if fitting == 0 {
+        eprintln!("error: the two runs need about {}, more memory than is available", super::run::mebibytes(needed));
+        return Err(Outcome::Lacking);
+    }
+    let jobs = std::thread::available_parallelism().map_or(1, usize::from).min(fitting as usize);
+    whatif::answer(&experiment, seeds, jobs).map_err(|error| match error {
+        Unplayable::Base(error) => print_errors(&[InputError::new("--base", None, "", error)]),
+        Unplayable::Violation(violation) => {
+            eprintln!("error: a broken invariant: {violation}");
+            Outcome::Failed
+        }
+    })
+}
+
+/// The command line without the options that only choose outputs.
+fn command(words: &[OsString]) -> String {
+    let mut kept = vec!["sim".to_owned()];
+    let mut words = words.iter().skip(1).map(|word| word.to_string_lossy());
+    while let Some(word) = words.next() {
+        match word.split('=').next() {
+            Some("--markdown" | "--out") if !word.contains('=') => drop(words.next()),
+            Some("--markdown" | "--out" | "--json" | "--no-output") => {}
+            _ => kept.push(quoted(&word)),
+        }
+    }
+    kept.join(" ")
+}
