@@ -59,7 +59,8 @@ impl From<Outcome> for ExitCode {
             Outcome::Held => 0,
             Outcome::Failed => 1,
             Outcome::BadInput => 2,
-            Outcome::Lacking => 3,Outcome::Unsure => 4,
+            Outcome::Lacking => 3,
+            Outcome::Unsure => 4,
         })
     }
 }
@@ -146,9 +147,9 @@ pub fn main() -> ExitCode {
 
 fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
     let words: Vec<OsString> = arguments.into_iter().collect();
-let matches = Arguments::command().try_get_matches_from(&words);
-let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
-Ok(parsed) => parsed,
+    let matches = Arguments::command().try_get_matches_from(&words);
+    let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
+        Ok(parsed) => parsed,
         Err(error) => {
             // `--help` and `--version` are errors for clap, but have status 0.
             let outcome = if error.use_stderr() { Outcome::BadInput } else { Outcome::Held };
@@ -160,7 +161,7 @@ Ok(parsed) => parsed,
     match arguments.verb {
         Verb::Run(verb) => verb.run(),
         Verb::Import(verb) => verb.run(),
-Verb::Whatif(verb) => verb.run(&matches, &words),
+        Verb::Whatif(verb) => verb.run(&matches, &words),
         Verb::Sweep(verb) => verb.run(),
         Verb::Minimize(verb) => verb.run(),
         Verb::Regress(verb) => verb.run(),

@@ -75,7 +75,7 @@ pub struct Whatif {
     /// The time from the order of a new node until it starts. Default: 1m.
     #[arg(long, value_name = "T", requires = "replace_nodes", value_parser = |text: &str| time(text, 0))]
     provisioning_delay: Option<Duration>,
-    /// The most virtual time from the first change on. Runs end earlier if nothing changes any more.
+    /// The most virtual time from the first change on. Runs end earlier once they are steady.
     #[arg(long, value_name = "T", default_value = "30m", value_parser = |text: &str| time(text, 1))]
     until: Duration,
     /// The share of a Service's requests that may fail in any minute. One request always may.

@@ -536,6 +536,7 @@ impl Actors for Cluster {
     }
 
     fn preload(&mut self, now: Time, stored: &[crate::objects::Stored], recorder: &mut Recorder, out: &mut Outbox) {
+        self.checks.controllers.preload(stored);
         self.observer.preload(now, stored, recorder, out);
     }
 

@@ -605,8 +605,13 @@ fn patch(action: &Action, now: Time) -> Option<(Key, Patch)> {
 
 /// The patch that sets these fields in the pod template of a workload.
 fn patch_template(key: &Key, fields: serde_json::Value) -> (Key, Patch) {
+    (key.clone(), Patch::Strategic(in_template(key, fields)))
+}
+
+/// The fields of a workload whose pod template has these fields.
+pub fn in_template(key: &Key, fields: serde_json::Value) -> serde_json::Value {
     let template = key.kind().template_path().into_iter().flat_map(|path| path.split('.').rev());
-    (key.clone(), Patch::Strategic(template.fold(fields, |inner, field| serde_json::json!({field: inner}))))
+    template.fold(fields, |inner, field| serde_json::json!({field: inner}))
 }
 
 fn cordon(node: &str, unschedulable: bool) -> (Key, Patch) {

@@ -7,7 +7,7 @@ use super::play::WARM_UP;
 use super::{Comparison, span, state};
 use crate::engine::plan::Action;
 use crate::objects::imported::{REDACTED, UNHEALTHY};
-use crate::objects::{Key, Object};
+use crate::objects::{Key, Kind, Object};
 use crate::report::model::path_name;
 use crate::report::text::listed;
 
@@ -69,6 +69,7 @@ impl Comparison<'_> {
         let base = self.experiment.base.map(|step| targets(self.experiment.action(step))).unwrap_or_default();
         let masked = applied.iter().filter(|key| !base.contains(key) && with.old(key).is_some_and(has_masked_values));
         let stored = with.written.iter().filter(|key| matches!(self.object(key), Some(Object::Data(_))));
+        let stored = stored.filter(|key| Kind::built_in().any(|kind| kind == key.kind()));
         let scaled =
             with.touched.keys().filter(|key| plan.imported.is_some() && state::autoscaler(self.end, key).is_some());
         let ended = |is_meant: &dyn Fn(&Object) -> bool| -> BTreeSet<String> {
@@ -94,7 +95,7 @@ impl Comparison<'_> {
             ("the load of {} makes no autoscaler act", scaled.map(path_name).collect()),
             ("{} can lose the data in emptyDir volumes", ended(&has_local_data)),
             (
-                "the cause of the unhealthy pods of {} is not known, and may hit their successors",
+                "the successors of unhealthy pods of {} start normally, if their image can be pulled",
                 ended(&|pod| pod.meta().annotation(UNHEALTHY).is_some()),
             ),
             ("nothing prunes {}, which only the base has (--delete does)", left.map(ToString::to_string).collect()),

@@ -116,7 +116,8 @@ impl Comparison<'_> {
         let mut why = Explanation::new(format!("{subject}: {}", why_unschedulable(message)));
         let apart = pod.spec.affinity.as_ref().and_then(|it| it.pod_anti_affinity.as_ref()?.required.first());
         if let Some(term) = apart.filter(|_| message.contains("anti-affinity")) {
-            why.cause.push_str(&format!(" (one pod per {})", term.topology_key));
+            why.cause =
+                why.cause.replacen("anti-affinity", &format!("anti-affinity (one pod per {})", term.topology_key), 1);
         }
         let lacks_volumes = ["PersistentVolumeClaim", "StorageClass"].iter().any(|kind| self.experiment.lacks(kind));
         if lacks_volumes && message.to_lowercase().contains("persistentvolumeclaim") {

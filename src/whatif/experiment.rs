@@ -13,6 +13,7 @@ use crate::engine::imported::Knowledge;
 use crate::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, NodePlan, Plan, Step};
 use crate::manifest::{self, InputError, Syntax, Warning};
 use crate::objects::{Key, Kind, Object};
+use crate::operator::in_template;
 use crate::scenario::loss::Loss;
 use crate::scenario::manifest_files::{self, ManifestFile};
 use crate::scenario::units::{format_duration, parse_duration};
@@ -262,9 +263,14 @@ fn actions(
     })
 }
 
-/// Without a name, the container is the only one, or the only one with another version of the image.
+/// Without a name, the container is the only one, or the one with another version of the image.
 fn set_image(workload: &Object, name: Option<&str>, image: &str) -> Result<Action, InputError> {
     let key = workload.key();
+    let mut init_containers = workload.pod_spec().into_iter().flat_map(|spec| &spec.init_containers);
+    if init_containers.any(|container| Some(container.name.as_str()) == name) {
+        let fields = in_template(&key, json!({ "spec": { "initContainers": [{ "name": name, "image": image }] } }));
+        return Ok(Action::Patch { key, fields });
+    }
     let containers = workload.pod_spec().map_or(&[][..], |spec| spec.containers.as_slice());
     let repository =
         |image: &str| image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).map(Name::new);

@@ -28,7 +28,12 @@ impl Comparison<'_> {
             let summary = format!("the pod {} is lost for good", path_name(pod));
             found.push(Finding::new(Class::LostPod, pod, summary, why).of(pod, &[pod]));
         }
-        for (key, gauge) in &self.with.measured.gauges {
+        // The smallest share of ready pods comes first, and of equal ones those with data.
+        let mut gauges: Vec<(&Key, &Gauge)> = self.with.measured.gauges.iter().collect();
+        gauges.sort_by_key(|(key, it)| {
+            (it.last().ready * 100 / it.last().wanted.max(1), key.kind() != Kind::StatefulSet)
+        });
+        for (key, gauge) in gauges {
             found.extend(if key.kind() == Kind::Service {
                 self.without_endpoints(key, gauge)
                     .or_else(|| self.without_port(key))
@@ -42,6 +47,9 @@ impl Comparison<'_> {
         found.extend(
             self.with.touched.keys().filter(|key| key.kind().is_finite()).filter_map(|key| self.stopped_job(key)),
         );
+        let harm = found.iter().filter(|finding| finding.class < Class::FailedRequests);
+        let harmed: Vec<String> = harm.flat_map(|finding| finding.workloads.clone()).collect();
+        found.retain(|it| it.class != Class::Dip || !it.workloads.iter().all(|name| harmed.contains(name)));
         found
     }
 
@@ -111,6 +119,8 @@ impl Comparison<'_> {
                 let summary = format!("{}, and its roll-out strategy needs {}", has(dip), dip.lowest.needed);
                 Finding::new(Class::BelowStrategy, key, summary, why)
             }
+            // Its pods come and go with their nodes.
+            None if key.kind() == Kind::DaemonSet && !self.with.written.contains(key) => return None,
             None => Finding::new(Class::Dip, key, has(dip), why),
         };
         Some(finding.of(key, &[key]))
@@ -191,7 +201,13 @@ impl Comparison<'_> {
         let (test, workloads) = (if self.experiment.has_test_traffic { "test " } else { "" }, self.behind(key));
         let summary = format!("{failed} of {sent} {test}requests to {} fail in the worst minute", path_name(key));
         let why = workloads.iter().find_map(|workload| self.why_failing(workload)).unwrap_or_default();
-        let class = if is_harm { Class::FailedRequests } else { Class::Dip };
+        // CoreDNS answers for 5 s after SIGTERM (`lameduck` in kubeadm's Corefile), which no pod
+        // shows. Resolvers also repeat their queries.
+        let ports = self.object(key).and_then(Object::as_service).map(|service| &service.spec.ports);
+        let is_dns = ports.is_some_and(|ports| ports.iter().any(|port| port.port == 53));
+        let is_excused = is_dns && self.experiment.has_test_traffic && self.with.lost_nodes.is_empty();
+        let summary = if is_excused { format!("{summary}, but DNS clients repeat them") } else { summary };
+        let class = if is_harm && !is_excused { Class::FailedRequests } else { Class::Dip };
         Some(Finding::new(class, key, summary, why).of(key, &workloads))
     }
 

@@ -281,7 +281,7 @@ impl<'e> Player<'e> {
         let versions: Vec<Option<Arc<Object>>> = targets.iter().map(|key| version(self, key)).collect();
         self.steps.insert(step, None);
         self.run.begin_step(step);
-        while self.steps[&step].is_none() && self.now() < limit {
+        while self.steps[&step].is_none() && self.now() < limit && !self.is_stuck(step) {
             self.tick()?;
         }
         for (key, old) in targets.into_iter().zip(versions) {
@@ -297,6 +297,26 @@ impl<'e> Player<'e> {
         Ok(self.steps[&step] == Some(Ok(())))
     }
 
+    /// Whether nothing changes any more, so that a step would wait for ever.
+    fn is_stuck(&mut self, step: u32) -> bool {
+        let (now, experiment) = (self.now(), self.experiment);
+        let delay =
+            if let Action::ReplaceNodes(it) = experiment.action(step) { it.provisioning } else { Duration::ZERO };
+        let since = self.last_motion.max(self.last_effect).max(experiment.own_end.unwrap_or(Time::ZERO));
+        if now < since + delay + CALM_WITH_RETRIES || !self.timed.is_empty() {
+            return false;
+        }
+        // The end of a Job may make room, or release a budget. The Jobs of a dump never end.
+        let observer = self.observer();
+        let owners = || state::pods(observer).filter_map(|(key, _)| observer.workload_of_pod(key));
+        let has_jobs = owners().any(|owner| owner.kind().is_finite()) && experiment.plan.imported.is_none();
+        let moves = has_jobs || motion::of_cluster(observer, &self.lost_nodes, &self.ignored) == Motion::Moving;
+        if moves {
+            self.last_motion = now;
+        }
+        !moves
+    }
+
     /// Plays until the cluster is steady, and returns whether it is. `with_retries` is how long it
     /// must be calm while components retry something.
     fn settle(&mut self, with_retries: Duration, limit: Time) -> Result<bool, Unplayable> {
@@ -308,9 +328,13 @@ impl<'e> Player<'e> {
             if motion == Motion::Moving {
                 self.last_motion = self.last_motion.max(now);
             }
-            let may_change =
-                |key: &Key| !has_its_pods(observer, key, now) || state::autoscaler(observer, key).is_some();
-            let retries = || motion == Motion::Retrying || self.goals.iter().chain(self.touched.keys()).any(may_change);
+            // The autoscalers of a dump have no metrics.
+            let is_scaled =
+                |key: &Key| self.experiment.plan.imported.is_none() && state::autoscaler(observer, key).is_some();
+            let may_change = |key: &Key| !has_its_pods(observer, key, now) || is_scaled(key);
+            // A lost node needs no pod of a DaemonSet.
+            let touched = || self.touched.keys().filter(|key| key.kind() != Kind::DaemonSet);
+            let retries = || motion == Motion::Retrying || self.goals.iter().chain(touched()).any(may_change);
             let is_calm = now >= self.last_motion + CALM;
             if now >= limit || (is_calm && (now >= self.last_motion + with_retries || !retries())) {
                 return Ok(is_calm);
@@ -379,7 +403,8 @@ impl<'e> Player<'e> {
         if is_own {
             self.last_motion = entry.at;
         }
-        if entry.at < begin || !(is_own || entry.cause.is_some_and(|cause| self.effects.contains(&cause))) {
+        let is_effect = is_own || entry.cause.is_some_and(|cause| self.effects.contains(&cause));
+        if entry.at < begin || !(is_effect || self.is_reaction(subject, what)) {
             return;
         }
         self.effects.insert(entry.id);
@@ -402,6 +427,18 @@ impl<'e> Player<'e> {
         {
             self.touch(&key.clone(), &what.clone());
         }
+    }
+
+    /// Whether a pod begins or ends because of the changes, although its chain of causes starts at
+    /// a timer, such as that of an autoscaler. A steady dump does nothing else but run CronJobs.
+    fn is_reaction(&self, subject: &Subject, what: &What) -> bool {
+        let (Subject::Object(pod), What::Created { .. } | What::DeletionMarked { .. }) = (subject, what) else {
+            return false;
+        };
+        let is_idle = self.was_steady && self.experiment.plan.imported.is_some() && self.experiment.own_end.is_none();
+        self.owners
+            .get(pod)
+            .is_some_and(|owner| !owner.kind().is_finite() && (is_idle || self.touched.contains_key(owner)))
     }
 
     /// Notes an effect of the changes on a pod.

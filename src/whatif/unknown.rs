@@ -18,6 +18,7 @@ impl Comparison<'_> {
     pub(super) fn unknowns(&self) -> Vec<Finding> {
         let concerned: BTreeSet<&Key> = self.with.touched.keys().chain(&self.with.written).collect();
         let mut found: Vec<Finding> = concerned.into_iter().filter_map(|key| self.not_modelled(key)).collect();
+        found.extend(self.lost_control_plane());
         found.extend(self.webhooks());
         found.extend(self.absent_kinds());
         if !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none() {
@@ -33,7 +34,11 @@ impl Comparison<'_> {
         let (object, knowledge) = (self.object(key)?, &self.experiment.knowledge);
         let (touched, is_written) = (self.with.touched.get(key), self.with.written.contains(key));
         let is_it = |name: &ObjectName| name.is(key);
-        let custom = knowledge.custom_controllers.iter().find(|it| it.workloads.iter().any(is_it));
+        let owns = |pods: &[String]| key.kind() == Kind::Pod && pods.iter().any(|name| name == key.name());
+        let custom = knowledge
+            .custom_controllers
+            .iter()
+            .find(|it| it.workloads.iter().any(is_it) || (it.owner.namespace == key.namespace() && owns(&it.pods)));
         let own_pod = custom.zip(touched).and_then(|(custom, touched)| {
             touched.ended.iter().find(|pod| custom.pods.iter().any(|name| name == pod.name()))
         });
@@ -72,6 +77,24 @@ impl Comparison<'_> {
             return None;
         };
         Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)))
+    }
+
+    /// The control plane of a dump is simulated on machines of its own, which no loss hits.
+    fn lost_control_plane(&self) -> Option<Finding> {
+        const ROLES: [&str; 2] = ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
+        let plan = &self.experiment.plan;
+        let nodes = || plan.first_nodes().filter(|node| ROLES.iter().any(|role| node.shape.labels.contains_key(*role)));
+        let (lost, all) =
+            (nodes().filter(|node| self.with.lost_nodes.contains(&node.shape.name)).count(), nodes().count());
+        (plan.imported.is_some() && lost > 0 && lost * 2 >= all).then(|| {
+            let why = Explanation::new("the real control plane probably stops, and then replaces no pod");
+            Finding::new(
+                Class::Unknown,
+                "control plane",
+                format!("the control plane loses {lost} of its {all} nodes"),
+                why,
+            )
+        })
     }
 
     fn webhooks(&self) -> Vec<Finding> {

@@ -21,7 +21,7 @@ fn sim(line: &str, more: &[&str]) -> Output {
 
 /// The answer as JSON. The exit status must agree with its verdict.
 fn ask(line: &str, more: &[&str]) -> Value {
-    let output = sim(&format!("whatif {line} --json --no-output --seeds 1..={}", seeds(1)), more);
+    let output = sim(&format!("whatif --json --no-output --seeds 1..={} {line}", seeds(1)), more);
     let answer: Value =
         serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{line}: {}", complaints(&output)));
     let statuses = json!({ "noHarmFound": 0, "harm": 1, "blocked": 1, "unsure": 4 });

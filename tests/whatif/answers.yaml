@@ -66,4 +66,4 @@
 - ask: gke --lose zone/europe-west4-c
   verdict: harm
   also: [data/orders-db-2 does not come back, monitoring/prometheus-0 does not come back, topology spread, lacks CPU]
-  missing: [data/orders-db, data/reindex, monitoring/prometheus, shop/thumbs, shop/web]
+  missing: [batch/reindex-2026-12, data/orders-db, monitoring/prometheus, shop/thumbs, shop/web]

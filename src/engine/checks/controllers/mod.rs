@@ -101,6 +101,24 @@ impl Controllers {
         }
     }
 
+    /// Counts the pods that Jobs have had before the run. A finished pod may count twice, as itself
+    /// and in its Job's status. That only makes the check more lenient.
+    pub fn preload(&mut self, stored: &[Stored]) {
+        for job in stored.iter().filter_map(|stored| stored.object.as_job()) {
+            let uncounted = job.status.uncounted_terminated_pods.as_ref();
+            let succeeded = job.status.succeeded + uncounted.map_or(0, |pods| pods.succeeded.len() as u64);
+            let failed = job.status.failed + uncounted.map_or(0, |pods| pods.failed.len() as u64);
+            let counts = self.jobs.entry(job.meta.uid.clone()).or_default();
+            (counts.created, counts.succeeded) = (succeeded + failed, succeeded);
+        }
+        for pod in stored.iter().filter_map(|stored| stored.object.as_pod()) {
+            if let Some(counts) = pod.meta.controller().and_then(|owner| self.jobs.get_mut(&owner.uid)) {
+                counts.created += 1;
+                counts.succeeded += u64::from(pod.status.phase == Phase::Succeeded);
+            }
+        }
+    }
+
     fn pod_changed(&mut self, now: Time, old: Option<&Pod>, new: Option<&Pod>) {
         self.pods.pod_changed(old, new);
         let Some(pod) = new.or(old) else { return };
