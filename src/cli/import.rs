@@ -40,9 +40,10 @@ pub struct Import {
 
 fn help() -> String {
     format!(
-        "Export every kind that matters (\"kubectl get all\" has no nodes and no budgets), then import it:\n  {}\n  \
+        "Export every kind that matters (\"kubectl get all\" has no nodes and no budgets), then import it:\n\n{}\n\
          sim import dump.yaml --complete -o cluster.yaml\n\n\
-         Exit status: 0 the dump was imported; 2 it can't be read, is truncated or has no nodes; 3 the file can't be written.",
+         Exit status: 0 the dump was imported; 2 it can't be read, is truncated or has no nodes; \
+         3 the file can't be written.",
         import::export_command()
     )
 }

@@ -12,6 +12,10 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
     remove_nulls(object);
     object["kind"] = kind.name().into();
     object["apiVersion"] = if kind.has_version(api_version) { api_version } else { kind.api_version() }.into();
+    // Tools that anonymize dumps remove UIDs. Owners are found by their names.
+    for reference in items(object, "/metadata/ownerReferences").filter_map(Value::as_object_mut) {
+        reference.entry("uid").or_insert("".into());
+    }
     if api_version.contains("beta") {
         remove(object, "/spec", &["templateGeneration", "rollbackTo"]);
     }
@@ -21,6 +25,8 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
         keep(object, "/status", &["capacity", "allocatable", "conditions", "images", "nodeInfo"]);
         keep(object, "/status/nodeInfo", &["architecture", "kubeletVersion", "operatingSystem"]);
         keep(object, "/spec", &["taints", "unschedulable"]);
+    } else if kind == Kind::Service && object["spec"]["clusterIP"] != "None" && !is_ipv4(&object["spec"]["clusterIP"]) {
+        remove(object, "/spec", &["clusterIP", "clusterIPs", "ipFamilies", "externalIPs"]);
     } else if kind == Kind::HorizontalPodAutoscaler {
         keep(object, "/status", &["currentReplicas", "desiredReplicas", "lastScaleTime"]);
         if api_version == "autoscaling/v2beta1" {
@@ -30,6 +36,10 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
         // In this version an empty selector matches no pod; in `policy/v1` it matches all.
         remove(object, "/spec", &["selector"]);
     }
+}
+
+fn is_ipv4(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| text.parse::<Ipv4Addr>().is_ok())
 }
 
 fn pod(pod: &mut Value) {
@@ -55,7 +65,7 @@ fn pod(pod: &mut Value) {
             keep(status, "", &["name", "state", "lastState", "ready", "started", "restartCount"]);
         }
     }
-    if pod["status"]["podIP"].as_str().is_none_or(|ip| ip.parse::<Ipv4Addr>().is_err()) {
+    if !is_ipv4(&pod["status"]["podIP"]) {
         remove(pod, "/status", &["podIP"]);
     }
     // Old clusters have this phase for the pods of a lost node.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::clean::remove;
 use super::owners::OWNER_LABEL;
 use super::state::State;
-use crate::base::{Name, Set, stable_hash};
+use crate::base::{Name, Set, Time, stable_hash};
 use crate::controllers::daemonset::eligibility::{Eligibility, eligibility, target, tolerations};
 use crate::controllers::deployment::TEMPLATE_HASH_LABEL;
 use crate::controllers::history::REVISION_LABEL;
@@ -55,7 +55,8 @@ pub fn workload(state: &mut State, key: &Key, uid: &Uid, pods: &[Pod], nodes: &[
         labels.insert(OWNER_LABEL.into(), value.into());
     }
     let count = pods.iter().filter(|pod| pod.is_active()).count();
-    let mut spec = json!({ "selector": { "matchLabels": labels }, "template": { "metadata": { "labels": labels }, "spec": newest.spec } });
+    let template = json!({ "metadata": { "labels": labels }, "spec": newest.spec });
+    let mut spec = json!({ "selector": { "matchLabels": labels }, "template": template });
     remove(&mut spec, "/template/spec", &["priority", "hostname"]);
     if kind == Kind::DaemonSet {
         restrict_to_present_nodes(&mut spec, newest, pods, nodes);
@@ -69,11 +70,20 @@ pub fn workload(state: &mut State, key: &Key, uid: &Uid, pods: &[Pod], nodes: &[
     if kind == Kind::ReplicationController {
         spec["selector"] = json!(labels);
     }
+    let ready = pods.iter().filter(|pod| pod.is_active() && pod.is_ready()).count();
+    let status = match kind == Kind::DaemonSet {
+        true => json!({ "desiredNumberScheduled": count, "numberReady": ready, "numberAvailable": ready }),
+        false => json!({ "replicas": count, "readyReplicas": ready, "availableReplicas": ready }),
+    };
     let created = pods[0].meta.creation_timestamp;
-    json!({
-        "metadata": { "name": key.name(), "namespace": key.namespace(), "uid": uid, "labels": labels, "generation": 1, "creationTimestamp": created },
-        "spec": spec,
-    })
+    let mut meta = metadata(key, uid, created);
+    meta["labels"] = json!(labels);
+    json!({ "metadata": meta, "spec": spec, "status": status })
+}
+
+fn metadata(key: &Key, uid: &Uid, created: Option<Time>) -> Value {
+    let (name, namespace) = (key.name(), key.namespace());
+    json!({ "name": name, "namespace": namespace, "uid": uid, "generation": 1, "creationTimestamp": created })
 }
 
 /// The pod's node affinity has replaced that of its template. The derived DaemonSet avoids the
@@ -155,6 +165,6 @@ pub fn deployment(state: &mut State, key: &Key, uid: &Uid, sets: &[Key]) {
         (spec["paused"], spec["strategy"]) =
             (true.into(), json!({ "rollingUpdate": { "maxSurge": 0, "maxUnavailable": 1 } }));
     }
-    let meta = json!({ "name": key.name(), "namespace": key.namespace(), "uid": uid, "generation": 1, "creationTimestamp": created });
+    let meta = metadata(key, uid, created);
     state.assume(Kind::Deployment, json!({ "metadata": meta, "spec": spec }));
 }

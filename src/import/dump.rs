@@ -24,7 +24,7 @@ type Id = (String, String, String);
 pub struct Item {
     pub file: Arc<str>,
     pub line: u32,
-    /// The kind and the JSON, if the scenario has the object. Text needs a tenth of a tree's memory.
+    /// The kind and the JSON, if the scenario has the object. Text is much smaller than a tree.
     pub kept: Option<(Kind, String)>,
     /// Whether the object has no simulated behaviour.
     pub is_not_modelled: bool,
@@ -61,7 +61,7 @@ impl Dump {
         let (file, of_path): (Arc<str>, _) = (member.name.as_str().into(), kinds::of_path(&member.name));
         // The logs within a dump may have any bytes.
         let text = manifest::text(&file, &member.bytes).unwrap_or_else(|_| String::from_utf8_lossy(&member.bytes));
-        if let Some(kind) = of_path.filter(|_| file.ends_with("-errors.json")) {
+        if let Some(kind) = of_path.filter(|_| file.ends_with("-errors.json") && !file.contains("pods/logs/")) {
             if kinds::is_important(kind) && !["", "null", "[]", "{}"].contains(&text.trim()) {
                 self.incomplete.insert(kind);
                 self.notes.add("the collector could not read these kinds", format!("{kind} ({file})"));
@@ -129,6 +129,9 @@ impl Dump {
             let usage = tables::of_summary(&head);
             let is_usage = !usage.is_empty();
             self.usage.extend(usage);
+            // The file of a single object has the object's name, so only its folder counts.
+            let of_path = file.rsplit_once('/').and_then(|(folder, _)| kinds::of_path(folder));
+            context.implied = of_path.map(|kind| (kind.api_version(), kind.name()));
             // An Insights archive has only the pods of some namespaces.
             if of_path == Some(Kind::Pod) && file.contains("config/pod/") {
                 self.incomplete.insert(Kind::Pod);
@@ -224,8 +227,15 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
     let meta = &value["metadata"];
     let (namespace, name, uid) = (text(&meta["namespace"]), text(&meta["name"]), text(&meta["uid"]));
     let resource_version = text(&meta["resourceVersion"]).parse().unwrap_or(0);
+    // Until Kubernetes 1.19, each object had its URL, which ends in `RESOURCE/NAME`.
+    let of_link = || {
+        let kind = kinds::of_path(meta["selfLink"].as_str()?.rsplit('/').nth(1)?)?;
+        Some((kind.api_version(), kind.name()))
+    };
     let (api_version, kind_name) = match text(&value["kind"]) {
-        kind if kind.is_empty() => context.implied.map(|(version, kind)| (version.to_owned(), kind.to_owned()))?,
+        kind if kind.is_empty() => {
+            context.implied.or_else(of_link).map(|(version, kind)| (version.to_owned(), kind.to_owned()))?
+        }
         kind => (text(&value["apiVersion"]), kind),
     };
     if name.is_empty() {

@@ -28,12 +28,11 @@ pub const IMPORTANT: [(&str, &str, &str); 20] = [
     ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations", "validating webhooks"),
 ];
 
-/// The command that exports every kind that matters.
+/// The command that exports every kind that matters. Its lines are short, because the help would
+/// wrap a long one, and it could no longer be pasted.
 pub fn export_command() -> String {
-    format!(
-        "kubectl get {},rc,csinodes,csidrivers -A -o yaml > dump.yaml",
-        IMPORTANT.map(|(_, name, _)| name).join(",")
-    )
+    let lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
+    format!("kubectl get {},\\\nrc,csinodes,csidrivers -A -o yaml > dump.yaml", lines.join(",\\\n"))
 }
 
 pub fn is_important(kind: Kind) -> bool {

@@ -11,7 +11,8 @@ use crate::objects::Quantity;
 use crate::objects::imported::LAST_APPLIED;
 
 /// Words with a meaning for Kubernetes.
-const KEPT_WORDS: &str = "default kube system public node lease cluster critical scheduler kubernetes k8s linux windows amd64 \
+const KEPT_WORDS: &str = "\
+    default kube system public node lease cluster critical scheduler kubernetes k8s linux windows amd64 \
     arm64 true false yes latest docker library sha256 cpu memory metadata name pod template hash controller revision \
     generation job uid redacted sleep bin bash orphan foregroundDeletion";
 

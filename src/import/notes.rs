@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-/// The number of objects or files that a line names.
-const NAMED: usize = 5;
+/// A line names objects or files until their names have this many bytes.
+const NAMES_BYTES: usize = 140;
 
 /// Findings with their subjects, in the order in which they first occurred.
 #[derive(Default)]
@@ -25,8 +25,10 @@ impl Notes {
 /// `a, b, c, d, e and 3 more`, or all names if `verbose`.
 pub fn some_of(names: impl IntoIterator<Item = impl ToString>, verbose: bool) -> String {
     let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
-    if verbose || names.len() <= NAMED + 1 {
+    let fits = |count: &usize| names[..*count].iter().map(String::len).sum::<usize>() < NAMES_BYTES;
+    let named = (0..names.len()).take_while(fits).count();
+    if verbose || named == names.len() {
         return names.join(", ");
     }
-    format!("{} and {} more", names[..NAMED].join(", "), names.len() - NAMED)
+    format!("{} and {} more", names[..named].join(", "), names.len() - named)
 }

@@ -1,4 +1,4 @@
-//! Gives every owner reference an owner. Otherwise the garbage collector would delete the dependent.
+//! Gives every owner reference an owner. Otherwise the garbage collector deletes the dependent.
 //!
 //! A workload that the dump lacks is derived from its dependents. A custom owner becomes an object
 //! with nothing but a name, and a workload takes the place of its controller.

@@ -13,6 +13,7 @@ use super::times::Clock;
 use crate::base::{Name, Set, StableHasher, Time, stable_hash};
 use crate::engine::imported::{Knowledge, ObjectName};
 use crate::manifest::{InputError, Place, lenient};
+use crate::objects::imported::defect;
 use crate::objects::{Key, Kind, Node, Object, Pod, Uid, validation};
 
 /// The objects of the scenario, and what was found out about them.
@@ -185,15 +186,11 @@ fn typed(kind: Kind, text: &str, clock: Clock) -> Result<Typed, String> {
             )
         }
     };
-    if object.as_pod().is_some_and(|pod| pod.spec.containers.is_empty()) {
-        return Err("it has no containers, so the dump may be truncated".to_owned());
+    let object = with_defaults(object);
+    match defect(&object) {
+        Some(why) => Err(why.to_owned()),
+        None => Ok(Typed { object, fields: fields.finish(), removed }),
     }
-    if object.as_node().is_some_and(|node| {
-        node.status.capacity.is_empty() && node.status.allocatable.is_empty() && node.status.conditions.is_empty()
-    }) {
-        return Err("it has no status, so its size is unknown".to_owned());
-    }
-    Ok(Typed { object: with_defaults(object), fields: fields.finish(), removed })
 }
 
 fn hash_fields(value: &Value, hasher: &mut StableHasher) {

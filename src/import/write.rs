@@ -20,7 +20,11 @@ pub struct Settings<'a> {
 
 pub fn scenario(state: &State, settings: Settings, syntax: Syntax) -> String {
     // A dump doesn't show where the control plane runs, so no lost zone may hit it.
-    let cluster = json!({ "kubernetesVersion": release(state), "controlPlane": { "zones": ["control-plane"] }, "images": { "list": settings.images } });
+    let cluster = json!({
+        "kubernetesVersion": release(state),
+        "controlPlane": { "zones": ["control-plane"] },
+        "images": { "list": settings.images },
+    });
     let fields = [
         ("version", json!(1)),
         ("name", json!(settings.name)),

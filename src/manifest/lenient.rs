@@ -4,8 +4,8 @@
 use serde::de::DeserializeOwned;
 
 use super::{InputError, Node, Path, Pruned, check};
-use crate::objects::Kind;
 use crate::objects::resource::ManifestChecker;
+use crate::objects::{Kind, Meta};
 
 /// The paths of the fields that Kubernetes' type of the kind doesn't have.
 pub fn unknown_fields(kind: Kind, object: &serde_json::Value) -> Vec<Path> {
@@ -29,6 +29,7 @@ impl Checker {
         let mut checker =
             Checker { tree: Pruned::new(Node::from_json(object)), unknown: Vec::new(), removed: Vec::new() };
         kind.check_manifest(&mut checker);
+        checker.ours::<Meta>(Some("metadata"));
         checker
     }
 }

@@ -113,8 +113,8 @@ pub fn parse_compose(file: &str, bytes: &[u8], errors: &mut Errors) -> Result<Ve
 
 /// The size limit of a file that begins with these bytes.
 pub fn max_bytes(beginning: &[u8]) -> usize {
-    let has = |field: &[u8]| beginning.windows(field.len()).take(4 << 20).any(|found| found == field);
-    if has(b"\nimported:") || has(b"\"imported\":") { MAX_IMPORTED_BYTES } else { MAX_BYTES }
+    let text = String::from_utf8_lossy(beginning);
+    if text.contains("\nimported:") || text.contains("\"imported\":") { MAX_IMPORTED_BYTES } else { MAX_BYTES }
 }
 
 fn check_size(file: &str, bytes: &[u8]) -> Result<(), InputError> {

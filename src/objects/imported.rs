@@ -1,5 +1,7 @@
 //! The marks in objects that come from a dump of a real cluster.
 
+use super::Object;
+
 /// Stands for a value that was removed because it may be confidential. It equals any value.
 pub const REDACTED: &str = "<redacted>";
 
@@ -13,3 +15,18 @@ pub const UNHEALTHY: &str = "clustersim.io/unhealthy";
 /// Field of a pod's spec in an imported scenario: the name of an earlier pod of the namespace that
 /// has the same spec, apart from its node.
 pub const SAME_SPEC: &str = "sameAs";
+
+/// Why an object can't be simulated. Imported objects are not validated like manifests, because a
+/// real API server of another release has accepted them.
+pub fn defect(object: &Object) -> Option<&'static str> {
+    if let Some(node) = object.as_node() {
+        let status = &node.status;
+        return (status.allocatable.is_empty() && status.conditions.is_empty())
+            .then_some("it has no status, so its size is unknown");
+    }
+    let spec = &object.as_pod()?.spec;
+    if spec.containers.is_empty() {
+        return Some("it has no containers");
+    }
+    spec.requests().values().any(|amount| amount.is_negative()).then_some("it requests a negative amount")
+}

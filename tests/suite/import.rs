@@ -134,7 +134,7 @@ fn unhealthy_things_stay_unhealthy() {
     let cluster = recorded("get-all.json.gz", &Options::default());
     assert!(cluster.warnings.concat().contains("pods on nodes that are not in the dump are left out"));
     let mut run = start(&cluster, &[]);
-    let [before, early, late, end] = [0, 150, 200, 600].map(|second| at(&mut run, second));
+    let [before, early, late, end] = [0, 200, 210, 600].map(|second| at(&mut run, second));
     let down: Vec<_> = end.values().filter_map(Object::as_node).filter(|node| !node.is_ready()).collect();
     assert_eq!(down.len(), 1);
     let is_lost = |pod: &Pod| pod.node.as_ref() == Some(&down[0].meta.name);
@@ -142,7 +142,7 @@ fn unhealthy_things_stay_unhealthy() {
         let later = end[&Key::pod(&pod.meta.namespace, &pod.meta.name)].as_pod().unwrap();
         assert_eq!((&later.node, &later.status.container_statuses), (&pod.node, &pod.status.container_statuses));
     }
-    // The node has been unreachable for two of the five minutes that pods tolerate.
+    // The node has been tainted for 95 of the 300 seconds that pods tolerate.
     let [before, early, late] =
         [before, early, late].map(|objects| pods(&objects).filter(|pod| is_lost(pod) && pod.is_active()).count());
     assert!(early == before && late < before, "{before} {early} {late}");
@@ -156,7 +156,10 @@ fn missing_owners_are_derived_and_restore_their_pods() {
         let cluster = of_text(list(&kept)).unwrap();
         assert!(cluster.summary[1].contains("budgets"), "{:?}", cluster.summary);
         assert_steady(&cluster, 60);
-        let steps = json!([{ "at": "20s", "drain": "general-a-7xk2p" }, { "at": "20s", "delete": { "kind": "Pod", "namespace": "data", "name": "db-2" } }]);
+        let steps = json!([
+            { "at": "20s", "drain": "general-a-7xk2p" },
+            { "at": "20s", "delete": { "kind": "Pod", "namespace": "data", "name": "db-2" } },
+        ]);
         let objects = at(&mut start(&cluster, &[format!("steps={steps}")]), 180);
         assert_eq!(pods(&objects).filter(|pod| pod.is_ready()).count(), 27, "{kinds:?}");
         assert_ne!(
@@ -205,7 +208,8 @@ fn confidential_values_are_left_out() {
     let mut all = items(SHOP);
     let applied = json!({ "stringData": { "password": "hunter2" } }).to_string();
     for kind in ["Secret", "ConfigMap"] {
-        let meta = json!({ "name": "a", "namespace": "shop", "annotations": { LAST_APPLIED: applied, "example.com/original": applied } });
+        let meta =
+            json!({ "name": "a", "namespace": "shop", "annotations": { LAST_APPLIED: applied, "copy": applied } });
         all.push(json!({ "apiVersion": "v1", "kind": kind, "metadata": meta, "data": { "password": "hunter2" } }));
     }
     for item in &mut all {
@@ -234,6 +238,37 @@ fn masking_hides_names_and_always_gives_the_same_run() {
         assert!(!text(&one).contains(name), "{name}");
     }
     assert!(at(&mut start(&one, &[]), 30) == at(&mut start(&other, &[]), 30));
+}
+
+#[test]
+fn the_command_reads_standard_input_and_writes_a_scenario() {
+    let folder = tempfile::tempdir().unwrap();
+    let sim = |arguments: &[&str]| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_sim"));
+        command.args(arguments).current_dir(&folder).stdin(fs::File::open("tests/dumps/must-gather.tar.gz").unwrap());
+        command.output().unwrap().status.code().unwrap()
+    };
+    assert_eq!(sim(&["import", "-", "-o", "My Cluster.json"]), 0);
+    assert_eq!(sim(&["run", "My Cluster.json", "--no-output", "--check=full", "--set=duration=10s"]), 0);
+    assert_eq!(sim(&["import", "My Cluster.json", "-o", "again.yaml"]), 2);
+    assert_eq!(sim(&["import", "-", "-o", "no/folder.yaml"]), 3);
+    assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
+    assert!(fs::read_to_string("docs/import.md").unwrap().contains(&import::export_command()));
+}
+
+#[test]
+fn a_node_under_pressure_keeps_its_pods_and_gets_no_new_ones() {
+    let mut all = items(SHOP);
+    for node in all.iter_mut().filter(|item| item["kind"] == "Node") {
+        node["status"]["allocatable"]["pods"] = json!("1");
+        let mut conditions = node["status"]["conditions"].as_array_mut().unwrap().iter_mut();
+        conditions.find(|condition| condition["type"] == "DiskPressure").unwrap()["status"] = json!("True");
+    }
+    let objects = at(&mut start(&of_text(list(&all)).unwrap(), &[]), 40);
+    assert_eq!(pods(&objects).filter(|pod| pod.is_ready()).count(), 27);
+    assert!(
+        objects.values().filter_map(Object::as_node).all(|node| node.spec.taints[0].key.ends_with("disk-pressure"))
+    );
 }
 
 #[test]

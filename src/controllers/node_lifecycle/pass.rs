@@ -87,6 +87,12 @@ enum Step {
     },
 }
 
+/// Whether the node has a taint that was added at this time or earlier.
+fn has_taint_from(node: &Stored, at: Time) -> bool {
+    let taints = node.object.as_node().into_iter().flat_map(|node| &node.spec.taints);
+    taints.filter_map(|taint| taint.time_added).any(|added| added <= at)
+}
+
 impl NodeLifecycleController {
     pub(super) fn begin_pass(&mut self, now: Time) -> Box<Pass> {
         self.phase = self.drift.instant(now, EVICTION_PERIOD);
@@ -162,6 +168,8 @@ impl NodeLifecycleController {
                 }
                 let task = match pass.phase {
                     Phase::Judging => self.judge(now, &stored, &mut pass.counts, cache, out),
+                    // The controller of an imported cluster already knew the node.
+                    Phase::Added if self.config.imported_at.is_some_and(|at| has_taint_from(&stored, at)) => None,
                     Phase::Added | Phase::Pardon => self.clear(&stored),
                 };
                 pass.tasks.extend(task);

@@ -46,7 +46,6 @@ impl Lowering<'_> {
         for mut found in
             [self.idle_selectors(), self.missing_targets(), self.missing_ports(), unfit, unbound, self.odd_amounts()]
         {
-            found.retain(|doubt| !self.is_imported(&doubt.key));
             let more = found.len().saturating_sub(MOST);
             found.truncate(MOST);
             for Doubt { key, concern, message } in found {
@@ -72,7 +71,7 @@ impl Lowering<'_> {
             let message = tiny_memory(spec).or_else(|| many_cores(spec))?;
             Some(Doubt::mistake(key, format!("{}: {message}", Reference::to(key))))
         };
-        self.objects.iter().filter_map(odd).collect()
+        self.written_objects().filter_map(odd).collect()
     }
 
     /// Warns about nodes with less than 1 MiB of memory: `memory: 16`.

@@ -31,7 +31,7 @@ impl Lowering<'_> {
     pub(super) fn idle_selectors(&self) -> Vec<Doubt> {
         let pods = pod_labels(self.objects.values().map(|object| &**object));
         let mut found = Vec::new();
-        for (key, object) in &self.objects {
+        for (key, object) in self.written_objects() {
             let labels: &[&Labels] = pods.get(key.namespace()).map_or(&[], Vec::as_slice);
             let (selector, is_idle) = match &**object {
                 Object::Service(service) => {
@@ -60,7 +60,7 @@ impl Lowering<'_> {
     /// Services that lead to a port which no container has.
     pub(super) fn missing_ports(&self) -> Vec<Doubt> {
         let objects = || self.objects.values().map(|object| &**object);
-        let services = objects().filter_map(|object| Some((object.key(), object.as_service()?)));
+        let services = self.written_objects().filter_map(|(key, object)| Some((key.clone(), object.as_service()?)));
         let missing = services.filter_map(|(key, service)| Some((missing_port(service, objects())?, key)));
         missing.map(|(message, key)| Doubt::mistake(&key, format!("{}: {message}", Reference::to(&key)))).collect()
     }
@@ -68,7 +68,7 @@ impl Lowering<'_> {
     /// Autoscalers of workloads that don't exist.
     pub(super) fn missing_targets(&self) -> Vec<Doubt> {
         let mut found = Vec::new();
-        for (key, object) in &self.objects {
+        for (key, object) in self.written_objects() {
             let Some(autoscaler) = object.as_horizontal_pod_autoscaler() else { continue };
             let target = &autoscaler.spec.scale_target_ref;
             let Some(kind) = Kind::find(&target.api_version, &target.kind).filter(|kind| kind.is_workload()) else {

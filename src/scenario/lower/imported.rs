@@ -11,7 +11,7 @@ use crate::base::Name;
 use crate::engine::imported::Imported;
 use crate::engine::plan::Timings;
 use crate::kubelet::{self, eviction::Pressure};
-use crate::objects::imported::SAME_SPEC;
+use crate::objects::imported::{SAME_SPEC, defect};
 use crate::objects::node::labels;
 use crate::objects::{Conditions, Key, Node, Object, Taint};
 use crate::scenario::file;
@@ -70,6 +70,11 @@ impl Lowering<'_> {
         !self.places.contains_key(key) && self.objects.get(key).is_some_and(|object| !object.meta().uid.is_empty())
     }
 
+    /// The objects of manifests. Only these are searched for mistakes.
+    pub fn written_objects(&self) -> impl Iterator<Item = (&Key, &Arc<Object>)> {
+        self.objects.iter().filter(|(key, _)| !self.is_imported(key))
+    }
+
     fn imported_object(&mut self, text: &str) -> Result<Arc<Object>, String> {
         let value = serde_json::from_str(text).map_err(|error| format!("not valid JSON: {error}"))?;
         let mut object = Object::from_json(value)?;
@@ -86,6 +91,9 @@ impl Lowering<'_> {
             return Err("the name, namespace or uid of the object is missing or wrong".to_owned());
         }
         object.set_defaults();
+        if let Some(why) = defect(&object) {
+            return Err(format!("{} cannot be simulated: {why}", object.key()));
+        }
         let object = Arc::new(object);
         match self.objects.insert(object.key(), object.clone()) {
             Some(_) => Err(format!("{} is there twice", object.key())),

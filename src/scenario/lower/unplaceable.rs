@@ -34,7 +34,7 @@ impl Lowering<'_> {
             return Vec::new();
         }
         let mut found = Vec::new();
-        for (key, object) in &self.objects {
+        for (key, object) in self.written_objects() {
             let Some(spec) = object.pod_spec() else { continue };
             let message = match changes_nodes {
                 true => too_large(spec, &nodes, nodes.len()),
@@ -72,7 +72,7 @@ impl Lowering<'_> {
             }
         };
         let mut found = Vec::new();
-        for (key, object) in &self.objects {
+        for (key, object) in self.written_objects() {
             let name = Reference::to(key);
             let message = match &**object {
                 Object::PersistentVolumeClaim(claim) => {

@@ -27,7 +27,8 @@ fn typed_list((kind, items): &(Kind, Vec<Value>)) -> String {
 fn all_formats_give_the_same_objects() {
     let kinds = by_kind();
     let every = || kinds.iter().flat_map(|(kind, items)| items.iter().map(move |item| (*kind, item))).enumerate();
-    let log = "==== START logs for container a of pod b/c ====\n{ \"cut\nkind: Pod==== END logs for container a of pod b/c ====\n";
+    let log = "==== START logs for container a of pod b/c ====\n{ \"cut\n\
+        kind: Pod==== END logs for container a of pod b/c ====\n";
     let insights = every().map(|(number, (kind, item))| {
         let folder = if kind == Kind::PodDisruptionBudget { "pdbs".to_owned() } else { kind.name().to_lowercase() };
         (format!("config/{folder}/services/{number}.json"), without_kind(item).to_string())
