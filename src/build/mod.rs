@@ -31,6 +31,7 @@ pub mod question;
 pub mod reference;
 pub mod report;
 pub mod runner;
+pub mod series;
 pub mod since;
 pub mod store;
 pub mod times;

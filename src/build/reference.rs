@@ -10,6 +10,31 @@ pub fn normal(name: &str) -> String {
     if last.contains(':') { name.to_owned() } else { format!("{name}:latest") }
 }
 
+/// The registry of images whose name has no host.
+pub const DEFAULT_HOST: &str = "docker.io";
+
+/// Whether the first part of a name is a host.
+pub fn is_host(part: &str) -> bool {
+    part.contains(['.', ':']) || part == "localhost"
+}
+
+/// The host of an image's registry.
+pub fn host(name: &str) -> &str {
+    name.split_once('/').map(|(first, _)| first).filter(|first| is_host(first)).unwrap_or(DEFAULT_HOST)
+}
+
+/// The [`normal`] name without its tag.
+pub fn repository(name: &str) -> String {
+    let mut name = normal(name);
+    name.truncate(name.rfind(':').unwrap_or(name.len()));
+    name
+}
+
+/// One spelling for all names of the same tag or digest. A digest replaces the tag.
+pub fn canonical(name: &str) -> String {
+    name.split_once('@').map_or_else(|| normal(name), |(_, digest)| format!("{}@{digest}", repository(name)))
+}
+
 /// Whether an image is one of Docker's official ones: `postgres:18`, without a user or registry.
 pub fn is_official(name: &str) -> bool {
     !normal(name).contains('/')
@@ -34,7 +59,7 @@ fn is_valid(name: &str) -> bool {
     };
     // The first part is a host if it looks like one.
     let path = match name.split_once('/') {
-        Some((host, rest)) if host.contains(['.', ':']) || host == "localhost" => rest,
+        Some((host, rest)) if is_host(host) => rest,
         _ => name,
     };
     let (path, tag) = path.split_once(':').map_or((path, None), |(path, tag)| (path, Some(tag)));

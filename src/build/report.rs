@@ -99,6 +99,12 @@ impl Report<'_> {
         }
     }
 
+    /// The first step that a change rebuilds, and why: `COPY . . (main.rs changed)`.
+    pub fn first_miss(&self) -> Option<String> {
+        let at = self.fates?.iter().position(|fate| matches!(fate, Fate::Rebuilt(_)))?;
+        Some(format!("{} ({})", short(&self.built.steps[at].text, 40), self.fate(at).1))
+    }
+
     /// The steps whose layers are in the image, the lowest first.
     fn of_image(&self) -> Vec<usize> {
         let results = self.built.image.as_ref().map_or(&[][..], |image| image.results.as_slice());

@@ -34,6 +34,7 @@ macro_rules! every_fault {
             unreliable_link  "unreliableLink"  UnreliableLink  "unreliable link"  undone;
             registry_down    "registryDown"    RegistryDown    "registry down"    undone;
             registry_slow    "registrySlow"    RegistrySlow    "registry slow"    undone;
+            registry_unauthorized "registryUnauthorized" RegistryUnauthorized "registry unauthorized" undone;
             slow_disk        "slowDisk"        SlowDisk        "slow disk"        undone;
             disk_stall       "diskStall"       DiskStall       "disk stall"       undone;
             disk_full        "diskFull"        DiskFull        "full disk"        undone;
@@ -111,6 +112,12 @@ pub struct UnreliableLink {
 /// The image registry does not answer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RegistryDown {
+    pub on: Registry,
+}
+
+/// The image registry rejects all clients.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RegistryUnauthorized {
     pub on: Registry,
 }
 
@@ -455,9 +462,9 @@ impl Leader {
     }
 }
 
-/// The image registry. A cluster has only one.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Registry;
+/// A registry or mirror by its name. `None`: all registries, but no mirror.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Registry(pub Option<Name>);
 
 impl Target for Registry {
     fn names(&self, _machines: &[Name]) -> Vec<Name> {

@@ -11,6 +11,7 @@ pub use super::event_objects::{EventObject, EventVersion};
 use super::plan::is_instant;
 pub use crate::base::{Digest, Duration, FactId, Index, Name, Revision, Term, Time};
 pub use crate::docker::results::HostResults;
+pub use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval, ImageTransfer};
 pub use crate::objects::{Key, Kind, Object, Phase};
 pub use crate::scheduler::study::{Column, Curve, Placement, Results, Unplaced};
 pub use crate::wire::fact::{Fact, Subject, What};
@@ -60,6 +61,9 @@ pub struct Record {
     /// and limits from them. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub objects: Vec<FinalObject>,
+    /// Pulls, pushes and builds. Empty in records of earlier versions and of real runs.
+    #[serde(default)]
+    pub images: ImageLog,
 }
 
 /// The state of the workloads when the run ended, as far as facts don't show it. Empty in records

@@ -231,7 +231,7 @@ pub struct Engine<A, H> {
     pub recorder: Recorder,
     /// Set it to collect the writes to the API.
     pub audit: Option<Audit>,
-    queue: Queue,
+    pub(crate) queue: Queue,
     out: Outbox,
     /// Empty between steps. Kept to reuse its allocation.
     applied: Vec<Applied>,

@@ -1,7 +1,4 @@
 //! The images of a node: pull policy, pull queue and back-off (k/k `pkg/kubelet/images`).
-//!
-//! Not modelled: image garbage collection, pull secrets, `maxParallelImagePulls` (pulls are either
-//! serial or unlimited).
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,7 +9,8 @@ use crate::base::{Cause, Name, Time};
 use crate::client::TokenBucket;
 use crate::objects::node::NodeImage;
 use crate::objects::pod::PullPolicy;
-use crate::objects::{Container, Uid};
+use crate::objects::{Container, Pod, Uid};
+use crate::wire::container::PullFor;
 
 /// A pull that a container is waiting for.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,6 +19,7 @@ pub(super) struct PullRequest {
     /// The container's index in [`crate::wire::container::ContainerId`].
     pub index: u16,
     pub image: Name,
+    pub puller: PullFor,
     pub cause: Cause,
     pub queued: Time,
     /// When the container runtime was asked for the image.
@@ -96,7 +95,15 @@ impl Images {
     }
 
     /// Checks whether a container's image is present. Queues a pull if the policy asks for one.
-    pub fn ensure(&mut self, pod: &Uid, index: u16, container: &Container, cause: Cause, env: &mut Env) -> Ensure {
+    pub fn ensure(
+        &mut self,
+        uid: &Uid,
+        pod: &Pod,
+        index: u16,
+        container: &Container,
+        cause: Cause,
+        env: &mut Env,
+    ) -> Ensure {
         let image = &container.image;
         let present = self.present.contains_key(image);
         match (policy(container), present) {
@@ -106,20 +113,21 @@ impl Images {
             }
             _ => {}
         }
-        if let Some((backoff, failed)) = self.backoffs.get(&(pod.clone(), image.clone())) {
+        if let Some((backoff, failed)) = self.backoffs.get(&(uid.clone(), image.clone())) {
             let until = backoff.until(*failed, env.config.image_pull_max_backoff);
             if until > env.now {
                 return Ensure::Held(Waiting::ImagePullBackOff, first_sync_after(env.now, until, env.stream));
             }
         }
-        let (pod, image, queued) = (pod.clone(), image.clone(), env.now);
-        self.queue.push_back(PullRequest { pod, index, image, cause, queued, begun: queued });
+        let (puller, image, queued) = (PullFor::of(pod), image.clone(), env.now);
+        self.queue.push_back(PullRequest { pod: uid.clone(), index, image, puller, cause, queued, begun: queued });
         Ensure::Queued
     }
 
     /// Takes the next pull from the queue if it may start now. `Err` if it exceeds the rate limit.
     pub fn next(&mut self, now: Time, config: &Config) -> Option<Result<PullRequest, PullRequest>> {
-        if config.serialize_image_pulls && !self.active.is_empty() {
+        let most = if config.serialize_image_pulls { 1 } else { config.max_parallel_image_pulls };
+        if self.active.len() >= most {
             return None;
         }
         let request = PullRequest { begun: now, ..self.queue.pop_front()? };
@@ -144,6 +152,10 @@ impl Images {
     /// The image's size in bytes. 0 if it is not on the node.
     pub fn size(&self, image: &str) -> u64 {
         self.present.get(image).copied().unwrap_or(0)
+    }
+
+    pub fn remove(&mut self, image: &str) {
+        self.present.remove(image);
     }
 
     pub fn is_present(&self, image: &str) -> bool {

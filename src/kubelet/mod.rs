@@ -42,6 +42,7 @@ mod ending;
 mod events;
 pub mod eviction;
 mod heartbeat;
+mod image_gc;
 mod images;
 mod initial_state;
 mod oom;
@@ -66,7 +67,7 @@ use crate::base::{Cause, Duration, Incarnation, KubernetesVersion, Name, Stream,
 use crate::client::{Informers, Reply, Session, SessionConfig, SessionOutput};
 use crate::objects::{Key, Kind, Labels, Pod, Quantity, Stored, Taint, Uid};
 use crate::wire::api::{Scope, Verb};
-use crate::wire::container::ContainerEvent;
+use crate::wire::container::{ContainerEvent, ImageGc};
 use crate::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
 use heartbeat::{Heartbeat, LeaseCall};
 pub use initial_state::{RunningPod, listed_images, node_lease, ready_node, run};
@@ -108,6 +109,12 @@ pub struct Config {
     pub image_pull_max_backoff: Duration,
     /// Pull one image at a time. Default true.
     pub serialize_image_pulls: bool,
+    /// The most pulls at a time if they are not serial. Default: no limit.
+    pub max_parallel_image_pulls: usize,
+    /// Default: from 85 % of the disk down to 80 %, and only images older than 2 min.
+    pub image_gc: ImageGc,
+    /// Whether the disk for images has a size. Otherwise no garbage collection is needed.
+    pub has_image_disk: bool,
     /// When pods are evicted because the node lacks a resource.
     pub eviction: eviction::Settings,
     /// How long the machine waits for its pods when it shuts down.
@@ -145,6 +152,9 @@ impl Default for Config {
             image_pull_initial_backoff: Duration::from_secs(10),
             image_pull_max_backoff: Duration::from_secs(300),
             serialize_image_pulls: true,
+            max_parallel_image_pulls: usize::MAX,
+            image_gc: ImageGc { high_percent: 85, low_percent: 80, minimum_age: Duration::from_secs(120) },
+            has_image_disk: false,
             eviction: eviction::Settings::default(),
             shutdown: shutdown::Settings::default(),
             start_up_time: Duration::from_secs(1),
@@ -166,6 +176,14 @@ pub struct NodeShape {
     pub taints: Vec<Taint>,
     /// The manifests of the pods that the kubelet starts itself.
     pub static_pods: Vec<Arc<Pod>>,
+}
+
+impl NodeShape {
+    /// The platform of the images that the node runs, such as `linux/amd64`.
+    pub fn platform(&self) -> Name {
+        let label = |name: &str| self.labels.get(name).cloned().unwrap_or_default();
+        format!("{}/{}", label("kubernetes.io/os"), label("kubernetes.io/arch")).into()
+    }
 }
 
 /// Identifies the request that an API answer belongs to.

@@ -264,7 +264,7 @@ impl PodWorker {
         record.begin_attempt();
         record.waiting = Waiting::Creating;
         let (container, _) = self.spec(index);
-        let image = shared.images.ensure(self.uid(), index, container, self.cause, env);
+        let image = shared.images.ensure(self.uid(), self.pod(), index, container, self.cause, env);
         self.image_checked(index, &image, env);
         match image {
             Ensure::Present => self.create(index, env),

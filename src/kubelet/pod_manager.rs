@@ -15,7 +15,7 @@ use crate::client::Change;
 use crate::objects::node::NodeImage;
 use crate::objects::{Key, Kind, Pod, Stored, Uid};
 use crate::wire::container::{
-    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, ProbeKind, RuntimeError, SandboxInfo,
+    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, ProbeKind, PullFor, RuntimeError, SandboxInfo,
 };
 use crate::wire::{ApiError, ObjectEvent, Outbox, fact};
 
@@ -71,6 +71,8 @@ pub(super) struct PodManager {
     start_at: Time,
     /// When the blocked sync loop resumes; `NEVER` if it is not blocked or its end is not known.
     sync_loop_resumes_at: Time,
+    /// When unused images are collected next.
+    pub(super) image_gc_at: Time,
 }
 
 impl PodManager {
@@ -102,6 +104,7 @@ impl PodManager {
             status_passes,
             start_at: Time::NEVER,
             sync_loop_resumes_at: Time::NEVER,
+            image_gc_at: Time::NEVER,
         }
     }
 
@@ -123,7 +126,11 @@ impl PodManager {
     }
 
     pub fn deadline(&self) -> Time {
-        self.deadline.min(self.start_at).min(self.sync_loop_resumes_at).min(self.static_pods.deadline())
+        self.deadline
+            .min(self.start_at)
+            .min(self.sync_loop_resumes_at)
+            .min(self.static_pods.deadline())
+            .min(self.image_gc_at)
     }
 
     pub fn images(&self) -> Vec<NodeImage> {
@@ -158,6 +165,7 @@ impl PodManager {
             }
         }
         self.started = true;
+        self.plan_image_gc(env);
         self.start_at = Time::NEVER;
         let (sandboxes, containers) = self.listed.take().expect("the containers have been listed");
         let mut pods: Vec<Stored> = env.session.cache().list(Kind::Pod).map(|(_, stored)| stored.clone()).collect();
@@ -358,10 +366,14 @@ impl PodManager {
                 let new = result.is_ok() && !self.shared.images.is_present(&image);
                 for request in self.shared.images.pulled(&image, result.ok()) {
                     env.out.because(cause);
-                    self.pull_ended(&request, result.err().map(pull_error), env);
+                    self.pull_ended(&request, result.err().map(RuntimeError::words), env);
+                }
+                if result == Err(RuntimeError::NoSpace) {
+                    self.reclaim_image_disk(env);
                 }
                 return new;
             }
+            ContainerEvent::ImagesRemoved(removed) => return self.images_removed(&removed, env),
             ContainerEvent::Exited { container, exit } => {
                 // The pod may not have a worker yet. Update the container in the list from which
                 // workers are created.
@@ -451,7 +463,8 @@ impl PodManager {
             match next {
                 Ok(request) => {
                     env.out.because(request.cause);
-                    env.out.container(ContainerOp::Pull { image: request.image });
+                    let puller = PullFor { waited: request.begun.since(request.queued), ..request.puller };
+                    env.out.container(ContainerOp::Pull { image: request.image, puller });
                 }
                 Err(request) => {
                     env.out.because(request.cause);
@@ -501,6 +514,7 @@ impl PodManager {
 
     /// Handles the timers that have expired.
     pub fn wake(&mut self, env: &mut Env) {
+        self.collect_images_if_due(env);
         if self.sync_loop_resumes_at <= env.now {
             self.resume_sync_loop(env);
         }
@@ -543,14 +557,6 @@ impl PodManager {
         }
         self.deadline = self.timers.first().map_or(Time::NEVER, |(at, _)| *at);
         self.start_pulls(env);
-    }
-}
-
-fn pull_error(error: RuntimeError) -> &'static str {
-    match error {
-        RuntimeError::ImageNotFound => "image not found",
-        RuntimeError::RegistryUnavailable => "registry unavailable",
-        RuntimeError::Engine => "engine failed",
     }
 }
 

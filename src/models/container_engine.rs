@@ -11,12 +11,12 @@
 //!
 //! A container that is stopped with SIGTERM exits after its workload's `stops_after` with the code
 //! `stop_code`, or with code 137 if the grace period ends first. Not modelled: failures of the
-//! runtime itself (except a full or paused disk and a paused daemon), image garbage collection and
-//! network policies.
+//! runtime itself (except a full or paused disk and a paused daemon) and network policies.
 //!
 //! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
 
 mod past;
+mod images;
 mod pause;
 
 use std::cmp::Reverse;
@@ -27,6 +27,7 @@ pub use past::Past;
 
 use super::consumption::Consumption;
 use super::distribution::Distribution;
+use super::image_store::ImageStore;
 use super::memory::{Shortage, UsageLimits};
 use super::presets;
 use super::registry::Registry;
@@ -97,8 +98,7 @@ pub struct ContainerEngine {
     sandboxes: BTreeMap<Uid, SandboxInfo>,
     by_ip: Map<PodIp, Uid>,
     containers: BTreeMap<ContainerId, Container>,
-    /// The images on the machine, with their sizes in bytes.
-    images: BTreeMap<Name, u64>,
+    images: ImageStore,
     pulling: BTreeMap<Name, Vec<Requester>>,
     pending: BTreeMap<(Time, u64), Pending>,
     /// Used if all machines share one daemon. `shared_pending` holds the operations that the shared
@@ -167,8 +167,8 @@ struct Kill {
 
 enum Pending {
     List(Requester),
-    /// Looking up the digest of an image that is already on the machine.
-    Resolved(Requester, Name, Result<u64, RuntimeError>),
+    /// An answer about images that is already known.
+    Reply(Requester, Box<ContainerEvent>),
     RunSandbox(Requester, Uid, PodIdentity),
     Create(Requester, ContainerId, NewContainer),
     Start(Requester, ContainerId),
@@ -214,12 +214,12 @@ pub fn block_of(ip: PodIp) -> Option<u32> {
 
 impl ContainerEngine {
     /// `block` is the number of the machine's block of pod addresses and must be unique in the
-    /// cluster. `images` are the images already on the machine, with their sizes.
+    /// cluster.
     pub fn new(
         machine: MachineId,
         block: u32,
         times: RuntimeTimes,
-        images: BTreeMap<Name, u64>,
+        images: ImageStore,
         stream: Stream,
     ) -> ContainerEngine {
         ContainerEngine {
@@ -265,7 +265,10 @@ impl ContainerEngine {
                 let at = now + self.stretch(takes);
                 self.push(now, at, Pending::List(requester));
             }
-            ContainerOp::Pull { image } => self.pull(now, requester, image, registry),
+            ContainerOp::Pull { image, puller } => self.pull(now, requester, image, &puller, registry),
+            ContainerOp::RemoveImages { policy, in_use } => {
+                self.remove_images(now, requester, policy, &in_use, registry)
+            }
             ContainerOp::RunSandbox { pod, identity } => {
                 self.queue(now, Verb::Sandbox, Pending::RunSandbox(requester, pod, identity));
             }
@@ -339,17 +342,6 @@ impl ContainerEngine {
             let ((at, number), pending) =
                 self.pending.pop_first().expect("an operation is pending if there is a deadline");
             self.complete(at, number, pending, workloads, answers);
-        }
-    }
-
-    /// Takes the result of a pull from the registry.
-    pub fn pulled(&mut self, image: &Name, result: Result<u64, RuntimeError>, answers: &mut Vec<Answer>) {
-        let result = result.and_then(|size| if self.full { Err(RuntimeError::Engine) } else { Ok(size) });
-        if let Ok(size) = result {
-            self.images.insert(image.clone(), size);
-        }
-        for requester in self.pulling.remove(image).unwrap_or_default() {
-            answers.push(requester.answer(ContainerEvent::Pulled { image: image.clone(), result }));
         }
     }
 
@@ -486,7 +478,7 @@ impl ContainerEngine {
             let NewContainer { name, image, init, .. } = from;
             let attempt = past.map_or(0, |past| past.containers[index].container.attempt);
             let id = ContainerId { pod: pod.clone(), index: index as u16, attempt };
-            self.images.entry(image.clone()).or_insert(0);
+            self.images.preload(image, 0);
             let mut container = Container::new(from, Cause::NONE);
             if *init {
                 container.exit = Some(Exit { code: 0, oom_killed: false, at });
@@ -507,11 +499,6 @@ impl ContainerEngine {
             self.backdate(past);
         }
         Some(ip)
-    }
-
-    /// The images on the machine with their sizes, sorted by name.
-    pub fn images(&self) -> impl Iterator<Item = (Name, u64)> {
-        self.images.iter().map(|(image, size)| (image.clone(), *size))
     }
 
     /// Gives the daemon an operation. The time it takes is drawn from the verb's distribution.
@@ -557,22 +544,6 @@ impl ContainerEngine {
         }
         self.sequence += 1;
         self.pending.insert((at, self.sequence), pending);
-    }
-
-    fn pull(&mut self, now: Time, requester: Requester, image: Name, registry: &mut Registry) {
-        if let Some(size) = self.images.get(&image).copied() {
-            // The layers are present, so only the digest is looked up. This still needs the
-            // registry.
-            let result = if registry.is_down() { Err(RuntimeError::RegistryUnavailable) } else { Ok(size) };
-            let at = now + registry.round_trips();
-            self.push(now, at, Pending::Resolved(requester, image, result));
-            return;
-        }
-        let askers = self.pulling.entry(image.clone()).or_default();
-        askers.push(requester);
-        if askers.len() == 1 {
-            registry.request(now, self.machine, &image);
-        }
     }
 
     fn stop(&mut self, now: Time, requester: Requester, id: ContainerId, grace: Duration) {
@@ -649,9 +620,7 @@ impl ContainerEngine {
     ) {
         match pending {
             Pending::List(requester) => answers.push(requester.answer(self.list())),
-            Pending::Resolved(requester, image, result) => {
-                answers.push(requester.answer(ContainerEvent::Pulled { image, result }))
-            }
+            Pending::Reply(requester, event) => answers.push(requester.answer(*event)),
             Pending::RunSandbox(requester, pod, identity) => {
                 let present = self.sandboxes.get(&pod).map(|sandbox| sandbox.ip);
                 let has_space = !self.full;
@@ -731,7 +700,7 @@ impl ContainerEngine {
     /// Creates a container and removes the previous attempt's exited container. The kubelet's
     /// garbage collection also keeps one exited container for each container.
     fn create(&mut self, requester: Requester, id: &ContainerId, from: &NewContainer) -> Result<(), RuntimeError> {
-        if self.full || !self.sandboxes.contains_key(&id.pod) || !self.images.contains_key(&from.image) {
+        if self.full || !self.sandboxes.contains_key(&id.pod) || self.images.size(&from.image).is_none() {
             return Err(RuntimeError::Engine);
         }
         let older = ContainerId { attempt: 0, ..id.clone() }..id.clone();
@@ -780,7 +749,7 @@ impl ContainerEngine {
         ContainerEvent::Listed {
             sandboxes: self.sandboxes.values().cloned().collect(),
             containers: self.containers.iter().map(info).collect(),
-            images: self.images.iter().map(|(image, size)| (image.clone(), *size)).collect(),
+            images: self.images().collect(),
         }
     }
 }

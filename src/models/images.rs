@@ -1,10 +1,15 @@
-//! Container images: their sizes, which of them exist, and which the machines already have.
+//! The images of a run, and the registries and mirrors that serve them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::distribution::Distribution;
+use super::image_manifest::{ImageIndex, Manifest};
 use super::presets;
-use crate::base::{Duration, Name};
+use super::registry::credentials::Credentials;
+use super::registry::log::ImageBuild;
+use crate::base::{Duration, Name, Time};
+use crate::build::reference::{canonical, normal};
+use crate::wire::MachineId;
 
 /// The images of the registry and the speed of pulls.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,6 +28,97 @@ pub struct ImageCatalog {
     pub missing: Vec<Name>,
     /// Images that every node has at the start of a run.
     pub preloaded: Vec<Name>,
+    /// The images with known layers at the start. A tag that is pushed later has an empty index.
+    pub tags: Tags,
+    /// The registries with settings of their own, and the mirrors.
+    pub servers: Vec<ServerPlan>,
+    pub credentials: Credentials,
+    /// The images that are built during the run, in the order in which their builds end.
+    pub pushes: Vec<PushPlan>,
+    /// The base images of all builds.
+    pub bases: BTreeSet<Name>,
+    /// How many layers a pull downloads at once.
+    pub concurrent_downloads: u64,
+    /// How many layers a push uploads at once.
+    pub concurrent_uploads: u64,
+    /// How often a pull tries to download a layer.
+    pub download_attempts: u64,
+    /// The size of each node's disk for images, in bytes. `None`: unlimited.
+    pub disk: Option<u64>,
+}
+
+/// Images by their [`canonical`] names.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Tags(pub BTreeMap<Name, ImageIndex>);
+
+impl Tags {
+    pub fn set(&mut self, image: &str, index: ImageIndex) {
+        self.0.insert(canonical(image).into(), index);
+    }
+
+    /// The image that a name refers to. An unknown digest is taken for that of the tag before it.
+    pub fn find(&self, image: &str) -> Option<&ImageIndex> {
+        if self.0.is_empty() {
+            return None;
+        }
+        self.0.get(canonical(image).as_str()).or_else(|| self.0.get(normal(image).as_str()))
+    }
+}
+
+/// A registry or a mirror.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ServerPlan {
+    /// For a registry, the host in the names of its images.
+    pub name: Name,
+    /// Bytes per second, for all transfers together.
+    pub bandwidth: u64,
+    pub latency: Distribution,
+    /// Whether pulls need a login.
+    pub private: bool,
+    pub rate_limit: Option<RateLimit>,
+    pub mirror: Option<MirrorPlan>,
+}
+
+/// How many pulls a registry allows within a time.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RateLimit {
+    pub pulls: u64,
+    /// A separate quota for pulls with a login.
+    pub authenticated_pulls: Option<u64>,
+    pub window: Duration,
+    /// Whether each node has its own quota of `pulls`.
+    pub per_node: bool,
+}
+
+/// The settings that only a mirror has.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MirrorPlan {
+    /// The host of the mirrored registry.
+    pub of: Name,
+    /// The machines that use the mirror.
+    pub machines: BTreeSet<MachineId>,
+    /// Whether the mirror fetches and keeps the images that it lacks.
+    pub pull_through: bool,
+    /// The images that it has at the start.
+    pub images: Vec<Name>,
+}
+
+/// An image that is built and pushed during the run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PushPlan {
+    pub build: ImageBuild,
+    pub index: ImageIndex,
+    /// The number of the machine that builds it, among all builders.
+    pub builder: usize,
+    /// The builder's uplink in bytes per second.
+    pub bandwidth: u64,
+}
+
+impl PushPlan {
+    /// When the push begins.
+    pub fn at(&self) -> Time {
+        self.build.begun + self.build.takes
+    }
 }
 
 impl Default for ImageCatalog {
@@ -35,6 +131,15 @@ impl Default for ImageCatalog {
             default_size: presets::IMAGE_SIZE,
             missing: Vec::new(),
             preloaded: Vec::new(),
+            tags: Tags::default(),
+            servers: Vec::new(),
+            credentials: Credentials::default(),
+            pushes: Vec::new(),
+            bases: BTreeSet::new(),
+            concurrent_downloads: presets::CONCURRENT_DOWNLOADS,
+            concurrent_uploads: presets::CONCURRENT_UPLOADS,
+            download_attempts: 1,
+            disk: None,
         }
     }
 }
@@ -45,13 +150,30 @@ impl ImageCatalog {
         self.sizes.get(image).copied().unwrap_or(self.default_size)
     }
 
-    /// The size on disk in bytes. We assume that the compressed size is 0.4 of it.
-    pub fn unpacked_size(&self, image: &str) -> u64 {
-        self.size(image) / 2 * 5
+    /// An image as it is at the start.
+    pub fn index(&self, image: &str) -> ImageIndex {
+        let opaque = || ImageIndex::for_any_platform(Manifest::opaque(image, self.size(image)));
+        self.tags.find(image).cloned().unwrap_or_else(opaque)
     }
 
-    pub fn unpack_time(&self, image: &str) -> Duration {
-        Duration::from_secs(1).scale(self.unpacked_size(image), self.unpack_rate.max(1))
+    /// Whether the scenario says anything about this image.
+    pub fn describes(&self, image: &str) -> bool {
+        self.sizes.contains_key(image)
+            || self.is_missing(image)
+            || self.preloaded.iter().any(|preloaded| *preloaded == *image)
+            || self.tags.find(image).is_some()
+    }
+
+    /// The registry of all hosts that `servers` doesn't have.
+    pub fn default_server(&self) -> ServerPlan {
+        ServerPlan {
+            name: Name::default(),
+            bandwidth: self.registry_bandwidth,
+            latency: self.registry_latency.clone(),
+            private: false,
+            rate_limit: None,
+            mirror: None,
+        }
     }
 
     pub fn is_missing(&self, image: &str) -> bool {

@@ -11,6 +11,8 @@ pub mod container_engine;
 pub mod cores;
 pub mod disk;
 pub mod distribution;
+pub mod image_manifest;
+pub mod image_store;
 pub mod images;
 pub mod memory;
 pub mod network;

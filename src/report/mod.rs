@@ -35,6 +35,7 @@ pub mod failures;
 pub mod files;
 #[doc(hidden)]
 pub mod folder;
+mod images;
 mod job_lines;
 #[doc(hidden)]
 pub mod jobs;

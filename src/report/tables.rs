@@ -12,7 +12,7 @@ use std::path::Path;
 
 use super::model::{PodState, path_name};
 use super::sheet::Sheet;
-use super::{Exporter, Recovery, Report, clients};
+use super::{Exporter, Recovery, Report, clients, images};
 use crate::base::{Duration, Time};
 use crate::engine::record::{Entry, Role};
 use crate::objects::Key;
@@ -27,12 +27,12 @@ struct Table {
     rows: fn(&Report, &mut Rows) -> io::Result<()>,
 }
 
-type Rows = Sheet<BufWriter<File>>;
+pub(super) type Rows = Sheet<BufWriter<File>>;
 
 const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,\
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second";
 
-const TABLES: [Table; 11] = [
+const TABLES: [Table; 12] = [
     Table {
         file: "pods.csv",
         header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end",
@@ -99,6 +99,12 @@ const TABLES: [Table; 11] = [
         applies: |report| autoscaled(report).next().is_some(),
         rows: autoscaling,
     },
+    Table {
+        file: "images.csv",
+        header: images::HEADER,
+        applies: |report| !report.model.record.images.is_empty(),
+        rows: images::rows,
+    },
 ];
 
 pub fn exporters() -> Vec<Box<dyn Exporter>> {
@@ -129,11 +135,11 @@ pub fn seconds(nanos: u128) -> String {
 }
 
 /// An instant as seconds since the start of the run.
-fn instant(report: &Report, at: Time) -> String {
+pub(super) fn instant(report: &Report, at: Time) -> String {
     span(at.since(report.model.start))
 }
 
-fn span(duration: Duration) -> String {
+pub(super) fn span(duration: Duration) -> String {
     seconds(u128::from(duration.nanos()))
 }
 

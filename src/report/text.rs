@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::model::{Model, path_name};
 use super::picture::{count, grouped};
 use super::{
-    Report, autoscalers, completeness, docker, job_lines, lost_pods, preemptions, recovery_table, requests, restarts,
-    rollouts, shortages, store_lines, study, summary, timeline,
+    Report, autoscalers, completeness, docker, images, job_lines, lost_pods, preemptions, recovery_table, requests,
+    restarts, rollouts, shortages, store_lines, study, summary, timeline,
 };
 use crate::base::text::printable;
 use crate::base::{Duration, Time};
@@ -190,6 +190,7 @@ fn story(report: &Report) -> Vec<Line> {
     job_lines::add(report, &mut lines);
     autoscalers::add(report, &mut lines);
     completeness::add(report, &mut lines);
+    images::add(report, &mut lines);
     notable_facts(model, &mut lines);
     nodes_lost(model, &mut lines);
     preemptions::add(report, &mut lines);

@@ -9,17 +9,19 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
 pub use super::file_behaviours::*;
+pub use super::file_build::*;
 pub use super::file_docker::*;
 pub use super::file_drain::*;
 pub use super::file_etcd::*;
 pub use super::file_faults::*;
+pub use super::file_images::*;
 pub use super::file_maintenance::*;
 pub use super::file_play::*;
 use super::file_scheduler::SchedulerSettings;
 pub use super::file_trace::*;
 pub use super::file_traffic::*;
 use super::timings::Timings;
-use super::units::{Amount, Bandwidth, Bytes, Instant, Probability, Span};
+use super::units::{Amount, Bandwidth, Instant, Probability, Span};
 use crate::base::KubernetesVersion;
 use crate::engine::imported::Knowledge;
 
@@ -66,6 +68,9 @@ pub struct Scenario {
     /// scheduler.
     #[serde(default)]
     pub policy: Option<Policy>,
+    /// Images that are built from Dockerfiles and pushed, before or during the run.
+    #[serde(default)]
+    pub build: Vec<Build>,
     /// Kubernetes manifests. They are applied in this order.
     #[serde(default)]
     pub workload: Vec<Workload>,
@@ -451,34 +456,6 @@ pub struct DiskStalls {
     pub mean_interval: Option<Span>,
     /// How long a stall lasts. Default: uniform from 1s to 5s.
     pub lasts: Option<Distribution>,
-}
-
-/// The image registry, and how nodes pull images.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-pub struct Images {
-    /// The total bandwidth of the registry, shared equally by all active pulls. Default 10Gbit/s.
-    pub registry_bandwidth: Option<Bandwidth>,
-    /// The time before the first byte of a pull arrives. Default: lognormal with a median of 300ms.
-    pub registry_latency: Option<Distribution>,
-    /// How fast a node unpacks images, in uncompressed bytes per second. Default 150MB/s.
-    pub unpack_rate: Option<Bandwidth>,
-    /// The compressed size of images that `list` doesn't name. Default 100M.
-    pub default_size: Option<Bytes>,
-    /// Images by name, as written in manifests.
-    pub list: BTreeMap<String, Image>,
-}
-
-/// An image.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-pub struct Image {
-    /// The compressed size. Default: `defaultSize`.
-    pub size: Option<Bytes>,
-    /// Every node has the image at the start. Default false.
-    pub preloaded: bool,
-    /// The registry doesn't have the image, so pulls fail. Default false.
-    pub missing: bool,
 }
 
 /// How long the operations of the container runtime take.

@@ -17,13 +17,15 @@ pub mod file;
 #[doc(hidden)]
 pub mod file_behaviours;
 #[doc(hidden)]
-pub mod file_docker;
+pub mod file_build;
+mod file_docker;
 #[doc(hidden)]
 pub mod file_drain;
 #[doc(hidden)]
 pub mod file_etcd;
 #[doc(hidden)]
 pub mod file_faults;
+mod file_images;
 #[doc(hidden)]
 pub mod file_maintenance;
 #[doc(hidden)]

@@ -23,7 +23,7 @@ const REQUESTS: Range = Range::new("0.001/s", "1000000/s");
 const EVICTIONS: Range = Range::new("0/s", "1000000/s");
 const SHARE: Range = Range::new("0%", "100%");
 const PERCENT: Range = Range::new("0", "100");
-const COUNT: Range = Range::new("1", "1000000");
+pub const COUNT: Range = Range::new("1", "1000000");
 const THRESHOLD: Range = Range::new("0", "1000000000");
 const TERMINATED_PODS: Range = Range::new("1", "1000000000").or_zero("terminated pods stay");
 /// The limit exists because each worker takes memory in its controller.
@@ -313,6 +313,19 @@ overrides! {
         image_pull_max_backoff: Span in BACKOFF => image_pull_max_backoff,
         /// Pull one image at a time on each node. Default true.
         serialize_image_pulls: bool => serialize_image_pulls,
+        /// The most pulls at a time on each node. Needs `serializeImagePulls: false`. Default: no
+        /// limit.
+        max_parallel_image_pulls: u64 in COUNT => max_parallel_image_pulls,
+        /// Remove unused images when they use this many per cent of `cluster.images.disk`. 100
+        /// turns that off. Default 85.
+        #[serde(rename = "imageGCHighThresholdPercent")]
+        image_gc_high_threshold_percent: u64 in PERCENT => image_gc.high_percent,
+        /// Stop removing images at this many per cent. Default 80.
+        #[serde(rename = "imageGCLowThresholdPercent")]
+        image_gc_low_threshold_percent: u64 in PERCENT => image_gc.low_percent,
+        /// Keep images that were pulled more recently than this. Default 2m.
+        #[serde(rename = "imageMinimumGCAge")]
+        image_minimum_gc_age: Span in DELAY => image_gc.minimum_age,
         /// Evict a pod while less memory than this is available on the node. Default 100Mi.
         eviction_hard_memory: Bytes in MEMORY => eviction.hard_memory,
         /// Evict a pod while a smaller share than this of the node's local storage is available.

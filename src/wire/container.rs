@@ -1,13 +1,13 @@
 //! The protocol between a kubelet and its container runtime: the verbs and events of the CRI
 //! (kubernetes/cri-api, `pkg/apis/runtime/v1/api.proto`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::base::{Duration, Name, Time};
-use crate::objects::pod::PodIp;
-use crate::objects::{Pod, Uid};
+use crate::objects::pod::{PodIp, pull_secrets};
+use crate::objects::{Key, Pod, Uid};
 use crate::wire::usage::Resource;
 
 /// One run of a container of a pod. `index` counts the init containers first, then the app
@@ -31,6 +31,7 @@ pub enum ContainerOp {
     /// Pulls `image` unless it is already present.
     Pull {
         image: Name,
+        puller: PullFor,
     },
     /// Creates the pod's sandbox and network, which gives the pod its IP address. `identity`
     /// selects the modelled behaviour of the pod's containers (`models/workload`).
@@ -65,6 +66,57 @@ pub enum ContainerOp {
     /// Reads what each running container uses. The kubelet reads it from the kernel, so that a
     /// paused runtime does not matter.
     Usage,
+    /// Removes unused images if the disk is fuller than the policy allows.
+    RemoveImages {
+        policy: ImageGc,
+        in_use: BTreeSet<Name>,
+    },
+}
+
+/// The pod that needs an image, and its credentials.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct PullFor {
+    pub pod: Key,
+    /// When the pod was created.
+    pub created: Time,
+    /// The pod's `imagePullSecrets`.
+    pub secrets: Vec<Name>,
+    pub service_account: Name,
+    /// How long the pull was in the kubelet's queue.
+    pub waited: Duration,
+}
+
+impl PullFor {
+    pub fn of(pod: &Pod) -> PullFor {
+        let account = pod.spec.rest.get("serviceAccountName").and_then(|name| name.as_str());
+        PullFor {
+            pod: Key::pod(&pod.meta.namespace, &pod.meta.name),
+            created: pod.meta.creation_timestamp.unwrap_or_default(),
+            secrets: pull_secrets(&pod.spec.rest),
+            service_account: Name::new(account.unwrap_or("default")),
+            waited: Duration::ZERO,
+        }
+    }
+}
+
+/// The policy of image garbage collection.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ImageGc {
+    /// Images are removed if they use this much of their disk.
+    pub high_percent: u64,
+    /// Removal stops at this use.
+    pub low_percent: u64,
+    /// Images that were pulled more recently are kept.
+    pub minimum_age: Duration,
+}
+
+/// The result of [`ContainerOp::RemoveImages`].
+#[derive(Clone, Default, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ImagesRemoved {
+    /// Each image with the bytes that its removal freed.
+    pub images: Vec<(Name, u64)>,
+    /// The bytes that the policy wanted to free.
+    pub wanted: u64,
 }
 
 /// What a container is created from.
@@ -197,6 +249,7 @@ pub enum ContainerEvent {
     Usage {
         usage: ContainersUsage,
     },
+    ImagesRemoved(ImagesRemoved),
 }
 
 impl ContainerEvent {
@@ -210,6 +263,7 @@ impl ContainerEvent {
             | ContainerEvent::Usage { .. } => true,
             ContainerEvent::Listed { .. }
             | ContainerEvent::Pulled { .. }
+            | ContainerEvent::ImagesRemoved(_)
             | ContainerEvent::SandboxRunning { .. }
             | ContainerEvent::Created { .. }
             | ContainerEvent::Started { .. }
@@ -239,6 +293,29 @@ pub enum RuntimeError {
     RegistryUnavailable,
     /// The runtime failed or did not answer in time.
     Engine,
+    /// The registry's rate limit is reached.
+    TooManyRequests,
+    /// The registry wants a login, or has rejected it.
+    Unauthorized,
+    /// The image does not exist for the node's platform.
+    NoPlatform,
+    /// The image does not fit on the node's disk.
+    NoSpace,
+}
+
+impl RuntimeError {
+    /// The error in facts, events and reports.
+    pub const fn words(self) -> &'static str {
+        match self {
+            RuntimeError::ImageNotFound => "image not found",
+            RuntimeError::RegistryUnavailable => "registry unavailable",
+            RuntimeError::Engine => "engine failed",
+            RuntimeError::TooManyRequests => "429 Too Many Requests",
+            RuntimeError::Unauthorized => "401 Unauthorized",
+            RuntimeError::NoPlatform => "no match for platform in manifest",
+            RuntimeError::NoSpace => "no space left on device",
+        }
+    }
 }
 
 /// A sandbox in the list of a container runtime.

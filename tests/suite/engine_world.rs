@@ -315,6 +315,7 @@ impl Setting {
                 default_size: 0,
                 missing: Vec::new(),
                 preloaded: Vec::new(),
+                ..ImageCatalog::default()
             },
             runtime: Default::default(),
             starts: self.starts.clone(),

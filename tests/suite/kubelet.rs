@@ -79,6 +79,7 @@ impl World {
             default_size: 100_000_000,
             missing: vec!["gone:1".into()],
             preloaded: vec!["web:1".into()],
+            ..ImageCatalog::default()
         };
         let behaviours = BTreeMap::from([(Name::new("web"), behaviour)]);
         let mut engine =

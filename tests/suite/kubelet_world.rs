@@ -7,6 +7,7 @@ use clustersim::base::random::Seed;
 use clustersim::base::{Cause, Duration, Incarnation, Map, Name, Time};
 use clustersim::models::container_engine::{Answer, ContainerEngine, RuntimeTimes};
 use clustersim::models::distribution::Distribution;
+use clustersim::models::image_store::ImageStore;
 use clustersim::models::images::ImageCatalog;
 use clustersim::models::memory::UsageLimits;
 use clustersim::models::registry::{PullResult, Registry};
@@ -41,11 +42,17 @@ impl Containers {
         catalog: ImageCatalog,
         behaviours: BTreeMap<Name, Behaviour>,
     ) -> Containers {
-        let preloaded: BTreeMap<Name, u64> =
-            catalog.preloaded.iter().map(|image| (image.clone(), catalog.size(image))).collect();
+        let catalog = std::sync::Arc::new(catalog);
+        let interfaces = interfaces.into_iter().map(|rate| (Name::default(), rate)).collect();
         let engine = |(node, machine): (usize, &MachineId)| {
             let stream = seed.stream(&format!("container engine {node}"));
-            ContainerEngine::new(*machine, node as u32, times.clone(), preloaded.clone(), stream)
+            ContainerEngine::new(
+                *machine,
+                node as u32,
+                times.clone(),
+                ImageStore::new(&catalog, Name::default()),
+                stream,
+            )
         };
         let engines: Vec<ContainerEngine> = machines.iter().enumerate().map(engine).collect();
         Containers {
@@ -89,7 +96,7 @@ impl Containers {
         self.registry.wake(now, &mut results);
         for end in results {
             if let Some(node) = self.nodes.get(&end.machine).copied() {
-                self.engines[node.0 as usize].pulled(&end.image, end.result, &mut new);
+                self.engines[node.0 as usize].pulled(now, &end, &mut self.registry, &mut new);
                 answers.extend(new.drain(..).map(|answer| (node, answer)));
             }
         }

@@ -28,6 +28,7 @@ mod power_loss;
 mod reboot;
 mod registry_down;
 mod registry_slow;
+mod registry_unauthorized;
 mod runtime_pause;
 mod slow_disk;
 mod slow_link;

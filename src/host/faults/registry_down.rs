@@ -1,16 +1,15 @@
 use super::{Change, Effect, RealEffect};
 use crate::engine::plan::RegistryDown;
 use crate::host::sim::SimHost;
+use crate::models::registry::Trouble;
 
 impl Effect for RegistryDown {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {
-        host.registry_faults.insert(change.fault, None);
-        host.update_registry(change.now, change.queue);
+        host.update_registry(change, &self.on, Some(Trouble::Down));
     }
 
     fn end(&self, host: &mut SimHost, change: Change<'_>) {
-        host.registry_faults.remove(&change.fault);
-        host.update_registry(change.now, change.queue);
+        host.update_registry(change, &self.on, None);
     }
 
     fn real(&self) -> Option<&dyn RealEffect> {

@@ -1,16 +1,15 @@
 use super::{Change, Effect, RealEffect};
 use crate::engine::plan::RegistrySlow;
 use crate::host::sim::SimHost;
+use crate::models::registry::Trouble;
 
 impl Effect for RegistrySlow {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {
-        host.registry_faults.insert(change.fault, Some(self.bandwidth));
-        host.update_registry(change.now, change.queue);
+        host.update_registry(change, &self.on, Some(Trouble::Slow(self.bandwidth)));
     }
 
     fn end(&self, host: &mut SimHost, change: Change<'_>) {
-        host.registry_faults.remove(&change.fault);
-        host.update_registry(change.now, change.queue);
+        host.update_registry(change, &self.on, None);
     }
 
     fn real(&self) -> Option<&dyn RealEffect> {

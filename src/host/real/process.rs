@@ -295,7 +295,8 @@ impl Runtime for ProcessRuntime {
             ContainerOp::List => answers.push(answer(self.list(node))),
             // What real containers use is not measured, so real runs have no evictions.
             ContainerOp::Usage => answers.push(answer(ContainerEvent::Usage { usage: BTreeMap::new() })),
-            ContainerOp::Pull { image } => {
+            ContainerOp::RemoveImages { .. } => answers.push(answer(ContainerEvent::ImagesRemoved(Default::default()))),
+            ContainerOp::Pull { image, .. } => {
                 let result = Ok(self.plan.images.size(&image));
                 answers.push(answer(ContainerEvent::Pulled { image, result }));
             }

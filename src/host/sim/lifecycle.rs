@@ -8,7 +8,10 @@ use super::holds::Hold;
 use crate::base::random::Seed;
 use crate::base::{Cause, Duration, Incarnation, Time};
 use crate::engine::event::{HostEvent, Life};
+use crate::engine::plan::Registry;
 use crate::engine::{Host, Queue};
+use crate::host::faults::Change;
+use crate::models::registry::Trouble;
 use crate::wire::{Address, MachineId};
 
 impl SimHost {
@@ -185,14 +188,16 @@ impl SimHost {
         self.arm_registry(queue);
     }
 
-    /// Updates the registry from its active faults: it is down if any fault stops it, and otherwise
-    /// as slow as the slowest fault requires.
-    pub(in crate::host) fn update_registry(&mut self, now: Time, queue: &mut Queue) {
-        let down = self.registry_faults.values().any(Option::is_none);
-        let bandwidth = self.registry_faults.values().flatten().min().copied();
+    /// Begins the effect of a fault on registries, or ends it with `None`.
+    pub(in crate::host) fn update_registry(&mut self, change: Change<'_>, on: &Registry, trouble: Option<Trouble>) {
+        let Change { now, fault, queue, .. } = change;
+        match trouble {
+            Some(trouble) => self.registry_faults.insert(fault, (on.0.clone(), trouble)),
+            None => self.registry_faults.remove(&fault),
+        };
+        let troubles: Vec<_> = self.registry_faults.values().cloned().collect();
         let mut pulls = Vec::new();
-        self.registry.set_down(now, down, &mut pulls);
-        self.registry.set_bandwidth(now, bandwidth, &mut pulls);
+        self.registry.set_troubles(now, &troubles, &mut pulls);
         self.hand_out_pulls(now, pulls, queue);
         self.arm_registry(queue);
     }

@@ -30,15 +30,16 @@ pub use run::{Progress, run};
 use std::collections::BTreeMap;
 
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Incarnation, Map, Stream, Time};
+use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
 use crate::engine::event::{Event, HostEvent, Life, Pending, push};
 use crate::engine::plan::{Fault, Plan};
 use crate::engine::{Host, Queue};
 use crate::host::faults::{Change, effect, partition};
 use crate::models::container_engine::{Answer, ContainerEngine};
+use crate::models::image_store::ImageStore;
 use crate::models::memory::UsageLimits;
 use crate::models::network::{Links, Place};
-use crate::models::registry::{PullResult, Registry};
+use crate::models::registry::{PullResult, Registry, Trouble};
 use crate::models::shared_daemon::SharedDaemon;
 use crate::models::workload::Workloads;
 use crate::objects::Key;
@@ -119,9 +120,8 @@ pub struct SimHost {
     pub(super) full_disks: BTreeMap<u32, Cause>,
     /// The flapping partitions, by fault number.
     pub(super) flaps: BTreeMap<u32, partition::Flapping>,
-    /// The effects of active faults on the registry, by fault number. `None` means that it is down.
-    /// Other values are its bandwidth in bytes per second.
-    pub(super) registry_faults: BTreeMap<u32, Option<u64>>,
+    /// The active faults of registries and mirrors, by fault number.
+    registry_faults: BTreeMap<u32, (Option<Name>, Trouble)>,
     unanswered: Vec<Unanswered>,
     /// Why the last program at each pod address ended. Clients may go on sending requests there.
     ended_pods: Map<PodIp, Cause>,
@@ -155,13 +155,14 @@ impl SimHost {
             healthy: false,
             balanced: false,
         };
-        let preloaded = || plan.images.preloaded.iter().map(|image| (image.clone(), plan.images.size(image))).collect();
+        let images = std::sync::Arc::new(plan.images.clone());
         // Resources that no container uses need no limits.
         let uses = |resource: &Resource| plan.behaviours.values().any(|behaviour| behaviour.uses(*resource));
         let used: Vec<Resource> = Resource::ALL.into_iter().filter(uses).collect();
         let runtime = |(block, node): (usize, &crate::engine::plan::NodePlan)| {
             let stream = seed.stream(&format!("container engine {}", node.shape.name));
-            let runtime = ContainerEngine::new(node.machine, block as u32, plan.runtime.clone(), preloaded(), stream);
+            let store = ImageStore::new(&images, node.shape.platform());
+            let runtime = ContainerEngine::new(node.machine, block as u32, plan.runtime.clone(), store, stream);
             let limits = |resource: Resource| {
                 let (most, alarm) = plan.timings.kubelet.eviction.limits(&node.shape, resource);
                 (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
@@ -181,8 +182,8 @@ impl SimHost {
             runtimes: plan.nodes.iter().enumerate().map(runtime).collect(),
             blocks: plan.nodes.iter().map(|node| node.machine).collect(),
             registry: Registry::new(
-                plan.images.clone(),
-                plan.machines.iter().map(|machine| machine.bandwidth).collect(),
+                images,
+                plan.machines.iter().map(|machine| (machine.name.clone(), machine.bandwidth)).collect(),
                 seed.stream("registry"),
             ),
             imported_addresses: Map::default(),
@@ -298,10 +299,10 @@ impl SimHost {
     }
 
     pub(super) fn hand_out_pulls(&mut self, now: Time, mut pulls: Vec<PullResult>, queue: &mut Queue) {
-        for PullResult { machine, image, result } in pulls.drain(..) {
-            if let Some(runtime) = self.runtimes.get_mut(&machine) {
-                runtime.pulled(&image, result, &mut self.answers);
-                self.answer_kubelet(now, machine, queue);
+        for pull in pulls.drain(..) {
+            if let Some(runtime) = self.runtimes.get_mut(&pull.machine) {
+                runtime.pulled(now, &pull, &mut self.registry, &mut self.answers);
+                self.answer_kubelet(now, pull.machine, queue);
             }
         }
         self.pulls = pulls;

@@ -57,6 +57,8 @@ impl Run {
         let mut engine = Engine::new(cluster, host, &starts, plan.start, plan.seed, faults, options);
         engine.actors.introduce(&mut engine.recorder);
         engine.preload(&preloaded);
+        // Builds push their images without a request from any actor.
+        engine.host.arm_registry(&mut engine.queue);
         Run { plan, engine }
     }
 
@@ -119,6 +121,7 @@ impl Run {
             failed_steps,
             assumptions: engine.host.unknown_capacities(now),
             ending,
+            images: engine.host.registry.take_log(now),
             objects: engine.actors.observer().settings(),
             counts: Counts {
                 events: engine.events(),

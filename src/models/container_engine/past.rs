@@ -23,7 +23,7 @@ impl ContainerEngine {
 
     /// Adds an image that the machine already has, with its size in bytes.
     pub fn add_image(&mut self, image: &Name, size: u64) {
-        self.images.entry(image.clone()).or_insert(size);
+        self.images.preload(image, size);
     }
 
     /// Gives the containers of a pod that was just placed their real times.

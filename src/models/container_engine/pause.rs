@@ -164,7 +164,7 @@ impl Pending {
             | Pending::Remove(..)
             | Pending::StopSandbox(..) => true,
             Pending::List(_)
-            | Pending::Resolved(..)
+            | Pending::Reply(..)
             | Pending::Probe(..)
             | Pending::Usage(_)
             | Pending::End(_)

@@ -7,6 +7,7 @@
 pub mod axis;
 pub mod canvas;
 mod etcd;
+mod images;
 pub mod marks;
 mod placement;
 mod recovery;
@@ -28,12 +29,13 @@ struct Picture {
     draw: fn(&Report) -> Canvas,
 }
 
-const PICTURES: [Picture; 7] = [
+const PICTURES: [Picture; 8] = [
     Picture { file: "placement.png", applies: |report| report.has_cluster(), draw: placement::draw },
     Picture { file: "recovery.png", applies: |report| report.has_cluster(), draw: recovery::draw },
     Picture { file: "utilisation.png", applies: |report| report.has_cluster(), draw: utilisation::draw },
     Picture { file: "etcd.png", applies: |report| report.has_cluster(), draw: etcd::draw },
     Picture { file: "traffic.png", applies: |report| report.has_cluster(), draw: traffic::draw },
+    Picture { file: "images.png", applies: |report| !report.model.record.images.is_empty(), draw: images::draw },
     Picture { file: "clients.png", applies: |report| report.has_clients(), draw: traffic::draw_clients },
     Picture { file: "allocation.png", applies: |report| report.study().is_some(), draw: study::draw_run },
 ];

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::base::text::printable;
 use crate::base::{Duration, FactId, Time};
 use crate::engine::record::{Entry, Record};
-use crate::report::timeline;
+use crate::report::{images, timeline};
 use crate::wire::fact::{Subject, What};
 use crate::wire::{Address, NodeId};
 use conclusion::World;
@@ -249,7 +249,9 @@ impl Explanation<'_> {
                 for line in &story.lines {
                     let at = words::thousandths(line.at.since(scenario.start));
                     text.push_str(&format!("{at:>11} s  {}\n", printable(&line.text)));
-                    for row in line.entry.map_or_else(Vec::new, |entry| considered::table(&entry.fact.what)) {
+                    let details =
+                        |entry: &Entry| [considered::table(&entry.fact.what), images::details(self.record, entry)];
+                    for row in line.entry.into_iter().flat_map(details).flatten() {
                         text.push_str(&format!("               {}\n", printable(&row)));
                     }
                     if let Some(entry) = line.entry {
@@ -308,6 +310,10 @@ impl Explanation<'_> {
         };
         let whole = |story: &Story, entry: &Entry, words: &str| {
             let mut json = fact(entry, facts::sentence(self.record, &story.topic, entry, words));
+            let pull = images::details(self.record, entry);
+            if !pull.is_empty() {
+                json["pull"] = pull.into();
+            }
             let causes = causes(self.record, entry);
             // The end of the chain may be a container that ended by itself.
             let last = causes.last().copied().unwrap_or(entry);

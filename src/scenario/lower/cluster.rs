@@ -415,39 +415,6 @@ impl Lowering<'_> {
         }
     }
 
-    fn images(&mut self, written: &file::Images) -> plan::Images {
-        let preset = plan::Images::default();
-        let mut images = plan::Images {
-            registry_bandwidth: written.registry_bandwidth.map_or(preset.registry_bandwidth, |bandwidth| bandwidth.0),
-            registry_latency: self.distribution_or(
-                &written.registry_latency,
-                "cluster.images.registryLatency",
-                preset.registry_latency.clone(),
-            ),
-            unpack_rate: written.unpack_rate.map_or(preset.unpack_rate, |rate| rate.0),
-            default_size: written.default_size.map_or(preset.default_size, |size| size.0),
-            ..preset
-        };
-        for (name, image) in &written.list {
-            let name_in_plan = Name::new(name);
-            if image.missing && image.preloaded {
-                let message = "the image is both missing and preloaded".to_owned();
-                self.error(&at("cluster.images.list", name), message, |error| {
-                    error.expecting("only one of \"missing\" and \"preloaded\"")
-                });
-            }
-            if let Some(size) = image.size {
-                images.sizes.insert(name_in_plan.clone(), size.0);
-            }
-            if image.missing {
-                images.missing.push(name_in_plan);
-            } else if image.preloaded {
-                images.preloaded.push(name_in_plan);
-            }
-        }
-        images
-    }
-
     fn runtime(&mut self, written: &file::Runtime) -> plan::Runtime {
         let preset = plan::Runtime::default();
         let path = |field: &str| format!("cluster.runtime.{field}");

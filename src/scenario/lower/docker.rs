@@ -73,6 +73,7 @@ impl Lowering<'_> {
             ("trace", scenario.trace.is_some()),
             ("policy", scenario.policy.is_some()),
             ("workload", !scenario.workload.is_empty()),
+            ("build", !scenario.build.is_empty()),
             ("workloadAt", scenario.workload_at.is_some()),
             ("imported", scenario.imported.is_some()),
             ("initial", scenario.initial == file::Initial::Running),

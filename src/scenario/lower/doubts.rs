@@ -90,26 +90,20 @@ impl Lowering<'_> {
 
     /// Images that only a step names. Without an entry in `cluster.images`, they exist.
     pub fn assume_new_images(&mut self, steps: &[file::Step], images: &ImageCatalog) {
-        let listed = |image: &str| {
-            images.sizes.contains_key(image)
-                || images.is_missing(image)
-                || images.preloaded.iter().any(|preloaded| **preloaded == *image)
-        };
         for (index, step) in steps.iter().enumerate() {
             let Some(set) = &step.set_image else { continue };
             let is_used = |object: &std::sync::Arc<Object>| {
                 object.pod_spec().is_some_and(|spec| containers(spec).any(|container| *container.image == *set.image))
             };
-            if listed(&set.image) || self.objects.values().any(is_used) {
+            if images.describes(&set.image) || self.objects.values().any(is_used) {
                 continue;
             }
             let path = at(&at(&format!("steps[{index}]"), "setImage"), "image");
-            let (file, place) = self.place(&path);
             let image = short(&set.image);
             let message = format!(
                 "{image} is assumed to exist in the registry (cluster.images.list.<image>.missing: true denies it)"
             );
-            self.assumptions.push(Warning { concern: Concern::Other, file, place, path, message });
+            self.assume(&path, message);
         }
     }
 }

@@ -358,6 +358,7 @@ impl Lowering<'_> {
             ("workload", !scenario.workload.is_empty()),
             ("trace", scenario.trace.is_some()),
             ("policy", scenario.policy.is_some()),
+            ("build", !scenario.build.is_empty()),
             ("workloadAt", scenario.workload_at.is_some()),
             ("traffic", !scenario.traffic.is_empty()),
             ("imported", scenario.imported.is_some()),

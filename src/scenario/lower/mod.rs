@@ -3,6 +3,7 @@
 
 mod autoscalers;
 mod behaviours;
+mod builds;
 mod cluster;
 mod compose;
 mod docker;
@@ -13,12 +14,15 @@ mod expectations;
 pub(super) mod faults;
 mod idle;
 mod imported;
+mod images;
 mod kubelet;
 mod maintenance;
 mod policy;
 mod profile;
+mod pull_secrets;
 mod random_faults;
 mod references;
+mod registries;
 mod replay;
 mod scheduler;
 mod steps;
@@ -194,6 +198,10 @@ impl Lowering<'_> {
         }
         self.jobs(&mut behaviours);
         self.missing_references(scenario.strict_references);
+        self.builds(&scenario.build, &mut parts.images);
+        self.registries(&cluster.images, &scenario.steps, &mut parts.images);
+        self.image_settings(&timings.kubelet);
+        timings.kubelet.has_image_disk = parts.images.disk.is_some();
         self.assume_new_images(&scenario.steps, &parts.images);
         let unplaced = self.warn_of_mistakes(cluster, &scenario.steps, &steps[..written_steps]);
         let mut traffic = self.traffic(&scenario.traffic, &behaviours);
@@ -270,6 +278,7 @@ impl Lowering<'_> {
             study: None,
             docker: None,
         };
+        plan.images.credentials = self.credentials(&plan, scenario.strict_references);
         self.profile(scenario, &mut plan);
         let mut kinds = ServedKinds::of(plan.manifests());
         if scenario.strict_references {
@@ -340,6 +349,20 @@ impl Lowering<'_> {
     fn warn(&mut self, concern: Concern, path: &str, message: String) {
         let (file, place) = self.place(path);
         self.warnings.push(Warning { concern, file, place, path: path.to_owned(), message });
+    }
+
+    /// Adds an assumption about a field.
+    fn assume(&mut self, path: &str, message: String) {
+        let (file, place) = self.place(path);
+        self.assumptions.push(Warning { concern: Concern::Other, file, place, path: path.to_owned(), message });
+    }
+
+    /// Sets a field of the resolved scenario. The object around the field must exist.
+    fn resolve_field(&mut self, path: &str, value: &serde_json::Value) {
+        // A path with a key that cannot be parsed belongs to a name that is rejected anyway.
+        if let Ok(steps) = parse_path(path) {
+            let _ = manifest::set(&mut self.resolved, &steps, Node::from_json(value));
+        }
     }
 
     /// The file and the place of a field.
@@ -450,15 +473,21 @@ impl Lowering<'_> {
 
     /// Reads a file next to the scenario. Returns its name in errors, and its contents.
     fn read_beside(&mut self, name: &str, path: &str) -> Option<(String, Vec<u8>)> {
+        let (shown, full) = self.path_beside(name, path)?;
+        self.read(shown, &full, path)
+    }
+
+    /// Finds a file or folder next to the scenario. Returns its name in errors, and its path.
+    fn path_beside(&mut self, name: &str, path: &str) -> Option<(String, std::path::PathBuf)> {
         if name.is_empty() {
             self.error(path, "the file name is empty".to_owned(), |error| error);
             return None;
         }
-        let Some((shown, full)) = self.source.beside(name) else {
+        let found = self.source.beside(name);
+        if found.is_none() {
             self.error(path, "a shipped scenario can't refer to files".to_owned(), |error| error);
-            return None;
-        };
-        self.read(shown, &full, path)
+        }
+        found
     }
 
     /// Reads a file that the scenario or the command line names. The latter is relative to the

@@ -47,6 +47,7 @@ impl Lowering<'_> {
         let given = [
             ("duration", scenario.duration.is_some()),
             ("workload", !scenario.workload.is_empty()),
+            ("build", !scenario.build.is_empty()),
             ("workloadAt", scenario.workload_at.is_some()),
             ("imported", scenario.imported.is_some()),
             ("initial", scenario.initial == file::Initial::Running),

@@ -215,6 +215,7 @@ pub fn every_value() -> Record {
         objects: Vec::new(),
         ending: Default::default(),
         docker: None,
+        images: Default::default(),
         study: Some(Results {
             workload: name("jobs"),
             policy: name("fgd"),

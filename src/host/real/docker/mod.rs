@@ -614,7 +614,11 @@ impl Runtime for DockerRuntime {
                 let listed = shared.list(node).await;
                 shared.answer(node, asked, cause, listed);
             }),
-            ContainerOp::Pull { image } => self.task(|shared| async move {
+            // All nodes share the images of one engine, so none is removed.
+            ContainerOp::RemoveImages { .. } => self.task(|shared| async move {
+                shared.answer(node, asked, cause, ContainerEvent::ImagesRemoved(Default::default()));
+            }),
+            ContainerOp::Pull { image, .. } => self.task(|shared| async move {
                 let result = shared.pull(&image).await;
                 shared.answer(node, asked, cause, ContainerEvent::Pulled { image, result });
             }),

@@ -7,6 +7,7 @@ mod describe_template;
 mod describe_volumes;
 mod label_keys;
 mod ports;
+mod pull_secrets;
 mod references;
 mod spec;
 mod status;
@@ -17,6 +18,7 @@ pub(in crate::objects) use columns::is_over;
 pub(in crate::objects) use describe_template::template;
 pub(in crate::objects) use describe_volumes::source;
 pub use ports::HostPort;
+pub use pull_secrets::pull_secrets;
 pub use references::Reference;
 pub use spec::{
     ClaimTemplate, ClaimVolume, Container, ContainerPort, EphemeralVolume, Hook, Lifecycle, PodSpec, PodTemplate,

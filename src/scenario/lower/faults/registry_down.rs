@@ -1,19 +1,19 @@
 use super::{Draft, Written};
 use crate::base::Duration;
-use crate::engine::plan::{Registry, RegistryDown};
+use crate::engine::plan::RegistryDown;
+use crate::scenario::file::WhichRegistry;
 use crate::scenario::lower::Lowering;
 
 impl Written for RegistryDown {
-    type Form = bool;
+    type Form = WhichRegistry;
 
-    const ABOUT: &'static str = "The image registry does not answer. The only valid value is `true`.";
+    const ABOUT: &'static str = "The image registry does not answer. \
+        `true` means all registries, but no mirror. A name means one registry or mirror.";
 
     const EXAMPLES: &'static [&'static str] = &["{ at: 4m, for: 1m, registryDown: true }"];
 
-    fn lower(form: &bool, path: &str, _lasts: Option<Duration>, scenario: &mut Lowering<'_>) -> Vec<Draft> {
-        if !form {
-            scenario.error(path, "false is not a fault".to_owned(), |error| error.expecting("true"));
-        }
-        vec![Draft::new("registry down", String::new(), RegistryDown { on: Registry })]
+    fn lower(form: &WhichRegistry, path: &str, _lasts: Option<Duration>, scenario: &mut Lowering<'_>) -> Vec<Draft> {
+        let (on, name) = scenario.registry_target(form, path);
+        vec![Draft::new(&format!("{name} down"), String::new(), RegistryDown { on })]
     }
 }

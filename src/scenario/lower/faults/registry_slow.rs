@@ -1,18 +1,27 @@
 use super::{Draft, Written};
 use crate::base::Duration;
-use crate::engine::plan::{Registry, RegistrySlow};
-use crate::scenario::lower::Lowering;
-use crate::scenario::units::Bandwidth;
+use crate::engine::plan::RegistrySlow;
+use crate::scenario::file::{RegistryBandwidth, WhichRegistry};
+use crate::scenario::lower::{Lowering, at};
 
 impl Written for RegistrySlow {
-    type Form = Bandwidth;
+    type Form = RegistryBandwidth;
 
     const ABOUT: &'static str = "Limits the bandwidth of the image registry, which all pulls share.";
 
     const EXAMPLES: &'static [&'static str] = &["{ at: 4m, for: 1m, registrySlow: 10Mbit/s }"];
 
-    fn lower(form: &Bandwidth, _path: &str, _lasts: Option<Duration>, _scenario: &mut Lowering<'_>) -> Vec<Draft> {
-        let what = format!("registry slow: {} bytes/s", form.0);
-        vec![Draft::new(&what, String::new(), RegistrySlow { on: Registry, bandwidth: form.0 })]
+    fn lower(
+        form: &RegistryBandwidth,
+        path: &str,
+        _lasts: Option<Duration>,
+        scenario: &mut Lowering<'_>,
+    ) -> Vec<Draft> {
+        let (which, bandwidth) = match form {
+            RegistryBandwidth::All(bandwidth) => (WhichRegistry::All(true), bandwidth.0),
+            RegistryBandwidth::One(one) => (WhichRegistry::Named(one.registry.clone()), one.bandwidth.0),
+        };
+        let (on, name) = scenario.registry_target(&which, &at(path, "registry"));
+        vec![Draft::new(&format!("{name} slow: {bandwidth} bytes/s"), String::new(), RegistrySlow { on, bandwidth })]
     }
 }

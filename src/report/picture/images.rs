@@ -1,0 +1,84 @@
+//! `images.png`: one lane per node with its pulls, divided into phases, and one per built image.
+
+use std::collections::BTreeMap;
+
+use super::axis::Panel;
+use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
+use super::{count, header, marks, shorten};
+use crate::base::Time;
+use crate::report::Report;
+use crate::report::images::PHASES;
+
+const TITLE: &str = "Where the time of image pulls went";
+const COLOURS: [Colour; 4] = [palette::TERMINATING, palette::ORANGE, palette::BLUE, palette::GREEN];
+const LABELS: f64 = 190.0;
+/// The number of lanes in the picture. `images.csv` has all.
+const MOST_LANES: usize = 60;
+
+/// A beginning, an end and a colour.
+type Bar = (Time, Time, Colour);
+
+pub fn draw(report: &Report) -> Canvas {
+    let model = &report.model;
+    let all = lanes(report);
+    let lanes: Vec<_> = all.iter().step_by(all.len().div_ceil(MOST_LANES).max(1)).collect();
+    let height = (720.0 / lanes.len().max(1) as f64).clamp(14.0, 32.0);
+    let top = HEADER + 28.0;
+    let mut panel =
+        Panel { left: MARGIN + LABELS, top, right: WIDTH - MARGIN, bottom: top, start: model.start, end: model.end };
+    let labels = marks::labels(report, &panel, &mut Canvas::new(WIDTH, 100.0));
+    panel.top += labels.height() + 8.0;
+    panel.bottom = panel.top + height * lanes.len() as f64;
+    let mut canvas = Canvas::new(WIDTH, panel.bottom + 74.0);
+    let mut legend: Vec<_> = COLOURS.into_iter().zip(PHASES).chain([(palette::VERMILLION, "failed")]).collect();
+    if !model.record.images.builds.is_empty() {
+        legend.extend([(palette::PURPLE, "building"), (palette::SKY, "pushing")]);
+    }
+    let legend: Vec<_> = legend.into_iter().map(|(colour, text)| (Swatch::Fill(colour), text.to_owned())).collect();
+    header(&mut canvas, report, TITLE, &legend);
+    if lanes.len() < all.len() {
+        let caption = format!("{} of {}; images.csv has all", lanes.len(), count(all.len(), "lane"));
+        canvas.text(MARGIN, top - 12.0, &caption).size(15.0).bold().draw();
+    }
+    panel.ground(&mut canvas);
+    marks::bands(report, &panel, &mut canvas);
+    panel.time_grid(&mut canvas);
+    labels.draw(&mut canvas, panel.top - 6.0, panel.bottom);
+    for (number, (name, bars)) in lanes.into_iter().enumerate() {
+        let middle = panel.top + height * (number as f64 + 0.5);
+        canvas.text(panel.left - 10.0, middle, &shorten(name, 30)).size(12.0).right().draw();
+        for (from, until, colour) in bars {
+            // A pull waits while another one runs, so waiting is a strip below the bars.
+            let (upper, lower) = if *colour == COLOURS[0] { (0.22, 0.4) } else { (-0.4, 0.22) };
+            let least = if *colour == palette::VERMILLION { 4.0 } else { 1.0 };
+            let (left, right) = (panel.x(*from), panel.x(*until));
+            canvas.rect(left, middle + upper * height, right.max(left + least), middle + lower * height, *colour);
+        }
+    }
+    panel.time_labels(&mut canvas);
+    canvas
+}
+
+/// The lanes of built images, then those of the nodes that pulled, zone by zone.
+fn lanes(report: &Report) -> Vec<(String, Vec<Bar>)> {
+    let model = &report.model;
+    let log = &model.record.images;
+    let (mut images, mut nodes) = (BTreeMap::<&str, Vec<Bar>>::new(), BTreeMap::<&str, Vec<Bar>>::new());
+    for build in &log.builds {
+        let until = (build.begun + build.takes).min(model.end);
+        images.entry(&build.image).or_default().push((build.begun, until, palette::PURPLE));
+    }
+    for transfer in &log.transfers {
+        let (bars, colours) = match &transfer.node {
+            Some(node) => (nodes.entry(node).or_default(), COLOURS),
+            None => (images.entry(&transfer.image).or_default(), [palette::SKY; 4]),
+        };
+        let times = transfer.phases(model.end);
+        let phases = times.windows(2).zip(colours).map(|(span, colour)| (span[0], span[1], colour));
+        bars.extend(phases.filter(|(from, until, _)| from < until));
+        bars.extend(transfer.error.map(|_| (times[4], times[4], palette::VERMILLION)));
+    }
+    let by_zone = super::zones(report).into_iter().flat_map(|(_, nodes)| nodes).map(|node| &model.nodes[node]);
+    let nodes = by_zone.filter_map(|node| Some((format!("{} ({})", node.name, node.zone), nodes.remove(node.name)?)));
+    images.into_iter().map(|(name, bars)| (name.to_owned(), bars)).chain(nodes).collect()
+}

@@ -1,0 +1,226 @@
+//! Lowers `cluster.images`: the images and their layers.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::{Lowering, at};
+use crate::base::{Digest, Name};
+use crate::build::files::digest_texts;
+use crate::build::{DEFAULT_PLATFORM, image_file, reference};
+use crate::kubelet;
+use crate::manifest::short;
+use crate::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
+use crate::models::images::ImageCatalog;
+use crate::scenario::file::{Image, ImageLayer, Images};
+
+const LIST: &str = "cluster.images.list";
+
+/// The most layers of an image, as in Docker Engine. It also limits chains of base images.
+const MAX_LAYERS: usize = 125;
+
+impl Lowering<'_> {
+    pub fn images(&mut self, written: &Images) -> ImageCatalog {
+        let preset = ImageCatalog::default();
+        let mut images = ImageCatalog {
+            registry_bandwidth: written.registry_bandwidth.map_or(preset.registry_bandwidth, |bandwidth| bandwidth.0),
+            registry_latency: self.distribution_or(
+                &written.registry_latency,
+                "cluster.images.registryLatency",
+                preset.registry_latency.clone(),
+            ),
+            unpack_rate: written.unpack_rate.map_or(preset.unpack_rate, |rate| rate.0),
+            default_size: written.default_size.map_or(preset.default_size, |size| size.0),
+            concurrent_downloads: written.max_concurrent_downloads.unwrap_or(preset.concurrent_downloads),
+            concurrent_uploads: written.max_concurrent_uploads.unwrap_or(preset.concurrent_uploads),
+            download_attempts: written.max_download_attempts.unwrap_or(preset.download_attempts),
+            disk: written.disk.map(|size| size.0),
+            ..preset
+        };
+        let mut layered = Vec::new();
+        for (name, image) in &written.list {
+            if image.missing && image.preloaded {
+                let message = "the image is both missing and preloaded".to_owned();
+                self.error(&at(LIST, name), message, |error| {
+                    error.expecting("only one of \"missing\" and \"preloaded\"")
+                });
+            }
+            images.sizes.extend(image.size.map(|size| (Name::new(name), size.0)));
+            if image.missing {
+                images.missing.push(Name::new(name));
+            } else if image.preloaded {
+                images.preloaded.push(Name::new(name));
+            }
+            let plain = Image { size: image.size, preloaded: image.preloaded, ..Image::default() };
+            if *image != plain && !image.missing {
+                layered.extend(self.bases_below(name, written).map(|depth| (depth, name)));
+            }
+        }
+        layered.sort();
+        let mut blobs = BTreeMap::new();
+        for (_, name) in layered {
+            let (image, path) = (&written.list[name], at(LIST, name));
+            let index = self.image_index(name, image, &images, &mut blobs);
+            let aliases = image.aliases.iter().enumerate().map(|(at, alias)| (alias, format!("{path}.aliases[{at}]")));
+            for (name, path) in aliases.chain([(name, path.clone())]) {
+                self.image_name(name, &path);
+                if images.tags.0.insert(reference::canonical(name).into(), index.clone()).is_some() {
+                    self.error(&path, format!("{} is the name of two images", short(name)), |error| error);
+                }
+            }
+        }
+        images
+    }
+
+    /// The number of base images below an image. `None` after an error.
+    fn bases_below(&mut self, name: &str, written: &Images) -> Option<usize> {
+        let base_of = |name: &&str| written.list.get(*name)?.base.as_deref();
+        let path = at(&at(LIST, name), "base");
+        if let Some(base) = base_of(&name).filter(|base| !written.list.contains_key(*base)) {
+            self.error(&path, format!("{} is not in {LIST}", short(base)), |error| {
+                error.suggesting(base, written.list.keys().map(String::as_str))
+            });
+            return None;
+        }
+        let depth = std::iter::successors(base_of(&name), base_of).take(MAX_LAYERS).count();
+        if depth == MAX_LAYERS {
+            let message = format!("the base images form a cycle, or a chain of {MAX_LAYERS} or more");
+            self.error(&path, message, |error| error);
+        }
+        (depth < MAX_LAYERS).then_some(depth)
+    }
+
+    /// `blobs` has the layers of the images before this one.
+    fn image_index(
+        &mut self,
+        name: &str,
+        image: &Image,
+        catalog: &ImageCatalog,
+        blobs: &mut BTreeMap<Digest, Blob>,
+    ) -> ImageIndex {
+        let path = at(LIST, name);
+        let forms =
+            [("size", image.size.is_some()), ("layers", !image.layers.is_empty()), ("file", image.file.is_some())];
+        if forms.iter().any(|(_, given)| *given) {
+            self.exactly_one(&forms, "the size", &path);
+        }
+        let base = image
+            .base
+            .as_ref()
+            .map_or_else(|| ImageIndex::for_any_platform(Manifest::new([])), |base| catalog.index(base));
+        let mut platforms = self.platforms(&image.platforms, &path);
+        if platforms.is_empty() {
+            platforms.extend(base.0.keys().cloned());
+        }
+        let from_file = image.file.as_ref().and_then(|file| self.saved_layers(name, file, platforms.first()?));
+        let layers = from_file.as_ref().unwrap_or(&image.layers);
+        let layers = layers.iter().enumerate();
+        let mut own: Vec<Blob> =
+            layers.filter_map(|(at, layer)| self.blob(layer, &format!("{path}.layers[{at}]"), blobs)).collect();
+        if own.is_empty() {
+            own.extend(Manifest::opaque(name, catalog.size(name)).blobs());
+        }
+        let mut index = ImageIndex::default();
+        for platform in platforms {
+            let Some(below) = base.manifest(&platform) else {
+                self.error(&at(&path, "platforms"), format!("the base image does not exist for {platform}"), |error| {
+                    error
+                });
+                continue;
+            };
+            if below.layers.len() + own.len() > MAX_LAYERS {
+                self.error(&path, "the image has too many layers".to_owned(), |error| {
+                    error.expecting(format!("at most {MAX_LAYERS}"))
+                });
+                break;
+            }
+            // Other platforms have other layers of the same sizes.
+            let for_platform = |blob: &Blob| match platform.as_str() {
+                ANY_PLATFORM | DEFAULT_PLATFORM => *blob,
+                other => Blob { digest: digest_texts([other, &blob.digest.to_string()]), ..*blob },
+            };
+            let manifest = Manifest::new(below.blobs().chain(own.iter().map(for_platform)));
+            index.0.insert(platform, manifest);
+        }
+        index
+    }
+
+    fn blob(&mut self, layer: &ImageLayer, path: &str, known: &mut BTreeMap<Digest, Blob>) -> Option<Blob> {
+        let digest = digest_texts(["layer", layer.digest.as_deref().unwrap_or(path)]);
+        let blob = match (layer.size, layer.unpacked_size) {
+            (Some(size), Some(unpacked)) => Blob { digest, size: size.0, unpacked: unpacked.0 },
+            (Some(size), None) => Blob::compressed(digest, size.0),
+            (None, Some(unpacked)) => Blob::uncompressed(digest, unpacked.0),
+            (None, None) => {
+                self.error(path, "the layer has no size".to_owned(), |error| {
+                    error.expecting("\"size\" or \"unpackedSize\"")
+                });
+                return None;
+            }
+        };
+        if *known.entry(digest).or_insert(blob) != blob {
+            self.error(path, "another layer has the same digest and a different size".to_owned(), |error| error);
+        }
+        Some(blob)
+    }
+
+    /// The layers of an image in a file. They replace the file in the resolved scenario.
+    fn saved_layers(&mut self, name: &str, file: &str, platform: &str) -> Option<Vec<ImageLayer>> {
+        let path = at(&at(LIST, name), "file");
+        let (shown, file) = self.path_beside(file, &path)?;
+        let platform = if platform == ANY_PLATFORM { DEFAULT_PLATFORM } else { platform };
+        let found = image_file::read(&file, platform).and_then(|all| {
+            let is_alone = all.len() == 1;
+            let found = all.into_iter().find(|image| is_alone || image.names.contains(&reference::normal(name)));
+            found.ok_or_else(|| format!("has no image {}", short(name)))
+        });
+        let found = found.map_err(|message| self.error(&path, format!("{shown}: {message}"), |error| error)).ok()?;
+        let layers = found.image.files.layers.iter();
+        let layers: Value =
+            layers.map(|layer| json!({ "digest": layer.digest().to_string(), "unpackedSize": layer.size() })).collect();
+        self.resolve_field(&at(&at(LIST, name), "layers"), &layers);
+        self.resolve_field(&path, &Value::Null);
+        serde_json::from_value(layers).ok()
+    }
+
+    /// The field `platforms` of the object at `path`, without variants such as `/v8`.
+    pub fn platforms(&mut self, written: &[String], path: &str) -> Vec<Name> {
+        let mut platforms = Vec::new();
+        for (index, text) in written.iter().enumerate() {
+            match text.split('/').collect::<Vec<_>>()[..] {
+                [os, arch] | [os, arch, _] if !os.is_empty() && !arch.is_empty() => {
+                    platforms.push(format!("{os}/{arch}").into())
+                }
+                _ => self.error(
+                    &format!("{path}.platforms[{index}]"),
+                    format!("\"{}\" is not a platform", short(text)),
+                    |error| error.expecting("a value such as \"linux/arm64\""),
+                ),
+            }
+        }
+        platforms
+    }
+
+    pub fn image_name(&mut self, name: &str, path: &str) {
+        if let Err(message) = reference::check(name) {
+            self.error(path, message.to_owned(), |error| error.expecting("a name such as \"shop/web:1.2\""));
+        }
+    }
+
+    /// Rejects the settings about images that a real kubelet rejects.
+    pub fn image_settings(&mut self, config: &kubelet::Config) {
+        const PATH: &str = "cluster.timings.kubelet";
+        if config.serialize_image_pulls && (2..usize::MAX).contains(&config.max_parallel_image_pulls) {
+            self.error(&at(PATH, "maxParallelImagePulls"), "pulls are serial".to_owned(), |error| {
+                error.expecting("\"serializeImagePulls\": false")
+            });
+        }
+        let (low, high) = (config.image_gc.low_percent, config.image_gc.high_percent);
+        if low >= high {
+            let message = format!("{low} is not below the high threshold");
+            self.error(&at(PATH, "imageGCLowThresholdPercent"), message, |error| {
+                error.expecting(format!("less than {high}"))
+            });
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Finds the logins in the Secrets of a scenario, and when its steps change them.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::Lowering;
+use crate::base::{Name, Time};
+use crate::build::reference::DEFAULT_HOST;
+use crate::engine::plan::{Action, Plan};
+use crate::models::registry::credentials::Credentials;
+use crate::objects::pod::pull_secrets;
+use crate::objects::print::look::from_base64;
+use crate::objects::shared::Rest;
+use crate::objects::{Key, Object};
+
+impl Lowering<'_> {
+    pub fn credentials(&mut self, plan: &Plan, strict: bool) -> Credentials {
+        let mut found = Credentials { strict, ..Credentials::default() };
+        let checking = plan.images.servers.iter().filter(|server| server.private || server.rate_limit.is_some());
+        let hosts: Vec<&Name> = checking.map(|server| &server.name).collect();
+        if hosts.is_empty() {
+            return found;
+        }
+        let mut named = BTreeSet::new();
+        for (at, key, fields, is_patch) in changes(plan) {
+            let namespace = Name::new(key.namespace());
+            let (versions, names) = match key.kind().name() {
+                "Secret" => (&mut found.secrets, logins(&fields, &hosts)),
+                "ServiceAccount" => {
+                    (&mut found.accounts, fields.get("imagePullSecrets").map(|_| pull_secrets(&fields)))
+                }
+                _ => continue,
+            };
+            named.extend(pull_secrets(&fields).into_iter().map(|secret| (namespace.clone(), secret)));
+            if names.is_some() || !is_patch {
+                // Pods have their time of creation in whole seconds.
+                let version = (at.truncate_to_second(), names.unwrap_or_default());
+                versions.entry((namespace, Name::new(key.name()))).or_default().push(version);
+            }
+        }
+        for (key, object) in &self.objects {
+            let secrets = object.pod_spec().into_iter().flat_map(|spec| pull_secrets(&spec.rest));
+            named.extend(secrets.map(|secret| (Name::new(key.namespace()), secret)));
+        }
+        for (namespace, name) in named.iter().filter(|secret| !strict && !found.secrets.contains_key(secret)) {
+            let message = format!(
+                "the pull secret {namespace}/{name} is assumed to exist and to be valid (strictReferences: true denies it)"
+            );
+            self.assume("cluster.images.registries", message);
+        }
+        found
+    }
+}
+
+/// The writes to objects without behaviour: time, object, new fields, and whether it is a patch.
+fn changes(plan: &Plan) -> Vec<(Time, Key, Rest, bool)> {
+    let applied = |at: Time, object: &Object| {
+        let Object::Data(data) = object else { return None };
+        Some((at, object.key(), data.fields.clone(), false))
+    };
+    let mut changes: Vec<_> = plan.workload.iter().filter_map(|object| applied(Time::ZERO, object)).collect();
+    for step in &plan.steps {
+        if let Action::Apply(objects) = &step.action {
+            changes.extend(objects.iter().filter_map(|object| applied(step.at, object)));
+        } else if let Action::Delete { key, .. } = &step.action {
+            changes.push((step.at, key.clone(), Rest::default(), false));
+        } else if let Action::Patch { key, fields: Value::Object(fields) } = &step.action {
+            changes.push((step.at, key.clone(), fields.clone().into(), true));
+        }
+    }
+    changes
+}
+
+/// The hosts that a Secret has a login for. `None` if it has no Docker configuration.
+fn logins(fields: &Rest, hosts: &[&Name]) -> Option<Vec<Name>> {
+    let read = |key: &str| {
+        let text = |field: &str| fields.get(field)?[key].as_str();
+        let bytes =
+            text("stringData").map(|text| text.as_bytes().to_vec()).or_else(|| text("data").map(from_base64))?;
+        serde_json::from_slice::<Value>(&bytes).ok()
+    };
+    let auths = read(".dockerconfigjson").map(|config| config["auths"].clone()).or_else(|| read(".dockercfg"))?;
+    let addresses = auths.as_object()?;
+    Some(hosts.iter().copied().filter(|host| addresses.keys().any(|address| fits(address, host))).cloned().collect())
+}
+
+/// Whether an address in a Docker configuration stands for this host. `*` matches one label.
+fn fits(address: &str, host: &str) -> bool {
+    let address = address.split_once("://").map_or(address, |(_, rest)| rest);
+    let address = address.split('/').next().unwrap_or_default();
+    let address = address.strip_prefix("index.").filter(|rest| *rest == DEFAULT_HOST).unwrap_or(address);
+    address.split('.').count() == host.split('.').count()
+        && address.split('.').zip(host.split('.')).all(|(wanted, label)| wanted == "*" || wanted == label)
+}
