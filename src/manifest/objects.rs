@@ -189,7 +189,10 @@ impl Reader<'_> {
     /// Reads an object of a kind without behaviour. Such an object never causes an error: if it
     /// can't be stored, it is left out with a warning.
     fn data(&mut self, kind: Kind, node: &Node, path: &Path) {
-        if self.kinds.is_first(kind) {
+        // Registries check the logins in pull secrets.
+        let is_pull_secret =
+            node.get("type").and_then(Node::as_str).is_some_and(|it| it.starts_with("kubernetes.io/docker"));
+        if !is_pull_secret && self.kinds.is_first(kind) {
             let name = kind.qualified_name();
             let has_pods = ["spec.template.spec.containers", "spec.jobTemplate.spec.template.spec.containers"]
                 .iter()

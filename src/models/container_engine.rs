@@ -15,8 +15,8 @@
 //!
 //! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
 
-mod past;
 mod images;
+mod past;
 mod pause;
 
 use std::cmp::Reverse;

@@ -131,6 +131,21 @@ fn a_context_on_disk_becomes_part_of_the_resolved_scenario() {
 }
 
 #[test]
+fn the_layers_of_a_saved_image_are_read_from_its_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+    write("manifest.json", r#"[{"Config": "config.json", "Layers": ["layer.tar"]}]"#);
+    write("config.json", "{}");
+    let mut layer = tar::Builder::new(fs::File::create(folder.path().join("layer.tar")).unwrap());
+    layer.append_path_with_name(folder.path().join("config.json"), "two-bytes").unwrap();
+    layer.finish().unwrap();
+    let written = Source { folder: Some(folder.path().to_owned()), ..source("list: {a: {file: .}, b: {file: .}}", "") };
+    let images = scenario::load(&written, &[]).unwrap().plan.images;
+    assert_eq!(images.index("a").blobs().map(|blob| blob.unpacked).collect::<Vec<_>>(), [2]);
+    assert_eq!(images.index("a"), images.index("b"));
+}
+
+#[test]
 fn unknown_costs_of_a_build_are_named_as_assumptions() {
     let loaded = load("", "build: [{tag: a, at: 1s, instructions: [FROM os, RUN make], costs: {mkae: {}}}]").unwrap();
     let text = format!("{:?} {:?}", loaded.assumptions, loaded.warnings);

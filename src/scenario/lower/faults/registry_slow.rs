@@ -7,7 +7,8 @@ use crate::scenario::lower::{Lowering, at};
 impl Written for RegistrySlow {
     type Form = RegistryBandwidth;
 
-    const ABOUT: &'static str = "Limits the bandwidth of the image registry, which all pulls share.";
+    const ABOUT: &'static str = "Limits the bandwidth of the image registry, which all pulls share. \
+        A plain bandwidth applies to each registry. An object names one registry or mirror.";
 
     const EXAMPLES: &'static [&'static str] = &["{ at: 4m, for: 1m, registrySlow: 10Mbit/s }"];
 
