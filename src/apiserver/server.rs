@@ -170,6 +170,23 @@ impl ApiServer {
     pub fn is_ready(&self) -> bool {
         self.ready
     }
+
+    /// The number of clients' watches of Leases, if the server waits for nothing from etcd.
+    pub fn idle_lease_watches(&self) -> Option<usize> {
+        let is_idle =
+            self.ready && self.etcd.is_idle() && self.waiting.is_empty() && self.cache(Kind::Lease).is_filled();
+        self.watchers.count_unindexed(Kind::Lease).filter(|_| is_idle)
+    }
+
+    /// Accounts for a renewal of a node's Lease that is not played. `is_receiver` is true for the
+    /// server to which the kubelet is connected.
+    pub fn count_renewal(&mut self, revision: Revision, is_receiver: bool) {
+        if is_receiver {
+            self.etcd.count_heartbeat();
+        }
+        self.kinds.get_mut(Kind::Lease).cache.advance(revision);
+        self.watchers.count_event(Kind::Lease, revision);
+    }
 }
 
 impl Actor for ApiServer {

@@ -109,6 +109,19 @@ impl Watchers {
         }
     }
 
+    /// The number of watchers of a kind. `None` if any has ever selected a name or a node.
+    pub fn count_unindexed(&self, kind: Kind) -> Option<usize> {
+        let Some(interest) = self.interests.get(&kind) else { return Some(0) };
+        (interest.by_name.is_empty() && interest.by_node.is_empty()).then_some(interest.others.len())
+    }
+
+    /// Notes that the watchers which select neither a name nor a node have received a revision.
+    pub fn count_event(&mut self, kind: Kind, revision: Revision) {
+        for id in self.interests.get(&kind).into_iter().flat_map(|interest| &interest.others) {
+            self.slots[id.slot].as_mut().expect("an indexed watcher exists").1.sent = revision;
+        }
+    }
+
     /// All watchers of a kind, in order of arrival.
     pub fn of_kind(&self, kind: Kind) -> Vec<WatcherId> {
         let of_kind = |slot: &Option<(u64, Watcher)>| slot.as_ref().is_some_and(|(_, watcher)| watcher.kind == kind);

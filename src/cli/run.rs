@@ -65,6 +65,10 @@ pub struct Run {
     /// every step of a member, and compares the caches of all components with etcd.
     #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
     check: String,
+    /// Play every renewal of a node's Lease. By default, those that meet an idle control plane are
+    /// only counted. The digest and all tables are the same; large clusters take longer.
+    #[arg(long)]
+    exact: bool,
     /// For tests of sim: encode and decode every message, as between processes. This must not
     /// change the results.
     #[arg(long)]
@@ -107,6 +111,7 @@ impl Run {
                 ("--check", self.check == "full"),
                 ("--codec", self.codec),
                 ("--audit-log", self.audit_log.is_some()),
+                ("--exact", self.exact),
             ];
             let given = of_scenarios.into_iter().filter_map(|(option, is_given)| is_given.then_some(option));
             if let Some(option) = given.chain(self.plain.given()).next() {
@@ -167,7 +172,12 @@ impl Run {
                 return Outcome::Lacking;
             }
         };
-        let options = Options { codec: self.codec, shuffle_ties: self.shuffle_ties, check_full: self.check == "full" };
+        let options = Options {
+            codec: self.codec,
+            shuffle_ties: self.shuffle_ties,
+            check_full: self.check == "full",
+            exact: self.exact,
+        };
         let total = plan.length();
         let bar = self.bar(total.as_secs());
         let mut show = |progress: sim::Progress| {

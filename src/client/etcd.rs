@@ -423,6 +423,18 @@ impl<T> EtcdClient<T> {
         }
     }
 
+    /// Whether all members are connected, the watches are open, and no request is under way.
+    pub fn is_idle(&self) -> bool {
+        self.requests.0.is_empty()
+            && self.streams.len() == self.watches.len()
+            && self.endpoints.iter().all(|endpoint| matches!(endpoint.link, Link::Open(_)))
+    }
+
+    /// Accounts for a heartbeat that is not sent: the next one goes to the next member.
+    pub fn count_heartbeat(&mut self) {
+        self.pick(Cause::HEARTBEAT);
+    }
+
     /// Chooses the next open connection in turn.
     fn pick(&mut self, cause: Cause) -> Option<(Member, Conn)> {
         let turn = if cause.is_heartbeat() { &mut self.heartbeat_turn } else { &mut self.turn };

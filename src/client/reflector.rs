@@ -81,6 +81,10 @@ impl Reflector {
         self.listed
     }
 
+    pub fn is_watching(&self) -> bool {
+        matches!(self.state, State::Watching { .. })
+    }
+
     /// The last revision that the reflector has seen. Its part of the cache is complete up to this
     /// revision.
     pub fn revision(&self) -> Revision {
@@ -143,7 +147,7 @@ impl Reflector {
 
     /// The list or the watch was answered with an error.
     pub fn failed(&mut self, now: Time, error: &ApiError, cause: Cause, stream: &mut Stream) {
-        let watches = matches!(self.state, State::Watching { .. });
+        let watches = self.is_watching();
         let then = if watches && error.reason == Reason::TooManyRequests { Request::Watch } else { Request::List };
         self.back_off(now, then, cause, stream);
     }

@@ -211,6 +211,28 @@ impl<T> Session<T> {
         matches!(self.link, Link::Open { .. })
     }
 
+    /// The connection, if it is open.
+    pub fn connection(&self) -> Option<Conn> {
+        if let Link::Open { conn, .. } = self.link { Some(conn) } else { None }
+    }
+
+    /// See [`SessionConfig::timeout`].
+    pub fn timeout(&self) -> Duration {
+        self.config.timeout
+    }
+
+    /// Whether the reflector of this kind has requested its watch.
+    pub fn watches(&self, kind: Kind) -> bool {
+        self.reflectors.iter().any(|reflector| reflector.kind == kind && reflector.is_watching())
+    }
+
+    /// Moves the watch of a kind on to a revision, as a bookmark does.
+    pub fn advance(&mut self, kind: Kind, revision: Revision) {
+        if let Some(reflector) = self.reflectors.iter_mut().find(|reflector| reflector.kind == kind) {
+            reflector.saw(revision);
+        }
+    }
+
     /// Number of requests that have not been answered yet.
     pub fn pending(&self) -> usize {
         self.requests.len()

@@ -61,6 +61,9 @@ pub(super) trait ErasedController {
     /// Passes a change to the controller, which queues the items that it affects.
     fn observe(&mut self, now: Time, change: &Change, cache: &Cache);
 
+    /// See [`Controller::lease_renewed`].
+    fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause);
+
     /// Continues the syncs whose requests have been answered, and gives queued items to idle
     /// workers.
     fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>);
@@ -232,6 +235,10 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
     fn observe(&mut self, now: Time, change: &Change, cache: &Cache) {
         self.controller.items_for(now, change, cache, &mut self.items);
         self.enqueue(now, change.cause);
+    }
+
+    fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause) {
+        self.controller.lease_renewed(node, renewed, cause);
     }
 
     fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>) {

@@ -18,7 +18,7 @@ use super::adapter::{Command, CommandCause, ErasedController};
 use super::{Config, registry};
 use crate::base::planted::Bug;
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
+use crate::base::{Cause, Duration, Incarnation, Map, Name, Revision, Stream, Time};
 use crate::client::{
     Cache, Informers, LeaderConfig, LeaderElector, Leadership, Reply, Session, SessionConfig, SessionOutput,
 };
@@ -109,6 +109,21 @@ impl Manager {
     /// The informer caches while this manager leads, for invariant checks.
     pub fn informers(&self) -> Option<Informers<'_>> {
         self.process.as_ref()?.leading.as_ref().map(|leading| leading.session.informers())
+    }
+
+    /// Whether the controllers run and follow the changes of Leases.
+    pub fn watches_leases(&self) -> bool {
+        let leading = self.process.as_ref().and_then(|process| process.leading.as_ref());
+        leading.is_some_and(|leading| leading.synced && leading.session.watches(Kind::Lease))
+    }
+
+    /// Passes a renewal of a node's Lease that is not played to the controllers, if they run.
+    pub fn count_renewal(&mut self, node: &str, renewed: Time, revision: Revision) {
+        let Some(leading) = self.process.as_mut().and_then(|process| process.leading.as_mut()) else { return };
+        leading.session.advance(Kind::Lease, revision);
+        for at in leading.watchers.get(Kind::Lease).into_iter().flatten() {
+            leading.controllers[*at].controller.lease_renewed(node, renewed, Cause::revision(revision));
+        }
     }
 
     fn subject(&self) -> Subject {
@@ -394,7 +409,6 @@ impl Leading {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Revision;
     use crate::objects::{Object, ServedKinds};
     use crate::wire::api::{Body, Verb};
     use crate::wire::{ApiResponse, Effect, Message, NetOp, Server};

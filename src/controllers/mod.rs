@@ -249,6 +249,10 @@ pub trait Controller {
     /// change. In the first list, every object arrives as a change without an old version.
     fn items_for(&mut self, now: Time, change: &Change, cache: &Cache, items: &mut Items<Self::Item>);
 
+    /// Takes the place of `items_for` for a renewal of a node's Lease that is counted and not
+    /// played. The cache keeps the old `renewTime`.
+    fn lease_renewed(&mut self, _node: &str, _renewed: Time, _cause: Cause) {}
+
     /// Processes an item from the beginning.
     fn reconcile(
         &mut self,

@@ -4,6 +4,8 @@
 //! expectations and the invariant checks, because they read what the etcd members applied and
 //! compare members with each other.
 
+mod renewals;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -466,7 +468,7 @@ impl Actors for Cluster {
                 self.etcd_clients[client as usize].as_mut().expect(RUNNING).step(now, input, out)
             }
             Event::Etcdctl(input) => self.etcdctl.as_mut().expect(RUNNING).step(now, input, out),
-            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Second => {
+            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Renewal(..) | Event::Second => {
                 unreachable!("{event:?} is not addressed to an actor")
             }
         }
@@ -508,6 +510,10 @@ impl Actors for Cluster {
             recorder.violations.append(&mut self.observer.take_violations());
             self.expectations.changed(now, &touched, &self.observer, recorder);
         }
+    }
+
+    fn cluster(&mut self) -> Option<&mut Cluster> {
+        Some(self)
     }
 
     fn reads_changes(&self) -> bool {

@@ -1,9 +1,9 @@
 //! The interface between the engine and the hosts that run the actors.
 
-use super::event::{HostEvent, Queue};
+use super::event::{HostEvent, Leg, Queue};
 use super::plan::Fault;
 use crate::base::{Cause, Incarnation, Time};
-use crate::wire::{Address, Boot, Conn, Effect};
+use crate::wire::{Address, Boot, Conn, Effect, Server};
 
 /// A host performs the effects of actors. `host::sim` jumps through virtual time, and `host::real`
 /// waits in real time; the same engine drives both.
@@ -40,6 +40,24 @@ pub trait Host {
     /// Whether this end of the connection may still receive an input. `closes` means that the input
     /// closes the connection.
     fn delivers(&mut self, to: Address, conn: Conn, closes: bool) -> bool;
+
+    /// The API server at the other end of a kubelet's connection for heartbeats, if nothing
+    /// disturbs the connection in either direction.
+    fn heartbeat_peer(&mut self, _conn: Conn) -> Option<Server> {
+        None
+    }
+
+    /// Occupies an undisturbed connection for heartbeats as a message would. Returns the time of
+    /// the arrival.
+    fn carry_renewal(&mut self, now: Time, _conn: Conn, _leg: Leg) -> Time {
+        now
+    }
+
+    /// When the last message so far arrives that a renewal could queue behind: one to or from an
+    /// etcd member, or to a controller manager.
+    fn control_plane_busy_until(&self) -> Time {
+        Time::NEVER
+    }
 
     /// The fault that makes `address` silent, or that did so until shortly before `now`.
     fn silenced_by(&self, now: Time, address: Address) -> Cause;

@@ -110,6 +110,12 @@ impl Observer {
         touched
     }
 
+    /// Accounts for a revision that only renews a Lease, and returns it.
+    pub fn count_revision(&mut self) -> Revision {
+        self.revision = self.revision.next();
+        self.revision
+    }
+
     pub fn revision(&self) -> Revision {
         self.revision
     }

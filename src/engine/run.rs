@@ -6,6 +6,10 @@
 //! which is checked against `deadline()` when it is due. A deadline that was moved later therefore
 //! costs one extra check.
 
+mod renewals;
+
+pub use renewals::Renewals;
+
 use super::audit::Audit;
 use super::checks::history::History;
 #[cfg(test)]
@@ -37,6 +41,11 @@ pub trait Actors {
     /// A member of the store applied a revision. Checks invariants across members and records facts
     /// about objects.
     fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox);
+
+    /// The actors as a whole cluster, whose [`Renewals`] can be counted.
+    fn cluster(&mut self) -> Option<&mut super::Cluster> {
+        None
+    }
 
     /// Whether [`Actors::applied`] needs the changes of each revision.
     fn reads_changes(&self) -> bool {
@@ -103,6 +112,9 @@ pub struct Options {
     pub shuffle_ties: Option<u64>,
     /// Also run the expensive checks, which compare caches with the store.
     pub check_full: bool,
+    /// Play every renewal of a node's Lease, including those whose effect is known. `check_full`
+    /// and `shuffle_ties` imply this.
+    pub exact: bool,
 }
 
 /// The clock of a machine. It converts between true time and the time that it shows.
@@ -232,6 +244,7 @@ pub struct Engine<A, H> {
     /// Set it to collect the writes to the API.
     pub audit: Option<Audit>,
     pub(crate) queue: Queue,
+    pub renewals: Renewals,
     out: Outbox,
     /// Empty between steps. Kept to reuse its allocation.
     applied: Vec<Applied>,
@@ -281,6 +294,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             host,
             recorder: Recorder::new(start),
             audit: None,
+            renewals: Renewals::played(),
             queue: Queue::new(),
             out: Outbox::new(),
             applied: Vec::new(),
@@ -376,6 +390,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     pub fn run_until(&mut self, until: Time) {
         let mut ties = Vec::new();
         while self.recorder.violations.is_empty()
+            && !self.renewals.is_void()
             && let Some(next) = self.queue.next_time().filter(|next| *next <= until)
         {
             let reached = self.host.advance(next, &mut self.queue);
@@ -451,6 +466,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 Event::Life(address, life) => self.life(address, life, cause),
                 Event::Host(host_event) => self.host.wake(self.now, host_event, cause, &mut self.queue),
                 Event::Fault { fault, begins } => self.fault(fault as usize, begins),
+                Event::Renewal(node, leg) => self.renewal_arrived(node, leg, incarnation),
                 _ => self.second(),
             }
             return;
@@ -481,6 +497,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 self.arm(index);
                 return;
             }
+            if let Address::Kubelet(node) = address
+                && self.send_renewal(index, node).is_some()
+            {
+                return;
+            }
             // A client that gives up waiting can't know why there was no answer, but the host does.
             if let Some(conn) = self.actors.gives_up(now, address) {
                 cause = self.host.left_unanswered_by(address, conn);
@@ -494,6 +515,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         if let Some(conn) = shape.conn().filter(|_| shape.closes()) {
             self.streams.closed(conn);
+            self.renewals.connection_lost(address);
         }
         self.step(index, now, event, shape, cause);
     }
@@ -547,6 +569,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 }
                 Effect::Net(NetOp::Write(conn, message)) => {
                     self.messages += 1;
+                    self.renewals.message_sent(address, &message);
                     let (history, violations) = (self.history.as_ref(), &mut self.recorder.violations);
                     #[cfg(test)]
                     let (message, bug) = {
@@ -623,6 +646,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     fn life(&mut self, address: Address, life: Life, cause: Cause) {
+        self.renewals.life_changed(address);
         let index = self.directory.index(address);
         let process = &mut self.processes[index];
         match life {

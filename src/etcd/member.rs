@@ -19,6 +19,7 @@
 //! compacted, and a snapshot of the whole store takes the place of the removed entries.
 
 mod apply;
+mod counted;
 mod database;
 mod forward;
 mod leases;

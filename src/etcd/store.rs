@@ -18,7 +18,7 @@ mod txn;
 
 pub use txn::{Answered, put_bytes, validate};
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::base::planted::{Bug, Planted};
@@ -53,6 +53,8 @@ pub struct Store {
     /// The size of the database file. The file never shrinks without a defragmentation, so this is
     /// the maximum that was ever in use.
     bytes_allocated: u64,
+    /// The revisions of [`Store::count_rewrite`] since the last compaction, and their bytes.
+    counted: VecDeque<(Revision, u64)>,
     /// The empty value, shared by all deletions.
     empty_value: Value,
     /// The empty key, shared by all free slots.
@@ -91,6 +93,7 @@ impl Store {
             hash: 0,
             bytes_in_use: 0,
             bytes_allocated: 0,
+            counted: VecDeque::new(),
             empty_value: Value::bytes(&[]),
             empty_key: "".into(),
             prefetched: Vec::new(),
@@ -152,6 +155,16 @@ impl Store {
         self.alarms.clear();
     }
 
+    /// Accounts for a put that replaces a value of `size` bytes by one of the same size: it takes a
+    /// revision, and space until that is compacted. The key keeps its old version.
+    pub fn count_rewrite(&mut self, key: &str, size: u32) -> Revision {
+        let bytes = pair_bytes(key, size);
+        self.revision = self.revision.next();
+        self.counted.push_back((self.revision, bytes));
+        self.use_bytes(bytes);
+        self.revision
+    }
+
     /// Removes all versions that were superseded at or before `revision`.
     pub fn compact(&mut self, revision: Revision) -> Result<(), EtcdError> {
         if revision <= self.compacted {
@@ -167,6 +180,11 @@ impl Store {
         // Only keys that changed since the last compaction can have superseded versions or be
         // deleted.
         while self.drop_oldest_change() {}
+        while let Some((_, bytes)) = self.counted.pop_front_if(|(counted, _)| *counted <= revision) {
+            if !self.planted.has(Bug::RenewalNotCompacted) {
+                self.bytes_in_use -= bytes;
+            }
+        }
         Ok(())
     }
 
@@ -258,7 +276,11 @@ impl Store {
     }
 
     fn count_bytes(&mut self, slot: u32, version: &Version) {
-        self.bytes_in_use += version_bytes(&self.versions.slot(slot).key, version);
+        self.use_bytes(version_bytes(&self.versions.slot(slot).key, version));
+    }
+
+    fn use_bytes(&mut self, bytes: u64) {
+        self.bytes_in_use += bytes;
         self.bytes_allocated = self.bytes_allocated.max(self.bytes_in_use);
     }
 
@@ -339,5 +361,9 @@ impl Store {
 }
 
 fn version_bytes(key: &str, version: &Version) -> u64 {
-    key.len() as u64 + u64::from(version.value.size()) + VERSION_OVERHEAD
+    pair_bytes(key, version.value.size())
+}
+
+fn pair_bytes(key: &str, value_size: u32) -> u64 {
+    key.len() as u64 + u64::from(value_size) + VERSION_OVERHEAD
 }

@@ -44,6 +44,8 @@ pub struct Watchers {
     blocked: BTreeSet<Conn>,
     /// Synced watchers with events that the next `flush` will send.
     dirty: Vec<WatcherId>,
+    /// A key of [`Watchers::count_event`] since the last progress notifications.
+    counted: Option<StoreKey>,
 }
 
 struct Watcher {
@@ -188,6 +190,17 @@ impl Watchers {
         self.watchers.contains_key(&id) && !self.lagging.contains(&id)
     }
 
+    /// Whether every watcher would receive a new event at once.
+    pub fn are_synced(&self) -> bool {
+        self.lagging.is_empty() && self.blocked.is_empty()
+    }
+
+    /// Accounts for an event that is not sent: its watchers need no progress notification. All
+    /// counted keys must have the same watchers.
+    pub fn count_event(&mut self, key: &StoreKey) {
+        self.counted.get_or_insert_with(|| key.clone());
+    }
+
     /// Whether there is a lagging watcher that the next pass can serve.
     pub fn has_lagging(&self) -> bool {
         self.lagging.iter().any(|(conn, _)| !self.blocked.contains(conn))
@@ -277,8 +290,10 @@ impl Watchers {
     /// Creates progress notifications for the watchers that requested them and have received
     /// nothing since the last ones.
     pub fn progress(&mut self, notices: &mut Vec<Notice>) {
+        let counted = self.counted.take();
         for (&id, watcher) in &mut self.watchers {
-            let notified = std::mem::replace(&mut watcher.notified, false);
+            let notified = std::mem::replace(&mut watcher.notified, false)
+                || counted.as_ref().is_some_and(|key| watcher.watch.keys.contains(key));
             if watcher.watch.progress_notify && !notified && !self.lagging.contains(&id) {
                 notices.push(Notice { to: id, answer: Answer::WatchProgress, cause: Cause::NONE });
             }

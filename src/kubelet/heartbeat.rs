@@ -21,18 +21,18 @@ use std::sync::Arc;
 
 use super::events::starting;
 use super::eviction::Pressure;
+use super::renewal::Renewal;
 use super::runtime_health::DOWN_AFTER;
 use super::{Config, Env, Token};
 use crate::base::random::Seed;
 use crate::base::{Cause, Duration, Name, Stream, Time};
+use crate::objects::kinds::lease::NODE_LEASES;
 use crate::objects::node::NodeImage;
 use crate::objects::{
     Condition, Conditions, Key, Kind, Lease, LeaseSpec, List, Meta, Node, NodeStatus, Object, OwnerReference, Stored,
 };
-use crate::wire::ApiError;
 use crate::wire::api::{Part, Patch, Reason, Verb};
-
-pub(super) const LEASE_NAMESPACE: &str = "kube-node-lease";
+use crate::wire::{ApiError, Conn};
 
 const REGISTER_BACKOFF: Duration = Duration::from_millis(100);
 const LEASE_BACKOFF: Duration = Duration::from_millis(200);
@@ -72,12 +72,14 @@ struct Retry {
 /// Renews the Lease.
 struct LeaseLoop {
     latest: Option<Stored>,
-    /// Time of the next request. `NEVER` while one is in progress.
+    /// Time of the next request. `NEVER` while one is in progress; its timeout if it is withheld.
     next: Time,
     /// When the last renewal was sent. The next one counts from there.
     sent: Time,
     /// Whether this kubelet has renewed the Lease.
     renewed: bool,
+    /// The size of the Lease, if the last request wrote it, and the next one can do the same.
+    written_size: Option<u32>,
     tries: u32,
     backoff: Duration,
     /// For the jitter of renewals.
@@ -127,7 +129,7 @@ impl Heartbeat {
         let origin = if first_start { stream.instant(now, config.node_status_update_frequency) } else { now };
         Heartbeat {
             key: Key::node(node),
-            lease_key: Key::new(Kind::Lease, LEASE_NAMESPACE, node),
+            lease_key: Key::new(Kind::Lease, NODE_LEASES, node),
             booted: now,
             first_start,
             node: None,
@@ -137,6 +139,7 @@ impl Heartbeat {
                 next: Time::NEVER,
                 sent: now,
                 renewed: false,
+                written_size: None,
                 tries: 0,
                 backoff: LEASE_BACKOFF,
                 stream: seed.stream("lease"),
@@ -485,21 +488,59 @@ impl Heartbeat {
         let (verb, call) = match &self.lease.latest {
             None => (Verb::Get { key: self.lease_key.clone(), fresh: true }, LeaseCall::Get),
             Some(stored) => {
-                let mut lease = stored.object.as_lease().expect("the object under the Lease key is a Lease").clone();
-                lease.spec.renew_time = Some(env.now.truncate_to_micro());
-                let update =
-                    Verb::Update { object: Arc::new(lease.into()), part: Part::Main, revision: Some(stored.revision) };
                 env.out.because(Cause::HEARTBEAT);
-                (update, LeaseCall::Update)
+                (renewal(stored, env.now), LeaseCall::Update)
             }
         };
         env.send_heartbeat(verb, Token::Lease(call));
     }
 
+    /// Whether nothing is due but the repetition of a successful renewal.
+    pub fn only_renews(&self, now: Time) -> bool {
+        self.lease.next == now
+            && self.lease.written_size.is_some()
+            && self.registration.next.min(self.status.next) > now
+    }
+
+    /// Begins a renewal without a request.
+    pub fn withhold(&mut self, now: Time, timeout: Duration) {
+        (self.lease.sent, self.lease.next) = (now, now + timeout);
+    }
+
+    pub fn withheld(&self, conn: Conn) -> Option<Renewal<'_>> {
+        let LeaseLoop { sent, next, written_size, .. } = self.lease;
+        Some(Renewal {
+            conn,
+            key: &self.lease_key,
+            size: written_size?,
+            renew_time: sent.truncate_to_micro(),
+            timeout: next,
+        })
+    }
+
+    /// Returns when the withheld renewal began, and its request, which the caller must send.
+    pub fn release(&mut self) -> Option<(Time, Verb)> {
+        self.lease.next = Time::NEVER;
+        Some((self.lease.sent, renewal(self.lease.latest.as_ref()?, self.lease.sent)))
+    }
+
+    /// Plans the renewal after a successful one.
+    pub fn plan_renewal(&mut self, now: Time, config: &Config) {
+        // Renew after a quarter of the Lease duration with jitter 0.04.
+        let interval = config.node_lease_duration.scale(1, 4);
+        let is_running = self.first_start && !std::mem::replace(&mut self.lease.renewed, true);
+        let wait = if is_running {
+            self.lease.stream.duration_between(Duration::ZERO, interval)
+        } else {
+            self.lease.stream.jitter(interval, 40)
+        };
+        self.lease.next = (self.lease.sent + wait).max(now);
+    }
+
     fn create_lease(&mut self, env: &mut Env) {
         self.lease.sent = env.now;
         let node = self.node.as_ref().expect("the Lease is created after registration");
-        let mut meta = Meta::named(LEASE_NAMESPACE, self.lease_key.name());
+        let mut meta = Meta::named(NODE_LEASES, self.lease_key.name());
         meta.owner_references = vec![lease_owner(node.object.meta())].into();
         let now = Some(env.now.truncate_to_micro());
         let spec = LeaseSpec {
@@ -517,6 +558,7 @@ impl Heartbeat {
 
     /// Handles the answer to a request about the Lease. Returns whether heartbeats fail repeatedly.
     pub fn lease_answered(&mut self, call: LeaseCall, result: Result<Option<Stored>, ApiError>, env: &mut Env) -> bool {
+        self.lease.written_size = None;
         match (call, result) {
             (LeaseCall::Get, Ok(Some(stored))) => {
                 self.lease.latest = Some(stored);
@@ -524,18 +566,12 @@ impl Heartbeat {
             }
             (LeaseCall::Get, Err(error)) if error.reason == Reason::NotFound => self.create_lease(env),
             (LeaseCall::Create | LeaseCall::Update, Ok(stored)) => {
+                let lasting = stored.as_ref().filter(|stored| !stored.object.meta().is_deleting());
+                self.lease.written_size = lasting.map(|stored| stored.object.size() as u32);
                 self.lease.latest = stored;
                 self.lease.tries = 0;
                 self.lease.backoff = LEASE_BACKOFF;
-                // Renew after a quarter of the Lease duration with jitter 0.04.
-                let interval = env.config.node_lease_duration.scale(1, 4);
-                let is_running = self.first_start && !std::mem::replace(&mut self.lease.renewed, true);
-                let wait = if is_running {
-                    self.lease.stream.duration_between(Duration::ZERO, interval)
-                } else {
-                    self.lease.stream.jitter(interval, 40)
-                };
-                self.lease.next = (self.lease.sent + wait).max(env.now);
+                self.plan_renewal(env.now, env.config);
             }
             (LeaseCall::Update, Err(error)) => {
                 self.lease.tries += 1;
@@ -559,6 +595,13 @@ impl Heartbeat {
         }
         false
     }
+}
+
+/// The request that renews a Lease.
+fn renewal(stored: &Stored, now: Time) -> Verb {
+    let mut lease = stored.object.as_lease().expect("the object under the Lease key is a Lease").clone();
+    lease.spec.renew_time = Some(now.truncate_to_micro());
+    Verb::Update { object: Arc::new(lease.into()), part: Part::Main, revision: Some(stored.revision) }
 }
 
 fn node_of(stored: &Stored) -> &Node {

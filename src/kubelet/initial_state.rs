@@ -2,11 +2,12 @@
 //! simulation uses them for a cluster that has been running before the run begins.
 
 use super::eviction::Pressure;
-use super::heartbeat::{LEASE_NAMESPACE, lease_owner, set_conditions};
+use super::heartbeat::{lease_owner, set_conditions};
 use super::images::Images;
 use super::pod_worker::{Observed, PodWorker, State};
 use super::{Config, NodeShape};
 use crate::base::{KubernetesVersion, Name, Time};
+use crate::objects::kinds::lease::NODE_LEASES;
 use crate::objects::node::{NodeImage, NodeStatus};
 use crate::objects::pod::PodIp;
 use crate::objects::{Lease, LeaseSpec, Meta, Node, PodStatus, Shared, Stored};
@@ -37,7 +38,7 @@ pub fn listed_images(present: impl Iterator<Item = (Name, u64)>) -> Vec<NodeImag
 
 /// The Lease of a registered node, last renewed at `renewed`.
 pub fn node_lease(node: &Meta, config: &Config, renewed: Time) -> Lease {
-    let meta = Meta { owner_references: vec![lease_owner(node)].into(), ..Meta::named(LEASE_NAMESPACE, &node.name) };
+    let meta = Meta { owner_references: vec![lease_owner(node)].into(), ..Meta::named(NODE_LEASES, &node.name) };
     let spec = LeaseSpec {
         holder_identity: node.name.clone(),
         lease_duration_seconds: config.node_lease_duration.as_secs(),

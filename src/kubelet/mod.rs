@@ -54,6 +54,7 @@ mod pod_worker;
 mod preemption;
 mod probes;
 mod references;
+mod renewal;
 mod runtime_health;
 pub mod shutdown;
 mod static_pods;
@@ -303,6 +304,12 @@ impl Kubelet {
         self.active.iter().flat_map(|active| active.pods.admitted())
     }
 
+    fn deadline_without_heartbeats(&self, active: &Active) -> Time {
+        let shutdown = active.shutdown.as_ref().map_or(Time::NEVER, shutdown::Shutdown::deadline);
+        let sessions = self.session.deadline().min(self.heartbeats.deadline());
+        sessions.min(active.pods.deadline()).min(active.evictions.deadline()).min(shutdown)
+    }
+
     fn boot(&mut self, now: Time, incarnation: Incarnation, out: &mut Outbox) {
         assert!(self.active.is_none(), "{} received a second Boot input", self.id);
         // The first kubelet of a node has listed its containers before the run begins.
@@ -432,10 +439,8 @@ impl Actor for Kubelet {
         match &self.active {
             None => self.starting.map_or(Time::NEVER, |(at, ..)| at),
             Some(active) => {
-                let shutdown = active.shutdown.as_ref().map_or(Time::NEVER, shutdown::Shutdown::deadline);
                 let heartbeat = if active.connected { active.heartbeat.deadline() } else { Time::NEVER };
-                let sessions = self.session.deadline().min(self.heartbeats.deadline());
-                sessions.min(heartbeat).min(active.pods.deadline()).min(active.evictions.deadline()).min(shutdown)
+                heartbeat.min(self.deadline_without_heartbeats(active))
             }
         }
     }

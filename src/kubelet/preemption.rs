@@ -84,6 +84,11 @@ fn fewest(mut pods: Vec<&Pod>, mut missing: Missing) -> Option<Vec<&Pod>> {
 }
 
 impl PodManager {
+    /// Whether a critical pod waits for others to end.
+    pub fn is_preempting(&self) -> bool {
+        !self.preemptions.is_empty()
+    }
+
     /// Begins to make room for this pod. Returns false if that is not possible.
     pub fn preempt(&mut self, preemptor: &Stored, shape: &NodeShape) -> bool {
         let pod = pod_of(&preemptor.object);

@@ -212,6 +212,12 @@ impl Links {
         self.cuts.iter().find(|cut| crosses(&cut.from, &cut.to, cut.one_way, from, to)).map(|cut| cut.cause)
     }
 
+    /// Whether the link between two machines is neither cut nor slowed down, in either direction.
+    pub fn is_undisturbed(&self, one: MachineId, other: MachineId) -> bool {
+        self.cut(one, other).or(self.cut(other, one)).is_none()
+            && !self.slows.iter().any(|slow| crosses(&slow.from, &slow.to, false, one, other))
+    }
+
     pub fn is_cut_free(&self) -> bool {
         self.cuts.is_empty()
     }

@@ -139,6 +139,9 @@ struct Counts {
     facts: usize,
     pods: usize,
     nodes: usize,
+    /// Absent if every renewal was played.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    counted_renewals: Option<std::num::NonZeroU64>,
 }
 
 /// Writes `summary.json`.
@@ -223,6 +226,7 @@ pub fn json(report: &Report) -> String {
             events: record.counts.events,
             messages: record.counts.messages,
             revisions: record.counts.revisions,
+            counted_renewals: std::num::NonZeroU64::new(record.counts.counted_renewals),
             facts: record.facts.len(),
             pods: report.study().map_or(model.pods.len(), |study| study.placements.len()),
             nodes: report.study().map_or(model.nodes.len(), |study| study.nodes as usize),

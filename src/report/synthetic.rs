@@ -53,7 +53,7 @@ impl Story {
             scenario,
             digest: Digest(0x0123_4567_89ab_cdef_0011_2233_4455_6677),
             trace_digest: Digest(42),
-            counts: Counts { events: 1_234_567, messages: 765_432, revisions: 4_321 },
+            counts: Counts { events: 1_234_567, messages: 765_432, revisions: 4_321, counted_renewals: 0 },
             checkpoints: vec![Checkpoint { at: at(1000), outcome: Digest(7), trace: Digest(8) }],
             ..Record::default()
         };

@@ -80,8 +80,12 @@ pub fn summary(report: &Report, colours: bool) -> String {
     }
     text.push('\n');
     if report.has_cluster() {
+        let counted = match record.counts.counted_renewals {
+            0 => String::new(),
+            renewals => format!(" ({} of them Lease renewals that were only counted)", grouped(renewals)),
+        };
         text.push_str(&format!(
-            "{} events, {} messages, {} revisions\n",
+            "{} events, {} messages, {} revisions{counted}\n",
             grouped(record.counts.events),
             grouped(record.counts.messages),
             grouped(record.counts.revisions)

@@ -11,6 +11,7 @@ mod docker;
 mod engine;
 mod etcd;
 mod etcd_faults;
+mod exact;
 mod explain;
 mod faults;
 mod fidelity;

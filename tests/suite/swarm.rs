@@ -105,7 +105,7 @@ fn scenario_of(seed: u64) -> Value {
 
 /// The random scenario with paused container runtimes, and with a probe by exec, which needs the
 /// runtime.
-fn scenario_with_paused_runtimes(seed: u64) -> Value {
+pub fn scenario_with_paused_runtimes(seed: u64) -> Value {
     let mut scenario = scenario_of(seed);
     let mut stream = Seed(seed).stream("swarm of hangs");
     let nodes = scenario["cluster"]["nodes"][0]["count"].as_u64().expect("nodes are counted");

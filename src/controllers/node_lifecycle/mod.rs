@@ -38,6 +38,7 @@ use std::sync::Arc;
 use super::{Answers, Config, Controller, Items, Requests, SyncResult};
 use crate::base::{Cause, Duration, Name, Stream, Time};
 use crate::client::{Cache, Change};
+use crate::objects::kinds::lease::NODE_LEASES;
 use crate::objects::node::labels;
 use crate::objects::{ConditionStatus, Conditions, Key, Kind, Node, Stored, Taint, TaintEffect};
 use health::Health;
@@ -49,8 +50,6 @@ use zones::Zone;
 const CLIENT: &str = "node-controller";
 /// `NodeEvictionPeriod`: how often the NoExecute queues are served.
 const EVICTION_PERIOD: Duration = Duration::from_millis(100);
-/// The namespace of the nodes' leases.
-const NODE_LEASES: &str = "kube-node-lease";
 
 /// Region and zone. All nodes without these labels form one zone.
 type ZoneKey = (Name, Name);
@@ -250,6 +249,10 @@ impl Controller for NodeLifecycleController {
             let renewed = lease.and_then(|lease| lease.spec.renew_time);
             self.update(change.key.name(), |node| node.lease = renewed.map(|renewed| (renewed, change.cause)));
         }
+    }
+
+    fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause) {
+        self.update(node, |node| node.lease = Some((renewed, cause)));
     }
 
     fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {

@@ -60,7 +60,7 @@ struct FirstApplied {
 /// violation to `violations`.
 #[derive(Default)]
 pub struct Checks {
-    /// One entry per revision, starting with revision `base`.
+    /// One entry per revision, starting with revision `base`. That is 0 before the first one.
     firsts: std::collections::VecDeque<FirstApplied>,
     base: u64,
     /// The newest committed entry that any member has applied.
@@ -81,7 +81,7 @@ impl Checks {
     /// before.
     pub fn applied(&mut self, from: Address, applied: &Applied, violations: &mut Vec<String>) -> bool {
         let revision = applied.revision.0;
-        if self.firsts.is_empty() {
+        if self.base == 0 {
             self.base = revision;
         }
         if applied.capped && applied.events.iter().any(|event| !event.deleted) {
@@ -121,6 +121,18 @@ impl Checks {
         true
     }
 
+    /// All members have counted this revision without applying an entry. They had applied all
+    /// earlier ones.
+    pub fn counted(&mut self, revision: Revision, violations: &mut Vec<String>) {
+        let next = self.base + self.firsts.len() as u64;
+        if revision.0 != next {
+            violations.push(format!("revision {revision} was counted, but the next one is {next}"));
+        }
+        self.firsts.clear();
+        self.base = revision.next().0;
+        self.last.fill(revision);
+    }
+
     /// A member has started. It may apply entries again that are above the commit index it had
     /// saved.
     pub fn started(&mut self, address: Address) {
@@ -137,6 +149,7 @@ impl Checks {
     /// history so far.
     pub fn restored(&mut self, snapshot: &StoreSnapshot, history: &[(Time, HistoryEvent)]) {
         self.firsts.clear();
+        self.base = 0;
         // The new cluster's log starts again, so its indexes and terms can't be compared with the
         // old ones.
         self.newest = Default::default();

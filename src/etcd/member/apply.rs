@@ -194,11 +194,16 @@ impl Running {
         self.store.is_raised(Alarm::NoSpace) && !self.config.planted.has(Bug::NoSpaceIgnored)
     }
 
+    /// Whether any request fits into the member's quota.
+    pub(super) fn is_far_from_quota(&self) -> bool {
+        self.store.db_bytes() + 2 * (self.config.max_request_bytes as u64) < self.config.quota_backend_bytes
+    }
+
     /// Whether this many bytes fit into the member's quota. If not, proposes an alarm.
     fn has_space(&mut self, bytes: impl FnOnce() -> u64) -> bool {
         let (used, quota) = (self.store.db_bytes(), self.config.quota_backend_bytes);
         // Skip the computation for databases that are far from full.
-        if used + 2 * (self.config.max_request_bytes as u64) < quota {
+        if self.is_far_from_quota() {
             return true;
         }
         let bytes = bytes();

@@ -51,6 +51,16 @@ impl Log {
         Log { offset: index, offset_term: term, written: index, stable: index, committed: index, ..Log::default() }
     }
 
+    /// Empties the log, which then starts after one more committed entry. Returns its index.
+    pub fn skip_entry(&mut self, term: Term) -> Index {
+        let index = self.last_index().next();
+        self.entries.clear();
+        self.recent.clear();
+        (self.offset, self.offset_term) = (index, term);
+        (self.written, self.stable, self.committed) = (index, index, index);
+        index
+    }
+
     pub fn offset(&self) -> Index {
         self.offset
     }

@@ -340,6 +340,34 @@ impl Raft {
         self.persisting
     }
 
+    /// Whether a leader is known, and every entry is durable, committed and applied. A leader must
+    /// also know that all followers have every entry, and have sent them the commit index.
+    pub fn is_idle(&self) -> bool {
+        let last = self.log.last_index();
+        let is_level = |peer: &Progress| {
+            (peer.matched, peer.sent_commit) == (last, last) && matches!(peer.flow, progress::Flow::Replicate { .. })
+        };
+        !self.persisting
+            && self.delivered == last
+            && self.leader.is_some()
+            && self.transfer.is_none()
+            && (self.role != Role::Leader || self.peers.iter().all(is_level))
+    }
+
+    /// Moves an idle member on by one entry that all members have applied and then removed from
+    /// their logs, together with all earlier ones. Returns its index.
+    pub fn skip_entry(&mut self, now: Time) -> Index {
+        self.begin(now, Cause::HEARTBEAT);
+        let index = self.log.skip_entry(self.term);
+        self.delivered = index;
+        if self.role == Role::Leader {
+            for peer in &mut self.peers {
+                (peer.matched, peer.sent_commit, peer.next) = (index, index, index.next());
+            }
+        }
+        index
+    }
+
     /// The last entry that is durable on this member.
     pub fn stable(&self) -> Index {
         self.log.stable()

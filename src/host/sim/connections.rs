@@ -235,6 +235,11 @@ impl Connections {
 }
 
 impl End {
+    /// Whether this end is open, and no earlier silence can still close it.
+    pub fn is_undisturbed(&self) -> bool {
+        self.state == EndState::Open && !self.closing && !self.checking && self.held.is_empty()
+    }
+
     /// Called when the peer stops answering. Returns when this end gives up. All earlier
     /// keep-alives were answered.
     pub fn begin_silence(&mut self, now: Time) -> Time {

@@ -31,7 +31,7 @@ use std::collections::BTreeMap;
 
 use crate::base::random::Seed;
 use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
-use crate::engine::event::{Event, HostEvent, Life, Pending, push};
+use crate::engine::event::{Event, HostEvent, Leg, Life, Pending, push};
 use crate::engine::plan::{Fault, Plan};
 use crate::engine::{Host, Queue};
 use crate::host::faults::{Change, effect, partition};
@@ -128,6 +128,8 @@ pub struct SimHost {
     /// The API server that gets the next connection, and the next one for heartbeats, counted from
     /// 0.
     next_server: [usize; 2],
+    /// See [`Host::control_plane_busy_until`].
+    busy_until: Time,
     /// Empty between calls. Kept to reuse its allocation.
     answers: Vec<Answer>,
     pulls: Vec<PullResult>,
@@ -203,6 +205,7 @@ impl SimHost {
             unanswered: Vec::new(),
             ended_pods: Map::default(),
             next_server: [0; 2],
+            busy_until: Time::ZERO,
             answers: Vec::new(),
             pulls: Vec::new(),
             plan,
@@ -519,6 +522,29 @@ impl Host for SimHost {
             // The connection of a failed dial was never open, but the process must be informed.
             None => closes && self.connections.get(conn).is_none(),
         }
+    }
+
+    fn heartbeat_peer(&mut self, conn: Conn) -> Option<Server> {
+        let [kubelet, server] = &self.connections.get(conn)?.ends;
+        let (here, there, Address::Api(number)) = (kubelet.machine, server.machine, server.address) else {
+            return None;
+        };
+        let is_clear = kubelet.is_undisturbed()
+            && server.is_undisturbed()
+            && self.flaps.is_empty()
+            && self.links.is_undisturbed(here, there);
+        is_clear.then_some(number)
+    }
+
+    fn carry_renewal(&mut self, now: Time, conn: Conn, leg: Leg) -> Time {
+        let ends = &mut self.connections.get(conn).expect("an undisturbed connection exists").ends;
+        let to = usize::from(leg == Leg::Request);
+        let delay = self.links.heartbeat_delay(ends[1 - to].machine, ends[to].machine);
+        ends[to].arrival(now + delay)
+    }
+
+    fn control_plane_busy_until(&self) -> Time {
+        self.busy_until
     }
 
     fn silenced_by(&self, now: Time, address: Address) -> Cause {

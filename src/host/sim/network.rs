@@ -309,7 +309,11 @@ impl SimHost {
             }
             return;
         }
-        let at = self.connections.get(conn).expect("the connection exists").ends[peer].arrival(now + delay);
+        let ends = &mut self.connections.get(conn).expect("the connection exists").ends;
+        let at = ends[peer].arrival(now + delay);
+        if matches!(to, Address::Etcd(_) | Address::Manager(_)) || matches!(ends[1 - peer].address, Address::Etcd(_)) {
+            self.busy_until = self.busy_until.max(at);
+        }
         if let Address::Pod(ip) = to {
             if self.capacity(there, ip, now).is_some() {
                 return SimHost::push_host(queue, at, HostEvent::Requested(conn), cause);

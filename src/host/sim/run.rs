@@ -7,6 +7,7 @@ use crate::base::{Duration, Time};
 use crate::engine::audit::Audit;
 use crate::engine::plan::{Initial, Plan};
 use crate::engine::record::{Counts, NodeInfo, Record, ScenarioInfo};
+use crate::engine::run::Renewals;
 use crate::engine::{self, Cluster, Engine, Options, ending, steps};
 use crate::host::prepare;
 
@@ -19,6 +20,8 @@ pub struct Progress {
 }
 
 /// Simulates the plan and returns its record. `progress` is called once per simulated second.
+/// It starts again from 0 if the run has to be repeated with [`Options::exact`], because the
+/// control plane failed without a planned fault.
 ///
 /// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
 pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
@@ -28,12 +31,20 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     if let Some(docker) = &plan.docker {
         return engine::docker::play(&plan, docker);
     }
+    if !(options.exact || options.check_full || options.shuffle_ties.is_some() || plan.nodes.is_empty()) {
+        let mut run = Run::new(plan.clone(), options);
+        run.engine.renewals = Renewals::counted_in(&run.plan);
+        run.play(progress);
+        if !run.engine.renewals.is_void() {
+            return run.finish();
+        }
+    }
     let mut run = Run::new(plan, options);
     run.play(progress);
     run.finish()
 }
 
-/// A run that can be paused and inspected at any instant.
+/// A run that can be paused and inspected at any instant. It plays every renewal of a Lease.
 pub struct Run {
     pub plan: Arc<Plan>,
     pub engine: Engine<Cluster, SimHost>,
@@ -62,16 +73,6 @@ impl Run {
         Run { plan, engine }
     }
 
-    /// Plays to the end, or to the first violated invariant.
-    fn play(&mut self, progress: &mut dyn FnMut(Progress)) {
-        let (mut at, end) = (self.plan.start, self.end());
-        while at < end && self.engine.recorder.violations.is_empty() {
-            at = (at + Duration::from_secs(1)).min(end);
-            self.engine.run_until(at);
-            progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
-        }
-    }
-
     /// Plays the whole run like [`run`], and collects the writes to the API.
     pub fn audited(mut self, progress: &mut dyn FnMut(Progress)) -> (Record, Audit) {
         let initial = self.engine.actors.observer().objects().values().cloned().collect();
@@ -90,6 +91,16 @@ impl Run {
 
     pub fn end(&self) -> Time {
         self.plan.start + self.plan.length()
+    }
+
+    /// Runs to the end, to a broken invariant, or until the run is void.
+    fn play(&mut self, progress: &mut dyn FnMut(Progress)) {
+        let (mut at, end) = (self.plan.start, self.end());
+        while at < end && self.engine.recorder.violations.is_empty() && !self.engine.renewals.is_void() {
+            at = (at + Duration::from_secs(1)).min(end);
+            self.engine.run_until(at);
+            progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
+        }
     }
 
     /// Returns the record of everything that has happened so far.
@@ -127,6 +138,7 @@ impl Run {
                 events: engine.events(),
                 messages: engine.messages(),
                 revisions: engine.actors.revision().0,
+                counted_renewals: engine.renewals.counted(),
             },
             trace_digest: engine.trace_digest(),
             violations: violations.into_iter().map(|what| format!("{what} ({whereabouts})").into()).collect(),

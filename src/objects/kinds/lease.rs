@@ -13,6 +13,9 @@ use crate::objects::resource::{Names, Resource, Served};
 use crate::objects::shared::Rest;
 use crate::objects::without_effect::WithoutEffect;
 
+/// The namespace of the nodes' leases.
+pub const NODE_LEASES: &str = "kube-node-lease";
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Lease {

@@ -206,7 +206,7 @@ pub fn every_value() -> Record {
         checkpoints: vec![Checkpoint { at: at(1), outcome: Digest(u128::MAX), trace: Digest(1) }],
         digest: Digest(0x0123_4567_89ab_cdef_0011_2233_4455_6677),
         trace_digest: Digest(0),
-        counts: Counts { events: 1, messages: 200, revisions: 1 << 50 },
+        counts: Counts { events: 1, messages: 200, revisions: 1 << 50, counted_renewals: 0 },
         violations: vec![name("two leaders in term 3")],
         events: Vec::new(),
         unfinished: Vec::new(),

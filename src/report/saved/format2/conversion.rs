@@ -31,6 +31,7 @@ impl From<Record> for record::Record {
                 events: old.counts.events,
                 messages: old.counts.messages,
                 revisions: old.counts.revisions,
+                counted_renewals: 0,
             },
             violations: old.violations,
             study: old.study.map(study::Results::from),

@@ -1,0 +1,137 @@
+//! A run that counts renewals of Leases has the same record as one that plays them all (`--exact`),
+//! except for the numbers of events and messages. All reports are made from the record.
+
+use clustersim::base::Duration;
+use clustersim::engine::Options;
+use clustersim::engine::plan::Plan;
+use clustersim::engine::record::{Counts, Record};
+use clustersim::host::sim;
+use clustersim::scenario;
+use serde_json::Value;
+
+use crate::runs::{for_each, for_seeds, seeds};
+use crate::swarm;
+
+/// The planted bugs that only the comparison finds.
+pub const BUGS: [&str; 3] = ["renewal-overtakes", "renewal-unseen", "renewal-not-compacted"];
+
+fn plan_of(name: &str, sets: &[&str]) -> Plan {
+    let sets: Vec<String> = sets.iter().map(ToString::to_string).collect();
+    scenario::load(&scenario::find(name).unwrap(), &sets).unwrap_or_else(|errors| panic!("{name}: {}", errors[0])).plan
+}
+
+/// Runs a plan both ways. Returns the number of counted renewals, or the first difference.
+fn compare(plan: Plan) -> Result<u64, String> {
+    let run = |exact| sim::run(plan.clone(), Options { exact, ..Options::default() }, &mut |_| {});
+    let (counting, exact) = (run(false), run(true));
+    let counted = counting.counts.counted_renewals;
+    assert_eq!(exact.counts.counted_renewals, 0);
+    let [counting, exact] = [counting, exact].map(outcome);
+    if counting == exact {
+        return Ok(counted);
+    }
+    let fact = counting.facts.iter().zip(&exact.facts).find(|(one, other)| one != other);
+    let sample = counting.samples.iter().zip(&exact.samples).find(|(one, other)| one != other);
+    let sample = sample.map(|(one, other)| (one.at, &one.etcd, &other.etcd));
+    Err(format!("{}, seed {}: the records differ\n{fact:?}\n{sample:?}", plan.name, plan.seed))
+}
+
+/// The record without the parts that describe played events.
+fn outcome(mut record: Record) -> Record {
+    record.counts = Counts { revisions: record.counts.revisions, ..Counts::default() };
+    record.trace_digest = Default::default();
+    record.checkpoints.iter_mut().for_each(|checkpoint| checkpoint.trace = Default::default());
+    record
+}
+
+fn counted(plan: Plan) -> u64 {
+    compare(plan).unwrap_or_else(|difference| panic!("{difference}"))
+}
+
+/// Thirty nodes that renew every second, so that many renewals meet other writes. The log is
+/// truncated and the store compacted several times.
+fn crowded(sets: &[&str]) -> Plan {
+    let common = [
+        "cluster.nodes[0].count=30",
+        "workload[0].copies=3",
+        "initial=empty",
+        "duration=200s",
+        "expectations=[]",
+        "cluster.timings.kubelet.nodeLeaseDuration=4s",
+    ];
+    let mut plan = plan_of("bench-cluster", &[&common[..], sets].concat());
+    plan.timings.etcd.snapshot_count = 1_000;
+    plan.timings.apiserver.compaction_interval = Duration::from_secs(30);
+    plan
+}
+
+fn compare_shipped(seed: u64, longest: Duration) {
+    let runs = for_each(scenario::shipped(), |shipped| {
+        let plan = Plan { stop_after: Some(longest), ..plan_of(shipped.name, &[&format!("seed={seed}")]) };
+        !plan.nodes.is_empty() && counted(plan) > 0
+    });
+    assert!(runs.iter().filter(|has_counted| **has_counted).count() >= 20, "{runs:?}");
+}
+
+/// A random plan of the swarm tests, long enough for the control plane to settle. Odd seeds leave
+/// the control plane alone, so that renewals are counted during the faults.
+fn random_plan(seed: u64) -> Plan {
+    let scenario: Value = swarm::scenario_with_paused_runtimes(seed);
+    let source = scenario::Source { file: "swarm.json".into(), text: scenario.to_string().into_bytes(), folder: None };
+    let plan = scenario::load(&source, &["duration=13m".to_owned()]).unwrap().plan;
+    let kept = plan.faults.iter().filter(|fault| seed.is_multiple_of(2) || !fault.may_hit_control_plane(&plan));
+    Plan { faults: kept.cloned().collect(), ..plan }
+}
+
+fn compare_random_plans(count: u64) {
+    let runs = for_seeds(count, |seed| counted(random_plan(seed)));
+    assert!(runs.iter().filter(|counted| **counted > 0).count() * 4 >= runs.len() * 3, "{runs:?}");
+}
+
+#[test]
+fn shipped_scenarios_have_the_same_record() {
+    compare_shipped(2, Duration::from_secs(420));
+}
+
+#[test]
+fn random_plans_have_the_same_record() {
+    compare_random_plans(seeds(8));
+}
+
+#[test]
+#[ignore = "runs every shipped cluster 200 times"]
+fn a_hundred_seeds_have_the_same_record() {
+    for seed in 1..=seeds(100) {
+        compare_shipped(seed, Duration::from_secs(7_200));
+        counted(crowded(&[&format!("seed={seed}")]));
+    }
+    compare_random_plans(seeds(100) * 4);
+}
+
+#[test]
+fn renewals_between_other_writes_give_the_same_record() {
+    let variants = [
+        "cluster.controlPlane.etcd=1",
+        "cluster.controlPlane.etcd=3",
+        "cluster.controlPlane.etcd=5",
+        "cluster.network.loss=0.2%",
+        r#"steps=[{"at":"1m","delete":{"kind":"Node","name":"worker-2"}}]"#,
+    ];
+    for_each(&variants, |set| assert!(counted(crowded(&[set])) > 1_000, "{set}"));
+}
+
+#[test]
+fn a_run_is_repeated_if_the_control_plane_fails_without_a_planned_fault() {
+    let plan = crowded(&[r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#]);
+    let mut starts = 0;
+    sim::run(plan.clone(), Options::default(), &mut |progress| starts += u32::from(progress.elapsed.as_secs() == 1));
+    assert_eq!((starts, counted(plan)), (2, 0));
+}
+
+#[test]
+#[cfg(feature = "planted-bugs")]
+fn bugs_planted_in_the_accounting_are_found() {
+    for_each(&BUGS, |bug| {
+        assert!(compare(crowded(&[&format!("cluster.timings.plantedBug={bug}")])).is_err(), "{bug}");
+    });
+}
