@@ -6,6 +6,7 @@ mod admission;
 mod build;
 mod cli;
 mod compose;
+mod cost;
 mod determinism;
 mod docker;
 mod engine;

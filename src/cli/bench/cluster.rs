@@ -52,28 +52,10 @@ pub struct Cluster {
 
 /// Runs one size in a child process. If that fails, prints the reason and returns `None`.
 pub fn measure(nodes: u32, start: Start, sets: &[String]) -> Option<Cluster> {
-    let print_errors = |what: String| {
-        eprintln!("error: a cluster of {nodes} nodes: {what}");
-        None
-    };
-    let program = match std::env::current_exe() {
-        Ok(program) => program,
-        Err(error) => return print_errors(format!("cannot find this program: {error}")),
-    };
-    let mut command = std::process::Command::new(program);
-    command.args(["bench", "--child", &nodes.to_string()]).stderr(std::process::Stdio::inherit());
-    for set in start.sets().iter().chain(sets) {
-        command.args(["--set", set]);
-    }
-    match command.output() {
-        Ok(output) => match serde_json::from_slice(&output.stdout) {
-            Ok(cluster) => Some(Cluster { start, ..cluster }),
-            Err(error) => {
-                print_errors(format!("its process exited with {} and printed no figures ({error})", output.status))
-            }
-        },
-        Err(error) => print_errors(format!("cannot start its process: {error}")),
-    }
+    let mut arguments = vec![format!("--child={nodes}")];
+    arguments.extend(start.sets().iter().chain(sets).map(|set| format!("--set={set}")));
+    let measured = measure::in_child(&arguments, &[]).map(|cluster| Cluster { start, ..cluster });
+    measured.inspect_err(|error| eprintln!("error: a cluster of {nodes} nodes: {error}")).ok()
 }
 
 /// Runs one size. The child process calls this.

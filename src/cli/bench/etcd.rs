@@ -42,25 +42,11 @@ pub fn measure(number: usize, quick: bool) -> Option<Store> {
         eprintln!("error: bench-etcd with {}: {what}", size.name);
         None
     };
-    let program = match std::env::current_exe() {
-        Ok(program) => program,
-        Err(error) => return print_errors(format!("cannot find this program: {error}")),
-    };
     let mut best: Option<Store> = None;
     for _ in 0..if quick { 1 } else { size.runs } {
-        let mut command = std::process::Command::new(&program);
-        command.args(["bench", "--child-etcd", &number.to_string()]).stderr(std::process::Stdio::inherit());
-        let store: Store = match command.output() {
-            Ok(output) => match serde_json::from_slice(&output.stdout) {
-                Ok(store) => store,
-                Err(error) => {
-                    return print_errors(format!(
-                        "its process exited with {} and printed no figures ({error})",
-                        output.status
-                    ));
-                }
-            },
-            Err(error) => return print_errors(format!("cannot start its process: {error}")),
+        let store: Store = match measure::in_child(&[format!("--child-etcd={number}")], &[]) {
+            Ok(store) => store,
+            Err(error) => return print_errors(error),
         };
         if best.as_ref().is_none_or(|best| store.cpu_seconds < best.cpu_seconds) {
             best = Some(store);

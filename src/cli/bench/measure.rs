@@ -3,6 +3,22 @@
 //! CPU time doesn't depend on how busy the machine is, as wall time does. The best of several runs
 //! counts, since disturbances only ever make a run slower.
 
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+/// Runs `sim bench` with these arguments and this standard input, and reads the JSON that it prints.
+pub fn in_child<T: serde::de::DeserializeOwned>(arguments: &[String], input: &[u8]) -> Result<T, String> {
+    let run = || {
+        let mut command = Command::new(std::env::current_exe()?);
+        let mut child = command.arg("bench").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let written = child.stdin.take().expect("standard input is piped").write_all(input);
+        written.and(child.wait_with_output())
+    };
+    let output = run().map_err(|error| format!("cannot start its process: {error}"))?;
+    serde_json::from_slice(&output.stdout)
+        .map_err(|error| format!("its process exited with {} and printed no figures ({error})", output.status))
+}
+
 /// The CPU time of this process so far, in seconds, from the kernel's scheduler statistics. They
 /// have the resolution of nanoseconds, but count the main thread only, which is the only one here.
 /// `None` if the kernel has no such statistics.

@@ -4,9 +4,12 @@
 mod cluster;
 mod engine;
 mod etcd;
+mod growth;
 mod measure;
 mod queue;
 mod scheduling;
+mod suite;
+mod work;
 
 use std::fmt::Write;
 
@@ -40,6 +43,23 @@ pub struct Bench {
     /// Measure only scheduling decisions.
     #[arg(long, conflicts_with_all = ["cluster", "set"])]
     scheduling: bool,
+    /// Measure the runs for which sim has goals of time and memory, once each, and print the goals
+    /// beside them. Default: all rows, which takes about half an hour.
+    #[arg(long, value_name = "ROW", num_args = 0.., value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "growth"])]
+    suite: Option<Vec<suite::Row>>,
+    /// With --suite: divide the numbers of nodes, pods and seeds by N. --quick means 10.
+    #[arg(long, value_name = "N", requires = "suite", conflicts_with = "quick")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    shrink: Option<u64>,
+    /// With --suite: play every renewal of a Lease, as `sim run --exact` does.
+    #[arg(long, requires = "suite")]
+    exact: bool,
+    /// Run with ten times as much of each size, and print the exponent by which the counts of events
+    /// and messages grow. Exits with status 1 if one is above 1.1. Default: all sizes.
+    #[arg(long, value_name = "SIZE", num_args = 0.., value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "quick", "shrink", "exact"])]
+    growth: Option<Vec<growth::Size>>,
     /// Print JSON instead of tables.
     #[arg(long)]
     json: bool,
@@ -49,6 +69,14 @@ pub struct Bench {
     /// Run one etcd cluster, as a child process.
     #[arg(long, hide = true)]
     child_etcd: Option<usize>,
+    /// Run the work on standard input, as a child process.
+    #[arg(long, hide = true)]
+    child_work: bool,
+}
+
+/// The name of a value on the command line.
+fn name_of(value: &impl clap::ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
 /// All measured figures.
@@ -115,20 +143,50 @@ impl Bench {
         if let Some(number) = self.child_etcd.filter(|number| *number < etcd::SIZES.len()) {
             return tell(etcd::play(number));
         }
+        if self.child_work {
+            return match serde_json::from_reader::<_, work::Work>(std::io::stdin().lock()) {
+                Ok(work) => tell(work.play()),
+                Err(error) => {
+                    eprintln!("error: standard input: {error}");
+                    Outcome::BadInput
+                }
+            };
+        }
+        if let Some(sizes) = &self.growth {
+            return self.print(growth::Growth::measure(sizes), growth::Growth::table, growth::Growth::held);
+        }
         if cfg!(debug_assertions) {
             eprintln!("warning: this is a debug build: its figures don't apply to a release build");
+        }
+        if let Some(rows) = &self.suite {
+            let shrink = self.shrink.unwrap_or(if self.quick { 10 } else { 1 });
+            return self.print(
+                suite::Suite::measure(rows, shrink, self.exact),
+                suite::Suite::table,
+                suite::Suite::held,
+            );
         }
         let figures = self.measure();
         let complete = figures.clusters.len() == self.clusters().len()
             && figures.clusters.iter().all(|cluster| cluster.held)
             && figures.stores.len() == self.stores()
             && figures.stores.iter().all(|store| store.held);
+        self.print(Ok(figures), Figures::tables, |_| complete)
+    }
+
+    fn print<T: Serialize>(
+        &self,
+        figures: Result<T, String>,
+        table: fn(&T) -> String,
+        held: impl Fn(&T) -> bool,
+    ) -> Outcome {
+        let Ok(figures) = figures.inspect_err(|error| eprintln!("error: {error}")) else { return Outcome::Failed };
         if self.json {
             print_out(&(serde_json::to_string_pretty(&figures).expect("figures can be written") + "\n"));
         } else {
-            print_out(&figures.tables());
+            print_out(&table(&figures));
         }
-        if complete { Outcome::Held } else { Outcome::Failed }
+        if held(&figures) { Outcome::Held } else { Outcome::Failed }
     }
 
     fn clusters(&self) -> Vec<(Start, u32)> {

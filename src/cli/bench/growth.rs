@@ -1,0 +1,157 @@
+//! `sim bench --growth`: how the work of a run grows with each of its sizes.
+//!
+//! Each size is run at 0, 1 and 10 times a base value. The run at 0 gives the fixed cost, which is
+//! subtracted: it would hide a square. Counts decide, because they are equal on every machine.
+
+use clap::ValueEnum;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::work::{Cost, Work};
+use crate::base::maths;
+
+const FACTOR: u64 = 10;
+/// The largest exponent that counts as linear.
+const LINEAR: f64 = 1.1;
+
+/// A size of a run.
+#[derive(Clone, Copy, ValueEnum, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Size {
+    /// Pods that come and go
+    Pods,
+    /// Idle nodes
+    Nodes,
+    /// Steps that patch a Deployment
+    Steps,
+    /// ConfigMaps that are created
+    Objects,
+    /// Clients that write to etcd
+    EtcdClients,
+    /// Clients that watch etcd
+    Watchers,
+    /// Virtual seconds of an idle cluster
+    Time,
+}
+
+impl Size {
+    fn base(self) -> u64 {
+        match self {
+            Size::Pods | Size::Steps | Size::Objects => 100,
+            Size::Nodes | Size::EtcdClients | Size::Watchers => 20,
+            Size::Time => 300,
+        }
+    }
+
+    /// A run that has `more` of this size than the smallest one.
+    fn work(self, more: u64) -> Work {
+        let count = more + 1;
+        let writers =
+            |count: u64| json!({ "count": count, "rate": "10/s", "start": "3s", "mix": { "put": 1 }, "record": false });
+        let store = |clients: Value| Work::shipped("bench-etcd").set("duration", "8s").set("etcdClients", clients);
+        match self {
+            Size::Pods => Work::trace(30, count, 600),
+            Size::Nodes => Work::idle(count, 600),
+            Size::Steps => {
+                let step = |nth: u64| {
+                    let fields = json!({ "metadata": { "labels": { "step": nth.to_string() } } });
+                    let patch = json!({ "kind": "Deployment", "name": "web-1", "fields": fields });
+                    json!({ "at": format!("{}ms", 10_000 + nth * 500_000 / count), "patch": patch })
+                };
+                Work::cluster(3).without_faults().set("steps", (0..count).map(step).collect::<Value>())
+            }
+            Size::Objects => {
+                let manifest = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "map-{copy}" } });
+                Work::idle(3, 600)
+                    .set("initial", "empty")
+                    .set("workload", json!([{ "copies": count, "manifest": manifest }]))
+            }
+            Size::EtcdClients => store(json!([writers(count)])),
+            Size::Watchers => store(
+                json!([writers(10), { "count": count, "watch": true, "interval": "1s", "mix": { "serializableGet": 1 } }]),
+            ),
+            Size::Time => Work::idle(20, 300 + more),
+        }
+    }
+}
+
+/// The growth with one size. An exponent is `None` if the base value added nothing.
+#[derive(Serialize)]
+struct Exponents {
+    size: Size,
+    base: u64,
+    /// Includes counted renewals.
+    events: Option<f64>,
+    messages: Option<f64>,
+    cpu_seconds: Option<f64>,
+    /// At 0, 1 and 10 times the base value.
+    costs: [Cost; 3],
+}
+
+impl Exponents {
+    fn problem(&self) -> Option<&'static str> {
+        match self.events.zip(self.messages) {
+            _ if self.costs.iter().any(|cost| !cost.held) => Some("a run failed"),
+            None => Some("the size has no effect"),
+            Some((events, messages)) => (events.max(messages) > LINEAR).then_some("faster than linear"),
+        }
+    }
+}
+
+/// The exponents of the measured sizes.
+#[derive(Serialize)]
+pub struct Growth {
+    sizes: Vec<Exponents>,
+}
+
+impl Growth {
+    /// Measures the `named` sizes, or all if there is none.
+    pub fn measure(named: &[Size]) -> Result<Growth, String> {
+        let measure = |&size: &Size| {
+            let [none, one, ten] = [0, 1, FACTOR].map(|times| size.work(times * size.base()).measure());
+            let costs = [none?, one?, ten?];
+            let of = |value: fn(&Cost) -> f64| exponent(costs.each_ref().map(value));
+            let events = of(|cost| (cost.events + cost.counted_renewals) as f64);
+            let (messages, cpu_seconds) = (of(|cost| cost.messages as f64), of(|cost| cost.cpu_seconds));
+            Ok(Exponents { size, base: size.base(), events, messages, cpu_seconds, costs })
+        };
+        let sizes = if named.is_empty() { Size::value_variants() } else { named };
+        Ok(Growth { sizes: sizes.iter().map(measure).collect::<Result<_, String>>()? })
+    }
+
+    pub fn held(&self) -> bool {
+        self.sizes.iter().all(|size| size.problem().is_none())
+    }
+
+    pub fn table(&self) -> String {
+        let mut text = "size              1x     10x    events  messages  CPU time\n".to_owned();
+        for row in &self.sizes {
+            text += &format!("{:<13} {:>6} {:>7}", super::name_of(&row.size), row.base, row.base * FACTOR);
+            for exponent in [row.events, row.messages, row.cpu_seconds] {
+                text += &exponent.map_or(format!("{:>10}", "-"), |exponent| format!("{exponent:>10.2}"));
+            }
+            text += &format!("  {}\n", row.problem().unwrap_or("ok"));
+        }
+        text + &format!(
+            "\nExponents: 1 is linear, 2 a square. Counts above {LINEAR} fail; CPU time is for information.\n"
+        )
+    }
+}
+
+/// The exponent of a cost at 0, 1 and 10 times a size.
+fn exponent([fixed, one, ten]: [f64; 3]) -> Option<f64> {
+    (one > fixed && ten > fixed).then(|| maths::ln((ten - fixed) / (one - fixed)) / maths::ln(FACTOR as f64))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::exponent;
+
+    #[test]
+    fn a_large_fixed_cost_does_not_hide_a_square() {
+        let rounded = |costs| exponent(costs).map(|exponent| (exponent * 100.0).round());
+        assert_eq!(rounded([9000.0, 9005.0, 9050.0]), Some(100.0));
+        assert_eq!(rounded([9000.0, 9005.0, 9500.0]), Some(200.0));
+        assert_eq!(rounded([9000.0, 9000.0, 9500.0]), None);
+    }
+}

@@ -1,0 +1,157 @@
+//! `sim bench --suite`: the runs for which the project has goals of time and memory.
+
+use clap::ValueEnum;
+use serde::Serialize;
+
+use super::name_of;
+use super::work::{Cost, Work};
+
+/// A row of the suite.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Row {
+    /// 1,000 nodes, 100,000 pods come and go in 12,000 s
+    Trace,
+    /// 1,000 nodes idle for an hour
+    Idle,
+    /// 5,000 nodes, 150,000 pods running, 10 minutes, one node lost
+    Running,
+    /// 5,000 nodes, 150,000 pods for a day, 1 % replaced per hour
+    Day,
+    /// 5,000 nodes, 150,000 pods brought up from nothing
+    BringUp,
+    /// 50,000 nodes, 1.5 million pods brought up from nothing
+    Huge,
+    /// node-failure with its summary, no files
+    Small,
+    /// 10,000 seeds of etcd-chaos, all checks
+    Seeds,
+}
+
+/// CPU time and memory of a release build on two shared cores.
+#[derive(Clone, Copy, Serialize)]
+struct Figure {
+    cpu_seconds: f64,
+    gigabytes: Option<f64>,
+}
+
+impl std::fmt::Display for Figure {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let memory = self.gigabytes.map(|gigabytes| format!(", {gigabytes} GB")).unwrap_or_default();
+        f.pad(&format!("{} s{memory}", self.cpu_seconds))
+    }
+}
+
+impl Row {
+    /// The work with its nodes, pods and seeds divided by `shrink`.
+    fn work(self, shrink: u64) -> Work {
+        // A cluster that loses a node needs others for its pods.
+        let part = |count: u64| (count / shrink).max(3);
+        match self {
+            Row::Trace => Work::trace(part(1_000), part(100_000), 12_000),
+            Row::Idle => Work::idle(part(1_000), 3_600),
+            Row::Running => Work::cluster(part(5_000)),
+            Row::Day => Work::day(part(5_000)),
+            Row::BringUp => Work::brought_up(part(5_000)),
+            Row::Huge => Work::brought_up(part(50_000)),
+            Row::Small => Work::shipped("node-failure").with_summary(),
+            Row::Seeds => Work::shipped("etcd-chaos").with_seeds(part(10_000)),
+        }
+    }
+
+    /// The figure of the first release, the required one, and the aim.
+    fn references(self) -> [Figure; 3] {
+        let figures = match self {
+            Row::Trace => [(274.0, Some(1.1)), (40.0, Some(0.7)), (25.0, Some(0.5))],
+            Row::Idle => [(12.0, None), (0.7, None), (0.2, None)],
+            Row::Running => [(18.0, Some(1.5)), (8.0, Some(1.0)), (5.0, None)],
+            Row::Day => [(1_400.0, None), (60.0, Some(2.0)), (45.0, None)],
+            Row::BringUp => [(79.0, Some(2.8)), (45.0, Some(1.8)), (30.0, None)],
+            Row::Huge => [(1_150.0, Some(28.0)), (400.0, Some(16.0)), (300.0, None)],
+            Row::Small => [(0.09, None), (0.05, None), (0.02, None)],
+            Row::Seeds => [(690.0, None), (560.0, None), (300.0, None)],
+        };
+        figures.map(|(cpu_seconds, gigabytes)| Figure { cpu_seconds, gigabytes })
+    }
+
+    fn about(self) -> String {
+        self.to_possible_value().and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
+    }
+}
+
+/// A row with its cost.
+#[derive(Serialize)]
+struct MeasuredRow {
+    row: Row,
+    first_release: Figure,
+    must: Figure,
+    aim: Figure,
+    /// `None` if the row was left out for lack of memory.
+    measured: Option<Cost>,
+}
+
+/// The measured rows.
+#[derive(Serialize)]
+pub struct Suite {
+    shrink: u64,
+    rows: Vec<MeasuredRow>,
+}
+
+impl Suite {
+    /// Measures the `named` rows. Without any, measures all that surely fit into memory.
+    pub fn measure(named: &[Row], shrink: u64, exact: bool) -> Result<Suite, String> {
+        let mut rows = Vec::new();
+        for &row in if named.is_empty() { Row::value_variants() } else { named } {
+            let [first_release, must, aim] = row.references();
+            let needed = first_release.gigabytes.unwrap_or(0.0) * 1e9 / shrink as f64;
+            let fits = crate::cli::memory::available().is_none_or(|available| available as f64 >= needed);
+            let mut measured = None;
+            if fits || !named.is_empty() {
+                eprintln!("measuring {}", name_of(&row));
+                let mut work = row.work(shrink);
+                work.exact = exact;
+                measured = Some(work.measure().map_err(|error| format!("{}: {error}", name_of(&row)))?);
+            }
+            rows.push(MeasuredRow { row, first_release, must, aim, measured });
+        }
+        Ok(Suite { shrink, rows })
+    }
+
+    /// Whether all runs went as expected. Times depend on the machine, so they don't count.
+    pub fn held(&self) -> bool {
+        self.rows.iter().filter_map(|row| row.measured.as_ref()).all(|cost| cost.held)
+    }
+
+    pub fn table(&self) -> String {
+        let mut text =
+            "row         first release           must           aim      CPU s  peak GB  M events\n".to_owned();
+        for MeasuredRow { row, first_release, must, aim, measured } in &self.rows {
+            text += &format!("{:<9} {first_release:>15} {must:>14} {aim:>13} ", name_of(row));
+            let Some(cost) = measured else {
+                text += &format!("  may not fit into memory: `--suite {}` runs it anyway\n", name_of(row));
+                continue;
+            };
+            let (seconds, peak, events) = (cost.cpu_seconds, cost.peak_bytes as f64 / 1e9, cost.events as f64 / 1e6);
+            let meets = |goal: &Figure| seconds <= goal.cpu_seconds && goal.gigabytes.is_none_or(|most| peak <= most);
+            let verdict = match (meets(must), meets(aim)) {
+                _ if !cost.held => "  the run failed",
+                _ if self.shrink > 1 => "",
+                (true, true) => "  meets the aim",
+                (true, false) => "  meets the must",
+                (false, _) => "  misses the must",
+            };
+            text += &format!("{seconds:>10.3} {peak:>8.2} {events:>9.2}{verdict}\n");
+        }
+        text.push('\n');
+        for MeasuredRow { row, .. } in &self.rows {
+            text += &format!("{:<9} {}\n", name_of(row), row.about());
+        }
+        text +=
+            "\nThe references are for two shared cores. Those of the first release for day and huge are estimates.\n";
+        if self.shrink > 1 {
+            text +=
+                &format!("Measured with 1/{} of the nodes, pods and seeds; the references are for all.\n", self.shrink);
+        }
+        text
+    }
+}

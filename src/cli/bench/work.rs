@@ -1,0 +1,182 @@
+//! The runs that `sim bench --suite` and `--growth` measure, and what they cost.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::cluster::Start;
+use super::measure;
+use crate::base::Duration;
+use crate::base::random::Seed;
+use crate::engine::Options;
+use crate::engine::plan::Plan;
+use crate::host::sim;
+use crate::operator::{Action, Step};
+use crate::report::Report;
+use crate::scenario::{self, InputError};
+
+/// The pods of each Deployment of `bench-cluster`, which has one Deployment per node.
+const PODS_PER_NODE: u64 = 30;
+
+/// One or more runs of a shipped scenario.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Work {
+    scenario: String,
+    /// As for `--set`.
+    sets: Vec<String>,
+    /// The number of copies of the workload that arrive one by one. A scenario file with that many
+    /// steps would exceed the limits of input files.
+    arrivals: u64,
+    /// Runs this many seeds with all checks.
+    seeds: Option<u64>,
+    /// Also computes the summary.
+    summarises: bool,
+    pub exact: bool,
+}
+
+/// The cost of a [`Work`], from the scenario's text to the records.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Cost {
+    pub cpu_seconds: f64,
+    pub peak_bytes: u64,
+    pub events: u64,
+    pub messages: u64,
+    pub revisions: u64,
+    pub counted_renewals: u64,
+    /// Whether all invariants, expectations and steps held.
+    pub held: bool,
+    /// The digest of the last run.
+    pub digest: String,
+}
+
+impl Work {
+    pub fn shipped(scenario: &str) -> Work {
+        Work {
+            scenario: scenario.to_owned(),
+            sets: Vec::new(),
+            arrivals: 0,
+            seeds: None,
+            summarises: false,
+            exact: false,
+        }
+    }
+
+    pub fn set(mut self, path: &str, value: impl std::fmt::Display) -> Work {
+        self.sets.push(format!("{path}={value}"));
+        self
+    }
+
+    pub fn with_seeds(self, seeds: u64) -> Work {
+        Work { seeds: Some(seeds), ..self }
+    }
+
+    pub fn with_summary(self) -> Work {
+        Work { summarises: true, ..self }
+    }
+
+    /// A running cluster with 30 pods per node that loses a node.
+    pub fn cluster(nodes: u64) -> Work {
+        Work::shipped("bench-cluster").set("cluster.nodes[0].count", nodes).set("workload[0].copies", nodes)
+    }
+
+    pub fn without_faults(self) -> Work {
+        self.set("faults", "[]").set("expectations", "[]")
+    }
+
+    /// The same cluster, created during the run: 500 pods per second, and ten more minutes.
+    pub fn brought_up(nodes: u64) -> Work {
+        let mut work = Work::cluster(nodes);
+        work.sets.extend(Start::Empty.sets());
+        work.set("duration", format!("{}s", 600 + nodes * PODS_PER_NODE / 500))
+    }
+
+    pub fn idle(nodes: u64, seconds: u64) -> Work {
+        Work::cluster(nodes).without_faults().set("workload", "[]").set("duration", format!("{seconds}s"))
+    }
+
+    /// A day in which 1 % of the Deployments get a new image each hour.
+    pub fn day(nodes: u64) -> Work {
+        let rollouts = (nodes * 24).div_ceil(100);
+        let step = |nth: u64| {
+            let image = json!({ "workload": format!("web-{}", nth + 1), "container": "nginx", "image": "nginx:1.30" });
+            json!({ "at": format!("{}s", 30 + nth * 86_400 / rollouts), "setImage": image })
+        };
+        let image = json!({ "size": "70M", "preloaded": true });
+        Work::cluster(nodes)
+            .without_faults()
+            .set("duration", "24h")
+            .set("cluster.images.list", json!({ "nginx:1.29": image, "nginx:1.30": image }))
+            .set("steps", (0..rollouts).map(step).collect::<serde_json::Value>())
+    }
+
+    /// Pods without a controller arrive at random in the first five sixths of the run. Each runs
+    /// for 1 to 15 % of the run's duration.
+    pub fn trace(nodes: u64, pods: u64, seconds: u64) -> Work {
+        let requests = json!({ "cpu": "1", "memory": "2Gi" });
+        let container = json!({ "name": "main", "image": "nginx:1.29", "resources": { "requests": requests } });
+        let spec = json!({ "restartPolicy": "Never", "containers": [container] });
+        let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "task" }, "spec": spec });
+        let runs =
+            json!({ "uniform": { "low": format!("{}ms", seconds * 10), "high": format!("{}ms", seconds * 150) } });
+        Work { arrivals: pods, ..Work::idle(nodes, seconds) }
+            .set("workload", json!([{ "manifest": pod }]))
+            .set("behaviours", json!({ "task": { "exitsAfter": runs } }))
+    }
+
+    /// Runs the work in a child process, so that the peak of memory is its own.
+    pub fn measure(&self) -> Result<Cost, String> {
+        measure::in_child(&["--child-work".to_owned()], &serde_json::to_vec(self).expect("work can be written"))
+    }
+
+    /// Runs the work in this process.
+    pub fn play(&self) -> Result<Cost, Vec<InputError>> {
+        let (mut cost, mut result) = (Cost { held: true, ..Cost::default() }, Ok(()));
+        let cpu_seconds = measure::time(|| {
+            result = match self.seeds {
+                None => self.add_run(&mut cost),
+                Some(seeds) => (0..seeds).try_for_each(|seed| self.clone().set("seed", seed).add_run(&mut cost)),
+            };
+        });
+        result.map(|()| Cost { cpu_seconds, peak_bytes: measure::peak_memory().unwrap_or(0), ..cost })
+    }
+
+    fn add_run(&self, cost: &mut Cost) -> Result<(), Vec<InputError>> {
+        let source = scenario::find(&self.scenario).map_err(|error| vec![error])?;
+        let mut plan = scenario::load(&source, &self.sets)?.plan;
+        if self.arrivals > 0 {
+            spread_arrivals(&mut plan, self.arrivals);
+        }
+        let options = Options { check_full: self.seeds.is_some(), exact: self.exact, ..Options::default() };
+        let record = sim::run(plan, options, &mut |_| {});
+        if self.summarises {
+            std::hint::black_box(crate::report::text::summary(&Report::new(&record), false));
+        }
+        for violation in &record.violations {
+            eprintln!("error: an invariant is broken: {violation}");
+        }
+        cost.events += record.counts.events;
+        cost.messages += record.counts.messages;
+        cost.revisions += record.counts.revisions;
+        cost.counted_renewals += record.counts.counted_renewals;
+        cost.held &= record.held();
+        cost.digest = record.digest.to_string();
+        Ok(())
+    }
+}
+
+/// Replaces the plan's one pod by steps that each apply a copy.
+fn spread_arrivals(plan: &mut Plan, copies: u64) {
+    let pod = plan.workload.pop().expect("a trace has a pod");
+    let mut stream = Seed(plan.seed).stream("arrivals");
+    let (first, last) = (Duration::from_secs(10), plan.duration.scale(5, 6));
+    let mut times: Vec<_> = (0..copies).map(|_| plan.start + stream.duration_between(first, last)).collect();
+    times.sort_unstable();
+    for (number, at) in times.into_iter().enumerate() {
+        let mut copy = (*pod).clone();
+        // With eight digits, a copy has the behaviour of the original (`models::workload::names`).
+        copy.meta_mut().name = format!("{}-{number:08}", pod.meta().name).into();
+        let description = format!("apply {}", copy.meta().name).into();
+        plan.steps.push(Step { at, description, action: Action::Apply(vec![Arc::new(copy)]), may_fail: false });
+    }
+}

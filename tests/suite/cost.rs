@@ -1,0 +1,63 @@
+//! Limits on the work per pod and per idle node. They are counts, which are equal on every machine.
+//! Each limit is about a tenth above the current value; `--nocapture` prints the values.
+
+use clustersim::engine::Options;
+
+use crate::runs::play;
+
+const COUNTS: [&str; 3] = ["events", "allocations", "bytes at the peak"];
+
+fn counts(sets: &[&str]) -> [u64; 3] {
+    let sets = [&["faults=[]", "expectations=[]", "cluster.nodes[0].count=10"], sets].concat();
+    let mut events = 0;
+    let heap =
+        allocation_counter::measure(|| events = play("bench-cluster", 1, &sets, Options::default()).counts.events);
+    [events, heap.count_total, heap.bytes_max]
+}
+
+/// Checks what each of `units` costs by which the second of two `sizes` is larger.
+fn assert_cost(common: &[&str], sizes: [&str; 2], units: u64, limits: [u64; 3]) {
+    let [small, large] = sizes.map(|size| counts(&[common, &[size]].concat()));
+    let each = [0, 1, 2].map(|nth| (large[nth] - small[nth]) / units);
+    println!("{common:?}: {COUNTS:?} are {each:?}");
+    for ((name, count), limit) in COUNTS.into_iter().zip(each).zip(limits) {
+        assert!(count <= limit, "{count} {name} each, and the limit is {limit}");
+    }
+}
+
+const MORE_PODS: [&str; 2] = ["workload[0].copies=2", "workload[0].copies=12"];
+
+#[test]
+fn a_pod_that_is_brought_up_stays_within_its_limits() {
+    assert_cost(&["initial=empty", "duration=90s"], MORE_PODS, 300, [1, 1, 1]);
+}
+
+#[test]
+fn a_pod_that_runs_from_the_start_stays_within_its_limits() {
+    assert_cost(&["duration=90s"], MORE_PODS, 300, [2, 2, 2]);
+}
+
+#[test]
+fn ten_idle_minutes_of_a_node_stay_within_their_limits() {
+    assert_cost(&["workload=[]"], ["cluster.nodes[0].count=10", "cluster.nodes[0].count=110"], 100, [3, 3, 3]);
+}
+
+#[test]
+fn no_count_grows_faster_than_linearly() {
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_sim")).args(["bench", "--growth"]).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && text.matches("  ok\n").count() == 7, "{text}");
+}
+
+#[test]
+fn a_row_of_the_suite_has_the_same_digest_with_exact_and_more_events() {
+    let measure = |more: &[&str]| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_sim"));
+        let output = command.args(["bench", "--suite=running", "--shrink=500", "--json"]).args(more).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["rows"][0]["measured"].take()
+    };
+    let (usual, exact) = (measure(&[]), measure(&["--exact"]));
+    assert_eq!(usual["digest"], exact["digest"]);
+    assert!(usual["events"].as_u64().unwrap() < exact["events"].as_u64().unwrap());
+}
