@@ -28,6 +28,7 @@ mod eviction;
 mod limit_ranger;
 mod patch;
 mod quota;
+mod recent_conditions;
 mod server;
 #[cfg(test)]
 mod tests;

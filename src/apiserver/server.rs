@@ -8,6 +8,7 @@ use super::Config;
 use super::admission::{INITIAL_NAMESPACES, Specs};
 use super::compaction::Compaction;
 use super::quota::Quotas;
+use super::recent_conditions::RecentConditions;
 use super::transaction::Write;
 use super::watch_cache::{self, KindCache};
 use super::watchers::{Watcher, WatcherId, Watchers, seen_by};
@@ -65,6 +66,7 @@ pub struct ApiServer {
     pub(super) quotas: Quotas,
     pub(super) next_number: u64,
     pub(super) specs: Specs,
+    pub(super) conditions: RecentConditions,
     uids: u64,
     pub(super) compaction: Compaction,
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
@@ -158,6 +160,7 @@ impl ApiServer {
             quotas: Quotas::default(),
             next_number: 0,
             specs: Specs::default(),
+            conditions: RecentConditions::default(),
             uids: 0,
             compaction: Compaction::default(),
             timers: BinaryHeap::new(),

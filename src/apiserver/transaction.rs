@@ -285,7 +285,7 @@ impl ApiServer {
                 let cause = current.because();
                 return self.finish(number, cause, Body::Object(current), out);
             }
-            Ok(Outcome::Put(new)) => (new, false),
+            Ok(Outcome::Put(new)) => (self.conditions.share(now, new), false),
             Ok(Outcome::Delete(last)) => (last, true),
         };
         let key = write.key.path().clone();

@@ -59,7 +59,7 @@ pub struct Correlator {
 struct Similar {
     last: Option<Time>,
     /// The hashes of their messages, the oldest first.
-    messages: Vec<u64>,
+    messages: smallvec::SmallVec<[u64; 2]>,
 }
 
 /// The Event object that counts equal or combined events.

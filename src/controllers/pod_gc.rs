@@ -218,8 +218,12 @@ impl Controller for PodGarbageCollector {
             }
             return;
         }
-        for (version, present) in [(&change.old, false), (&change.new, true)] {
-            if let Some(pod) = version.as_ref().and_then(|stored| stored.object.as_pod()) {
+        let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().and_then(|it| it.object.as_pod()));
+        if old.zip(new).is_some_and(|(old, new)| old.is_active() && new.is_active() && old.node == new.node) {
+            return;
+        }
+        for (version, present) in [(old, false), (new, true)] {
+            if let Some(pod) = version {
                 self.count(&change.key, pod, present);
             }
         }

@@ -112,6 +112,8 @@ impl EventObjects {
             self.series.entry(reporter).or_insert_with(|| SeriesCounter::new(now)).report(now, first, &event)
         };
         let Some(EventWrite { id, at, last, count, message }) = write else { return };
+        // Messages about containers are the same for all pods of a workload.
+        let message = if event.about.field_path.is_empty() { message } else { self.shared(message) };
         let version = EventVersion { at, last, count, message };
         let place = match self.objects.last() {
             Some(last) if last.first >= id => self.objects.binary_search_by_key(&id, |object| object.first),

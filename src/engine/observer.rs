@@ -241,10 +241,10 @@ impl Observer {
             if let Some((before, now)) = restarts(old).zip(restarts(new)).filter(|(before, now)| now > before) {
                 *self.restarts.entry(workload.as_ref().unwrap_or(key).clone()).or_default() += now - before;
             }
-            for (version, sign) in [(old, -1), (new, 1)] {
-                if let Some(pod) = version.and_then(|stored| stored.object.as_pod()) {
-                    self.count(pod, sign);
-                }
+            let [was, is] = [old, new].map(|version| version.and_then(|stored| stored.object.as_pod()));
+            if !was.zip(is).is_some_and(|(was, is)| was.occupies_the_same_as(is)) {
+                was.into_iter().for_each(|pod| self.count(pod, -1));
+                is.into_iter().for_each(|pod| self.count(pod, 1));
             }
             let counted = |version: Option<&Stored>| {
                 let pod = version.and_then(|stored| stored.object.as_pod()).filter(|pod| pod.is_active());

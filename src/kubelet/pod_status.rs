@@ -7,6 +7,8 @@ use crate::objects::pod::RestartPolicy;
 use crate::objects::{Condition, Conditions, ContainerState, ContainerStatus, Phase, PodStatus};
 use crate::wire::container::Exit;
 
+const ID_SCHEME: &str = "containerd://";
+
 /// The part of a container's state that the pod's phase depends on.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct ContainerSummary {
@@ -206,7 +208,7 @@ impl PodWorker {
             _ => record.attempt,
         };
         let made = running || record.exit.is_some() || record.last.is_some();
-        let id = || Name::from(format!("containerd://{}-{index}-{shown_attempt}", self.uid()));
+        let id = || self.container_id(index, shown_attempt);
         ContainerStatus {
             name: container.name.clone(),
             state,
@@ -219,6 +221,17 @@ impl PodWorker {
             container_id: if made { id() } else { Name::default() },
             ..ContainerStatus::default()
         }
+    }
+
+    /// The id of an attempt of a container. It shares its text with the reported status.
+    fn container_id(&self, index: u16, attempt: u32) -> Name {
+        let is_it = |id: &&Name| {
+            let numbers =
+                || id.strip_prefix(ID_SCHEME)?.strip_prefix(self.uid().as_str())?.strip_prefix('-')?.split_once('-');
+            numbers().is_some_and(|(first, second)| first.parse() == Ok(index) && second.parse() == Ok(attempt))
+        };
+        let mut reported = self.pod().status.container_statuses.iter().map(|status| &status.container_id);
+        reported.find(is_it).cloned().unwrap_or_else(|| format!("{ID_SCHEME}{}-{index}-{attempt}", self.uid()).into())
     }
 
     /// The fields `state` and `lastState` of a container status.

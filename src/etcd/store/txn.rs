@@ -237,7 +237,7 @@ fn holds(compare: &Compare, live: Option<(&Version, LeaseId)>) -> bool {
 /// a key twice, too many operations, and puts with contradictory options.
 pub fn validate(txn: &Txn) -> Result<(), EtcdError> {
     if let (true, [Op::Put { value, lease, options, .. }], true) =
-        (txn.compares.len() < 2, &*txn.then, txn.otherwise.is_empty())
+        (txn.compares.len() < 2, &*txn.then, matches!(txn.otherwise[..], [] | [Op::Range(_)]))
     {
         return check_put(value, *lease, *options);
     }

@@ -246,6 +246,13 @@ impl Pod {
         unscheduled.into_iter().flat_map(|condition| [&*condition.reason, &*condition.message]).chain(of_containers)
     }
 
+    /// Whether another version has the same node and spec, and both or neither have ended.
+    pub fn occupies_the_same_as(&self, other: &Pod) -> bool {
+        self.node == other.node
+            && self.spec == other.spec
+            && self.status.phase.is_terminal() == other.status.phase.is_terminal()
+    }
+
     /// The claims that the pod's volumes use, in order. The claim of an ephemeral volume has the
     /// name `POD-VOLUME` (component-helpers `storage/ephemeral`).
     pub fn claims(&self) -> impl Iterator<Item = UsedClaim<'_>> {
