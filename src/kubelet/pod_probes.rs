@@ -52,6 +52,8 @@ impl PodWorker {
                 without_port.extend(probe.unknown_port(container).map(|port| (kind, port.to_owned())));
             }
         }
+        // The list stays for the life of the container.
+        probes.shrink_to_fit();
         // This explains the pod's state, but causes nothing.
         let cause = self.cause;
         for (kind, port) in without_port {

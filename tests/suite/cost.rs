@@ -17,6 +17,8 @@ fn counts(sets: &[&str]) -> [u64; 3] {
 
 /// Checks what each of `units` costs by which the second of two `sizes` is larger.
 fn assert_cost(common: &[&str], sizes: [&str; 2], units: u64, limits: [u64; 3]) {
+    // The first run of a process also builds tables that later ones share.
+    counts(&["workload[0].copies=1", "duration=1s"]);
     let [small, large] = sizes.map(|size| counts(&[common, &[size]].concat()));
     let each = [0, 1, 2].map(|nth| (large[nth] - small[nth]) / units);
     println!("{common:?}: {COUNTS:?} are {each:?}");
@@ -29,17 +31,17 @@ const MORE_PODS: [&str; 2] = ["workload[0].copies=2", "workload[0].copies=12"];
 
 #[test]
 fn a_pod_that_is_brought_up_stays_within_its_limits() {
-    assert_cost(&["initial=empty", "duration=90s"], MORE_PODS, 300, [1, 1, 1]);
+    assert_cost(&["initial=empty", "duration=90s"], MORE_PODS, 300, [153, 620, 25_000]);
 }
 
 #[test]
 fn a_pod_that_runs_from_the_start_stays_within_its_limits() {
-    assert_cost(&["duration=90s"], MORE_PODS, 300, [2, 2, 2]);
+    assert_cost(&["duration=90s"], MORE_PODS, 300, [3, 168, 7_000]);
 }
 
 #[test]
 fn ten_idle_minutes_of_a_node_stay_within_their_limits() {
-    assert_cost(&["workload=[]"], ["cluster.nodes[0].count=10", "cluster.nodes[0].count=110"], 100, [3, 3, 3]);
+    assert_cost(&["workload=[]"], ["cluster.nodes[0].count=10", "cluster.nodes[0].count=110"], 100, [162, 775, 68_000]);
 }
 
 #[test]

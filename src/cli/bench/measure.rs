@@ -6,7 +6,7 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-/// Runs `sim bench` with these arguments and this standard input, and reads the JSON that it prints.
+/// Runs `sim bench` with these arguments and standard input, and reads the JSON that it prints.
 pub fn in_child<T: serde::de::DeserializeOwned>(arguments: &[String], input: &[u8]) -> Result<T, String> {
     let run = || {
         let mut command = Command::new(std::env::current_exe()?);

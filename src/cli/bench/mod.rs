@@ -55,8 +55,8 @@ pub struct Bench {
     /// With --suite: play every renewal of a Lease, as `sim run --exact` does.
     #[arg(long, requires = "suite")]
     exact: bool,
-    /// Run with ten times as much of each size, and print the exponent by which the counts of events
-    /// and messages grow. Exits with status 1 if one is above 1.1. Default: all sizes.
+    /// Run with ten times as much of each size, and print the exponent by which the counts of
+    /// events and messages grow. Exits with status 1 if one is above 1.1. Default: all sizes.
     #[arg(long, value_name = "SIZE", num_args = 0.., value_delimiter = ',')]
     #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "quick", "shrink", "exact"])]
     growth: Option<Vec<growth::Size>>,

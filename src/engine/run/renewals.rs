@@ -1,7 +1,7 @@
 //! Counts renewals of node Leases instead of playing them, where both have the same effect.
 //!
 //! A renewal takes no time behind the API server. If the control plane is idle when it arrives, its
-//! twenty events all happen at that instant, and their effect is known: `engine/cluster/renewals.rs`
+//! twenty events happen at that instant, and their effect is known: `engine/cluster/renewals.rs`
 //! applies it directly. If the control plane is busy, the renewal queues behind other messages, so
 //! it is played from the API server on. Both ways between kubelet and API server always take their
 //! drawn time.
