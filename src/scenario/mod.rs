@@ -43,9 +43,9 @@ mod lower;
 #[doc(hidden)]
 pub mod manifest_files;
 #[doc(hidden)]
-pub mod plain;
-#[doc(hidden)]
 pub mod node_selection;
+#[doc(hidden)]
+pub mod plain;
 mod settings;
 mod shipped;
 #[doc(hidden)]

@@ -121,6 +121,12 @@ fn renewals_between_other_writes_give_the_same_record() {
 }
 
 #[test]
+fn nodes_that_are_replaced_give_the_same_record() {
+    let step = r#"steps=[{"at":"10s","replaceNodes":{"selector":"pool=general","surge":1,"provisioningDelay":"5s"}}]"#;
+    assert!(counted(plan_of("tests/whatif/small.yaml", &[step, "duration=4m"])) > 30);
+}
+
+#[test]
 fn a_run_is_repeated_if_the_control_plane_fails_without_a_planned_fault() {
     let plan = crowded(&[r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#]);
     let mut starts = 0;
