@@ -18,6 +18,7 @@ mod import;
 mod instant;
 mod list;
 mod memory;
+mod merge;
 mod minimize;
 mod new;
 mod oracle;
@@ -112,6 +113,7 @@ enum Verb {
     Import(import::Import),
     Whatif(whatif::Whatif),
     Sweep(sweep::Sweep),
+    Merge(merge::Merge),
     Minimize(minimize::Minimize),
     Regress(regress::Regress),
     Compare(compare::Compare),
@@ -163,6 +165,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
         Verb::Import(verb) => verb.run(),
         Verb::Whatif(verb) => verb.run(&matches, &words),
         Verb::Sweep(verb) => verb.run(),
+        Verb::Merge(verb) => verb.run(),
         Verb::Minimize(verb) => verb.run(),
         Verb::Regress(verb) => verb.run(),
         Verb::Compare(verb) => verb.run(),
@@ -223,11 +226,14 @@ fn saved(written: Result<Option<crate::scenario::InputError>, crate::report::Rep
     match written {
         Ok(None) => Ok(()),
         Ok(Some(error)) => Err(print_errors(&[error])),
-        Err(error) => {
-            eprintln!("error: {error}");
-            Err(Outcome::Lacking)
-        }
+        Err(error) => Err(lacking(error)),
     }
+}
+
+/// Prints an error of the environment.
+fn lacking(error: impl std::fmt::Display) -> Outcome {
+    eprintln!("error: {error}");
+    Outcome::Lacking
 }
 
 /// Prints all errors of an input to standard error.

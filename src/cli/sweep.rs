@@ -8,11 +8,12 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use super::memory;
 use super::run::mebibytes;
-use super::{Outcome, print_errors, print_out, saved};
+use super::{Outcome, lacking, print_errors, print_out, saved};
 use crate::base::digest::Digester;
 use crate::report::folder::Reserved;
+use crate::sweep::shard::{self, Shard};
 use crate::sweep::slide::{self, Wanted};
-use crate::sweep::{self, Finished, Summary, SweepError};
+use crate::sweep::{self, Finished, Results, Summary, SweepError};
 
 /// Simulate a scenario with many seeds, on all cores.
 ///
@@ -49,16 +50,27 @@ pub struct Sweep {
     /// The folder to write to. Default: output/NAME-sweep.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// Which invariants to check during the runs. `full` takes longer: it also checks etcd after
+    /// every step of a member, and compares the caches of all components with etcd.
+    #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
+    check: String,
+    /// Play only part I of N, in a folder of its own below --out; `sim merge` joins the parts. I is
+    /// 0 to N-1, or 1 to N.
+    #[arg(long, value_name = "I/N", value_parser = Shard::parse, conflicts_with_all = ["json", "figure"])]
+    shard: Option<Shard>,
+    #[command(flatten)]
+    reporting: Reporting,
+}
+
+/// What is written and printed about a complete sweep.
+#[derive(Args)]
+pub struct Reporting {
     /// Print the contents of summary.json instead of the summary.
     #[arg(long)]
     json: bool,
     /// Print only the commands for failing seeds and the digest, and no progress bar.
     #[arg(long, short)]
     quiet: bool,
-    /// Which invariants to check during the runs. `full` takes longer: it also checks etcd after
-    /// every step of a member, and compares the caches of all components with etcd.
-    #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
-    check: String,
     /// Also write figure.png: this one figure in a large panel, for a slide. One of detected,
     /// evicted, evictedLast, replaced, readyAgain, unavailable, down and failedRequests, or a name
     /// from sweep.csv such as fault1.default/web.ready_again_after.
@@ -69,78 +81,26 @@ pub struct Sweep {
     no_plots: bool,
 }
 
-impl Sweep {
-    pub fn run(self) -> Outcome {
-        let figure = match self.figure.as_deref().map(Wanted::parse).transpose() {
-            Ok(figure) => figure,
-            Err(error) => return print_errors(&[error]),
-        };
-        let plan = match sweep::Sweep::new(&self.scenario, &self.seeds, &self.vary, &self.set) {
-            Ok(plan) => sweep::Sweep { check_full: self.check == "full", ..plan },
-            Err(errors) => return print_errors(&errors),
-        };
-        if !self.quiet {
-            for warning in &plan.warnings {
-                eprintln!("warning: {warning}");
-            }
-        }
-        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        let jobs = self.jobs.map_or_else(cores, usize::from).min(plan.len());
-        let each = plan.variations.iter().map(|variation| variation.memory).max().unwrap_or(0);
-        let needed = each.saturating_mul(jobs as u64);
-        if let Some(available) = memory::available().filter(|available| needed > *available) {
-            let (needed, available) = (mebibytes(needed), mebibytes(available));
-            eprintln!(
-                "error: {jobs} runs at once need about {needed}, and {available} are available (run fewer with --jobs)"
-            );
-            return Outcome::Lacking;
-        }
-        let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-sweep", plan.name)));
-        let reserved = match Reserved::new(&folder) {
-            Ok(reserved) => reserved,
-            Err(error) => {
-                eprintln!("error: {error}");
-                return Outcome::Lacking;
-            }
-        };
-        let build = build(&self.check);
-        if let Ok(count @ 1..) = sweep::resume::of_other_builds(&folder, &build) {
-            let file = folder.join(sweep::resume::FILE);
-            eprintln!(
-                "warning: {}: {count} finished runs are from another build of sim and are not reused, since its model \
-                 may differ. To continue that sweep, use the other build; otherwise delete this file",
-                file.display()
-            );
-        }
-        let bar = self.bar(plan.len());
-        let mut watch = |finished: Finished| {
-            if let Some(bar) = &bar {
-                show(bar, finished);
-            }
-            true
-        };
-        let played = sweep::run(&plan, &folder, jobs, &build, &mut watch);
-        if let Some(bar) = bar {
-            bar.finish_and_clear();
-        }
-        let results = match played {
-            Ok(results) => results,
-            Err(SweepError::Input(errors)) => return print_errors(&errors),
-            Err(error) => {
-                eprintln!("error: {error}");
-                return Outcome::Lacking;
-            }
-        };
-        let summary = Summary::new(&results);
-        let drawn = figure.map(|figure| slide::of_sweep(&figure, &results, &summary));
-        let written = sweep::write_all(&results, &summary, &folder, !self.no_plots)
-            .and_then(|()| slide::write(drawn, &folder))
+impl Reporting {
+    pub fn figure(&self) -> Result<Option<Wanted>, Outcome> {
+        self.figure.as_deref().map(Wanted::parse).transpose().map_err(|error| print_errors(&[error]))
+    }
+
+    pub fn write(
+        &self,
+        results: &Results,
+        figure: Option<Wanted>,
+        folder: &Path,
+        reserved: Reserved,
+    ) -> Result<Outcome, Outcome> {
+        let summary = Summary::new(results);
+        let drawn = figure.map(|figure| slide::of_sweep(&figure, results, &summary));
+        let written = sweep::write_all(results, &summary, folder, !self.no_plots)
+            .and_then(|()| slide::write(drawn, folder))
             .and_then(|wrong| reserved.complete().map(|()| wrong));
-        if let Err(outcome) = saved(written) {
-            return outcome;
-        }
-        self.tell(&summary, &folder);
-        if summary.failing.is_empty() { Outcome::Held } else { Outcome::Failed }
+        saved(written)?;
+        self.tell(&summary, folder);
+        Ok(if summary.failing.is_empty() { Outcome::Held } else { Outcome::Failed })
     }
 
     fn tell(&self, summary: &Summary, folder: &Path) {
@@ -157,10 +117,83 @@ impl Sweep {
             print_out(&text);
         }
     }
+}
+
+impl Sweep {
+    pub fn run(self) -> Outcome {
+        self.sweep().unwrap_or_else(|outcome| outcome)
+    }
+
+    fn sweep(&self) -> Result<Outcome, Outcome> {
+        let figure = self.reporting.figure()?;
+        let plan = sweep::Sweep::new(&self.scenario, &self.seeds, &self.vary, &self.set);
+        let plan = sweep::Sweep { check_full: self.check == "full", ..plan.map_err(|errors| print_errors(&errors))? };
+        let shard = self.shard.unwrap_or(Shard::WHOLE);
+        let runs = shard.runs(plan.len()).len();
+        if !self.reporting.quiet {
+            for warning in &plan.warnings {
+                eprintln!("warning: {warning}");
+            }
+        }
+        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+        let jobs = self.jobs.map_or_else(cores, usize::from).min(runs);
+        let each = plan.variations.iter().map(|variation| variation.memory).max().unwrap_or(0);
+        let needed = each.saturating_mul(jobs as u64);
+        if let Some(available) = memory::available().filter(|available| needed > *available) {
+            let (needed, available) = (mebibytes(needed), mebibytes(available));
+            eprintln!(
+                "error: {jobs} runs at once need about {needed}, and {available} are available (run fewer with --jobs)"
+            );
+            return Err(Outcome::Lacking);
+        }
+        let mut folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-sweep", plan.name)));
+        folder.extend(self.shard.map(Shard::folder));
+        let reserved = Reserved::new(&folder).map_err(lacking)?;
+        let build = build(&self.check);
+        if let Ok(count @ 1..) = sweep::resume::of_other_builds(&folder, &build) {
+            let file = folder.join(sweep::resume::FILE);
+            eprintln!(
+                "warning: {}: {count} finished runs are from another build of sim and are not reused, since its model \
+                 may differ. To continue that sweep, use the other build; otherwise delete this file",
+                file.display()
+            );
+        }
+        if self.shard.is_some() {
+            shard::save(&folder, shard, &build, &plan, None).map_err(lacking)?;
+        }
+        let bar = self.bar(runs);
+        let mut watch = |finished: Finished| {
+            if let Some(bar) = &bar {
+                show(bar, finished);
+            }
+            true
+        };
+        let played = sweep::run_shard(&plan, shard, &folder, jobs, &build, &mut watch);
+        if let Some(bar) = bar {
+            bar.finish_and_clear();
+        }
+        let outcomes = played.map_err(|error| match error {
+            SweepError::Input(errors) => print_errors(&errors),
+            SweepError::Write(_) | SweepError::Threads(_) | SweepError::Stopped => lacking(error),
+        })?;
+        if self.shard.is_none() {
+            return self.reporting.write(&Results { sweep: &plan, build, outcomes }, figure, &folder, reserved);
+        }
+        let failed = outcomes.iter().filter(|outcome| !outcome.held()).count();
+        shard::save(&folder, shard, &build, &plan, Some(outcomes))
+            .and_then(|()| sweep::resume::finish(&folder, &plan, &build))
+            .and_then(|()| reserved.complete())
+            .map_err(lacking)?;
+        let (all, folder) = (plan.len(), folder.display());
+        print_out(&format!(
+            "shard {shard}: {runs} of {all} runs, {failed} failed; results for sim merge in {folder}\n"
+        ));
+        Ok(if failed == 0 { Outcome::Held } else { Outcome::Failed })
+    }
 
     /// The progress bar; `None` unless standard error is a terminal.
     fn bar(&self, runs: usize) -> Option<ProgressBar> {
-        if self.quiet || self.json || !std::io::stderr().is_terminal() {
+        if self.reporting.quiet || self.reporting.json || !std::io::stderr().is_terminal() {
             return None;
         }
         let bar = ProgressBar::new(runs as u64);

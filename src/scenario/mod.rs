@@ -70,7 +70,7 @@ pub use shipped::{Shipped, shipped};
 pub use validator::path_of;
 
 /// The text of a scenario, and where it comes from.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Source {
     /// The name in error messages: the path as given, or `NAME.json` for a shipped scenario.
     pub file: String,

@@ -10,7 +10,7 @@
 //! failed requests.
 //! If the simulator panics, that is an outcome too, and a failed one.
 //!
-//! Not supported: a sweep on several machines, and two sweeps in one folder at the same time.
+//! A [`shard`] is the part of a sweep that one machine plays.
 
 pub mod figure;
 pub mod outcome;
@@ -18,6 +18,7 @@ pub mod picture;
 pub mod plan;
 pub mod resume;
 mod runner;
+pub mod shard;
 pub mod slide;
 pub mod statistics;
 pub mod study;
@@ -29,7 +30,7 @@ use std::path::Path;
 
 pub use outcome::Outcome;
 pub use plan::{Sweep, Variation};
-pub use runner::{Finished, STACK, SweepError, play, play_with, run};
+pub use runner::{Finished, STACK, SweepError, play, play_with, run, run_shard};
 pub use summary::Summary;
 
 use crate::report::ReportError;

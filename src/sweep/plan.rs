@@ -1,5 +1,7 @@
 //! The runs of a sweep, from the arguments of the command line.
 
+use serde::{Deserialize, Serialize};
+
 use crate::base::Digest;
 use crate::base::digest::Digester;
 use crate::engine::plan::Plan;
@@ -10,7 +12,7 @@ use crate::scenario::{self, Source, Warning};
 const MAX_RUNS: u128 = 1_000_000;
 
 /// A range of seeds.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Seeds {
     pub first: u64,
     pub count: u64,
@@ -51,7 +53,7 @@ impl Seeds {
 }
 
 /// A field of the scenario and its values.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Vary {
     pub path: String,
     pub values: Vec<String>,
@@ -104,7 +106,7 @@ fn split(text: &str) -> Vec<String> {
 }
 
 /// The scenario with one value for each varied field.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Variation {
     /// In the order of [`Sweep::vary`].
     pub values: Vec<String>,
@@ -113,6 +115,7 @@ pub struct Variation {
     /// A digest of the scenario with all settings applied, and of the plan made from it.
     pub content: Digest,
     /// The scenario with all settings applied, except the seed.
+    #[serde(skip)]
     source: Source,
     /// The memory that one run needs, in bytes.
     pub memory: u64,
@@ -126,7 +129,7 @@ impl Variation {
 }
 
 /// All runs of a sweep: every variation with every seed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Sweep {
     /// The name or file that the user gave.
     pub scenario: String,
@@ -136,6 +139,7 @@ pub struct Sweep {
     pub vary: Vec<Vary>,
     /// In the order of the values. The last varied field changes first.
     pub variations: Vec<Variation>,
+    #[serde(skip)]
     pub warnings: Vec<Warning>,
     /// Also run the expensive checks.
     pub check_full: bool,
@@ -179,6 +183,20 @@ impl Sweep {
             warnings: loaded.warnings,
             check_full: false,
         })
+    }
+
+    /// What two sweeps with the same runs have in common.
+    pub(super) fn identity(&self) -> (u64, u64, Vec<Digest>) {
+        (self.seeds.first, self.seeds.count, self.variations.iter().map(|variation| variation.content).collect())
+    }
+
+    /// Whether a sweep from a file is one that [`Sweep::new`] can return.
+    pub(super) fn is_valid(&self) -> bool {
+        let combinations = self.vary.iter().fold(1, |all, vary| vary.values.len().saturating_mul(all));
+        (1..=MAX_RUNS).contains(&(u128::from(self.seeds.count) * combinations as u128))
+            && self.seeds.first.checked_add(self.seeds.count - 1).is_some()
+            && self.variations.len() == combinations
+            && self.variations.iter().all(|variation| variation.values.len() == self.vary.len())
     }
 
     /// The number of runs.

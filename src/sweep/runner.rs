@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use super::resume::Resume;
+use super::shard::Shard;
 use super::{Outcome, Results, Sweep};
 use crate::engine::Options;
 use crate::engine::plan::Plan;
@@ -77,6 +78,19 @@ pub fn run<'s>(
     build: &str,
     watch: &mut (dyn FnMut(Finished) -> bool + Send),
 ) -> Result<Results<'s>, SweepError> {
+    let outcomes = run_shard(sweep, Shard::WHOLE, dir, jobs, build, watch)?;
+    Ok(Results { sweep, build: build.to_owned(), outcomes })
+}
+
+/// As [`run`], for the runs of one shard. Returns their outcomes in order.
+pub fn run_shard(
+    sweep: &Sweep,
+    shard: Shard,
+    dir: &Path,
+    jobs: usize,
+    build: &str,
+    watch: &mut (dyn FnMut(Finished) -> bool + Send),
+) -> Result<Vec<Outcome>, SweepError> {
     files::make_folder(dir).map_err(SweepError::Write)?;
     let (resume, done) = Resume::open(dir, sweep, build).map_err(SweepError::Write)?;
     let finished = Finished {
@@ -88,7 +102,7 @@ pub fn run<'s>(
     for (number, outcome) in done {
         outcomes[number] = Some(outcome);
     }
-    let open: Vec<usize> = (0..outcomes.len()).filter(|&number| outcomes[number].is_none()).collect();
+    let open: Vec<usize> = shard.runs(sweep.len()).filter(|&number| outcomes[number].is_none()).collect();
     let threads = jobs.min(open.len()).max(1);
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).stack_size(STACK).build();
     let pool = pool.map_err(|error| SweepError::Threads(error.to_string()))?;
@@ -107,11 +121,11 @@ pub fn run<'s>(
             }
         }
     });
-    let shared = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
-    match (shared.error, shared.outcomes.into_iter().collect::<Option<Vec<Outcome>>>()) {
+    let mut shared = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+    match (shared.error, shard.runs(sweep.len()).map(|number| shared.outcomes[number].take()).collect()) {
         (Some(error), _) => Err(error),
         (None, None) => Err(SweepError::Stopped),
-        (None, Some(outcomes)) => Ok(Results { sweep, build: build.to_owned(), outcomes }),
+        (None, Some(outcomes)) => Ok(outcomes),
     }
 }
 

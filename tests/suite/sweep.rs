@@ -193,3 +193,51 @@ fn an_output_folder_that_cannot_be_created_is_an_error() {
         sim(&["sweep", "node-failure", "--seeds", "0..1", "--set", "faults=[]", "--out", "taken"], folder.path());
     assert_ne!(output.status.code(), Some(0));
 }
+
+#[test]
+fn shards_merge_to_the_files_of_one_sweep_and_bad_ones_are_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let sweep = |more: &[&str]| {
+        let mut arguments = vec!["sweep", "node-failure", "--seeds=3..5", "--vary=faults[0].at=40s,50s"];
+        arguments.extend(SHORT.iter().flat_map(|set| ["--set", set]));
+        let output = sim(&[&arguments, more].concat(), folder);
+        assert!(output.status.success(), "{}", text(&output.stderr));
+    };
+    let refused = |words: &str| {
+        let output = sim(&["merge", "parts"], folder);
+        assert!(output.status.code() == Some(2) && text(&output.stderr).contains(words), "{}", text(&output.stderr));
+        assert!(!folder.join("parts/sweep.csv").exists());
+    };
+    refused("has no shards");
+    sweep(&["--shard=3/3", "--out=parts"]);
+    sweep(&["--shard=2/3", "--out=parts"]);
+    refused("lacks 1 of 3 shards: 1/3");
+    sweep(&["--shard=1/3", "--out=parts", "--set=workloadAt=21s"]);
+    refused("shard 1/3 has another scenario");
+    sweep(&["--shard=1/3", "--out=parts"]);
+    let file = folder.join("parts/shard-1-of-3/shard.json");
+    let good = fs::read_to_string(&file).unwrap();
+    for (bad, words) in [
+        (good.replace("\"build\":\"", "\"build\":\"1"), "shard 1/3 is from another build"),
+        (format!("{}}}", good.split_once(",\"outcomes\"").unwrap().0), "shard 1/3 has failed or is still running"),
+        (good.replace("\"count\":2", "\"count\":0"), "shard 1/3 is damaged"),
+        (good[..100].to_owned(), "is not a shard"),
+    ] {
+        fs::write(&file, bad).unwrap();
+        refused(words);
+    }
+    fs::write(&file, good).unwrap();
+    assert!(sim(&["merge", "parts"], folder).status.success());
+    sweep(&["--out=whole"]);
+    for name in FILES {
+        let read = |out: &str| fs::read(folder.join(out).join(name)).unwrap();
+        assert!(read("parts") == read("whole"), "{name}");
+    }
+}
+
+#[test]
+fn the_job_for_shards_completes_on_a_simulated_cluster() {
+    let output = sim(&["run", "deploy/sweep-job.yaml", "--no-output"], Path::new("."));
+    assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
+}

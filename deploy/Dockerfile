@@ -1,0 +1,10 @@
+# An image with `sim`. At the top of the repository: docker build -f deploy/Dockerfile -t clustersim .
+FROM rust:1.95-bookworm AS build
+WORKDIR /source
+COPY . .
+RUN cargo build --locked --release
+
+FROM debian:bookworm-slim
+COPY --from=build /source/target/release/sim /usr/local/bin/sim
+USER 65532:65532
+ENTRYPOINT ["sim"]
