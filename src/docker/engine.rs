@@ -183,7 +183,7 @@ impl Engine {
             containers: Vec::new(),
             requests: BTreeMap::new(),
             execs: BTreeMap::new(),
-            timing: Timing::new(plan.seed, plan.measured.clone()),
+            timing: Timing::new(plan.seed, plan.measured.clone(), plan.calibration.clone()),
             power: Power::On,
             starts_again: false,
             seed: plan.seed,

@@ -36,7 +36,7 @@ use super::program::Behaviour;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Image};
 use super::state::{ContainerState, EngineEvent};
-use super::timing::{Measured, Phase};
+use super::timing::{Calibration, Measured, Phase};
 use super::up::Up;
 use crate::base::random::Seed;
 use crate::base::{Duration, Name, Time};
@@ -57,6 +57,8 @@ pub struct HostPlan {
     pub behaviours: BTreeMap<Name, Behaviour>,
     /// Measured durations, for repeating a real run. Usually empty.
     pub measured: Measured,
+    /// The latencies of a user's host, instead of the recorded ones.
+    pub calibration: Option<Calibration>,
     /// The end of the run.
     pub until: Time,
 }
@@ -72,6 +74,7 @@ impl Default for HostPlan {
             images: BTreeMap::new(),
             behaviours: BTreeMap::new(),
             measured: Measured::new(),
+            calibration: None,
             until: Time::from_secs(60),
         }
     }

@@ -58,24 +58,54 @@ const STARTS: [(u64, u64); 4] = [(1, 1000), (2, 1190), (4, 1980), (8, 3520)];
 /// Measured durations that replace the draws, in the order of their use. For repeating a real run.
 pub type Measured = BTreeMap<(Name, Phase), VecDeque<Duration>>;
 
+/// Latencies of whole operations on a user's host, from `sim calibrate`. No list is empty.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Calibration {
+    pub create: Vec<Duration>,
+    pub start: Vec<Duration>,
+    pub stop: Vec<Duration>,
+    pub remove: Vec<Duration>,
+    /// The number of starts in progress, from 1 on, and their time in thousandths of one alone.
+    pub starts: Vec<(u64, u64)>,
+}
+
+impl Calibration {
+    /// Draws a phase: its usual share of a measured operation. `None` if nothing measures it.
+    fn draw(&self, phase: Phase, stream: &mut Stream) -> Option<Duration> {
+        let (samples, parts): (_, &[Phase]) = match phase {
+            Phase::Create => (&self.create, &[Phase::Create]),
+            Phase::Connect | Phase::SetUp => (&self.start, &[Phase::Connect, Phase::SetUp]),
+            Phase::Signal | Phase::Exit | Phase::Release => {
+                (&self.stop, &[Phase::Signal, Phase::Exit, Phase::Release, Phase::Release])
+            }
+            Phase::Remove => (&self.remove, &[Phase::Remove]),
+            Phase::Client | Phase::Pause | Phase::Exec | Phase::ExecExit => return None,
+        };
+        let whole = parts.iter().map(|part| part.median().nanos()).sum();
+        Some(samples[stream.index(samples.len())].scale(phase.median().nanos(), whole))
+    }
+}
+
 #[derive(Debug)]
 pub struct Timing {
+    calibration: Option<Calibration>,
     seed: Seed,
     streams: BTreeMap<Name, Stream>,
     measured: Measured,
 }
 
 impl Timing {
-    pub fn new(seed: Seed, measured: Measured) -> Timing {
-        Timing { seed, streams: BTreeMap::new(), measured }
+    pub fn new(seed: Seed, measured: Measured, calibration: Option<Calibration>) -> Timing {
+        Timing { calibration, seed, streams: BTreeMap::new(), measured }
     }
 
-    /// Draws the length of a phase: the median less 5 %, plus up to 25 %.
+    /// Draws the length of a phase. Without a calibration: the median less 5 %, plus up to 25 %.
     pub fn draw(&mut self, container: &Name, phase: Phase) -> Duration {
         let measured = self.measured.get_mut(&(container.clone(), phase)).and_then(VecDeque::pop_front);
         let stream = self.streams.entry(container.clone());
         let stream = stream.or_insert_with(|| self.seed.stream(&format!("docker/timing/{container}")));
-        let drawn = stream.jitter(phase.median().scale(95, 100), 250);
+        let calibrated = self.calibration.as_ref().and_then(|it| it.draw(phase, stream));
+        let drawn = calibrated.unwrap_or_else(|| stream.jitter(phase.median().scale(95, 100), 250));
         measured.unwrap_or(drawn)
     }
 
@@ -90,10 +120,11 @@ impl Timing {
     pub fn draw_set_up(&mut self, container: &Name, starts: u64) -> Duration {
         let is_measured = self.measured.get(&(container.clone(), Phase::SetUp)).is_some_and(|left| !left.is_empty());
         let alone = self.draw(container, Phase::SetUp);
-        let at = STARTS.partition_point(|(count, _)| *count <= starts).max(1) - 1;
-        let (count, slowdown) = STARTS[at];
-        let slowdown = match STARTS.get(at + 1) {
-            Some((next, slower)) => slowdown + (slower - slowdown) * (starts - count) / (next - count),
+        let levels = self.calibration.as_ref().map_or(&STARTS[..], |it| &it.starts);
+        let at = levels.partition_point(|(count, _)| *count <= starts).max(1) - 1;
+        let (count, slowdown) = levels[at];
+        let slowdown = match levels.get(at + 1) {
+            Some((next, slower)) => slowdown + slower.saturating_sub(slowdown) * (starts - count) / (next - count),
             None => slowdown * starts / count,
         };
         if is_measured { alone } else { alone.scale(slowdown, 1000) }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::{Plan, Starts};
 use crate::base::Duration;
+use crate::docker::timing::Calibration;
 use crate::models::distribution::Distribution;
 use crate::models::shared_daemon::{Sharing, Verb};
 
@@ -87,7 +88,25 @@ fn middle(samples: &[u64]) -> u64 {
     samples.get(samples.len() / 2).copied().unwrap_or_default()
 }
 
+/// For each level: the number of operations at once, and their time in thousandths of one alone.
+fn slowdowns(levels: &Levels) -> Vec<(u64, u64)> {
+    let first = levels.first().map_or(1, |level| middle(&level.nanos)).max(1);
+    levels.iter().map(|level| (level.at_once, middle(&level.nanos) * 1000 / first)).collect()
+}
+
 impl Profile {
+    /// The latencies for a Docker host. `None` if another container runtime was measured.
+    pub fn of_docker(&self) -> Option<Calibration> {
+        let alone = |levels: &Levels| levels[0].nanos.iter().copied().map(Duration::from_nanos).collect();
+        (self.runtime == "docker").then(|| Calibration {
+            create: alone(&self.create),
+            start: alone(&self.start),
+            stop: alone(&self.stop),
+            remove: alone(&self.remove),
+            starts: slowdowns(&self.start),
+        })
+    }
+
     /// All operations of the container runtime by name, in the order of reports.
     pub fn verbs(&self) -> [(&'static str, &Levels); 8] {
         [
@@ -185,9 +204,7 @@ impl Profile {
                 Verb::Stop => &self.stop_sandbox,
                 Verb::Remove => &self.remove,
             };
-            let first = levels.first().map_or(1, |level| middle(&level.nanos)).max(1);
-            sharing.0[verb as usize] =
-                levels.iter().map(|level| (level.at_once, middle(&level.nanos) * 1000 / first)).collect();
+            sharing.0[verb as usize] = slowdowns(levels);
         }
         runtime.sharing = Some(Arc::new(sharing));
         plan.starts = Starts { within: Starts::APART, again: of(&self.process_start) };

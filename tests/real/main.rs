@@ -1,5 +1,7 @@
 //! Runs in real time: the components as processes on this machine, connected over loopback.
 
+mod builds;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};

@@ -88,3 +88,26 @@ fn a_compose_file_starts_its_services_and_implies_that_they_run() {
         "{errors:?}"
     );
 }
+
+#[test]
+fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
+    use clustersim::engine::profile::{FORMAT, Profile};
+    use serde_json::json;
+
+    let mut profile = json!(Profile { format: FORMAT, runtime: "docker".to_owned(), ..Profile::default() });
+    for verb in ["sandbox", "create", "start", "stop", "kill", "remove", "stop_sandbox", "probe"] {
+        profile[verb] = json!([{ "at_once": 1, "nanos": [if verb == "start" { 7_000_000_000u64 } else { 1000 }] }]);
+    }
+    for other in ["fsync", "hop", "process_start", "jitter"] {
+        profile[other] = json!([1]);
+    }
+    let runs_by = |time: &str| json!({ "by": time, "container": { "name": "db", "state": "running" } });
+    let scenario = json!({
+        "version": 1, "name": "slow", "duration": "10s", "docker": {}, "profile": profile.to_string(),
+        "steps": [{ "at": "0s", "run": "docker run -d --name db postgres" }],
+        "expectations": [runs_by("6.8s"), runs_by("7.2s")],
+    });
+    let source = clustersim::scenario::Source { text: scenario.to_string().into(), ..Default::default() };
+    let record = clustersim::sweep::play(clustersim::scenario::load(&source, &[]).unwrap().plan).unwrap();
+    assert_eq!(record.expectations.iter().map(|it| it.held).collect::<Vec<_>>(), [false, true]);
+}

@@ -54,6 +54,7 @@ impl Lowering<'_> {
             behaviours,
             services: project.as_ref().map_or_else(Vec::new, play::services),
             until: Time::ZERO + self.duration,
+            calibration: self.calibration(scenario),
             ..HostPlan::default()
         };
         let requests = self.docker_requests(scenario);
@@ -80,7 +81,6 @@ impl Lowering<'_> {
             ("behaviours", !scenario.behaviours.is_empty()),
             ("metrics", !scenario.metrics.is_empty()),
             ("etcdClients", !scenario.etcd_clients.is_empty()),
-            ("profile", scenario.profile.is_some()),
         ];
         for (path, _) in given.into_iter().filter(|(_, given)| *given) {
             let message = "this field cannot be combined with a Docker host".to_owned();

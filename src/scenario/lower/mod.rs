@@ -279,7 +279,9 @@ impl Lowering<'_> {
             docker: None,
         };
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);
-        self.profile(scenario, &mut plan);
+        if let Some(profile) = self.profile(scenario) {
+            profile.apply(&mut plan);
+        }
         let mut kinds = ServedKinds::of(plan.manifests());
         if scenario.strict_references {
             // A kubelet can only read objects of kinds that are served.

@@ -2,7 +2,7 @@
 //! resolved scenario has the text of the profile instead of the file's name.
 
 use super::Lowering;
-use crate::engine::plan::Plan;
+use crate::docker::timing::Calibration;
 use crate::engine::profile::Profile;
 use crate::manifest::{self, Node};
 use crate::scenario::file::Scenario;
@@ -10,23 +10,30 @@ use crate::scenario::file::Scenario;
 const PATH: &str = "profile";
 
 impl Lowering<'_> {
-    pub(super) fn profile(&mut self, scenario: &Scenario, plan: &mut Plan) {
-        let Some(written) = &scenario.profile else { return };
+    pub(super) fn calibration(&mut self, scenario: &Scenario) -> Option<Calibration> {
+        let calibration = self.profile(scenario)?.of_docker();
+        if calibration.is_none() {
+            self.error(PATH, "the profile was not measured with Docker".to_owned(), |error| {
+                error.expecting("a file written by sim calibrate --runtime docker")
+            });
+        }
+        calibration
+    }
+
+    pub(super) fn profile(&mut self, scenario: &Scenario) -> Option<Profile> {
+        let written = scenario.profile.as_ref()?;
         let text = if written.trim_start().starts_with('{') {
             written.clone()
         } else {
-            let Some((shown, bytes)) = self.read_named(written, PATH) else { return };
-            match manifest::text(&shown, &bytes) {
-                Ok(text) => text.into_owned(),
-                Err(error) => return self.errors.push(error),
-            }
+            let (shown, bytes) = self.read_named(written, PATH)?;
+            manifest::text(&shown, &bytes).map_err(|error| self.errors.push(error)).ok()?.into_owned()
         };
         match Profile::parse(&text) {
             Ok(profile) => {
-                profile.apply(plan);
                 let step = manifest::Step::Key(PATH.to_owned());
                 manifest::set(&mut self.resolved, &[step], Node::from_json(&text.trim().into()))
                     .expect("a scenario is an object");
+                Some(profile)
             }
             Err(why) => {
                 // Leave out serde's long list of all fields.
@@ -34,6 +41,7 @@ impl Lowering<'_> {
                 self.error(PATH, format!("the file is not a profile: {why}"), |error| {
                     error.expecting("a file written by sim calibrate")
                 });
+                None
             }
         }
     }
