@@ -116,6 +116,13 @@ impl Observer {
         self.revision
     }
 
+    /// Handles a new version of a node or bare pod in a run without etcd.
+    pub fn stored(&mut self, at: Time, new: &Stored, recorder: &mut Recorder, out: &mut Outbox) {
+        self.revision = new.revision;
+        let old = self.truth.get(&new.key).cloned();
+        self.change(at, &new.key, old.as_ref(), Some(new), new.revision, new.cause, recorder, out);
+    }
+
     pub fn revision(&self) -> Revision {
         self.revision
     }

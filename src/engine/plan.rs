@@ -80,6 +80,8 @@ pub struct Plan {
     /// A trace whose pods the scheduler places without a cluster. If set, the plan has no machines,
     /// workload or steps.
     pub study: Option<Arc<Study>>,
+    /// If set, the scheduler alone places the pods that `steps` apply, with these delays.
+    pub scheduler_alone: Option<crate::scheduler::study::timed::FixedDelays>,
     /// A Docker host instead of a cluster. If set, the plan has no machines, workload or steps.
     pub docker: Option<Arc<DockerPlan>>,
 }
@@ -200,6 +202,7 @@ impl Plan {
             etcd_steps: Vec::new(),
             faults: Vec::new(),
             expectations: Vec::new(),
+            scheduler_alone: None,
             study: None,
             docker: None,
         }

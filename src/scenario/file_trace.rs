@@ -50,6 +50,10 @@ pub struct Trace {
     /// With a cluster: the image of the pods' container. Default "trace:1", which every node has.
     #[serde(default)]
     pub image: Option<String>,
+    /// With a cluster: simulate only its scheduler. Fixed delays replace the rest of the control
+    /// plane and the kubelets, which makes the run many times faster.
+    #[serde(default)]
+    pub scheduler_alone: Option<SchedulerAlone>,
     /// For the format csv: the names of the columns in the file with the pods.
     #[serde(default)]
     pub pod_columns: Option<PodColumns>,
@@ -60,6 +64,18 @@ pub struct Trace {
     /// them into the scenario that it saves.
     #[serde(default)]
     pub files: BTreeMap<String, String>,
+}
+
+/// The delays of each pod if the scheduler runs alone.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct SchedulerAlone {
+    /// From the scheduler's decision until the pod is bound. Default 10ms.
+    pub bind: Option<Span>,
+    /// From then until it runs. Default 1s.
+    pub start: Option<Span>,
+    /// From the end of its duration until its resources are free. Default 1s.
+    pub stop: Option<Span>,
 }
 
 /// The format of a trace's files.

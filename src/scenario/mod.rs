@@ -111,7 +111,7 @@ impl Loaded {
     pub fn needs_cluster(&self, verb: &str) -> Result<(), InputError> {
         let instead = if self.plan.docker.is_some() { "has a Docker host" } else { "tests the scheduler alone" };
         let message = format!("\"{}\" {instead}: there is nothing to {verb}", self.plan.name);
-        if self.plan.study.is_none() && self.plan.docker.is_none() {
+        if self.plan.study.is_none() && self.plan.scheduler_alone.is_none() && self.plan.docker.is_none() {
             Ok(())
         } else {
             Err(InputError::new("scenario", None, "", message).expecting("a scenario with a \"cluster\""))

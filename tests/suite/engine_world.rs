@@ -329,6 +329,7 @@ impl Setting {
             faults: faults.clone(),
             expectations: Vec::new(),
             study: None,
+            scheduler_alone: None,
             docker: None,
         };
         let mut places = vec![(CLIENT, CLIENT_MACHINE), (SERVER, SERVER_MACHINE)];

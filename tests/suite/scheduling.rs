@@ -193,3 +193,20 @@ fn recording_the_reasons_of_placements_does_not_change_the_run() {
     );
     assert_eq!(others, run(None).1);
 }
+
+#[test]
+fn the_scheduler_alone_gives_freed_room_to_the_longest_waiting_pod_that_fits() {
+    let pods = "name,cpu,memory,arrival,duration\na,2,1Gi,0,10\nb,2,1Gi,1,20\nbig,4,1Gi,2,5\nc,2,1Gi,3,1\nd,2,1Gi,4,1\nhuge,5,1Gi,5,1\n";
+    let scenario = serde_json::json!({
+        "version": 1, "name": "alone", "duration": "1m", "cluster": { "nodes": [{ "count": 1 }] },
+        "trace": { "format": "csv", "pods": "p", "files": { "p": pods }, "schedulerAlone": { "bind": "0s" } },
+    });
+    let source = clustersim::scenario::Source { text: scenario.to_string().into(), ..Default::default() };
+    let play = || clustersim::sweep::play(clustersim::scenario::load(&source, &[]).unwrap().plan).unwrap();
+    let record = play();
+    assert!(record.held() && record.digest == play().digest);
+    let model = clustersim::report::Model::new(&record);
+    let started: Vec<_> = model.pods.iter().map(|pod| pod.started.map(|at| at.since(model.start).as_secs())).collect();
+    assert_eq!(started, [Some(1), Some(2), Some(24), Some(13), Some(16), None]);
+    assert_eq!(&*record.ending.waiting[0].reason, "Insufficient cpu on 1 node");
+}

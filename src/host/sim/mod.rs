@@ -17,6 +17,7 @@ mod network;
 mod processes;
 #[doc(hidden)]
 pub mod run;
+mod scheduler_alone;
 mod serving;
 mod shared_runtime;
 mod shutdown;

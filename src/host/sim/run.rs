@@ -31,6 +31,9 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     if let Some(docker) = &plan.docker {
         return engine::docker::play(&plan, docker);
     }
+    if let Some(delays) = plan.scheduler_alone {
+        return super::scheduler_alone::play(plan, delays, progress);
+    }
     if !(options.exact || options.check_full || options.shuffle_ties.is_some() || plan.nodes.is_empty()) {
         let mut run = Run::new(plan.clone(), options);
         run.engine.renewals = Renewals::counted_in(&run.plan);
@@ -105,8 +108,12 @@ impl Run {
 
     /// Returns the record of everything that has happened so far.
     pub fn finish(self) -> Record {
+        let now = self.engine.now();
+        self.finish_at(now)
+    }
+
+    pub(super) fn finish_at(self, now: Time) -> Record {
         let Run { plan, mut engine } = self;
-        let now = engine.now();
         engine.end_requests();
         let expectations = engine.actors.finish(now, &mut engine.recorder);
         let violations = std::mem::take(&mut engine.recorder.violations);

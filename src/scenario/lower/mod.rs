@@ -275,6 +275,7 @@ impl Lowering<'_> {
             etcd_steps,
             faults,
             expectations,
+            scheduler_alone: self.scheduler_alone(scenario, cluster),
             study: None,
             docker: None,
         };

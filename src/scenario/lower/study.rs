@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use super::trace::{NodeRow, PodRow, Text};
 use super::{Lowering, at, short};
-use crate::base::Name;
 use crate::base::digest::Digester;
+use crate::base::{Duration, Name};
 use crate::engine::plan::{Expectation, Plan, Predicate, When};
 use crate::manifest::InputError;
 use crate::scenario::file::{self, Scenario, Trace, TraceFormat};
+use crate::scenario::units::Span;
 use crate::scheduler::policies::{Choice, Demand, MOST_MODELS, Machine, Models};
+use crate::scheduler::study::timed::FixedDelays;
 use crate::scheduler::study::{Arrival, Node, Order, Pod, Study};
 
 /// How many pods fit on a node of a trace: as in the study of the openb trace.
@@ -33,6 +35,26 @@ impl Lowering<'_> {
         }
     }
 
+    /// Lowers `trace.schedulerAlone` of a scenario with a cluster.
+    pub fn scheduler_alone(&mut self, scenario: &Scenario, cluster: &file::Cluster) -> Option<FixedDelays> {
+        let written = scenario.trace.as_ref()?.scheduler_alone.as_ref()?;
+        let more = [
+            ("cluster.nodes", cluster.nodes.iter().any(|group| !group.static_pods.is_empty())),
+            ("expectations", scenario.expectations.iter().any(|expectation| expectation.pods.is_none())),
+        ];
+        for (path, _) in of_whole_clusters(scenario).into_iter().chain(more).filter(|(_, given)| *given) {
+            self.error(path, "this needs more than the scheduler".to_owned(), |error| {
+                error.expecting("only the pods of the trace and conditions about \"pods\", or no \"schedulerAlone\"")
+            });
+        }
+        let delay = |span: Option<Span>, millis| span.map_or(Duration::from_millis(millis), |span| span.0);
+        Some(FixedDelays {
+            bind: delay(written.bind, 10),
+            start: delay(written.start, 1000),
+            stop: delay(written.stop, 1000),
+        })
+    }
+
     /// The load in thousandths of all GPUs.
     pub fn load(&mut self, trace: &Trace) -> u64 {
         let load = trace.load.map_or(LOAD, |load| load.0);
@@ -46,25 +68,15 @@ impl Lowering<'_> {
     fn nothing_of_a_cluster(&mut self, scenario: &Scenario, trace: &Trace) {
         let given = [
             ("duration", scenario.duration.is_some()),
-            ("workload", !scenario.workload.is_empty()),
-            ("build", !scenario.build.is_empty()),
             ("workloadAt", scenario.workload_at.is_some()),
-            ("imported", scenario.imported.is_some()),
-            ("initial", scenario.initial == file::Initial::Running),
-            ("behaviours", !scenario.behaviours.is_empty()),
-            ("traffic", !scenario.traffic.is_empty()),
-            ("metrics", !scenario.metrics.is_empty()),
-            ("etcdClients", !scenario.etcd_clients.is_empty()),
-            ("steps", !scenario.steps.is_empty()),
-            ("faults", !scenario.faults.is_empty()),
-            ("profile", scenario.profile.is_some()),
+            ("trace.schedulerAlone", trace.scheduler_alone.is_some()),
             ("trace.from", trace.from.is_some()),
             ("trace.speed", trace.speed.is_some()),
             ("trace.nodeShare", trace.node_share.is_some()),
             ("trace.rate", trace.rate.is_some()),
             ("trace.image", trace.image.is_some()),
         ];
-        for (path, _) in given.into_iter().filter(|(_, given)| *given) {
+        for (path, _) in given.into_iter().chain(of_whole_clusters(scenario)).filter(|(_, given)| *given) {
             let message = "this field needs a cluster".to_owned();
             self.error(path, message, |error| error.expecting("a scenario with \"cluster\" and \"duration\""));
         }
@@ -239,6 +251,23 @@ impl Lowering<'_> {
         }
         expectations
     }
+}
+
+/// The fields that need more than the scheduler, and whether the scenario has them.
+fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 11] {
+    [
+        ("workload", !scenario.workload.is_empty()),
+        ("imported", scenario.imported.is_some()),
+        ("build", !scenario.build.is_empty()),
+        ("initial", scenario.initial == file::Initial::Running),
+        ("behaviours", !scenario.behaviours.is_empty()),
+        ("traffic", !scenario.traffic.is_empty()),
+        ("metrics", !scenario.metrics.is_empty()),
+        ("etcdClients", !scenario.etcd_clients.is_empty()),
+        ("steps", !scenario.steps.is_empty()),
+        ("faults", !scenario.faults.is_empty()),
+        ("profile", scenario.profile.is_some()),
+    ]
 }
 
 /// The GPU models that the pods of a trace accept.

@@ -12,13 +12,14 @@
 //! equal newly computed ones (`tests.rs`).
 //!
 //! Not modelled: descheduling, pods that leave, memory in the measure of fragmentation (as in the
-//! study).
+//! study). In a [`timed`] study, pods leave.
 
 mod curve;
 mod go_random;
 mod order;
 #[cfg(test)]
 mod tests;
+pub mod timed;
 
 use std::sync::Arc;
 
