@@ -116,7 +116,8 @@ fn of_faults(model: &Model) -> Vec<Recovery> {
 fn of_steps(model: &Model) -> Vec<Recovery> {
     // The first loss of each workload because of each step.
     let mut hurt: BTreeMap<(Origin, usize), Time> = BTreeMap::new();
-    for (workload, of) in model.workloads.iter().enumerate() {
+    // The pods of a Job stop being available when their work is done.
+    for (workload, of) in model.workloads.iter().enumerate().filter(|(_, of)| !of.key.kind().is_finite()) {
         for pair in of.steps.windows(2) {
             let lost =
                 pair[1].available < pair[0].available && pair[1].available < pair[0].wanted && pair[1].shortfall() > 0;

@@ -82,7 +82,7 @@ fn differences(case: &str, classic: bool, base: &str) -> Vec<String> {
     fs::write(folder.join(".dockerignore"), "*.md").unwrap();
 
     let question = ["build", folder.to_str().unwrap(), "--json", "--image", base, "--change", changed];
-    let answer = sim(&[&question, options, if classic { &["--classic"] } else { &[] }].concat());
+    let answer = sim(&[&question[..], options, if classic { &["--classic"] } else { &[] }].concat());
     let predicted: Value =
         serde_json::from_slice(&answer.stdout).unwrap_or_else(|_| panic!("{}", text(&answer.stderr)));
     let build = [&["build", "--network=none", "--tag=built", "."], options].concat();
