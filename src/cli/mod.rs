@@ -13,6 +13,7 @@ mod completions;
 mod compose;
 mod describe;
 mod explain;
+mod files;
 mod get;
 mod import;
 mod instant;

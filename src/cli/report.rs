@@ -4,9 +4,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::files::FileOptions;
 use super::{Outcome, print_out};
+use crate::base::Duration;
 use crate::report;
 use crate::report::folder::{self, Reserved};
+use crate::scenario::units::{format_duration, parse_duration};
 
 /// Write the tables and pictures of a saved run again, and print its summary.
 #[derive(Args)]
@@ -17,13 +20,18 @@ use crate::report::folder::{self, Reserved};
 pub struct Report {
     /// The folder of a run, as written by `sim run`: output/node-failure-seed1.
     run: PathBuf,
-    /// Write no pictures.
-    #[arg(long)]
-    no_plots: bool,
+    /// Write pictures and tables of only this part of the run, as in 3m..5m, into a subfolder.
+    #[arg(long, value_name = "FROM..UNTIL", value_parser = window)]
+    window: Option<(Duration, Duration)>,
+    #[command(flatten)]
+    output: FileOptions,
 }
 
 impl Report {
     pub fn run(self) -> Outcome {
+        if let Err(outcome) = self.output.check() {
+            return outcome;
+        }
         if let Some(warning) = folder::warning(&self.run) {
             eprintln!("warning: {warning}");
         }
@@ -34,8 +42,12 @@ impl Report {
                 return Outcome::BadInput;
             }
         };
+        let report = report::Report::new(&record);
+        if let Some(window) = self.window {
+            return self.write_window(report, window);
+        }
         let written = Reserved::new(&self.run).and_then(|reserved| {
-            report::write_reports(&record, &self.run, !self.no_plots)?;
+            report::write_selected(&report, &self.run, self.output.select(&report))?;
             // After an interrupted run the scenario may not belong to the record.
             if reserved.was_incomplete() { Ok(()) } else { reserved.complete() }
         });
@@ -43,7 +55,30 @@ impl Report {
             eprintln!("error: {error}");
             return Outcome::Lacking;
         }
-        print_out(&report::text::summary(&report::Report::new(&record), false));
+        print_out(&(self.output.note(&report) + &report::text::summary(&report, false)));
         Outcome::Held
     }
+
+    fn write_window(&self, mut report: report::Report, (from, until): (Duration, Duration)) -> Outcome {
+        let (start, end) = (report.model.start, report.model.end);
+        if !report.has_cluster() {
+            eprintln!("error: --window: this run has no cluster");
+            return Outcome::BadInput;
+        } else if start + from >= end {
+            eprintln!("error: --window: the run ends before it, at {}", format_duration(end.since(start)));
+            return Outcome::BadInput;
+        }
+        report.window = report::Window { start: start + from, end: end.min(start + until) };
+        let folder = self.run.join(format!("window-{}-{}", format_duration(from), format_duration(until)));
+        if let Err(error) = report::write_selected(&report, &folder, self.output.select(&report)) {
+            return super::lacking(error);
+        }
+        print_out(&format!("reports in {}\n", folder.display()));
+        Outcome::Held
+    }
+}
+
+fn window(text: &str) -> Result<(Duration, Duration), String> {
+    let times = text.split_once("..").and_then(|(from, until)| parse_duration(from).zip(parse_duration(until)));
+    times.filter(|(from, until)| from < until).ok_or_else(|| "expected a time and a later one, as in 3m..5m".to_owned())
 }

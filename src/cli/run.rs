@@ -1,5 +1,6 @@
 //! `sim run`: plays a scenario and writes its reports.
 
+use std::cell::LazyCell;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
@@ -7,6 +8,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::compose::{Common, ComposeOptions};
+use super::files::FileOptions;
 use super::plain::PlainOptions;
 use super::{Outcome, print_errors, print_out, saved};
 use crate::base::Time;
@@ -58,9 +60,8 @@ pub struct Run {
     /// Print every warning about the scenario. By default, similar ones share a line.
     #[arg(long, short, conflicts_with = "quiet")]
     verbose: bool,
-    /// Write no pictures.
-    #[arg(long)]
-    no_plots: bool,
+    #[command(flatten)]
+    output: FileOptions,
     /// Which invariants to check during the run. `full` takes longer: it also checks etcd after
     /// every step of a member, and compares the caches of all components with etcd.
     #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
@@ -99,6 +100,9 @@ pub struct Run {
 
 impl Run {
     pub fn run(self) -> Outcome {
+        if let Err(outcome) = self.output.check() {
+            return outcome;
+        }
         let figure = match self.figure.as_deref().map(Wanted::parse).transpose() {
             Ok(figure) => figure,
             Err(error) => return print_errors(&[error]),
@@ -198,6 +202,7 @@ impl Run {
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
+        let report = LazyCell::new(|| report::Report::new(&record));
         if let (Some(folder), Some(reserved)) = (&folder, reserved) {
             let drawn = figure.map(|figure| {
                 let scenario = &record.scenario;
@@ -205,7 +210,7 @@ impl Run {
                 let run = slide::Group { label: String::new(), outcomes: &outcomes };
                 slide::draw(&figure, &format!("{}, seed {}", scenario.name, scenario.seed), &[run])
             });
-            let written = report::write_all(&record, &loaded.resolved, folder, !self.no_plots)
+            let written = report::write_run(&report, &loaded.resolved, folder, self.output.select(&report))
                 .and_then(|()| slide::write(drawn, folder))
                 .and_then(|wrong| reserved.complete().map(|()| wrong));
             if let Err(outcome) = saved(written) {
@@ -215,7 +220,11 @@ impl Run {
         if let Err(outcome) = saved(logged.map(|()| None)) {
             return outcome;
         }
-        self.print(&record, folder.as_deref());
+        if self.quiet && !self.json {
+            print_out(&format!("digest {}\n", record.digest));
+        } else {
+            self.print(&report, folder.as_deref());
+        }
         for violation in &record.violations {
             eprintln!("error: a broken invariant: {violation}");
         }
@@ -235,17 +244,15 @@ impl Run {
         Some(self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{name}-seed{seed}"))))
     }
 
-    fn print(&self, record: &Record, folder: Option<&Path>) {
+    fn print(&self, report: &report::Report, folder: Option<&Path>) {
         if self.json {
-            print_out(&report::summary::json(&report::Report::new(record)));
-        } else if self.quiet {
-            print_out(&format!("digest {}\n", record.digest));
+            print_out(&report::summary::json(report));
         } else {
-            let mut text = report::text::summary(&report::Report::new(record), colour());
+            let mut text = report::text::summary(report, colour());
             if let Some(folder) = folder
                 && let Some(place) = text.rfind("digest ")
             {
-                text.insert_str(place, &format!("reports in {}\n", folder.display()));
+                text.insert_str(place, &format!("reports in {}\n{}", folder.display(), self.output.note(report)));
             }
             print_out(&text);
         }

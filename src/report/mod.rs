@@ -46,6 +46,8 @@ mod lost_pods;
 pub mod model;
 #[doc(hidden)]
 pub mod origin;
+#[cfg(feature = "parquet")]
+mod parquet;
 #[doc(hidden)]
 pub mod picture;
 mod preemptions;
@@ -74,6 +76,7 @@ pub mod text;
 #[doc(hidden)]
 pub mod timeline;
 pub(crate) mod waiting;
+mod window;
 
 #[cfg(test)]
 mod line_tests;
@@ -83,17 +86,33 @@ mod synthetic;
 use std::io;
 use std::path::Path;
 
-use crate::engine::record::{HostResults, Record, Results};
+use crate::engine::record::{HostResults, Record, Results, Sample};
 
 pub use clients::Clients;
 pub use files::ReportError;
 pub use model::Model;
 pub use recovery::Recovery;
 pub use saved::{read, save};
+pub use window::Window;
+
+/// The tables that grow fastest with the number of pods.
+pub const LARGE_TABLES: [&str; 2] = ["pods.csv", "events.csv"];
+
+/// Which files of a run are written.
+#[derive(Clone, Copy)]
+pub struct Selection {
+    pub plots: bool,
+    /// Whether to write the [`LARGE_TABLES`].
+    pub large_tables: bool,
+    /// Whether each table gets a Parquet file. No effect without the feature `parquet`.
+    pub parquet: bool,
+}
 
 /// The data that all exporters read.
 pub struct Report<'r> {
     pub model: Model<'r>,
+    /// The time that pictures and tables show: the whole run, unless it is narrowed.
+    pub window: Window,
     /// What each fault did, in the order of faults and workloads.
     pub recovery: Vec<Recovery>,
     /// What steps did, and the failed requests that are in no row of `recovery`.
@@ -111,6 +130,11 @@ pub trait Exporter {
     /// Whether the run has data for this file. If not, the file is not written.
     fn applies(&self, _: &Report) -> bool {
         true
+    }
+
+    /// Whether the file can show a part of a run.
+    fn follows_window(&self) -> bool {
+        false
     }
 
     /// Writes the file to `path`, where no file exists yet.
@@ -144,6 +168,16 @@ impl<'r> Report<'r> {
         !self.clients.buckets.is_empty() || !self.clients.operations.is_empty()
     }
 
+    /// Whether the window is only a part of the run.
+    pub fn is_part(&self) -> bool {
+        self.window != Window { start: self.model.start, end: self.model.end }
+    }
+
+    /// The samples in the window.
+    pub fn samples(&self) -> &'r [Sample] {
+        self.window.slice(&self.model.record.samples, |sample| sample.at)
+    }
+
     /// All losses, in the order of their faults and steps.
     pub fn losses(&self) -> Vec<&Recovery> {
         let mut losses: Vec<&Recovery> = self.recovery.iter().chain(&self.other_losses).collect();
@@ -155,7 +189,14 @@ impl<'r> Report<'r> {
         let model = Model::new(record);
         let recovery::Recoveries { faults: recovery, others: other_losses } = recovery::recoveries(&model);
         let jobs = jobs::of(&model);
-        Report { model, recovery, other_losses, jobs, clients: Clients::new(record) }
+        Report {
+            window: Window { start: model.start, end: model.end },
+            model,
+            recovery,
+            other_losses,
+            jobs,
+            clients: Clients::new(record),
+        }
     }
 }
 
@@ -174,26 +215,49 @@ pub fn exporters(plots: bool) -> Vec<Box<dyn Exporter>> {
 /// Writes all files of a run into `dir`, and creates the folder if necessary. `scenario_json` is
 /// the scenario with all defaults and changes; it is saved unchanged.
 pub fn write_all(record: &Record, scenario_json: &str, dir: &Path, plots: bool) -> Result<(), ReportError> {
+    write_run(&Report::new(record), scenario_json, dir, Selection { plots, large_tables: true, parquet: false })
+}
+
+/// Like [`write_all`], for the selected files.
+pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Selection) -> Result<(), ReportError> {
     files::make_folder(dir)?;
     files::write_whole(dir, "scenario.json", |path| std::fs::write(path, scenario_json))?;
-    save(record, &dir.join(saved::FILE))?;
-    if !plots {
+    save(report.model.record, &dir.join(saved::FILE))?;
+    for table in exporters(false).iter().filter_map(|exporter| exporter.file().strip_suffix(".csv")) {
+        files::remove(dir, &format!("{table}.parquet"))?;
+    }
+    if !selection.large_tables {
+        LARGE_TABLES.iter().try_for_each(|table| files::remove(dir, table))?;
+    }
+    if !selection.plots {
         // Removes pictures of an earlier run, which would not match the new tables.
         for exporter in picture::exporters() {
             files::remove(dir, exporter.file())?;
         }
     }
-    write_reports(record, dir, plots)
+    write_selected(report, dir, selection)
 }
 
 /// Writes the files that can be made from a saved record: tables, summary and pictures (`sim
 /// report`).
 pub fn write_reports(record: &Record, dir: &Path, plots: bool) -> Result<(), ReportError> {
+    write_selected(&Report::new(record), dir, Selection { plots, large_tables: true, parquet: false })
+}
+
+/// Like [`write_reports`], for the selected files and the window of the report.
+pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Result<(), ReportError> {
     files::make_folder(dir)?;
-    let report = Report::new(record);
-    for exporter in exporters(plots) {
-        if exporter.applies(&report) {
-            files::write_whole(dir, exporter.file(), |path| exporter.export(&report, path))?;
+    let mut selected = exporters(selection.plots);
+    selected.retain(|exporter| selection.large_tables || !LARGE_TABLES.contains(&exporter.file()));
+    selected.retain(|exporter| !report.is_part() || exporter.follows_window());
+    for exporter in selected {
+        if exporter.applies(report) {
+            files::write_whole(dir, exporter.file(), |path| exporter.export(report, path))?;
+            #[cfg(feature = "parquet")]
+            if let Some(table) = exporter.file().strip_suffix(".csv").filter(|_| selection.parquet) {
+                let csv = dir.join(exporter.file());
+                files::write_whole(dir, &format!("{table}.parquet"), |path| parquet::convert(&csv, path))?;
+            }
         } else {
             // Removes the file of an earlier run.
             files::remove(dir, exporter.file())?;

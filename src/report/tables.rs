@@ -27,7 +27,22 @@ struct Table {
     rows: fn(&Report, &mut Rows) -> io::Result<()>,
 }
 
-pub(super) type Rows = Sheet<BufWriter<File>>;
+/// The rows of a table.
+pub(super) struct Rows {
+    sheet: Sheet<BufWriter<File>>,
+    /// If set, only rows whose first cell is within these seconds are written.
+    times: Option<std::ops::RangeInclusive<f64>>,
+}
+
+impl Rows {
+    pub(super) fn row(&mut self, cells: impl IntoIterator<Item = impl AsRef<str>>) -> io::Result<()> {
+        let mut cells = cells.into_iter().peekable();
+        match (&self.times, cells.peek()) {
+            (Some(times), Some(time)) if time.as_ref().parse().is_ok_and(|time| !times.contains(&time)) => Ok(()),
+            _ => self.sheet.row(cells),
+        }
+    }
+}
 
 const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,\
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second";
@@ -111,7 +126,17 @@ pub fn exporters() -> Vec<Box<dyn Exporter>> {
     TABLES.into_iter().map(|table| Box::new(table) as Box<dyn Exporter>).collect()
 }
 
+impl Table {
+    fn begins_with_time(&self) -> bool {
+        ["time,", "called,"].iter().any(|column| self.header.starts_with(column))
+    }
+}
+
 impl Exporter for Table {
+    fn follows_window(&self) -> bool {
+        self.begins_with_time() || self.file == "pods.csv"
+    }
+
     fn file(&self) -> &'static str {
         self.file
     }
@@ -121,10 +146,13 @@ impl Exporter for Table {
     }
 
     fn export(&self, report: &Report, path: &Path) -> io::Result<()> {
-        let mut rows = Sheet::new(BufWriter::new(File::create(path)?));
+        let [from, until] =
+            [report.window.start, report.window.end].map(|at| at.since(report.model.start).as_secs_f64());
+        let times = (report.is_part() && self.begins_with_time()).then_some(from..=until);
+        let mut rows = Rows { sheet: Sheet::new(BufWriter::new(File::create(path)?)), times };
         rows.row(self.header.split(','))?;
         (self.rows)(report, &mut rows)?;
-        rows.finish()
+        rows.sheet.finish()
     }
 }
 
@@ -151,7 +179,7 @@ fn perhaps(report: &Report, at: Option<Time>) -> String {
 /// deletion, and `end` is its state at the end of the run.
 fn pods(report: &Report, rows: &mut Rows) -> io::Result<()> {
     let model = &report.model;
-    for pod in &model.pods {
+    for pod in model.pods.iter().filter(|pod| report.window.overlaps(pod.created, pod.removed.unwrap_or(model.end))) {
         rows.row([
             pod.key.namespace(),
             pod.key.name(),
@@ -240,7 +268,7 @@ fn losses(report: &Report, losses: &[Recovery], rows: &mut Rows) -> io::Result<(
 fn nodes(report: &Report, rows: &mut Rows) -> io::Result<()> {
     let model = &report.model;
     let mut last: Vec<Option<(&str, u32, i64, i64)>> = vec![None; model.nodes.len()];
-    for sample in &model.record.samples {
+    for sample in report.samples() {
         let time = instant(report, sample.at);
         for ((node, last), &(pods, cpu, memory)) in model.nodes.iter().zip(&mut last).zip(sample.nodes.iter()) {
             let now = (node.status_at(sample.at), pods, cpu, memory);
@@ -384,7 +412,8 @@ fn autoscaled<'r>(report: &'r Report) -> impl Iterator<Item = (&'r Entry, &'r Ke
 /// All facts. `kind` is the kind of the fact, and `cause` is the number of the row that caused it.
 /// Row 1 follows the header.
 fn events(report: &Report, rows: &mut Rows) -> io::Result<()> {
-    let facts = &report.model.record.facts;
+    let all = &report.model.record.facts;
+    let facts = if report.is_part() { report.window.slice(all, |entry| entry.at) } else { all };
     for entry in facts {
         let cause = entry.cause.and_then(|id| facts.binary_search_by_key(&id, |entry| entry.id).ok());
         rows.row([

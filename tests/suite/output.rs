@@ -242,3 +242,31 @@ fn the_summary_names_each_problem_with_its_reason() {
 fn report_json(record: &Record) -> String {
     clustersim::report::summary::json(&Report::new(record))
 }
+
+#[test]
+fn a_window_has_the_rows_of_its_time_and_large_tables_can_be_left_out() {
+    use clustersim::report::{self, Report, Selection};
+
+    let folder = tempfile::tempdir().unwrap();
+    let record = crate::runs::shipped("node-failure", 1);
+    let selection = Selection { plots: false, large_tables: false, parquet: false };
+    report::write_run(&Report::new(&record), "{}", folder.path(), selection).unwrap();
+    let read = |name: &str| std::fs::read_to_string(folder.path().join(name));
+    assert!(read("pods.csv").is_err() && read("events.csv").is_err());
+
+    let window = |text| {
+        crate::transcript::sim(folder.path().to_str().unwrap(), &["report", ".", "--window", text])
+            .output()
+            .unwrap()
+            .status
+            .code()
+    };
+    assert_eq!(["2m..3m", "3m..2m", "1h..2h"].map(window), [Some(0), Some(2), Some(2)]);
+    let inside = |line: &&str| line.split(',').next().unwrap().parse().map_or(true, |at| (120.0..=180.0).contains(&at));
+    for table in ["traffic.csv", "etcd.csv", "placement.csv"] {
+        let (whole, part) = (read(table).unwrap(), read(&format!("window-2m-3m/{table}")).unwrap());
+        assert!(part.len() < whole.len() && part.lines().eq(whole.lines().filter(inside)), "{table}");
+    }
+    // The two successors come later.
+    assert_eq!(read("window-2m-3m/pods.csv").unwrap().lines().count(), 1 + 10);
+}

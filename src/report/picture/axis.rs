@@ -35,13 +35,17 @@ impl Panel {
 
     /// Writes round times below the panel.
     pub fn time_labels(&self, canvas: &mut Canvas) {
-        let length = self.end.since(self.start);
+        let origin = canvas.origin.unwrap_or(self.start);
+        // Minutes and seconds suit a short window late in a long run.
+        let is_short = self.end.since(self.start) < Duration::from_secs(3600);
+        let length =
+            if is_short { self.end.since(origin).min(Duration::from_secs(3599)) } else { self.end.since(origin) };
         canvas.rect(self.left, self.bottom, self.right, self.bottom + 1.0, palette::BORDER);
         for tick in self.time_ticks() {
             let x = self.x(tick);
             canvas.rect(x - 0.5, self.bottom, x + 0.5, self.bottom + 5.0, palette::BORDER);
             canvas
-                .text(x, self.bottom + 17.0, &clock(tick.since(self.start), length))
+                .text(x, self.bottom + 17.0, &clock(tick.since(origin), length))
                 .size(13.0)
                 .colour(palette::SUBTLE)
                 .centre()
@@ -151,8 +155,11 @@ pub const LABEL_ROW: f64 = 20.0;
 
 impl Stagger {
     /// Adds a label. Labels must be added in order of time. A label that fits in none of eight rows
-    /// is dropped.
+    /// is dropped, and so is one outside of the panel.
     pub fn push(&mut self, canvas: &mut Canvas, panel: &Panel, at: Time, text: &str, colour: Colour) {
+        if at < panel.start || at > panel.end {
+            return;
+        }
         let x = panel.x(at);
         let width = canvas.text(0.0, 0.0, text).size(13.0).width();
         let left = if x + 6.0 + width > panel.right { x - 6.0 - width } else { x + 6.0 };

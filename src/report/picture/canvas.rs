@@ -86,6 +86,8 @@ pub enum Swatch {
 }
 
 pub struct Canvas {
+    /// The instant from which time axes count. `None`: from their left end.
+    pub origin: Option<crate::base::Time>,
     width: usize,
     height: usize,
     /// Three bytes per pixel, at `SCALE` times the final size.
@@ -101,7 +103,7 @@ impl Canvas {
             assert!(regular.is_ok() && bold.is_ok(), "the embedded font is readable");
         });
         let (width, height) = (width.ceil() as usize, height.ceil() as usize);
-        Canvas { width, height, pixels: vec![255; width * height * 3 * SCALE * SCALE] }
+        Canvas { origin: None, width, height, pixels: vec![255; width * height * 3 * SCALE * SCALE] }
     }
 
     /// The width and height of the file in pixels.

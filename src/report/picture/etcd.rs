@@ -15,8 +15,7 @@ const FOLLOWER: Colour = Colour(203, 223, 238);
 const DOWN: (Colour, Colour) = (Colour(238, 240, 242), palette::TERMINATING);
 
 pub fn draw(report: &Report) -> Canvas {
-    let model = &report.model;
-    let samples = &model.record.samples;
+    let samples = report.samples();
     let members = samples.iter().map(|sample| sample.etcd.len()).max().unwrap_or(0);
     if members == 0 {
         return nothing(report, TITLE, "The store was not sampled.");
@@ -27,8 +26,8 @@ pub fn draw(report: &Report) -> Canvas {
         top: HEADER,
         right: WIDTH - MARGIN,
         bottom: HEADER,
-        start: model.start,
-        end: model.end,
+        start: report.window.start,
+        end: report.window.end,
     };
     let labels = marks::labels(report, &lanes, &mut scratch);
     lanes.top += labels.height() + 4.0;
@@ -60,7 +59,7 @@ pub fn draw(report: &Report) -> Canvas {
 /// Draws the role of a member over time, with the term where it fits.
 fn draw_member(report: &Report, canvas: &mut Canvas, panel: &Panel, member: usize, top: f64) {
     let model = &report.model;
-    let samples = &model.record.samples;
+    let samples = report.samples();
     let (top, bottom) = (top + 3.0, top + LANE - 3.0);
     let mut from = 0;
     let state = |at: usize| samples[at].etcd.get(member).map(|sample: &EtcdSample| (sample.role, sample.term));
@@ -90,7 +89,7 @@ fn draw_member(report: &Report, canvas: &mut Canvas, panel: &Panel, member: usiz
 /// Draws the 99th percentile of the time from proposal to commit, as measured by the leader of each
 /// second.
 fn draw_latency(report: &Report, canvas: &mut Canvas, panel: &Panel) {
-    let samples = &report.model.record.samples;
+    let samples = report.samples();
     let seen: Vec<Option<f64>> = samples
         .iter()
         .map(|sample| {
@@ -128,7 +127,7 @@ fn stroke(canvas: &mut Canvas, points: &mut Vec<(f64, f64)>) {
 
 /// Draws the number of revisions per second.
 fn draw_rate(report: &Report, canvas: &mut Canvas, panel: &Panel) {
-    let samples = &report.model.record.samples;
+    let samples = report.samples();
     let revision = |at: usize| samples[at].etcd.iter().map(|member| member.revision).max().unwrap_or(0);
     // Several samples share a bar if it would otherwise be thinner than 1.5 pixels.
     let stride = samples.len().div_ceil(((panel.right - panel.left) / 1.5) as usize).max(1);

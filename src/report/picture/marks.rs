@@ -59,7 +59,8 @@ pub fn steps(report: &Report) -> impl Iterator<Item = (Time, String, Colour)> {
 fn shown_steps<'m, 'r>(report: &'m Report<'r>) -> impl Iterator<Item = &'m Step<'r>> {
     let steps = &report.model.steps;
     let has_few = steps.len() <= MOST_STEPS;
-    steps.iter().filter(move |step| has_few || lasts(step)).take(MOST_STEPS)
+    let inside = steps.iter().filter(|step| report.window.overlaps(step.began, step.ended.unwrap_or(Time::NEVER)));
+    inside.filter(move |step| has_few || lasts(step)).take(MOST_STEPS)
 }
 
 fn lasts(step: &Step) -> bool {
@@ -68,7 +69,9 @@ fn lasts(step: &Step) -> bool {
 
 /// Shades the time of each fault over the height of a panel.
 pub fn bands(report: &Report, panel: &Panel, canvas: &mut Canvas) {
-    for fault in report.model.faults().iter().filter(|fault| fault.at <= report.model.end) {
+    for fault in
+        report.model.faults().iter().filter(|fault| report.window.overlaps(fault.at, fault.end(report.model.end)))
+    {
         let (from, until) = (panel.x(fault.at), panel.x(fault.end(report.model.end)));
         canvas.rect(from, panel.top, until.max(from + 1.0), panel.bottom, palette::FAULT_BAND);
     }
@@ -76,11 +79,11 @@ pub fn bands(report: &Report, panel: &Panel, canvas: &mut Canvas) {
 
 /// Draws a line at the beginning of each fault and step, on top of the data, and [`strips`].
 pub fn lines(report: &Report, panel: &Panel, canvas: &mut Canvas) {
-    for fault in report.model.faults().iter().filter(|fault| fault.at <= report.model.end) {
+    for fault in report.model.faults().iter().filter(|fault| report.window.contains(fault.at)) {
         let x = panel.x(fault.at);
         canvas.line(&[(x, panel.top), (x, panel.bottom)], palette::FAULT, 1.5);
     }
-    for step in shown_steps(report) {
+    for step in shown_steps(report).filter(|step| report.window.contains(step.began)) {
         let x = panel.x(step.began);
         canvas.dashes(&[(x, panel.top), (x, panel.bottom)], colour(step), 1.5);
     }

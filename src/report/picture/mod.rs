@@ -53,6 +53,10 @@ impl Exporter for Picture {
         (self.applies)(report)
     }
 
+    fn follows_window(&self) -> bool {
+        true
+    }
+
     fn export(&self, report: &Report, path: &Path) -> io::Result<()> {
         (self.draw)(report).save(path)
     }
@@ -62,6 +66,7 @@ impl Exporter for Picture {
 fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, String)]) {
     let model = &report.model;
     let scenario = &model.record.scenario;
+    canvas.origin = Some(model.start);
     canvas.text(MARGIN, 34.0, title).size(25.0).bold().draw();
     let zones = zones(report).len();
     let mut subtitle = format!("{}  ·  seed {}  ·  ", scenario.name, scenario.seed);

@@ -43,14 +43,14 @@ fn lanes(report: &Report) -> Vec<Lane> {
     let mut on: Vec<Vec<(Time, Time, usize)>> = vec![Vec::new(); model.nodes.len()];
     let mut waiting = Vec::new();
     // Shorter waits than two pixels are not shown.
-    let short = model.end.since(model.start).scale(2, 1300);
+    let short = report.window.end.since(report.window.start).scale(2, 1300);
     for (index, pod) in model.pods.iter().enumerate() {
         let until = pod.removed.unwrap_or(model.end);
-        if let Some((bound, node)) = pod.bound {
+        if let Some((bound, node)) = pod.bound.filter(|(bound, _)| report.window.overlaps(*bound, until)) {
             on[node].push((bound, until, index));
         }
         let bound = pod.bound.map_or(until, |(bound, _)| bound);
-        if bound.since(pod.created) > short {
+        if bound.since(pod.created) > short && report.window.overlaps(pod.created, bound) {
             waiting.push((pod.created, bound, index));
         }
     }
@@ -97,8 +97,8 @@ fn bars(report: &Report, lanes: &[Lane]) -> Canvas {
         top: HEADER,
         right: WIDTH - MARGIN,
         bottom: HEADER + height,
-        start: model.start,
-        end: model.end,
+        start: report.window.start,
+        end: report.window.end,
     };
     let labels = marks::labels(report, &panel, &mut canvas);
     panel.top += labels.height() + 4.0;
@@ -119,7 +119,9 @@ fn bars(report: &Report, lanes: &[Lane]) -> Canvas {
     let mut top = panel.top;
     for lane in lanes {
         let bottom = top + lane.rows.max(1) as f64 * bar + 2.0 * PAD;
-        for (fault, hit) in model.faults().iter().zip(&hit).filter(|(fault, _)| fault.at <= model.end) {
+        for (fault, hit) in
+            model.faults().iter().zip(&hit).filter(|(fault, _)| report.window.overlaps(fault.at, fault.end(model.end)))
+        {
             // A fault that affects nodes shades only their lanes.
             if hit.is_empty() || lane.node.is_some_and(|node| hit.binary_search(&node).is_ok()) {
                 let (from, until) = (panel.x(fault.at), panel.x(fault.end(model.end)));
@@ -191,7 +193,7 @@ fn draw_pod(canvas: &mut Canvas, panel: &Panel, pod: &Pod, waiting: bool, top: f
     let (top, bottom) = (top + gap, top + bar - gap);
     for (index, &(since, state)) in pod.states.iter().enumerate() {
         let next = pod.states.get(index + 1).map_or(until, |&(next, _)| next);
-        let (since, next) = (since.max(from), next.min(until));
+        let (since, next) = (since.max(from).max(panel.start), next.min(until).min(panel.end));
         if next <= since {
             continue;
         }
@@ -257,7 +259,6 @@ fn legend(report: &Report) -> (Vec<Colour>, Vec<(Swatch, String)>) {
 /// Draws the number of ready pods per node for groups of nodes.
 fn heat_map(report: &Report) -> Canvas {
     const COLUMNS: usize = 600;
-    let model = &report.model;
     let bands = bands(report, 48);
     let height = (720.0 / bands.len() as f64).clamp(8.0, 24.0).floor();
     let mut scratch = Canvas::new(WIDTH, 100.0);
@@ -266,8 +267,8 @@ fn heat_map(report: &Report) -> Canvas {
         top: HEADER,
         right: WIDTH - MARGIN - 90.0,
         bottom: HEADER,
-        start: model.start,
-        end: model.end,
+        start: report.window.start,
+        end: report.window.end,
     };
     let labels = marks::labels(report, &panel, &mut scratch);
     panel.top += labels.height() + 4.0;
@@ -330,15 +331,16 @@ fn heat(report: &Report, bands: &[Band], columns: usize) -> (Vec<Vec<i64>>, Vec<
             band_of[node] = band;
         }
     }
-    let whole = u128::from(model.end.since(model.start).nanos().max(1));
-    let column = |at: Time| (u128::from(at.since(model.start).nanos()) * columns as u128 / whole) as usize;
+    let window = report.window;
+    let whole = u128::from(window.end.since(window.start).nanos().max(1));
+    let column = |at: Time| (u128::from(at.since(window.start).nanos()) * columns as u128 / whole) as usize;
     let mut ready = vec![vec![0i64; columns + 1]; bands.len()];
     let mut not_ready = vec![vec![0i64; columns + 1]; bands.len()];
     let add = |row: &mut Vec<i64>, from: Time, until: Time| {
         let from = column(from).min(columns);
         row[from] += 1;
         // An interval that lasts to the end of the run also covers the last column.
-        row[if until >= model.end { columns } else { column(until).max(from) }] -= 1;
+        row[if until >= window.end { columns } else { column(until).max(from) }] -= 1;
     };
     for pod in &model.pods {
         let Some((_, node)) = pod.bound else { continue };

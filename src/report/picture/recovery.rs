@@ -34,8 +34,8 @@ pub fn draw(report: &Report) -> Canvas {
             top,
             right: WIDTH - MARGIN,
             bottom: top,
-            start: model.start,
-            end: model.end,
+            start: report.window.start,
+            end: report.window.end,
         };
         let marks = marks(report, &mut scratch, &panel, workload);
         panel.top += marks.height() + 8.0;
@@ -115,9 +115,9 @@ fn shown(report: &Report) -> Vec<usize> {
 
 fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], most: f64) {
     let spans = || {
-        steps.iter().enumerate().map(|(index, step)| {
+        steps.iter().enumerate().filter_map(|(index, step)| {
             let until = steps.get(index + 1).map_or(panel.end, |next| next.at);
-            (panel.x(step.at), panel.x(until), step)
+            (step.at <= panel.end && until >= panel.start).then(|| (panel.x(step.at), panel.x(until), step))
         })
     };
     for (from, until, step) in spans() {

@@ -76,7 +76,11 @@ pub fn draw_clients(report: &Report) -> Canvas {
 }
 
 fn draw_series(report: &Report, series: &[Series], kinds: &[Outcome], leaders: &[Time]) -> Canvas {
-    let model = &report.model;
+    let series = series
+        .iter()
+        .map(|it| Series { caption: it.caption.clone(), buckets: report.window.slice(it.buckets, |bucket| bucket.at) });
+    let series = &series.collect::<Vec<_>>();
+    let leaders = report.window.slice(leaders, |at| *at);
     let (outcomes_height, failures_height, latency_height) =
         if series.len() == 1 { (300.0, 150.0, 200.0) } else { (200.0, 100.0, 130.0) };
     let mut scratch = Canvas::new(WIDTH, 100.0);
@@ -85,8 +89,8 @@ fn draw_series(report: &Report, series: &[Series], kinds: &[Outcome], leaders: &
         top: 0.0,
         right: WIDTH - MARGIN,
         bottom: 0.0,
-        start: model.start,
-        end: model.end,
+        start: report.window.start,
+        end: report.window.end,
     };
     let labels = marks::labels(report, &base, &mut scratch);
     let mut top = HEADER + 24.0 + labels.height();

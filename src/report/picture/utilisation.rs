@@ -42,7 +42,7 @@ const RESOURCES: [Resource; 2] = [
 
 pub fn draw(report: &Report) -> Canvas {
     let model = &report.model;
-    if model.record.samples.is_empty() || model.nodes.is_empty() {
+    if report.samples().is_empty() || model.nodes.is_empty() {
         return nothing(report, TITLE, "Nothing was sampled.");
     }
     let rows = bands(report, if model.nodes.len() <= MOST_ROWS { model.nodes.len() } else { 36 });
@@ -56,8 +56,8 @@ pub fn draw(report: &Report) -> Canvas {
         top,
         right: half * (index + 1) as f64 - BAR,
         bottom,
-        start: model.start,
-        end: model.end,
+        start: report.window.start,
+        end: report.window.end,
     };
     let labels = marks::labels(report, &column(0, 0.0, 0.0), &mut scratch);
     let top = HEADER + 34.0 + labels.height();
@@ -108,7 +108,7 @@ pub fn draw(report: &Report) -> Canvas {
 /// Draws the requests on all nodes as an area, and the allocatable amount as a line.
 fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resource) {
     let model = &report.model;
-    let samples = &model.record.samples;
+    let samples = report.samples();
     let capacity = model.nodes.iter().map(resource.capacity).sum::<i64>() as f64 / resource.divisor;
     let requested =
         |sample: &Sample| sample.nodes.iter().map(resource.requested).sum::<i64>() as f64 / resource.divisor;
@@ -169,7 +169,7 @@ fn heat_row(
     resource: &Resource,
 ) {
     let model = &report.model;
-    let samples = &model.record.samples;
+    let samples = report.samples();
     let capacity: i64 = nodes.iter().map(|&node| (resource.capacity)(&model.nodes[node])).sum();
     let share = |sample: &Sample| {
         let requested: i64 = nodes.iter().filter_map(|&node| sample.nodes.get(node)).map(resource.requested).sum();

@@ -1,0 +1,46 @@
+//! The options of `sim run` and `sim report` that choose the files of a run.
+
+use clap::Args;
+
+use crate::report::picture::grouped;
+use crate::report::{LARGE_TABLES, Report, Selection};
+
+/// With more pods, the largest tables have hundreds of megabytes.
+const MOST_PODS: usize = 100_000;
+
+#[derive(Args)]
+pub struct FileOptions {
+    /// Write no pictures.
+    #[arg(long)]
+    no_plots: bool,
+    /// Which tables to write. `auto` leaves out pods.csv and events.csv above 100,000 pods.
+    #[arg(long, value_name = "WHICH", value_parser = ["auto", "all"], default_value = "auto")]
+    tables: String,
+    /// Also write each table as Parquet. Needs a build with `--features parquet`.
+    #[arg(long)]
+    parquet: bool,
+}
+
+impl FileOptions {
+    /// Prints an error if this build can't write the files.
+    pub fn check(&self) -> Result<(), super::Outcome> {
+        if self.parquet && !cfg!(feature = "parquet") {
+            return Err(super::lacking("--parquet: this build lacks it (cargo install --path . --features parquet)"));
+        }
+        Ok(())
+    }
+
+    pub fn select(&self, report: &Report) -> Selection {
+        let large_tables = self.tables == "all" || report.is_part() || report.model.pods.len() <= MOST_PODS;
+        Selection { plots: !self.no_plots, large_tables, parquet: self.parquet }
+    }
+
+    /// The line of the summary about tables that are left out. Empty if there are none.
+    pub fn note(&self, report: &Report) -> String {
+        if self.select(report).large_tables {
+            return String::new();
+        }
+        let (tables, most) = (LARGE_TABLES.join(" and "), grouped(MOST_PODS as u64));
+        format!("{tables} are left out above {most} pods: sim report DIR --tables all writes them\n")
+    }
+}
