@@ -128,6 +128,8 @@ pub struct Layer {
     /// Stands for files that the simulation can't know, such as those that a `RUN` writes. Equal
     /// digests stand for equal files.
     pub unknown: Option<Digest>,
+    /// The folders and links among these files, if the layer was read from an image file.
+    pub outline: Option<Tree>,
     /// The size in bytes, if it is known although the files are not.
     pub size: Option<u64>,
     /// The number of the execution that wrote the files, if they have its time: a `RUN` that runs
@@ -231,6 +233,22 @@ impl Snapshot {
             }
         }
         Found::Missing
+    }
+
+    /// Whether it is certain that there is no such folder.
+    pub fn lacks_folder(&self, path: &str) -> bool {
+        let lacks = |layer: &Arc<Layer>| match &layer.outline {
+            Some(outline) => {
+                let mut above = path.match_indices('/').filter_map(|(end, _)| outline.get(&path[..end]));
+                !outline.contains_key(path) && above.all(Entry::is_folder)
+            }
+            None => Snapshot { layers: vec![layer.clone()] }.find(path) == Found::Missing,
+        };
+        match self.find(path) {
+            Found::Missing => true,
+            Found::Entry(_) => false,
+            Found::Unknown => self.layers.iter().all(lacks),
+        }
     }
 
     /// The path with all symbolic links followed.

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::config::{Config, History};
 use super::evaluate::Metadata;
-use super::files::{Layer, Snapshot, digest_texts};
+use super::files::{Entry, Layer, Node, Snapshot, Tree, digest_texts};
 use super::reference::normal;
 use super::runner::Bases;
 use super::store::Stored;
@@ -187,8 +187,9 @@ fn image(source: &Source, config: &str, layers: &[String]) -> Result<Stored, Str
     let mut files = Snapshot::default();
     for (at, name) in layers.iter().enumerate() {
         let identity = description.rootfs.diff_ids.get(at).unwrap_or(name);
-        let size = unpacked_size(source.read(name)?).map_err(|error| format!("{name}: {error}"))?;
-        let layer = Layer { size: Some(size), ..Layer::unknown(digest_texts([identity.as_str()])) };
+        let (size, outline) = survey(source.read(name)?).map_err(|error| format!("{name}: {error}"))?;
+        let layer =
+            Layer { size: Some(size), outline: Some(outline), ..Layer::unknown(digest_texts([identity.as_str()])) };
         files.layers.push(layer.into());
     }
     let config = description.config.unwrap_or_default();
@@ -196,8 +197,8 @@ fn image(source: &Source, config: &str, layers: &[String]) -> Result<Stored, Str
     Ok(Stored { metadata, history: description.history, files, ..Stored::default() })
 }
 
-/// The bytes of all files in a layer, which may be compressed.
-fn unpacked_size(mut layer: Box<dyn Read>) -> std::io::Result<u64> {
+/// The bytes of all files in a layer, which may be compressed, and its folders and links.
+fn survey(mut layer: Box<dyn Read>) -> std::io::Result<(u64, Tree)> {
     let mut start = [0; 4];
     let mut length = 0;
     while length < start.len() {
@@ -215,10 +216,22 @@ fn unpacked_size(mut layer: Box<dyn Read>) -> std::io::Result<u64> {
         _ => Box::new(whole),
     };
     let mut archive = tar::Archive::new(unpacked);
-    archive.entries()?.try_fold(0, |sum, entry| {
+    let (mut size, mut outline) = (0, Tree::new());
+    for entry in archive.entries()? {
         let entry = entry?;
-        Ok(sum + if entry.header().entry_type().is_file() { entry.size() } else { 0 })
-    })
+        let kind = entry.header().entry_type();
+        if kind.is_file() {
+            size += entry.size();
+        } else if kind.is_dir() || kind.is_symlink() {
+            let node =
+                entry.link_name_bytes().map_or(Node::Folder, |it| Node::Link(String::from_utf8_lossy(&it).into()));
+            outline.insert(
+                super::files::clean(&String::from_utf8_lossy(&entry.path_bytes())),
+                Entry { node, ..Entry::FOLDER },
+            );
+        }
+    }
+    Ok((size, outline))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::build::Builder;
 use crate::build::config::{Config, DEFAULT_PATH, History};
 use crate::build::dockerfile::{Fault, Instruction, Lexer, Quotes, Step as Line, Variable, parse_trigger};
 use crate::build::evaluate::Metadata;
-use crate::build::files::{Entry, Found, Layer, Snapshot, digest_texts};
+use crate::build::files::{Entry, Layer, Snapshot, digest_texts};
 use crate::build::names::{Base, Plan};
 use crate::build::outcome::{Built, Failure, Image, Input, Kind, Step};
 use crate::build::runner::{Runner, Sources};
@@ -268,7 +268,7 @@ impl Classic<'_> {
                 self.record(stage, line.line, &line.text, Kind::Workdir, vec![Input::Text(text.clone()), below]);
                 let path = self.state.files.resolve(&folder);
                 // A folder that exists needs no layer. In an unknown base image it may exist.
-                let layer = matches!(self.state.files.find(&path), Found::Missing).then(|| {
+                let layer = self.state.files.lacks_folder(&path).then(|| {
                     let mut layer = Layer { written: self.store.created + 1, ..Layer::default() };
                     layer.add(&path, Entry::FOLDER, &self.state.files);
                     layer
