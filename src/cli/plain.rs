@@ -46,7 +46,13 @@ impl PlainOptions {
             };
         }
         let target = match &self.cluster {
-            Some(cluster) => Target::Cluster(scenario::find(cluster).map_err(|error| vec![error])?),
+            Some(cluster) => {
+                let cluster = crate::import::cluster(cluster, &Default::default())?;
+                for line in cluster.summary.iter().chain(&cluster.warnings) {
+                    eprintln!("note: {}", crate::base::text::printable(line));
+                }
+                Target::Cluster(cluster.source)
+            }
             None => Target::Nodes { count: self.nodes.unwrap_or(3), size: self.node_size.clone().unwrap_or(json!({})) },
         };
         Plain { named, recursive: self.recursive, target, losses: &self.lose }.load(sets)

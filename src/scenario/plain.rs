@@ -63,6 +63,7 @@ impl Plain<'_> {
     /// Loads the scenario. `sets` change it as in [`super::load`].
     pub fn load(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
         let mut files = namespaces_first(manifest_files::read(self.named, self.recursive)?);
+        files.iter().try_for_each(refuse_dump).map_err(|error| vec![error])?;
         let mut notes = Vec::new();
         if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
             notes.push("its subfolders are not read, as with kubectl: --recursive reads them".to_owned());
@@ -183,6 +184,14 @@ fn text<'n>(object: &'n Node, path: &str) -> &'n str {
 
 fn is_namespace(object: &Node) -> bool {
     (text(object, "apiVersion"), text(object, "kind")) == ("v1", "Namespace")
+}
+
+/// An error if a file has Nodes. Applying them would give them no machines.
+fn refuse_dump(file: &ManifestFile) -> Result<(), InputError> {
+    let is_node = |it: &&Node| text(it, "apiVersion") == "v1" && ["Node", "NodeList"].contains(&text(it, "kind"));
+    let Some(node) = file.documents.iter().chain(file.objects()).find(is_node) else { return Ok(()) };
+    let message = "this is the dump of a cluster, since it has nodes: sim import and sim whatif read it".to_owned();
+    Err(InputError::new(&file.shown, node.place, "", message))
 }
 
 /// A time after all steps of a cluster's own scenario, and after the start of its workload.

@@ -139,6 +139,8 @@ pub struct Sweep {
     pub vary: Vec<Vary>,
     /// In the order of the values. The last varied field changes first.
     pub variations: Vec<Variation>,
+    /// The faults of the first run, as the summary lists them.
+    pub faults: Vec<String>,
     #[serde(skip)]
     pub warnings: Vec<Warning>,
     /// Also run the expensive checks.
@@ -174,11 +176,13 @@ impl Sweep {
                 format!("{combined} runs are beyond the limit of {MAX_RUNS}"),
             )]);
         }
+        let variations = variations(&source, &varied, sets)?;
         Ok(Sweep {
             scenario: scenario.to_owned(),
             name: loaded.plan.name.to_string(),
             seeds,
-            variations: variations(&source, &varied, sets)?,
+            faults: super::summary::timeline(&variations[0].plan(seeds.first)?),
+            variations,
             vary: varied,
             warnings: loaded.warnings,
             check_full: false,

@@ -139,7 +139,7 @@ impl Summary {
             name: sweep.name.clone(),
             first_seed: sweep.seeds.first,
             last_seed: sweep.seeds.last(),
-            faults: sweep.variations[0].plan(sweep.seeds.first).map(|plan| timeline(&plan)).unwrap_or_default(),
+            faults: sweep.faults.clone(),
             steps: harmful_steps(&figures, &results.outcomes),
             vary: sweep
                 .vary
@@ -167,7 +167,7 @@ fn harmful_steps(figures: &[Figure], outcomes: &[Outcome]) -> BTreeMap<String, S
 }
 
 /// One line per fault. Faults drawn from one entry share a line.
-fn timeline(plan: &Plan) -> Vec<String> {
+pub(super) fn timeline(plan: &Plan) -> Vec<String> {
     let mut lines: Vec<(Option<Time>, String)> = Vec::new();
     for fault in &plan.faults {
         let line = match &fault.drawn {

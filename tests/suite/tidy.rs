@@ -16,7 +16,8 @@ const COMMENT_WIDTH: usize = 100;
 const ROOTS: [&str; 4] = ["src/lib.rs", "src/main.rs", "tests/suite/main.rs", "tests/real/main.rs"];
 
 /// The allowed entries of the top level, besides those that begin with a dot.
-const TOP_LEVEL: [&str; 11] = [
+const TOP_LEVEL: [&str; 12] = [
+    "deploy",
     "Cargo.toml",
     "Cargo.lock",
     "src",
