@@ -69,7 +69,8 @@ impl Report {
             return Outcome::BadInput;
         }
         report.window = report::Window { start: start + from, end: end.min(start + until) };
-        let folder = self.run.join(format!("window-{}-{}", format_duration(from), format_duration(until)));
+        let folder =
+            self.run.join(format!("{}{}-{}", report::Window::FOLDER, format_duration(from), format_duration(until)));
         if let Err(error) = report::write_selected(&report, &folder, self.output.select(&report)) {
             return super::lacking(error);
         }

@@ -176,6 +176,10 @@ impl Run {
                 return Outcome::Lacking;
             }
         };
+        let of_log = self.audit_log.as_deref().and_then(Path::parent);
+        if let Some(Err(error)) = of_log.map(report::files::make_folder) {
+            return super::lacking(error);
+        }
         let options = Options {
             codec: self.codec,
             shuffle_ties: self.shuffle_ties,
@@ -219,6 +223,9 @@ impl Run {
         }
         if let Err(outcome) = saved(logged.map(|()| None)) {
             return outcome;
+        }
+        if folder.is_some() && (self.quiet || self.json) {
+            eprint!("{}", self.output.note(&report));
         }
         if self.quiet && !self.json {
             print_out(&format!("digest {}\n", record.digest));

@@ -226,6 +226,7 @@ pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Se
     for table in exporters(false).iter().filter_map(|exporter| exporter.file().strip_suffix(".csv")) {
         files::remove(dir, &format!("{table}.parquet"))?;
     }
+    window::remove_all(dir)?;
     if !selection.large_tables {
         LARGE_TABLES.iter().try_for_each(|table| files::remove(dir, table))?;
     }

@@ -42,7 +42,9 @@ impl Cells {
         let (physical, logical) = match self {
             Cells::Integer => (Physical::INT64, None),
             Cells::Number => (Physical::DOUBLE, None),
-            Cells::Empty | Cells::Text => (Physical::BYTE_ARRAY, Some(LogicalType::String)),
+            // Readers combine this with the type that the column has in other runs.
+            Cells::Empty => (Physical::BYTE_ARRAY, Some(LogicalType::Unknown)),
+            Cells::Text => (Physical::BYTE_ARRAY, Some(LogicalType::String)),
         };
         let field = Type::primitive_type_builder(name, physical).with_logical_type(logical);
         field.with_repetition(Repetition::OPTIONAL).build().map(Arc::new)

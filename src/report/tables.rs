@@ -179,7 +179,11 @@ fn perhaps(report: &Report, at: Option<Time>) -> String {
 /// deletion, and `end` is its state at the end of the run.
 fn pods(report: &Report, rows: &mut Rows) -> io::Result<()> {
     let model = &report.model;
-    for pod in model.pods.iter().filter(|pod| report.window.overlaps(pod.created, pod.removed.unwrap_or(model.end))) {
+    for pod in &model.pods {
+        let finished = pod.states.iter().find(|(_, state)| *state == PodState::Finished).map(|(at, _)| *at);
+        if report.is_part() && !report.window.overlaps(pod.created, finished.or(pod.removed).unwrap_or(model.end)) {
+            continue;
+        }
         rows.row([
             pod.key.namespace(),
             pod.key.name(),

@@ -113,6 +113,8 @@ impl Loaded {
         let message = format!("\"{}\" {instead}: there is nothing to {verb}", self.plan.name);
         if self.plan.study.is_none() && self.plan.scheduler_alone.is_none() && self.plan.docker.is_none() {
             Ok(())
+        } else if self.plan.scheduler_alone.is_some() {
+            Err(InputError::new("scenario", None, "", message).expecting("--set trace.schedulerAlone=null"))
         } else {
             Err(InputError::new("scenario", None, "", message).expecting("a scenario with a \"cluster\""))
         }
@@ -216,8 +218,9 @@ pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Re
     let mut documents = manifest::parse_on(&source.file, &source.text, syntax, &mut errors).map_err(one)?;
     if let Some(manifest) = documents.first().filter(|root| is_manifest(root)) {
         let message = "this is a Kubernetes manifest, not a scenario".to_owned();
-        return Err(one(InputError::new(&source.file, manifest.place, "", message)
-            .expecting("a scenario: sim run plays manifests, and writes their scenario.json into its output folder")));
+        return Err(one(InputError::new(&source.file, manifest.place, "", message).expecting(
+            "a scenario: sim run plays manifests from a file, a folder or -, and saves their scenario.json",
+        )));
     }
     if let Some(compose) = documents.first().filter(|root| is_compose(root)) {
         let message = "this is a Compose file, which only sim run and sim check read".to_owned();

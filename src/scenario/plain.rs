@@ -65,6 +65,7 @@ impl Plain<'_> {
         let mut files = namespaces_first(manifest_files::read(self.named, self.recursive)?);
         files.iter().try_for_each(refuse_dump).map_err(|error| vec![error])?;
         let mut notes = Vec::new();
+        remove_hooks(&mut files, &mut notes);
         if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
             notes.push("its subfolders are not read, as with kubectl: --recursive reads them".to_owned());
         }
@@ -74,7 +75,7 @@ impl Plain<'_> {
         };
         let mut entries = missing_namespaces(&files, cluster.as_ref().map(|it| &it.plan), &mut notes);
         if cluster.is_none() {
-            entries.extend(default_class(&files, &mut notes));
+            entries.extend(missing_classes(&files, &mut notes));
         }
         files.retain(|file| !file.documents.is_empty());
         entries.extend(files.iter().map(|file| json!({ "file": file.name })));
@@ -96,7 +97,15 @@ impl Plain<'_> {
         let before = cluster.as_ref().map_or(0, |cluster| cluster.plan.manifests().count());
         let applied = checked.manifests().skip(before).filter(|object| own.contains(&*object.meta().name));
         let applied: BTreeMap<Key, &Object> = applied.map(|object| (object.key(), object)).collect();
-        append(&mut scenario, "expectations", applied.into_values().filter_map(expectation));
+        append(&mut scenario, "expectations", applied.into_values().flat_map(|it| expectations(it, &mut notes)));
+        if !self.losses.is_empty() {
+            let description = "at the end: etcd has a leader, without which the state of workloads is unknown";
+            append(
+                &mut scenario,
+                "expectations",
+                [json!({ "atEnd": true, "description": description, "etcdLeader": {} })],
+            );
+        }
 
         let mut loaded = load(&scenario, sets)?;
         for warnings in [&mut loaded.warnings, &mut loaded.assumptions] {
@@ -133,11 +142,14 @@ impl Plain<'_> {
             last = after_steps(&cluster.plan);
             append(&mut scenario, "steps", [json!({ "at": format_duration(last), "apply": entries })]);
         }
+        let applied = last;
         for loss in self.losses {
-            let at = loss.at.unwrap_or(LOSE_AT);
+            let at = loss.at.unwrap_or(applied + LOSE_AT.saturating_sub(APPLY_AT));
             append(&mut scenario, "faults", [loss.fault(at)]);
             last = last.max(at);
         }
+        // In the first seconds of a minute, the pods of CronJobs are rightly pending.
+        let last = Duration::from_secs(last.as_secs().next_multiple_of(30));
         let duration = cluster.map_or(Duration::ZERO, |cluster| cluster.plan.duration).max(last + PATIENCE);
         scenario["duration"] = format_duration(duration).into();
         scenario["name"] = name(self.named).into();
@@ -238,47 +250,83 @@ fn missing_namespaces(files: &[ManifestFile], cluster: Option<&Plan>, notes: &mu
     missing.into_iter().map(entry).collect()
 }
 
-/// The entry of a default StorageClass, if the manifests claim volumes and bring no such class.
-fn default_class(files: &[ManifestFile], notes: &mut Vec<String>) -> Option<Value> {
-    let objects = || files.iter().flat_map(ManifestFile::objects);
-    let brings_one = objects().filter(|it| text(it, "kind") == "StorageClass").any(|class| {
-        let is_default = class.at("metadata.annotations").and_then(|it| it.get(DEFAULT_CLASS)?.as_str());
-        is_default == Some("true") || text(class, "metadata.name") == "standard"
-    });
-    let claims = |object: &Node| {
-        let volumes = ["spec.volumes", "spec.template.spec.volumes", "spec.jobTemplate.spec.template.spec.volumes"];
-        let is_ephemeral = |list: &Node| matches!(&list.value, manifest::Value::List(all) if all.iter().any(|it| it.get("ephemeral").is_some()));
-        text(object, "kind") == "PersistentVolumeClaim"
-            || object.at("spec.volumeClaimTemplates").is_some()
-            || volumes.into_iter().filter_map(|path| object.at(path)).any(is_ephemeral)
+/// Removes the Helm hooks that neither an installation nor an upgrade runs, such as tests.
+fn remove_hooks(files: &mut [ManifestFile], notes: &mut Vec<String>) {
+    let is_idle = |document: &mut Node| {
+        annotation(document, "helm.sh/hook")
+            .is_some_and(|hooks| !hooks.contains("install") && !hooks.contains("upgrade"))
     };
-    if brings_one || !objects().any(claims) {
-        return None;
+    let removed = files.iter_mut().flat_map(|file| file.documents.extract_if(.., is_idle));
+    let names: Vec<String> = removed.map(|hook| text(&hook, "metadata.name").to_owned()).collect();
+    if !names.is_empty() {
+        notes.push(format!("Helm hooks for tests, deletion and rollback are left out: {}", names.join(", ")));
     }
-    notes.push("assumed: a default StorageClass \"standard\", whose volumes stay in their zone".to_owned());
-    Some(json!({ "manifest": {
-        "apiVersion": "storage.k8s.io/v1",
-        "kind": "StorageClass",
-        "metadata": { "name": "standard", "annotations": { DEFAULT_CLASS: "true" } },
-        "provisioner": "disks.example.com",
-        "volumeBindingMode": "WaitForFirstConsumer",
-    } }))
 }
 
-/// The implied expectation about an object. `None` if it runs no pods of its own.
-fn expectation(object: &Object) -> Option<Value> {
+fn annotation<'n>(object: &'n Node, key: &str) -> Option<&'n str> {
+    object.at("metadata.annotations")?.get(key)?.as_str()
+}
+
+/// The claims and templates of claims in a manifest.
+fn claims(object: &Node) -> impl Iterator<Item = &Node> {
+    let list = move |path| match object.at(path) {
+        Some(Node { value: manifest::Value::List(items), .. }) => items.as_slice(),
+        _ => &[],
+    };
+    let volumes = ["spec.volumes", "spec.template.spec.volumes", "spec.jobTemplate.spec.template.spec.volumes"];
+    let ephemeral = volumes.into_iter().flat_map(list).filter_map(|volume| volume.at("ephemeral.volumeClaimTemplate"));
+    let own = (text(object, "kind") == "PersistentVolumeClaim").then_some(object);
+    own.into_iter().chain(list("spec.volumeClaimTemplates")).chain(ephemeral)
+}
+
+/// Entries that create the StorageClasses which claims need and the manifests don't bring.
+fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<Value> {
+    const STANDARD: &str = "standard";
+    let objects = || files.iter().flat_map(ManifestFile::objects);
+    let of_kind = |kind: &'static str| objects().filter(move |it| text(it, "kind") == kind);
+    let has_default = of_kind("StorageClass").any(|class| annotation(class, DEFAULT_CLASS) == Some("true"));
+    let default = (!has_default).then_some(STANDARD);
+    let used =
+        objects().flat_map(claims).filter_map(|it| it.at("spec.storageClassName").and_then(Node::as_str).or(default));
+    let of_volumes = of_kind("PersistentVolume").map(|it| text(it, "spec.storageClassName"));
+    let known = of_kind("StorageClass").map(|it| text(it, "metadata.name")).chain(of_volumes).chain([""]).collect();
+    let missing: Vec<&str> = used.collect::<BTreeSet<_>>().difference(&known).copied().collect();
+    if !missing.is_empty() {
+        notes.push(format!("StorageClasses are assumed to exist, with zonal volumes: {}", missing.join(", ")));
+    }
+    let entry = |name| {
+        json!({ "manifest": {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": { "name": name, "annotations": { DEFAULT_CLASS: (Some(name) == default).to_string() } },
+        "provisioner": "disks.example.com",
+        "volumeBindingMode": "WaitForFirstConsumer",
+    } })
+    };
+    missing.into_iter().map(entry).collect()
+}
+
+/// The implied expectations about an object. None if it runs no pods of its own.
+fn expectations(object: &Object, notes: &mut Vec<String>) -> Vec<Value> {
     let (kind, meta) = (object.kind(), object.meta());
     let runs_pods = kind.is_workload() || kind == Kind::Pod;
-    if !runs_pods || meta.name.is_empty() || meta.controller().is_some() || object.to_json()["spec"]["suspend"] == true
-    {
-        return None;
+    if !runs_pods || meta.controller().is_some() || object.to_json()["spec"]["suspend"] == true {
+        return Vec::new();
     }
     let workload = format!("{}/{}/{}", kind.name().to_lowercase(), meta.namespace, meta.name);
-    Some(if kind == Kind::CronJob {
-        json!({ "atEnd": true, "jobs": { "workload": workload, "state": "failed", "atMost": 0 } })
+    if meta.name.is_empty() {
+        notes.push(format!("{workload}{} has a generated name, so nothing is expected of it", meta.generate_name));
+        Vec::new()
+    } else if kind == Kind::CronJob {
+        let description = format!("at the end: no run of {workload} has failed, if any was due");
+        let failed = json!({ "workload": workload, "state": "failed", "atMost": 0 });
+        vec![
+            json!({ "atEnd": true, "description": description, "jobs": failed }),
+            json!({ "atEnd": true, "pods": { "workload": workload, "state": "pending", "atMost": 0 } }),
+        ]
     } else if kind.is_finite() {
-        json!({ "atEnd": true, "jobs": { "workload": workload } })
+        vec![json!({ "atEnd": true, "jobs": { "workload": workload } })]
     } else {
-        json!({ "atEnd": true, "available": { "workload": workload } })
-    })
+        vec![json!({ "atEnd": true, "available": { "workload": workload } })]
+    }
 }

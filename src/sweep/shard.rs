@@ -136,9 +136,11 @@ pub fn merge(folders: &[PathBuf]) -> Result<Merged, Vec<InputError>> {
         return Err(errors);
     };
     let sweep = sweep.clone();
-    let mut outcomes = vec![None; sweep.len()];
+    let mut outcomes: Vec<Option<Outcome>> = vec![None; sweep.len()];
     let mut seen = vec![false; total.into()];
     let first = u16::from(found.iter().any(|(_, it)| it.header.shard.index == total));
+    // A shard that has ended replaces an attempt that has not.
+    found.sort_by_key(|(_, it)| it.outcomes.is_none());
     for (file, contents) in found {
         let Header { shard, build: its_build, .. } = contents.header;
         seen[usize::from(shard.index % total)] |= shard.total == total;
@@ -146,6 +148,7 @@ pub fn merge(folders: &[PathBuf]) -> Result<Merged, Vec<InputError>> {
             _ if shard.total != total => format!("is not one of {total} shards, as the others are"),
             _ if its_build != build => format!("is from another build of sim: {its_build} instead of {build}"),
             _ if contents.sweep.identity() != same => "has another scenario, other seeds or other settings".to_owned(),
+            None if shard.runs(sweep.len()).all(|number| outcomes[number].is_some()) => continue,
             None => "has failed or is still running: the same command continues it".to_owned(),
             Some(own) => {
                 shard.runs(sweep.len()).zip(own).for_each(|(number, outcome)| outcomes[number] = Some(outcome));
@@ -155,7 +158,8 @@ pub fn merge(folders: &[PathBuf]) -> Result<Merged, Vec<InputError>> {
         errors.push(error(&file, format!("shard {shard} {problem}")));
     }
     let missing = (first..=total - 1 + first).filter(|index| !seen[usize::from(index % total)]);
-    let missing: Vec<String> = missing.map(|index| Shard { index, total }.to_string()).collect();
+    let name = |index| if index == 0 { format!("0/{total} (or {total}/{total})") } else { format!("{index}/{total}") };
+    let missing: Vec<String> = missing.map(name).collect();
     if !missing.is_empty() {
         let listed = missing[..missing.len().min(MOST_LISTED)].join(", ");
         errors.push(error(&folders[0], format!("lacks {} of {total} shards: {listed}", missing.len())));

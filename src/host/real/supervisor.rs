@@ -103,8 +103,8 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.imported.is_some() {
         why.push("an imported cluster can only be simulated".to_owned());
     }
-    if plan.study.is_some() {
-        why.push("a trace without a cluster can only be simulated".to_owned());
+    if plan.study.is_some() || plan.scheduler_alone.is_some() {
+        why.push("the scheduler alone can only be simulated".to_owned());
     } else if plan.docker.is_some() {
         why.push("a Docker host without a cluster can only be simulated".to_owned());
     } else if plan.is_etcd_only() {

@@ -27,7 +27,7 @@ impl Panel {
 
     /// Draws vertical grid lines at round times.
     pub fn time_grid(&self, canvas: &mut Canvas) {
-        for tick in self.time_ticks() {
+        for tick in self.time_ticks(canvas) {
             let x = self.x(tick);
             canvas.rect(x - 0.5, self.top, x + 0.5, self.bottom, palette::GRID);
         }
@@ -41,7 +41,7 @@ impl Panel {
         let length =
             if is_short { self.end.since(origin).min(Duration::from_secs(3599)) } else { self.end.since(origin) };
         canvas.rect(self.left, self.bottom, self.right, self.bottom + 1.0, palette::BORDER);
-        for tick in self.time_ticks() {
+        for tick in self.time_ticks(canvas) {
             let x = self.x(tick);
             canvas.rect(x - 0.5, self.bottom, x + 0.5, self.bottom + 5.0, palette::BORDER);
             canvas
@@ -88,14 +88,16 @@ impl Panel {
         canvas.rect(self.left, self.top, self.right, self.bottom, palette::LANE);
     }
 
-    fn time_ticks(&self) -> Vec<Time> {
+    fn time_ticks(&self, canvas: &Canvas) -> Vec<Time> {
         const STEPS: [u64; 17] =
             [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, 86_400, 604_800, 2_592_000];
         let length = self.end.since(self.start).as_secs();
         // At most one label per 90 pixels.
         let room = ((self.right - self.left) / 90.0).max(2.0) as u64;
         let step = STEPS.into_iter().find(|step| length / step <= room).unwrap_or(length / room);
-        (0..=length / step).map(|tick| self.start + Duration::from_secs(tick * step)).collect()
+        let origin = canvas.origin.unwrap_or(self.start);
+        let ticks = self.start.since(origin).as_secs().div_ceil(step)..=self.end.since(origin).as_secs() / step;
+        ticks.map(|tick| origin + Duration::from_secs(tick * step)).collect()
     }
 }
 

@@ -11,3 +11,19 @@ spec:
   volumeClaimTemplates:
     - metadata: { name: data }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 10Gi } } }
+---
+apiVersion: v1
+kind: Pod
+metadata: { name: test-db, annotations: { helm.sh/hook: test } }
+spec:
+  containers: [{ name: test, image: busybox }]
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata: { name: backup, namespace: shop-data }
+spec:
+  schedule: "*/7 * * * *"
+  jobTemplate:
+    spec:
+      template:
+        spec: { restartPolicy: Never, containers: [{ name: dump, image: "postgres:18" }] }
