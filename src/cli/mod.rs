@@ -70,7 +70,7 @@ impl From<Outcome> for ExitCode {
 /// The end of `sim run --help`.
 const RUN_HELP: &str = "\
 Exit status: 0 all expectations and invariants held; 1 some failed; 2 the scenario or the command line is wrong; \
-3 the folder can't be written, or the machine lacks memory.
+3 the folder can't be written, or the machine lacks memory; 4 plain manifests have workloads that are not simulated.
 
 Examples:
   sim run node-failure

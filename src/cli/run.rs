@@ -142,6 +142,10 @@ impl Run {
                 eprintln!("warning: {warning}");
             }
         }
+        // Manifests are expected to become available, which is unknown for these workloads.
+        let is_unsure =
+            loaded.warnings.iter().any(|warning| matches!(warning.concern, crate::manifest::Concern::Workload(_)))
+                && self.scenario.as_deref().is_some_and(scenario::plain::names_manifests);
         let mut plan = loaded.plan;
         if let Some(until) = &self.until {
             match scenario::units::parse_duration(until) {
@@ -235,7 +239,14 @@ impl Run {
         for violation in &record.violations {
             eprintln!("error: a broken invariant: {violation}");
         }
-        if record.held() { Outcome::Held } else { Outcome::Failed }
+        if !record.held() {
+            Outcome::Failed
+        } else if is_unsure {
+            eprintln!("unsure: some workloads of the manifests are not simulated");
+            Outcome::Unsure
+        } else {
+            Outcome::Held
+        }
     }
 
     /// The options that also apply to a Compose file.

@@ -127,7 +127,8 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     let summary = summary::lines(&state, &dump, clock, options.verbose);
     drop(dump);
     let file = options.name.clone().unwrap_or_else(|| "cluster.yaml".to_owned());
-    let settings = write::Settings { name: &scenario_name(&file), description: &summary[0], images, behaviours };
+    let settings =
+        write::Settings { name: &scenario::name_from(&file, "cluster"), description: &summary[0], images, behaviours };
     let text = write::scenario(&state, settings, Syntax::of(&file, b"")).into_bytes();
     let file = options.name.clone().unwrap_or_else(|| format!("{shown} (imported)"));
     Ok(Cluster {
@@ -135,12 +136,4 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
         summary,
         warnings: state.notes.lines(options.verbose),
     })
-}
-
-/// A valid name from the name of a file.
-fn scenario_name(file: &str) -> String {
-    let stem = Path::new(file).file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
-    let name: String =
-        stem.chars().take(63).map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' }).collect();
-    Some(name.trim_matches('-')).filter(|name| !name.is_empty()).unwrap_or("cluster").to_owned()
 }

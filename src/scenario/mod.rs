@@ -156,6 +156,13 @@ pub fn find(name: &str) -> Result<Source, InputError> {
     Ok(Source { file: name.to_owned(), text, folder: Some(folder.to_owned()) })
 }
 
+/// A valid name for a scenario, from the name of a file or folder.
+pub(crate) fn name_from(path: &str, otherwise: &str) -> String {
+    let stem = FilePath::new(path).file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let label: String = stem.chars().map(|it| if it.is_ascii_alphanumeric() { it } else { '-' }).take(63).collect();
+    Some(label.trim_matches('-')).filter(|label| !label.is_empty()).unwrap_or(otherwise).to_owned()
+}
+
 /// Reads a file up to the size limit. `shown` is its name in errors.
 fn read_file(shown: &str, path: &FilePath) -> Result<Vec<u8>, InputError> {
     use std::io::{ErrorKind, Read};

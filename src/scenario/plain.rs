@@ -152,7 +152,7 @@ impl Plain<'_> {
         let last = Duration::from_secs(last.as_secs().next_multiple_of(30));
         let duration = cluster.map_or(Duration::ZERO, |cluster| cluster.plan.duration).max(last + PATIENCE);
         scenario["duration"] = format_duration(duration).into();
-        scenario["name"] = name(self.named).into();
+        scenario["name"] = super::name_from(self.named, "manifests").into();
         Ok(scenario)
     }
 }
@@ -210,13 +210,6 @@ fn refuse_dump(file: &ManifestFile) -> Result<(), InputError> {
 fn after_steps(plan: &Plan) -> Duration {
     let last: Time = plan.steps.last().map_or(plan.start, |step| step.at);
     last.since(plan.start) + APPLY_AT.scale(if plan.initial == Initial::Empty { 2 } else { 1 }, 1)
-}
-
-/// The name of the run: that of the file or folder, as a DNS label.
-fn name(named: &str) -> String {
-    let stem = Path::new(named).file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-    let label: String = stem.chars().map(|it| if it.is_ascii_alphanumeric() { it } else { '-' }).take(63).collect();
-    Some(label.trim_matches('-')).filter(|label| !label.is_empty()).unwrap_or("manifests").to_owned()
 }
 
 /// Moves Namespaces before all other objects, and keeps one of each. In a folder, `namespace.yaml`
