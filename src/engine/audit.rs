@@ -17,6 +17,9 @@ pub struct Exchange {
     pub answered: Time,
 }
 
+/// The client, object and verb of a write, and when it was received.
+type Request = (Address, Key, Verb, Time);
+
 /// The writes of a run.
 #[derive(Default)]
 pub struct Audit {
@@ -25,7 +28,7 @@ pub struct Audit {
     /// In the order of the responses.
     pub exchanges: Vec<Exchange>,
     clients: Map<(Server, Conn), Address>,
-    unanswered: Map<(Server, Conn, u64), (Address, Key, Verb, Time)>,
+    unanswered: Map<(Server, Conn, u64), Request>,
 }
 
 impl Audit {
