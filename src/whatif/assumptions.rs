@@ -55,7 +55,7 @@ impl Comparison<'_> {
         all
     }
 
-    fn about_objects(&self) -> [(&'static str, BTreeSet<String>); 8] {
+    fn about_objects(&self) -> [(&'static str, BTreeSet<String>); 12] {
         let (plan, with) = (&self.experiment.plan, self.with);
         let starting = || with.touched.iter().filter(|(_, touched)| touched.created > 0).map(|(key, _)| key);
         let known: BTreeSet<&str> = with.before.values().flat_map(|stored| images(&stored.object)).collect();
@@ -81,7 +81,21 @@ impl Comparison<'_> {
         };
         let left =
             base.iter().filter(|key| !applied.is_empty() && !applied.contains(*key) && self.end.get(key).is_some());
+        let is_gone = |key: &&Key| self.end.get(key).is_none();
+        let claims = with.before.keys().filter(|key| key.kind() == Kind::PersistentVolumeClaim);
+        let changed = || with.written.iter().filter(|key| !is_gone(key));
+        let limits = changed().filter(|key| [Kind::ResourceQuota, Kind::LimitRange].contains(&key.kind()));
         [
+            ("the data of the deleted claims {} is not needed", claims.filter(is_gone).map(path_name).collect()),
+            (
+                "the finalizers of {} don't delay the deletion",
+                self.experiment.released.iter().filter(is_gone).map(ToString::to_string).collect(),
+            ),
+            ("later pods keep within {} (--restart tests a workload)", limits.map(ToString::to_string).collect()),
+            (
+                "later Jobs of {} can run: they are not judged",
+                changed().filter(|key| key.kind() == Kind::CronJob).map(path_name).collect(),
+            ),
             ("each new image exists, and starts as fast as the old one: {}", new_images.map(str::to_owned).collect()),
             (
                 "containers of {} need no time to start",

@@ -212,8 +212,12 @@ impl Comparison<'_> {
             Explanation::new(format!("the strategy Recreate ends all pods of {name} before it starts new ones"))
                 .instead("use the strategy RollingUpdate, if two versions may run at the same time")
         } else if old.pods() == 1 {
-            Explanation::new(format!("\"{by}\" ends the only pod of {name} before another one is ready"))
-                .instead("run two replicas on different nodes, with a disruption budget")
+            let why = Explanation::new(format!("\"{by}\" ends the only pod of {name} before another one is ready"));
+            if is_updated && workload.kind() == Kind::Deployment && gauges::max_unavailable(new, 1) > 0 {
+                why.instead("set maxUnavailable: 0 and maxSurge: 1, so that the new pod comes first")
+            } else {
+                why.instead("run two replicas on different nodes, with a disruption budget")
+            }
         } else if is_updated {
             let most = count(gauges::max_unavailable(new, new.pods()) as usize, "pod");
             Explanation::new(format!("the roll-out of {name} takes up to {most} at a time, and asks no budget"))

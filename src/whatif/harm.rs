@@ -63,9 +63,12 @@ impl Comparison<'_> {
         is_new.then_some(dip)
     }
 
-    /// The pods that a workload lacks at the end of the run without the change.
+    /// The pods that a workload lacks at the end of the run without the change. A Deployment that
+    /// is scaled down deletes these first.
     pub(super) fn missing_anyway(&self, key: &Key) -> u64 {
-        self.without.gauges.get(key).map(Gauge::last).map_or(0, |last| last.wanted.saturating_sub(last.ready))
+        let wanted = self.end.tally(key).wanted;
+        let most = if key.kind() == Kind::Deployment { wanted } else { u64::MAX };
+        self.without.gauges.get(key).map(Gauge::last).map_or(0, |last| last.wanted.min(most).saturating_sub(last.ready))
     }
 
     fn missing(&self, key: &Key, gauge: &Gauge) -> Option<Finding> {

@@ -14,11 +14,20 @@ use crate::report::model::path_name;
 
 const EXPORT: &str = "export every kind (sim import --help has the command)";
 
+/// The ConfigMaps and Secrets that the pods of an object need, apart from the one that each
+/// namespace has.
+fn needs(object: &Object) -> Vec<Key> {
+    let references = object.pod_spec().into_iter().flat_map(|spec| spec.references());
+    let references = references.filter(|it| it.name.as_str() != "kube-root-ca.crt");
+    references.map(|it| Key::new(it.kind, &object.meta().namespace, &it.name)).collect()
+}
+
 impl Comparison<'_> {
     pub(super) fn unknowns(&self) -> Vec<Finding> {
         let concerned: BTreeSet<&Key> = self.with.touched.keys().chain(&self.with.written).collect();
         let mut found: Vec<Finding> = concerned.into_iter().filter_map(|key| self.not_modelled(key)).collect();
         found.extend(self.lost_control_plane());
+        found.extend(self.with_missing_references());
         found.extend(self.webhooks());
         found.extend(self.absent_kinds());
         if !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none() {
@@ -77,6 +86,30 @@ impl Comparison<'_> {
             return None;
         };
         Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)))
+    }
+
+    /// The workloads that need an object which the changes delete, or which is new to a dump.
+    /// Simulated pods start without it.
+    fn with_missing_references(&self) -> Vec<Finding> {
+        if self.with.written.is_empty() {
+            return Vec::new();
+        }
+        let used: BTreeSet<Key> = self.with.before.values().flat_map(|stored| needs(&stored.object)).collect();
+        let is_dump = self.experiment.plan.imported.is_some();
+        let others = [Kind::CronJob, Kind::Job, Kind::Pod].into_iter().flat_map(|kind| state::all(self.end, kind));
+        let others = others.filter(|(key, _)| key.kind() == Kind::CronJob || self.with.written.contains(*key));
+        let found = state::workloads(self.end).chain(others).filter_map(|(key, object)| {
+            let is_deleted = |needed: &Key| self.with.written.contains(needed);
+            let mut absent = needs(object).into_iter().filter(|needed| self.end.get(needed).is_none());
+            let needed = absent.find(|needed| is_deleted(needed) || (is_dump && !used.contains(needed)))?;
+            let (fate, instead) = match is_deleted(&needed) {
+                true => ("is deleted", "remove the reference first"),
+                false => ("is not in the dump", "add it to the manifests, or to the dump"),
+            };
+            let why = Explanation::new("real pods can't start without it").instead(instead);
+            Some(Finding::new(Class::Unknown, key, format!("{} needs {needed}, which {fate}", path_name(key)), why))
+        });
+        found.collect()
     }
 
     /// The control plane of a dump is simulated on machines of its own, which no loss hits.

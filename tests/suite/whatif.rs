@@ -129,6 +129,27 @@ fn the_base_hides_drift_and_reveals_changes_of_masked_values() {
 }
 
 #[test]
+fn pods_that_a_scale_down_removes_excuse_no_later_loss() {
+    let full = "small.yaml --until 3m --set workload[0].manifest.spec.replicas=20";
+    let answer = ask(&format!("{full} --scale deploy/web=9 --drain worker-1"), &[]);
+    assert_first(&answer, "missingReplicas", "of 9 pods");
+}
+
+#[test]
+fn finalizers_of_unknown_controllers_block_no_deletion() {
+    let answer = ask("tiny-dump.yaml --complete --until 2m --delete svc/web", &[]);
+    assert_first(&answer, "noEndpoint", "the Service is deleted");
+    assert!(answer["assumptions"].to_string().contains("finalizers of Service"), "{answer:#}");
+}
+
+#[test]
+fn a_missing_config_map_or_secret_makes_the_answer_unsure() {
+    let question = "tiny-dump.yaml --complete --apply changes/worker.yaml";
+    assert_first(&ask(question, &[]), "unknown", "token, which is not in the dump");
+    assert_first(&ask(question, &["--delete", "configmap/settings"]), "unknown", "settings, which is deleted");
+}
+
+#[test]
 fn unsure_can_be_allowed() {
     let output = sim(&format!("whatif {SHOP} --apply changes/queue.yaml --allow-unsure --seed 1 --no-output"), &[]);
     assert!(status(&output) == 0 && printed(&output).starts_with("UNSURE"), "{}", printed(&output));
