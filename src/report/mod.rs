@@ -75,6 +75,7 @@ pub mod tables;
 pub mod text;
 #[doc(hidden)]
 pub mod timeline;
+mod trace_lines;
 pub(crate) mod waiting;
 mod window;
 

@@ -49,6 +49,7 @@ pub fn summary(report: &Report, colours: bool) -> String {
         }
         (None, None) => played(report, &paint),
     };
+    text.push_str(&super::trace_lines::text(model));
     text.push_str(&recovery_table::text(report, &paint));
     if !record.expectations.is_empty() {
         text.push('\n');
