@@ -9,6 +9,9 @@ use crate::manifest::{Concern, Warning};
 /// Up to this many warnings of a kind are shown one by one.
 const FEW: usize = 2;
 
+/// If there are more lines than this, stored kinds and fields without effect share one.
+const LINES: usize = 3;
+
 /// The number of names in a line.
 const NAMED: usize = 10;
 
@@ -18,15 +21,33 @@ const NAMED: usize = 10;
 pub fn lines(loaded: &Loaded, verbose: bool) -> Vec<String> {
     let mut warnings: Vec<&Warning> = loaded.warnings.iter().collect();
     warnings.sort_by_key(|warning| warning.concern.rank());
+    let mut lines = by_concern(&warnings, loaded.partly_modelled, verbose);
+    let count = |is_meant: fn(&Concern) -> bool| warnings.iter().filter(|warning| is_meant(&warning.concern)).count();
+    let (kinds, fields) = (count(|it| matches!(it, Concern::StoredKind(_))), count(|it| matches!(it, Concern::Field)));
+    if !verbose && lines.len() > LINES && kinds > 0 && fields > 0 {
+        lines = by_concern(&warnings[..warnings.len() - kinds - fields], loaded.partly_modelled, false);
+        let counts = [(kinds, "built-in kind"), (fields, "field"), (loaded.partly_modelled, "object")];
+        let [kinds, fields, objects] = counts.map(|(count, noun)| counted(count, noun));
+        lines.push(format!("{kinds} and {fields} in {objects} have no effect: --verbose lists them"));
+    }
+    lines.extend(loaded.assumptions.iter().map(ToString::to_string));
+    lines
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The lines for sorted warnings.
+fn by_concern(warnings: &[&Warning], objects: usize, verbose: bool) -> Vec<String> {
     let mut lines = Vec::new();
     for similar in warnings.chunk_by(|one, other| one.concern.rank() == other.concern.rank()) {
         if verbose || similar.len() <= FEW {
             lines.extend(similar.iter().map(ToString::to_string));
         } else {
-            lines.extend(together(similar, loaded.partly_modelled));
+            lines.extend(together(similar, objects));
         }
     }
-    lines.extend(loaded.assumptions.iter().map(ToString::to_string));
     lines
 }
 
@@ -47,7 +68,7 @@ fn together(similar: &[&Warning], objects: usize) -> Vec<String> {
         Concern::Selector(_) => format!("{count} selectors match no pod of the scenario: {}", names(similar)),
         Concern::Mistake | Concern::Other => return without_repeats(similar),
         Concern::Field => {
-            let objects = if objects == 1 { "1 object".to_owned() } else { format!("{objects} objects") };
+            let objects = counted(objects, "object");
             format!("{count} fields in {objects} have no effect: --verbose lists them")
         }
     }]

@@ -229,10 +229,11 @@ fn axis(canvas: &mut Canvas, what: What, most: f64) -> impl Fn(u64) -> f64 + use
 
 /// With separators, and decimal places only for small values.
 fn number(value: f64) -> String {
-    if value >= 10.0 || value.fract() == 0.0 {
+    if value >= 100.0 || value.fract() == 0.0 {
         return grouped(value.round() as u64);
     }
-    format!("{value:.2}").trim_end_matches('0').to_owned()
+    let decimals = if value >= 10.0 { 1 } else { 2 };
+    format!("{value:.decimals$}").trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 /// Writes the names of a lane, the first one in bold. A single long name gets two lines.
