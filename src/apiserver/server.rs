@@ -1,7 +1,7 @@
 //! The API server's actor: start-up, connections, reads and watches.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, VecDeque};
 use std::sync::Arc;
 
 use super::Config;
@@ -70,6 +70,8 @@ pub struct ApiServer {
     uids: u64,
     pub(super) compaction: Compaction,
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
+    /// The timers of bookmarks, sorted. They are most timers, and are armed almost in this order.
+    bookmarks: VecDeque<(Time, Timer)>,
     outputs: Vec<EtcdOutput<Token>>,
     concerned: Vec<WatcherId>,
 }
@@ -164,6 +166,7 @@ impl ApiServer {
             uids: 0,
             compaction: Compaction::default(),
             timers: BinaryHeap::new(),
+            bookmarks: VecDeque::new(),
             outputs: Vec::new(),
             concerned: Vec::new(),
         }
@@ -238,7 +241,7 @@ impl Actor for ApiServer {
 
     fn deadline(&self) -> Time {
         let timer = self.timers.peek().map_or(Time::NEVER, |Reverse((at, _))| *at);
-        timer.min(self.etcd.deadline())
+        timer.min(self.bookmarks.front().map_or(Time::NEVER, |(at, _)| *at)).min(self.etcd.deadline())
     }
 }
 
@@ -258,7 +261,18 @@ impl ApiServer {
     }
 
     pub(super) fn arm(&mut self, at: Time, timer: Timer) {
-        self.timers.push(Reverse((at, timer)));
+        if matches!(timer, Timer::Bookmark(_)) && self.bookmarks.back().is_none_or(|last| *last < (at, timer)) {
+            self.bookmarks.push_back((at, timer));
+        } else {
+            self.timers.push(Reverse((at, timer)));
+        }
+    }
+
+    /// Removes the earliest timer if it is due.
+    fn due_timer(&mut self, now: Time) -> Option<Timer> {
+        let other = self.timers.peek().map(|Reverse(other)| *other).filter(|(at, _)| *at <= now);
+        let bookmark = self.bookmarks.pop_front_if(|it| it.0 <= now && other.is_none_or(|other| *it < other));
+        bookmark.or_else(|| other.inspect(|_| _ = self.timers.pop())).map(|(_, timer)| timer)
     }
 
     pub(super) fn number(&mut self) -> u64 {
@@ -286,11 +300,7 @@ impl ApiServer {
     }
 
     fn fire(&mut self, now: Time, out: &mut Outbox) {
-        while let Some(Reverse((at, timer))) = self.timers.peek().copied() {
-            if at > now {
-                return;
-            }
-            self.timers.pop();
+        while let Some(timer) = self.due_timer(now) {
             out.because(Cause::NONE);
             match timer {
                 Timer::Fill(kind) => self.fill(now, kind, out),

@@ -6,10 +6,11 @@
 //! `revision`, in the order of the revisions. A watch can therefore start from any revision that is
 //! not below `floor`.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
+use std::sync::Arc;
 
 use crate::base::{Cause, Duration, Map, Name, Revision, Time};
-use crate::objects::{Key, Kind, Stored};
+use crate::objects::{Key, Kind, ObjectsByKey, Stored};
 use crate::wire::api::Scope;
 use crate::wire::etcd::{KeyValue, WatchEvent};
 
@@ -37,9 +38,9 @@ pub struct CacheEvent {
 
 /// The cache of one kind.
 pub struct KindCache {
-    objects: BTreeMap<Key, Stored>,
+    objects: ObjectsByKey,
     /// Pods by `spec.nodeName`, because each kubelet lists the pods of its node.
-    by_node: Map<Name, BTreeSet<Key>>,
+    by_node: Map<Name, Vec<Key>>,
     /// The latest events. A full ring drops its oldest event for a new one.
     ring: VecDeque<CacheEvent>,
     /// The number of events for which the ring has room. It follows the rate of events.
@@ -59,7 +60,7 @@ pub fn stored(kv: &KeyValue) -> Option<Stored> {
 impl Default for KindCache {
     fn default() -> KindCache {
         KindCache {
-            objects: BTreeMap::new(),
+            objects: ObjectsByKey::default(),
             by_node: Map::default(),
             ring: VecDeque::new(),
             capacity: RING_MIN,
@@ -86,7 +87,7 @@ impl KindCache {
     }
 
     pub fn objects(&self) -> impl Iterator<Item = &Stored> {
-        self.objects.values()
+        self.objects.sorted().values()
     }
 
     /// Replaces the objects by the result of a range over the kind's prefix at `revision`. Also
@@ -94,12 +95,9 @@ impl KindCache {
     pub fn fill(&mut self, kvs: &[KeyValue], revision: Revision) {
         let capacity = self.capacity;
         *self = KindCache { capacity, floor: revision, revision, filled: true, ..KindCache::default() };
-        // The result is sorted by key, so the map can be built quickly.
-        self.objects = kvs.iter().filter_map(stored).map(|stored| (stored.key.clone(), stored)).collect();
-        for (key, stored) in &self.objects {
-            if let Some(node) = stored.object.as_pod().and_then(|pod| pod.node.as_ref()) {
-                self.by_node.entry(node.clone()).or_default().insert(key.clone());
-            }
+        self.objects.reserve(kvs.len());
+        for stored in kvs.iter().filter_map(stored) {
+            self.put(&stored.key.clone(), Some(stored));
         }
     }
 
@@ -118,10 +116,9 @@ impl KindCache {
         if revision < self.revision {
             return None;
         }
-        // The key shares the text of the event's key.
-        let key = Key::from_path(&event.kv.key)?;
         let new = if event.deleted { None } else { Some(stored(&event.kv)?) };
-        if self.objects.get(&key).is_some_and(|present| present.revision >= revision) {
+        let key = new.as_ref().map(|new| new.key.clone()).or_else(|| Key::from_path(&event.kv.key))?;
+        if revision == self.revision && self.objects.get(&key).is_some_and(|present| present.revision == revision) {
             return None;
         }
         let old = self.put(&key, new.clone());
@@ -178,16 +175,17 @@ impl KindCache {
             return self.objects.get(&key).into_iter().filter(wanted).cloned().collect();
         }
         if let Some(node) = &scope.node {
-            let keys = self.by_node.get(node).into_iter().flatten();
-            return keys.map(|key| &self.objects[key]).filter(wanted).cloned().collect();
+            let mut keys: Vec<&Key> = self.by_node.get(node).into_iter().flatten().collect();
+            keys.sort_unstable();
+            return keys.into_iter().filter_map(|key| self.objects.get(key)).filter(wanted).cloned().collect();
         }
         match &scope.namespace {
             Some(namespace) if kind.namespaced() => {
                 let first = Key::new(kind, namespace, "");
-                let range = self.objects.range(first..).take_while(|(key, _)| key.namespace() == &**namespace);
+                let range = self.objects.sorted().range(first..).take_while(|(key, _)| key.namespace() == &**namespace);
                 range.map(|(_, stored)| stored).filter(wanted).cloned().collect()
             }
-            _ => self.objects.values().filter(wanted).cloned().collect(),
+            _ => self.objects.select(|stored| wanted(&stored)).into_iter().cloned().collect(),
         }
     }
 
@@ -196,18 +194,17 @@ impl KindCache {
     fn put(&mut self, key: &Key, new: Option<Stored>) -> Option<Stored> {
         let node_of = |stored: &Option<Stored>| stored.as_ref().and_then(|stored| stored.object.as_pod()?.node.clone());
         let new_node = node_of(&new);
-        let old = match new {
-            // `insert` keeps the existing key, whose text the ring and the index share.
-            Some(stored) => self.objects.insert(key.clone(), stored),
-            None => self.objects.remove(key),
-        };
+        let old = self.objects.set(key, new);
         let old_node = node_of(&old);
         if old_node != new_node {
             if let Some(keys) = old_node.as_ref().and_then(|node| self.by_node.get_mut(node)) {
-                keys.remove(key);
+                // Versions of an object share the text of its key, so other texts needn't be read.
+                let shared = keys.iter().position(|other| Arc::ptr_eq(other.path(), key.path()));
+                let place = shared.or_else(|| keys.iter().position(|other| other == key));
+                keys.swap_remove(place.expect("a bound pod is in the index"));
             }
             if let Some(node) = new_node {
-                self.by_node.entry(node).or_default().insert(key.clone());
+                self.by_node.entry(node).or_default().push(key.clone());
             }
         }
         old
@@ -220,7 +217,7 @@ pub(super) fn stored_pod(pod: crate::objects::Pod, revision: u64) -> KeyValue {
     let pod = crate::objects::Object::from(pod);
     KeyValue {
         key: pod.key().path().clone(),
-        value: crate::wire::etcd::Value::object(std::sync::Arc::new(pod)),
+        value: crate::wire::etcd::Value::object(Arc::new(pod)),
         create_revision: Revision(1),
         mod_revision: Revision(revision),
         version: 1,

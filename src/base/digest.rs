@@ -77,10 +77,12 @@ impl Hasher for StableHasher {
             self.mix(u64::from_le_bytes(chunk.try_into().expect("chunks_exact(8) yields chunks of eight bytes")));
         }
         let rest = chunks.remainder();
-        let mut last = [0u8; 8];
-        last[..rest.len()].copy_from_slice(rest);
+        let last = match bytes.last_chunk() {
+            Some(word) => u64::from_le_bytes(*word) >> 8 >> (56 - 8 * rest.len()),
+            None => rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)),
+        };
         // Mix in the length, so that "a" and "a\0" have different hashes.
-        self.mix(u64::from_le_bytes(last) ^ ((bytes.len() as u64) << 56));
+        self.mix(last ^ ((bytes.len() as u64) << 56));
     }
 
     fn write_u8(&mut self, n: u8) {

@@ -3,45 +3,47 @@
 use std::borrow::Borrow;
 use std::fmt;
 use std::ops::Deref;
-use std::sync::Arc;
 
+use lean_string::LeanString;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// An immutable string that is allocated once and shared by everything that mentions it. Comparing
-/// two clones of one name compares only their pointers.
-#[derive(Clone, Eq)]
-pub struct Name(Arc<str>);
+/// An immutable string. Up to 16 bytes are stored in place. A longer one is allocated once and
+/// shared by its clones, which are compared by their pointers.
+#[derive(Clone, Default, Eq)]
+pub struct Name(LeanString);
 
 impl Name {
-    pub fn new(text: &str) -> Name {
-        Name(Arc::from(text))
+    /// Whether the text is stored in place, so that nothing is gained by sharing it.
+    pub fn is_short(&self) -> bool {
+        !self.0.is_heap_allocated()
     }
 
+    pub fn new(text: &str) -> Name {
+        Name(LeanString::from(text))
+    }
+
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-impl Default for Name {
-    fn default() -> Name {
-        thread_local!(static EMPTY: Name = Name::new(""));
-        EMPTY.with(Name::clone)
-    }
-}
-
 impl PartialEq for Name {
+    #[inline]
     fn eq(&self, other: &Name) -> bool {
-        Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+        std::ptr::eq(self.as_str(), other.as_str()) || self.0 == other.0
     }
 }
 
 impl PartialEq<str> for Name {
+    #[inline]
     fn eq(&self, other: &str) -> bool {
         &*self.0 == other
     }
 }
 
 impl PartialEq<&str> for Name {
+    #[inline]
     fn eq(&self, other: &&str) -> bool {
         &*self.0 == *other
     }
@@ -54,8 +56,10 @@ impl PartialOrd for Name {
 }
 
 impl Ord for Name {
+    #[inline]
     fn cmp(&self, other: &Name) -> std::cmp::Ordering {
-        self.0.cmp(&other.0)
+        let (one, other) = (self.as_str(), other.as_str());
+        if std::ptr::eq(one, other) { std::cmp::Ordering::Equal } else { one.cmp(other) }
     }
 }
 
@@ -68,12 +72,14 @@ impl std::hash::Hash for Name {
 impl Deref for Name {
     type Target = str;
 
+    #[inline]
     fn deref(&self) -> &str {
         &self.0
     }
 }
 
 impl Borrow<str> for Name {
+    #[inline]
     fn borrow(&self) -> &str {
         &self.0
     }
@@ -93,7 +99,7 @@ impl From<&str> for Name {
 
 impl From<String> for Name {
     fn from(text: String) -> Name {
-        Name(Arc::from(text))
+        Name(LeanString::from(text))
     }
 }
 

@@ -220,7 +220,10 @@ impl Duration {
     /// Returns `self * numerator / denominator`, rounded down. The intermediate product cannot
     /// overflow.
     pub const fn scale(self, numerator: u64, denominator: u64) -> Duration {
-        Duration((self.0 as u128 * numerator as u128 / denominator as u128) as u64)
+        match self.0.checked_mul(numerator) {
+            Some(product) => Duration(product / denominator),
+            None => Duration((self.0 as u128 * numerator as u128 / denominator as u128) as u64),
+        }
     }
 
     /// Writes it as Go does: `1m30s`, `1.5s`, `500ms`, `0s`.

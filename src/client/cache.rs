@@ -6,8 +6,9 @@
 //! ([`Cache::check`]).
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
-use crate::base::{Cause, Map, Name, Revision, Set};
+use crate::base::{Cause, LazyOrder, Map, Name, Revision, Set};
 use crate::objects::service::SERVICE_NAME_LABEL;
 use crate::objects::{
     Deployment, EndpointSlice, Job, Key, Kind, Node, Object, PerKind, Pod, ReplicaSet, Service, Stored, Uid,
@@ -52,14 +53,33 @@ pub struct Cache {
     slots: Vec<Option<Stored>>,
     free: Vec<u32>,
     by_key: Map<Key, u32>,
+    /// All kinds but pods, which are many and rarely listed.
     by_kind: PerKind<BTreeMap<Key, u32>>,
+    pods: LazyOrder<Key, u32>,
+    pod_count: usize,
+    /// Built on first use. Kubelets and schedulers never need them.
+    terms: OnceLock<Box<Terms>>,
+    /// Number of changes since the last [`Cache::check`].
+    unchecked: usize,
+}
+
+/// The indexes by node, controller and service.
+#[derive(Default, PartialEq)]
+struct Terms {
     pods_by_node: Map<Name, Slots>,
     /// Objects by the UID of their managing controller.
     by_controller: Map<Uid, Slots>,
     /// EndpointSlices by the key of their service.
     slices_by_service: Map<Key, Slots>,
-    /// Number of changes since the last [`Cache::check`].
-    unchecked: usize,
+}
+
+impl Terms {
+    fn update(&mut self, objects: &[Option<Stored>], slot: u32, old: Option<&Object>, new: Option<&Object>) {
+        update(objects, &mut self.by_controller, slot, old.and_then(controller), new.and_then(controller));
+        update(objects, &mut self.pods_by_node, slot, old.and_then(node), new.and_then(node));
+        let (old, new) = (old.and_then(service), new.and_then(service));
+        update(objects, &mut self.slices_by_service, slot, old.as_ref(), new.as_ref());
+    }
 }
 
 impl Cache {
@@ -105,36 +125,49 @@ impl Cache {
 
     /// The number of objects of a kind.
     pub fn count(&self, kind: Kind) -> usize {
-        self.by_kind.get(kind).map_or(0, BTreeMap::len)
+        if kind == Kind::Pod { self.pod_count } else { self.by_kind.get(kind).map_or(0, BTreeMap::len) }
+    }
+
+    fn sorted(&self, kind: Kind) -> Option<&BTreeMap<Key, u32>> {
+        if kind != Kind::Pod {
+            return self.by_kind.get(kind);
+        }
+        let pods = self.filled().filter(|(stored, _)| stored.key.kind() == Kind::Pod);
+        Some(self.pods.get(pods.map(|(stored, slot)| (stored.key.clone(), slot))))
+    }
+
+    fn filled(&self) -> impl Iterator<Item = (&Stored, u32)> {
+        self.slots.iter().zip(0..).filter_map(|(stored, slot)| Some((stored.as_ref()?, slot)))
     }
 
     /// All objects of a kind, in key order.
     pub fn list(&self, kind: Kind) -> impl Iterator<Item = (&Key, &Stored)> {
-        self.resolve(self.by_kind.get(kind).into_iter().flat_map(BTreeMap::values))
+        self.resolve(self.sorted(kind).into_iter().flat_map(BTreeMap::values))
     }
 
     /// All objects of a kind in a namespace, in key order.
     pub fn list_in<'a>(&'a self, kind: Kind, namespace: &'a str) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
         let first = Key::new(kind, namespace, "");
         self.resolve(
-            self.by_kind.get(kind).into_iter().flat_map(move |keys| keys.range(first.clone()..)).map(|(_, slot)| slot),
+            self.sorted(kind).into_iter().flat_map(move |keys| keys.range(first.clone()..)).map(|(_, slot)| slot),
         )
         .take_while(move |(key, _)| key.namespace() == namespace)
     }
 
     /// Pods bound to a node, in key order.
     pub fn pods_on<'a>(&'a self, node: &str) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
-        self.resolve(self.pods_by_node.get(node).into_iter().flatten())
+        self.resolve(self.terms().pods_by_node.get(node).into_iter().flatten())
     }
 
     /// Objects of `kind` whose managing controller has this uid, in key order.
     pub fn controlled_by<'a>(&'a self, owner: &Uid, kind: Kind) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
-        self.resolve(self.by_controller.get(owner).into_iter().flatten()).filter(move |(key, _)| key.kind() == kind)
+        self.resolve(self.terms().by_controller.get(owner).into_iter().flatten())
+            .filter(move |(key, _)| key.kind() == kind)
     }
 
     /// The EndpointSlices of a service, in key order.
     pub fn slices_of<'a>(&'a self, service: &Key) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
-        self.resolve(self.slices_by_service.get(service).into_iter().flatten())
+        self.resolve(self.terms().slices_by_service.get(service).into_iter().flatten())
     }
 
     fn resolve<'a>(&'a self, slots: impl Iterator<Item = &'a u32>) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
@@ -223,8 +256,9 @@ impl Cache {
     /// Stores the first list of a kind. This is faster than `replace`, because the sorted index is
     /// built in one step.
     fn fill(&mut self, kind: Kind, items: Vec<Stored>, mut changed: impl FnMut(Change)) {
-        let mut order = Vec::with_capacity(items.len());
-        self.slots.reserve(items.len());
+        let (mut order, count) = (Vec::new(), items.len());
+        // With exactly enough room, the next object would double it.
+        self.slots.reserve_exact(count + count / 8 + 1);
         self.by_key.reserve(items.len());
         for stored in items {
             let (key, cause) = (stored.key.clone(), stored.because());
@@ -232,11 +266,15 @@ impl Cache {
             let slot = self.free_slot();
             self.slots[slot as usize] = Some(stored.clone());
             assert!(self.by_key.insert(key.clone(), slot).is_none(), "a list has {key} twice");
-            self.reindex_terms(&key, slot, None, Some(&stored.object));
-            order.push((key.clone(), slot));
+            self.reindex_terms(slot, None, Some(&stored.object));
+            order.extend((kind != Kind::Pod).then(|| (key.clone(), slot)));
             changed(Change { key, old: None, new: Some(stored), cause });
         }
-        *self.by_kind.get_mut(kind) = order.into_iter().collect();
+        if kind == Kind::Pod {
+            (self.pods, self.pod_count) = (LazyOrder::default(), count);
+        } else {
+            *self.by_kind.get_mut(kind) = order.into_iter().collect();
+        }
         self.unchecked = usize::MAX / 2;
         self.check_sometimes();
     }
@@ -254,26 +292,33 @@ impl Cache {
         if old.is_some() != new.is_some() {
             if new.is_some() {
                 self.by_key.insert(key.clone(), slot);
-                self.by_kind.get_mut(key.kind()).insert(key.clone(), slot);
             } else {
                 self.by_key.remove(key);
+            }
+            if key.kind() == Kind::Pod {
+                self.pods.set(key, new.map(|_| &slot));
+                self.pod_count = self.pod_count + usize::from(new.is_some()) - usize::from(old.is_some());
+            } else if new.is_some() {
+                self.by_kind.get_mut(key.kind()).insert(key.clone(), slot);
+            } else {
                 self.by_kind.get_mut(key.kind()).remove(key);
             }
         }
-        self.reindex_terms(key, slot, old, new);
+        self.reindex_terms(slot, old, new);
     }
 
-    /// Updates the indexes by node, controller and service.
-    fn reindex_terms(&mut self, key: &Key, slot: u32, old: Option<&Object>, new: Option<&Object>) {
-        update(&self.slots, &mut self.by_controller, slot, old.and_then(controller), new.and_then(controller));
-        match key.kind() {
-            Kind::Pod => update(&self.slots, &mut self.pods_by_node, slot, old.and_then(node), new.and_then(node)),
-            Kind::EndpointSlice => {
-                let (old, new) = (old.and_then(service), new.and_then(service));
-                update(&self.slots, &mut self.slices_by_service, slot, old.as_ref(), new.as_ref());
-            }
-            _ => {}
+    fn reindex_terms(&mut self, slot: u32, old: Option<&Object>, new: Option<&Object>) {
+        if let Some(terms) = self.terms.get_mut() {
+            terms.update(&self.slots, slot, old, new);
         }
+    }
+
+    fn terms(&self) -> &Terms {
+        self.terms.get_or_init(|| {
+            let mut terms = Box::<Terms>::default();
+            self.filled().for_each(|(stored, slot)| terms.update(&self.slots, slot, None, Some(&stored.object)));
+            terms
+        })
     }
 
     /// Rebuilds the indexes and compares them. Panics if they differ.
@@ -283,21 +328,18 @@ impl Cache {
         for (kind, _) in self.by_kind.iter() {
             rebuilt.by_kind.get_mut(kind);
         }
-        for (key, &slot) in self.by_kind.iter().flat_map(|(_, keys)| keys) {
-            let stored = self.stored(slot);
-            assert_eq!(stored.key, *key, "slot {slot}");
-            assert_eq!(stored.object.key(), *key, "slot {slot}");
-            rebuilt.reindex(key, slot, None, Some(stored));
+        for (stored, slot) in self.filled() {
+            assert_eq!(stored.object.key(), stored.key, "slot {slot}");
+            rebuilt.reindex(&stored.key, slot, None, Some(stored));
         }
+        assert!(self.pod_count == rebuilt.pod_count && self.sorted(Kind::Pod) == rebuilt.sorted(Kind::Pod), "pods");
         assert_eq!(self.slots.iter().flatten().count(), rebuilt.by_key.len(), "every object has a key");
         assert_eq!(self.free.len() + self.by_key.len(), self.slots.len(), "every slot is free or filled");
         assert!(self.by_key == rebuilt.by_key, "by key");
         // A kind without behaviour may have an empty index or none.
         let has_objects = |(_, keys): &(Kind, &BTreeMap<Key, u32>)| !keys.is_empty();
         assert!(self.by_kind.iter().filter(has_objects).eq(rebuilt.by_kind.iter().filter(has_objects)), "by kind");
-        assert!(self.pods_by_node == rebuilt.pods_by_node, "pods by node");
-        assert!(self.by_controller == rebuilt.by_controller, "by controller");
-        assert!(self.slices_by_service == rebuilt.slices_by_service, "slices by service");
+        assert!(self.terms.get().is_none_or(|terms| **terms == *rebuilt.terms()), "by node, controller and service");
     }
 
     /// Calls [`Cache::check`] in debug builds, but only after as many changes as there are objects.

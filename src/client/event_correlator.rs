@@ -8,8 +8,6 @@
 //!
 //! Both are state of a process and are lost when it ends.
 
-use std::collections::VecDeque;
-
 use crate::base::{Duration, Map, Name, Time, stable_hash};
 use crate::wire::ObjectEvent;
 
@@ -182,14 +180,14 @@ impl SeriesCounter {
 struct Latest<V> {
     /// Each value with the number of its last use.
     entries: Map<u64, (u64, V)>,
-    /// The uses in order. Only the last use of each entry counts.
-    uses: VecDeque<(u64, u64)>,
+    /// The last uses when the map was found full, newest first. Most maps never are.
+    uses: Vec<(u64, u64)>,
     newest: u64,
 }
 
 impl<V> Default for Latest<V> {
     fn default() -> Latest<V> {
-        Latest { entries: Map::default(), uses: VecDeque::new(), newest: 0 }
+        Latest { entries: Map::default(), uses: Vec::new(), newest: 0 }
     }
 }
 
@@ -199,19 +197,19 @@ impl<V: Default> Latest<V> {
         if self.entries.len() == CACHE_MAX && !self.entries.contains_key(&key) {
             self.forget_oldest();
         }
-        if self.uses.len() > 2 * self.entries.len() + 8 {
-            let entries = &self.entries;
-            self.uses.retain(|(number, key)| entries.get(key).is_some_and(|(last, _)| last == number));
-        }
         self.newest += 1;
-        self.uses.push_back((self.newest, key));
         let entry = self.entries.entry(key).or_default();
         entry.0 = self.newest;
         &mut entry.1
     }
 
     fn forget_oldest(&mut self) {
-        while let Some((number, key)) = self.uses.pop_front() {
+        loop {
+            let Some((number, key)) = self.uses.pop() else {
+                self.uses.extend(self.entries.iter().map(|(key, (number, _))| (*number, *key)));
+                self.uses.sort_unstable_by(|one, other| other.cmp(one));
+                continue;
+            };
             if self.entries.get(&key).is_some_and(|(last, _)| *last == number) {
                 self.entries.remove(&key);
                 return;

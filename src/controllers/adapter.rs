@@ -58,8 +58,9 @@ pub(super) trait ErasedController {
     /// they are in their periods, if they have been running for a while.
     fn start(&mut self, now: Time, cache: &Cache, phases: Option<Stream>);
 
-    /// Passes a change to the controller, which queues the items that it affects.
-    fn observe(&mut self, now: Time, change: &Change, cache: &Cache);
+    /// Passes a change to the controller, which queues the items that it affects. Returns whether
+    /// there were any.
+    fn observe(&mut self, now: Time, change: &Change, cache: &Cache) -> bool;
 
     /// See [`Controller::lease_renewed`].
     fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause);
@@ -232,9 +233,13 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         self.enqueue(now, Cause::NONE);
     }
 
-    fn observe(&mut self, now: Time, change: &Change, cache: &Cache) {
+    fn observe(&mut self, now: Time, change: &Change, cache: &Cache) -> bool {
         self.controller.items_for(now, change, cache, &mut self.items);
-        self.enqueue(now, change.cause);
+        let has_items = !self.items.due.is_empty();
+        if has_items {
+            self.enqueue(now, change.cause);
+        }
+        has_items
     }
 
     fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause) {

@@ -79,6 +79,8 @@ struct Running {
     controller: Box<dyn ErasedController>,
     /// Index of its client's rate limiter in the session.
     limiter: usize,
+    /// When the controller has to run. Most inputs concern only one or two controllers.
+    due: Time,
 }
 
 /// The worker that waits for an answer, and the number of its request.
@@ -258,6 +260,7 @@ impl Actor for Manager {
                     && let Some((controller, worker)) = leading.work.remove(&id)
                 {
                     leading.controllers[controller].controller.computed(worker);
+                    leading.controllers[controller].due = now;
                 }
             }
         }
@@ -315,7 +318,7 @@ impl Leading {
             for kind in controller.watches() {
                 watchers.get_mut(*kind).push(controllers.len());
             }
-            controllers.push(Running { controller, limiter });
+            controllers.push(Running { controller, limiter, due: Time::ZERO });
         }
         let watched = watchers.iter().filter(|(_, controllers)| !controllers.is_empty()).map(|(kind, _)| kind);
         let session = Session::new(
@@ -348,7 +351,10 @@ impl Leading {
             match output {
                 SessionOutput::Change(change) => {
                     for at in self.watchers.get(change.kind()).into_iter().flatten() {
-                        self.controllers[*at].controller.observe(now, &change, self.session.cache());
+                        let running = &mut self.controllers[*at];
+                        if running.controller.observe(now, &change, self.session.cache()) {
+                            running.due = now;
+                        }
                     }
                 }
                 SessionOutput::Answer { token, result, .. } => self.answer(token, result),
@@ -363,19 +369,23 @@ impl Leading {
         }
         if self.synced {
             for at in 0..self.controllers.len() {
-                self.run(now, at, out);
+                if self.controllers[at].due <= now {
+                    self.run(now, at, out);
+                }
             }
         }
     }
 
     fn answer(&mut self, token: Token, result: Result<Reply, ApiError>) {
         self.controllers[token.controller].controller.answer(token.worker, token.number, result);
+        self.controllers[token.controller].due = Time::ZERO;
     }
 
     /// Runs a controller's workers and executes their commands.
     fn run(&mut self, now: Time, at: usize, out: &mut Outbox) {
-        let Running { controller, limiter } = &mut self.controllers[at];
+        let Running { controller, limiter, due } = &mut self.controllers[at];
         controller.run(now, self.session.cache(), &mut self.commands);
+        *due = controller.deadline();
         let mut recorded = Cause::NONE;
         for command in self.commands.drain(..) {
             let known = |cause: CommandCause| match cause {
@@ -401,7 +411,7 @@ impl Leading {
     }
 
     fn deadline(&self) -> Time {
-        let queues = self.controllers.iter().map(|running| running.controller.deadline());
+        let queues = self.controllers.iter().map(|running| running.due);
         if self.synced { queues.fold(self.session.deadline(), Time::min) } else { self.session.deadline() }
     }
 }

@@ -33,13 +33,12 @@ pub struct Orphans {
 impl Orphans {
     /// Updates the list after a change of an object.
     pub fn observe(&mut self, change: &Change) {
-        match &change.new {
-            Some(stored) if stored.object.meta().controller().is_none() => {
-                self.keys.insert(change.key.clone());
-            }
-            _ => {
-                self.keys.remove(&change.key);
-            }
+        let is_orphan =
+            |version: &Option<Stored>| version.as_ref().is_some_and(|it| it.object.meta().controller().is_none());
+        match (is_orphan(&change.old), is_orphan(&change.new)) {
+            (false, true) => _ = self.keys.insert(change.key.clone()),
+            (true, false) => _ = self.keys.remove(&change.key),
+            (true, true) | (false, false) => {}
         }
     }
 
@@ -66,7 +65,7 @@ pub fn queue_owners(kind: Kind, change: &Change, cache: &Cache, items: &mut Item
     if meta.controller().is_none() {
         let relevant = new.is_some()
             && old.as_ref().is_none_or(|old| old.meta().labels != meta.labels || old.meta().controller().is_some());
-        if relevant {
+        if relevant && cache.count(kind) > 0 {
             for (key, stored) in cache.list_in(kind, &meta.namespace) {
                 let selector = stored.object.workload().and_then(|workload| workload.selector);
                 if selector.is_some_and(|selector| selector.matches(&meta.labels)) {
@@ -101,18 +100,21 @@ pub fn claim<'a>(owner: &Object, cache: &'a Cache, orphans: &Orphans, counts: im
     let mut claim = Claim { pods: Vec::new(), adopt: Vec::new(), release: Vec::new() };
     let meta = owner.meta();
     let Some(selector) = owner.workload().and_then(|workload| workload.selector) else { return claim };
+    // The pods of a template share their labels.
+    let mut matching = None;
     for (key, stored) in cache.controlled_by(&meta.uid, Kind::Pod) {
         let pod = stored.object.as_pod().expect("the list contains only this kind");
         if !counts(pod) {
             continue;
         }
-        if selector.matches(&pod.meta.labels) {
+        if matching == Some(&pod.meta.labels) || selector.matches(&pod.meta.labels) {
+            matching = Some(&pod.meta.labels);
             claim.pods.push((key, pod));
         } else if !meta.is_deleting() {
             claim.release.push(stored);
         }
     }
-    if !meta.is_deleting() {
+    if !meta.is_deleting() && !orphans.keys.is_empty() {
         for key in orphans.in_namespace(Kind::Pod, &meta.namespace) {
             if let Some(pod) = cache.pod(key).filter(|pod| counts(pod) && pod.meta.controller().is_none())
                 && selector.matches(&pod.meta.labels)

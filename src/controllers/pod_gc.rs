@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Answers, Controller, Items, Requests, SyncResult};
-use crate::base::{Cause, Duration, Name, Time};
+use crate::base::{Cause, Duration, Map, Name, Time};
 use crate::client::{Cache, Change};
 use crate::objects::node::taints::OUT_OF_SERVICE;
 use crate::objects::{Condition, Key, Kind, Node, Pod, Stored};
@@ -30,7 +30,9 @@ pub struct PodGarbageCollector {
     /// Finished pods above this number are deleted.
     threshold: usize,
     /// Number of pods per node name, whether the node exists or not.
-    bound: BTreeMap<Name, usize>,
+    bound: Map<Name, usize>,
+    /// Includes all names in `bound` whose node is missing.
+    suspects: BTreeSet<Name>,
     /// Finished pods in the order in which they are deleted.
     terminal: BTreeSet<TerminalPod>,
     /// Pods that are marked for deletion.
@@ -64,7 +66,8 @@ impl PodGarbageCollector {
         PodGarbageCollector {
             period,
             threshold,
-            bound: BTreeMap::new(),
+            bound: Map::default(),
+            suspects: BTreeSet::new(),
             terminal: BTreeSet::new(),
             deleting: BTreeSet::new(),
             absent: BTreeMap::new(),
@@ -87,7 +90,11 @@ impl PodGarbageCollector {
         }
         let Some(node) = &pod.node else { return };
         if present {
-            *self.bound.entry(node.clone()).or_default() += 1;
+            let count = self.bound.entry(node.clone()).or_default();
+            *count += 1;
+            if *count == 1 {
+                self.suspects.insert(node.clone());
+            }
         } else if let Some(count) = self.bound.get_mut(node) {
             *count -= 1;
             if *count == 0 {
@@ -99,7 +106,8 @@ impl PodGarbageCollector {
     /// Missing nodes whose quarantine is over.
     fn absent_long_enough(&mut self, now: Time, cache: &Cache) -> Vec<Name> {
         self.absent.retain(|node, _| cache.node(node).is_none());
-        for node in self.bound.keys().filter(|node| cache.node(node).is_none()) {
+        self.suspects.retain(|node| self.bound.contains_key(node) && cache.node(node).is_none());
+        for node in &self.suspects {
             self.absent.entry(node.clone()).or_insert(now);
         }
         self.absent.iter().filter(|(_, since)| now.since(**since) >= QUARANTINE).map(|(node, _)| node.clone()).collect()
@@ -213,7 +221,10 @@ impl Controller for PodGarbageCollector {
     fn items_for(&mut self, _now: Time, change: &Change, _cache: &Cache, _items: &mut Items<Pass>) {
         if let Some(node) = change.object().as_node() {
             match &change.new {
-                None => drop(self.deletions.insert(node.meta.name.clone(), change.cause)),
+                None => {
+                    self.deletions.insert(node.meta.name.clone(), change.cause);
+                    self.suspects.insert(node.meta.name.clone());
+                }
                 Some(_) => drop(self.deletions.remove(&node.meta.name)),
             }
             return;

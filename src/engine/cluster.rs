@@ -448,7 +448,7 @@ impl Actors for Cluster {
             }
             Event::Manager(replica, input) => {
                 if let Input::Data(conn, response) = &input {
-                    let truth = self.observer.objects();
+                    let truth = self.observer.truth();
                     self.checks.controllers.answered(Address::Manager(replica), *conn, response, truth);
                 }
                 slot(&mut self.managers, replica.0).as_mut().expect(RUNNING).step(now, input, out)
@@ -601,7 +601,7 @@ impl Actors for Cluster {
                 request,
                 has_stood_down: recorder.has_stood_down(from),
                 cache: manager.and_then(Manager::cache),
-                truth: self.observer.objects(),
+                truth: self.observer.truth(),
             };
             self.checks.controllers.requested(&sent, &mut recorder.violations);
         }

@@ -12,11 +12,12 @@ use crate::wire::fact::What;
 
 /// The workloads at the end of a run, in the order of their keys.
 pub fn of(now: Time, observer: &Observer, facts: &[Entry], events: &[EventObject]) -> Ending {
-    let rollouts = observer.objects().iter().filter_map(|(workload, stored)| {
+    let workloads = observer.truth().select(|stored| stored.key.kind().template_path().is_some());
+    let rollouts = workloads.iter().filter_map(|stored| {
         let rollout = stored.object.rollout().filter(|it| it.is_update && it.state != RolloutState::Complete)?;
-        Some(UnfinishedRollout { workload: workload.clone(), progress: rollout.progress.into() })
+        Some(UnfinishedRollout { workload: stored.key.clone(), progress: rollout.progress.into() })
     });
-    let cron_jobs = observer.objects().keys().filter(|key| key.kind() == Kind::CronJob);
+    let cron_jobs = workloads.iter().map(|stored| &stored.key).filter(|key| key.kind() == Kind::CronJob);
     let missed_runs = cron_jobs.filter_map(|key| {
         let runs = observer.runs(now, key);
         (runs.missed > 0).then(|| MissedRuns { cron_job: key.clone(), runs: runs.missed, first: runs.first_missed })
@@ -57,8 +58,9 @@ impl<'r> Reasons<'r> {
     fn all(mut self) -> Vec<WaitingPods> {
         let mut groups: BTreeMap<(Option<Key>, String, String), WaitingPods> = BTreeMap::new();
         let observer = self.observer;
-        let pods = observer.objects().range(Key::pod("", "")..).take_while(|(key, _)| key.kind() == Kind::Pod);
-        for (key, pod) in pods.filter_map(|(key, stored)| Some((key, stored.object.as_pod()?))) {
+        // They are few. A run may end with a million available pods.
+        let pods = observer.truth().select(|it| it.object.as_pod().is_some_and(|pod| self.waits(&it.key, pod)));
+        for (key, pod) in pods.into_iter().filter_map(|stored| Some((&stored.key, stored.object.as_pod()?))) {
             let workload = observer.workload_of_pod(key);
             let Some(Reason { state, why, since }) = self.of_pod(key, pod, workload) else { continue };
             let group = groups.entry((workload.cloned(), state, why)).or_insert_with_key(|(workload, state, why)| {
@@ -87,16 +89,15 @@ impl<'r> Reasons<'r> {
         groups.into_values().collect()
     }
 
-    /// `None` if the pod is available, has ended, or is replaced by another pod.
+    /// Whether a pod is neither available nor has ended.
+    fn waits(&self, key: &Key, pod: &Pod) -> bool {
+        let min_ready = || self.observer.workload_of_pod(key).map_or(0, |workload| self.min_ready_seconds(workload));
+        !pod.status.phase.is_terminal() && (pod.meta.is_deleting() || !pod.is_available(min_ready(), self.now))
+    }
+
+    /// Why a pod waits. `None` if it is replaced by another pod.
     fn of_pod(&mut self, key: &'r Key, pod: &'r Pod, workload: Option<&Key>) -> Option<Reason> {
-        if pod.status.phase.is_terminal() {
-            return None;
-        }
-        // The others are few. A run may end with a million available pods.
-        let min_ready = workload.filter(|_| pod.is_ready()).map_or(0, |workload| self.min_ready_seconds(workload));
-        if !pod.meta.is_deleting() && pod.is_available(min_ready, self.now) {
-            return None;
-        }
+        let min_ready = workload.map_or(0, |workload| self.min_ready_seconds(workload));
         let lost = pod.node.as_ref().filter(|node| !self.is_ready(node));
         if pod.meta.is_deleting() {
             // Only a StatefulSet has to wait for the end of a pod before it creates the next one.
@@ -194,7 +195,7 @@ pub fn refusals(observer: &Observer, events: &[EventObject]) -> BTreeMap<Key, Na
 /// How a container ended when it ended last. `None` if it never did.
 fn last_exit(status: &ContainerStatus) -> Option<&ContainerState> {
     let is_exit = |state: &&ContainerState| matches!(state, ContainerState::Terminated { .. });
-    Some(&status.state).filter(is_exit).or(status.last_state.as_ref().filter(is_exit))
+    Some(&status.state).filter(is_exit).or(status.last_state.as_deref().filter(is_exit))
 }
 
 /// The memory limit of a container, as `256Mi`. Empty if it has none.

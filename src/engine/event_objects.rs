@@ -82,6 +82,11 @@ pub struct EventObjects {
 }
 
 impl EventObjects {
+    /// Makes room for more Event objects, if the memory is available.
+    pub fn reserve(&mut self, objects: usize) {
+        _ = self.objects.try_reserve(objects);
+    }
+
     /// A process has started. It knows nothing of its earlier events.
     pub fn started(&mut self, now: Time, process: Address) {
         self.correlators.remove(&process);
@@ -104,6 +109,7 @@ impl EventObjects {
         let write = if event.action.is_empty() {
             let components = self.correlators.entry(reporter).or_default();
             let known = components.iter().position(|(known, _)| *known == component).unwrap_or_else(|| {
+                components.reserve_exact(1);
                 components.push((component.clone(), Correlator::default()));
                 components.len() - 1
             });
@@ -164,6 +170,9 @@ impl EventObjects {
 
     /// Returns the first equal text, so that equal ones share their memory.
     fn shared(&mut self, text: Name) -> Name {
+        if text.is_short() {
+            return text;
+        }
         match self.texts.get(&text) {
             Some(known) => known.clone(),
             None => {

@@ -15,7 +15,7 @@ use super::job_runs::{JobRuns, Runs};
 use super::record::FinalObject;
 use super::recorder::Recorder;
 use crate::base::{Cause, Map, Name, Revision, Time};
-use crate::objects::{Key, Kind, Object, Pod, Stored, Transition};
+use crate::objects::{Key, Kind, Object, ObjectsByKey, Pod, Stored, Transition};
 use crate::wire::Outbox;
 use crate::wire::etcd::{Applied, WatchEvent};
 use crate::wire::fact::{Fact, Subject, What};
@@ -38,13 +38,13 @@ const MAX_OWNERS: usize = 8;
 /// Tracks the committed state of all objects and records facts about its changes.
 #[derive(Default)]
 pub struct Observer {
-    truth: BTreeMap<Key, Stored>,
+    truth: ObjectsByKey,
     /// The pods of each top-level workload.
     pods_of: Map<Key, BTreeMap<Key, ()>>,
     /// The workload that each pod counts towards. This does not change if the pod's owners are
     /// deleted before the pod.
     workload_of_pod: Map<Key, Key>,
-    tallies: BTreeMap<Key, Tally>,
+    tallies: Map<Key, Tally>,
     /// (active, ready) pods of each workload, updated with each change of a pod.
     active: Map<Key, (u64, u64)>,
     runs: JobRuns,
@@ -66,6 +66,7 @@ impl Observer {
     /// owners before the objects that they own. All of them are recorded as created at the start,
     /// except for Leases, which produce no facts.
     pub fn preload(&mut self, at: Time, objects: &[Stored], recorder: &mut Recorder, out: &mut Outbox) {
+        self.truth.reserve(objects.len());
         for stored in objects {
             let key = stored.key.clone();
             if key.kind() == Kind::Lease {
@@ -83,10 +84,11 @@ impl Observer {
 
     /// The workloads that belong to no other workload.
     fn workload_keys(&self) -> Vec<Key> {
-        let is_top = |(key, stored): &(&Key, &Stored)| {
+        let is_top = |stored: &Stored| {
+            let key = &stored.key;
             key.kind().template_path().is_some() && self.workload_of(key, Some(stored)).as_ref() == Some(key)
         };
-        self.truth.iter().filter(is_top).map(|(key, _)| key.clone()).collect()
+        self.truth.select(is_top).into_iter().map(|stored| stored.key.clone()).collect()
     }
 
     /// Handles a revision that the first member has applied. Returns the workloads that it changed.
@@ -98,7 +100,7 @@ impl Observer {
             if key.kind() == Kind::Lease {
                 continue;
             }
-            let new = stored(event);
+            let new = stored(&key, event);
             let old = self.truth.get(&key).cloned();
             let (old, new) = (old.as_ref(), new.as_ref());
             let changed = self.change(at, &key, old, new, applied.revision, applied.cause, recorder, out);
@@ -177,7 +179,12 @@ impl Observer {
         self.workload_of_pod.get(pod)
     }
 
+    /// All objects in key order. Large runs are faster if they use only [`Observer::truth`].
     pub fn objects(&self) -> &BTreeMap<Key, Stored> {
+        self.truth.sorted()
+    }
+
+    pub fn truth(&self) -> &ObjectsByKey {
         &self.truth
     }
 
@@ -186,10 +193,8 @@ impl Observer {
     /// controller, unless they are too many, as in the replay of a trace.
     pub fn settings(&self) -> Vec<FinalObject> {
         const MOST_PODS: usize = 1000;
-        let made_by_users = || {
-            let objects = self.truth.values().map(|stored| &stored.object);
-            objects.filter(|object| object.meta().controller().is_none())
-        };
+        let unowned = self.truth.select(|stored| stored.object.meta().controller().is_none());
+        let made_by_users = || unowned.iter().map(|stored| &stored.object);
         let pods = made_by_users().filter(|object| object.as_pod().is_some()).take(MOST_PODS + 1).count();
         let decides = |object: &&Arc<Object>| {
             object.workload().is_some()
@@ -279,10 +284,7 @@ impl Observer {
                 }
             }
         }
-        match new {
-            Some(stored) => self.truth.insert(key.clone(), stored.clone()),
-            None => self.truth.remove(key),
-        };
+        self.truth.set(key, new.cloned());
         [workload, before]
     }
 
@@ -330,8 +332,10 @@ impl Observer {
         // Chains have two or three links. The limit also ends a cycle of references.
         for _ in 0..MAX_OWNERS {
             let Some(owner) = above else { break };
-            above = self.truth.get(&owner).and_then(owner_of);
-            top = owner;
+            let stored = self.truth.get(&owner);
+            above = stored.and_then(owner_of);
+            // The pods of a workload share the text of its key.
+            top = stored.map_or(owner, |stored| stored.key.clone());
         }
         (top != *key || key.kind().template_path().is_some()).then_some(top)
     }
@@ -370,10 +374,14 @@ impl Observer {
     }
 }
 
-fn stored(event: &WatchEvent) -> Option<Stored> {
+fn stored(key: &Key, event: &WatchEvent) -> Option<Stored> {
     let object = event.kv.value.as_object().filter(|_| !event.deleted)?;
-    let key = Key::from_path(&event.kv.key)?;
-    Some(Stored { key, revision: event.kv.mod_revision, cause: event.kv.cause, object: Arc::clone(object) })
+    Some(Stored {
+        key: key.clone(),
+        revision: event.kv.mod_revision,
+        cause: event.kv.cause,
+        object: Arc::clone(object),
+    })
 }
 
 /// The facts about a change of an object, beginning with the most important one.
@@ -382,7 +390,7 @@ fn describe(old: Option<&Object>, new: Option<&Object>, revision: Revision, work
     let mut facts = Vec::new();
     match old {
         None => {
-            let owner = workload.filter(|workload| **workload != new.key()).cloned();
+            let owner = workload.filter(|workload| workload.kind() != new.kind() || **workload != new.key()).cloned();
             facts.push(What::Created { revision, uid: new.meta().uid.clone(), owner });
         }
         Some(old) if new.meta().is_deleting() && !old.meta().is_deleting() => {

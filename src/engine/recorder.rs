@@ -64,6 +64,13 @@ impl Recorder {
         Recorder { start, checkpoint_every: Duration::from_secs(1), next_checkpoint: start, ..Recorder::default() }
     }
 
+    /// Makes room for what so many pods usually cause. Unused room takes no physical memory, but a
+    /// list that grows needs its size twice.
+    pub fn reserve(&mut self, running_pods: usize, new_pods: usize) {
+        _ = self.facts.try_reserve(5 * running_pods + 14 * new_pods);
+        self.event_objects.reserve(6 * new_pods);
+    }
+
     pub fn start(&self) -> Time {
         self.start
     }

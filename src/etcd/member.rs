@@ -81,7 +81,7 @@ struct Running {
     now: Time,
     booted: Time,
     raft: Raft,
-    ready: Ready,
+    ready: Option<Box<Ready>>,
     store: Store,
     watchers: Watchers,
     notices: Vec<Notice>,
@@ -281,7 +281,7 @@ impl Running {
             keeps_database: member.keeps_database,
             now,
             booted: now,
-            ready: Ready::default(),
+            ready: None,
             notices: Vec::new(),
             applied: Index::ZERO,
             released: Index::ZERO,
@@ -308,7 +308,7 @@ impl Running {
 
     /// Reads the log and dials the other members.
     fn start(&mut self, out: &mut Outbox) {
-        if self.raft.ready(&mut self.ready) {
+        if self.raft.ready(self.ready.get_or_insert_default()) {
             self.replay();
         }
         self.update_links(&self.raft.configuration().clone());
@@ -412,12 +412,12 @@ impl Running {
             if self.raft.is_persisting() {
                 break;
             }
-            let mut ready = std::mem::take(&mut self.ready);
+            let mut ready = self.ready.take().unwrap_or_default();
             let has_more = self.raft.ready(&mut ready);
             if has_more {
                 self.perform(&mut ready, input_cause, out);
             }
-            self.ready = ready;
+            self.ready = Some(ready);
             if !has_more {
                 break;
             }

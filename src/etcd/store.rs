@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::base::planted::{Bug, Planted};
-use crate::base::{Cause, Revision, stable_hash};
+use crate::base::{Cause, LazyOrder, Revision, stable_hash};
 use crate::wire::Member;
 use crate::wire::etcd::{Alarm, EtcdError, KeyRange, KeyValue, LeaseId, StoreKey, Value, WatchEvent};
 use keys::{KeyIndex, Slot, Version, Versions};
@@ -43,7 +43,7 @@ pub struct Store {
     versions: Versions,
     free: Vec<u32>,
     by_key: KeyIndex,
-    ordered: BTreeMap<StoreKey, u32>,
+    ordered: LazyOrder<StoreKey, u32>,
     leases: Leases,
     alarms: BTreeSet<(Member, Alarm)>,
     /// The sum of the hashes of all changes ever made. Because it is a sum, the hash of an earlier
@@ -87,7 +87,7 @@ impl Store {
             versions: Versions::default(),
             free: Vec::new(),
             by_key: KeyIndex::default(),
-            ordered: BTreeMap::new(),
+            ordered: LazyOrder::default(),
             leases: Leases::default(),
             alarms: BTreeSet::new(),
             hash: 0,
@@ -238,6 +238,12 @@ impl Store {
         }
     }
 
+    /// The slots in use, by key.
+    fn ordered(&self) -> &BTreeMap<StoreKey, u32> {
+        let used = self.versions.slots.iter().zip(0..).filter(|(slot, _)| !Arc::ptr_eq(&slot.key, &self.empty_key));
+        self.ordered.get(used.map(|(slot, number)| (slot.key.clone(), number)))
+    }
+
     fn find(&self, key: &str) -> Option<u32> {
         self.by_key.get(key, keys::hash_of(key), &self.versions.slots)
     }
@@ -270,8 +276,8 @@ impl Store {
                 slots.len() as u32 - 1
             }
         };
-        self.by_key.insert(hash, slot, slots);
-        self.ordered.insert(key.clone(), slot);
+        self.by_key.insert(hash, slot);
+        self.ordered.set(key, Some(&slot));
         slot
     }
 
@@ -352,7 +358,7 @@ impl Store {
         if is_empty {
             let key = self.versions.slot(at).key.clone();
             self.by_key.remove(&key, keys::hash_of(&key), &self.versions.slots);
-            self.ordered.remove(&key);
+            self.ordered.set(&key, None);
             self.versions.slots[at as usize].key = self.empty_key.clone();
             self.free.push(at);
         }

@@ -48,6 +48,7 @@ const EARLY_PERIOD: Duration = Duration::from_millis(100);
 pub(super) struct Heartbeat {
     key: Key,
     lease_key: Key,
+    name: Name,
     booted: Time,
     /// This is the first kubelet of its node. Its loops are somewhere in their periods when the run
     /// begins.
@@ -82,6 +83,8 @@ struct LeaseLoop {
     written_size: Option<u32>,
     tries: u32,
     backoff: Duration,
+    /// A quarter of the Lease duration. Each renewal adds up to 4 % to it.
+    interval: Duration,
     /// For the jitter of renewals.
     stream: Stream,
 }
@@ -130,6 +133,7 @@ impl Heartbeat {
         Heartbeat {
             key: Key::node(node),
             lease_key: Key::new(Kind::Lease, NODE_LEASES, node),
+            name: node.clone(),
             booted: now,
             first_start,
             node: None,
@@ -142,6 +146,7 @@ impl Heartbeat {
                 written_size: None,
                 tries: 0,
                 backoff: LEASE_BACKOFF,
+                interval: config.node_lease_duration.scale(1, 4),
                 stream: seed.stream("lease"),
             },
             status: StatusLoop {
@@ -468,8 +473,10 @@ impl Heartbeat {
             node.spec.taints.clone_from(&env.shape.taints);
         }
         let status = &mut node.status;
-        status.capacity.clone_from(&env.shape.capacity);
-        status.allocatable.clone_from(&env.shape.allocatable);
+        if (&status.capacity, &status.allocatable) != (&env.shape.capacity, &env.shape.allocatable) {
+            status.capacity.clone_from(&env.shape.capacity);
+            status.allocatable.clone_from(&env.shape.allocatable);
+        }
         status.images = images();
         status.rest.default_to("nodeInfo", || NodeStatus::info(env.config.version));
         let (own, lasting) =
@@ -512,6 +519,7 @@ impl Heartbeat {
         Some(Renewal {
             conn,
             key: &self.lease_key,
+            node: &self.name,
             size: written_size?,
             renew_time: sent.truncate_to_micro(),
             timeout: next,
@@ -525,9 +533,8 @@ impl Heartbeat {
     }
 
     /// Plans the renewal after a successful one.
-    pub fn plan_renewal(&mut self, now: Time, config: &Config) {
-        // Renew after a quarter of the Lease duration with jitter 0.04.
-        let interval = config.node_lease_duration.scale(1, 4);
+    pub fn plan_renewal(&mut self, now: Time) {
+        let interval = self.lease.interval;
         let is_running = self.first_start && !std::mem::replace(&mut self.lease.renewed, true);
         let wait = if is_running {
             self.lease.stream.duration_between(Duration::ZERO, interval)
@@ -571,7 +578,7 @@ impl Heartbeat {
                 self.lease.latest = stored;
                 self.lease.tries = 0;
                 self.lease.backoff = LEASE_BACKOFF;
-                self.plan_renewal(env.now, env.config);
+                self.plan_renewal(env.now);
             }
             (LeaseCall::Update, Err(error)) => {
                 self.lease.tries += 1;

@@ -248,7 +248,6 @@ pub struct Kubelet {
     starting: Option<(Time, Incarnation, Cause)>,
     /// The running kubelet. `None` while the process starts up.
     active: Option<Box<Active>>,
-    outputs: Vec<SessionOutput<Token>>,
 }
 
 /// The parts of a kubelet whose loops run.
@@ -261,6 +260,8 @@ struct Active {
     /// Whether the API session is open. A kubelet that starts during the run opens it after the
     /// container runtime has answered the first list request.
     connected: bool,
+    /// The state of everything but `heartbeat` after the last step.
+    rest: renewal::Rest,
 }
 
 impl Kubelet {
@@ -287,7 +288,7 @@ impl Kubelet {
         let session = Session::new(session, seed.stream("session"));
         let heartbeats = Session::new(heartbeats, seed.stream("heartbeats")).for_heartbeats();
         let (starting, active) = (None, None);
-        Kubelet { id, config, shape, session, heartbeats, seed, stream, starting, active, outputs: Vec::new() }
+        Kubelet { id, config, shape, session, heartbeats, seed, stream, starting, active }
     }
 
     pub fn id(&self) -> NodeId {
@@ -304,12 +305,6 @@ impl Kubelet {
         self.active.iter().flat_map(|active| active.pods.admitted())
     }
 
-    fn deadline_without_heartbeats(&self, active: &Active) -> Time {
-        let shutdown = active.shutdown.as_ref().map_or(Time::NEVER, shutdown::Shutdown::deadline);
-        let sessions = self.session.deadline().min(self.heartbeats.deadline());
-        sessions.min(active.pods.deadline()).min(active.evictions.deadline()).min(shutdown)
-    }
-
     fn boot(&mut self, now: Time, incarnation: Incarnation, out: &mut Outbox) {
         assert!(self.active.is_none(), "{} received a second Boot input", self.id);
         // The first kubelet of a node has listed its containers before the run begins.
@@ -324,7 +319,16 @@ impl Kubelet {
             events::starting(&self.shape.name).for_each(|event| out.event("kubelet", event));
             heartbeat.has_started = true;
         }
-        self.active = Some(Box::new(Active { heartbeat, pods, runtime, evictions, shutdown: None, connected }));
+        self.active = Some(Box::new(Active {
+            heartbeat,
+            pods,
+            runtime,
+            evictions,
+            shutdown: None,
+            connected,
+            rest: renewal::Rest::default(),
+        }));
+        self.summarise();
     }
 }
 
@@ -342,7 +346,7 @@ impl Actor for Kubelet {
             self.boot(now, incarnation, out);
         }
         let pause = now.since(self.deadline());
-        let mut outputs = std::mem::take(&mut self.outputs);
+        let mut outputs = Vec::new();
         let input = match input {
             Input::Boot(_) => None,
             other => self.session.handle(now, other, out, &mut outputs),
@@ -354,7 +358,7 @@ impl Actor for Kubelet {
         }
         let Kubelet { config, shape, session, heartbeats, stream, active, .. } = self;
         let Some(active) = active else { return };
-        let Active { heartbeat, pods, runtime, evictions, shutdown, connected } = &mut **active;
+        let Active { heartbeat, pods, runtime, evictions, shutdown, connected, .. } = &mut **active;
         let (mut became_unresponsive, mut became_responsive) = (false, false);
         if let Some(Input::Container(event)) = &input {
             let cause = out.cause();
@@ -422,7 +426,6 @@ impl Actor for Kubelet {
             env.session.reconnect(now, env.out, &mut outputs);
             env.heartbeats.reconnect(now, env.out, &mut outputs);
         }
-        self.outputs = outputs;
         pods.wake(&mut env);
         evictions.wake(pods, &mut env);
         if let Some(shutdown) = shutdown {
@@ -433,6 +436,7 @@ impl Actor for Kubelet {
         if *connected {
             heartbeat.wake(|| pods.images(), &mut env);
         }
+        self.summarise();
     }
 
     fn deadline(&self) -> Time {
@@ -440,7 +444,7 @@ impl Actor for Kubelet {
             None => self.starting.map_or(Time::NEVER, |(at, ..)| at),
             Some(active) => {
                 let heartbeat = if active.connected { active.heartbeat.deadline() } else { Time::NEVER };
-                heartbeat.min(self.deadline_without_heartbeats(active))
+                heartbeat.min(active.rest.deadline)
             }
         }
     }

@@ -10,7 +10,7 @@ use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, p
 use super::preemption::Preemption;
 use super::static_pods::{StaticPods, is_mirror, is_static};
 use super::{Env, STATUS_PASS, pod_key};
-use crate::base::{Cause, Duration, Map, Stream, Time};
+use crate::base::{Cause, Duration, Map, PrefixMap, Stream, Time};
 use crate::client::Change;
 use crate::objects::node::NodeImage;
 use crate::objects::{Key, Kind, Pod, Stored, Uid};
@@ -46,7 +46,7 @@ pub(super) enum Deferred {
 /// timer.
 pub(super) struct PodManager {
     pub(super) shared: Shared,
-    pub(super) workers: BTreeMap<Uid, PodWorker>,
+    pub(super) workers: PrefixMap<Uid, PodWorker>,
     by_key: Map<Key, Uid>,
     /// Running containers of sandboxes whose Pod is not in the API. They are being stopped.
     orphans: BTreeMap<Uid, BTreeSet<ContainerId>>,
@@ -89,7 +89,7 @@ impl PodManager {
                 first_start,
                 deferred: Vec::new(),
             },
-            workers: BTreeMap::new(),
+            workers: PrefixMap::default(),
             by_key: Map::default(),
             orphans: BTreeMap::new(),
             static_pods: StaticPods::default(),
@@ -522,7 +522,9 @@ impl PodManager {
             env.out.because(Cause::NONE);
             self.start_if_ready(env);
         }
-        while let Some((_, uid)) = self.timers.first().filter(|(at, _)| *at <= env.now).cloned() {
+        while self.deadline <= env.now
+            && let Some((_, uid)) = self.timers.first().filter(|(at, _)| *at <= env.now).cloned()
+        {
             let worker = self.workers.get_mut(&uid).expect("a timer belongs to a pod worker");
             env.out.because(worker.cause);
             worker.wake(&mut self.shared, env);

@@ -1,6 +1,8 @@
 //! The status of a pod as its kubelet reports it: phase, conditions and container statuses (k/k
 //! `pkg/kubelet/kubelet_pods.go`).
 
+use smallvec::SmallVec;
+
 use super::pod_worker::{ContainerRecord, LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
 use crate::base::{Name, Time};
 use crate::objects::pod::RestartPolicy;
@@ -71,7 +73,7 @@ pub(super) fn phase(policy: RestartPolicy, containers: &[ContainerSummary], ende
 
 impl PodWorker {
     /// The containers' states as the phase needs them.
-    fn shown(&self) -> Vec<ContainerSummary> {
+    fn shown(&self) -> SmallVec<[ContainerSummary; 4]> {
         let shown = |index: u16| {
             let (container, init) = self.spec(index);
             let role = match (init, container.is_sidecar()) {
@@ -155,13 +157,16 @@ impl PodWorker {
             .filter(|index| self.is_sidecar(*index))
             .all(|index| self.containers[usize::from(index)].started);
         let inits = self.pod().spec.init_containers.len();
-        let statuses: Vec<ContainerStatus> =
-            self.indexes().map(|index| self.container_status(index, inits > 0 && !initialized)).collect();
-        let counted = |index: &u16| !self.is_regular_init(*index);
-        let all_ready = self.indexes().filter(counted).all(|index| statuses[usize::from(index)].ready);
-        let mut statuses = statuses.into_iter();
+        let mut all_ready = true;
+        let mut statuses = self.indexes().map(|index| {
+            let status = self.container_status(index, inits > 0 && !initialized);
+            all_ready &= status.ready || self.is_regular_init(index);
+            status
+        });
         status.init_container_statuses = statuses.by_ref().take(inits).collect();
-        status.container_statuses = statuses.collect();
+        status.container_statuses.clear();
+        status.container_statuses.reserve_exact(statuses.len());
+        status.container_statuses.extend(statuses);
 
         let completed = status.phase == Phase::Succeeded;
         let ready = all_ready && !status.phase.is_terminal();
@@ -212,7 +217,7 @@ impl PodWorker {
         ContainerStatus {
             name: container.name.clone(),
             state,
-            last_state,
+            last_state: last_state.map(Box::new),
             ready: if self.is_regular_init(index) { succeeded } else { running && record.ready },
             started: Some(running && record.started),
             restart_count: shown_attempt,

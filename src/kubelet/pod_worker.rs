@@ -261,7 +261,7 @@ impl PodWorker {
                 Some(status) => {
                     let mut record = ContainerRecord::from_status(&status.state, status.restart_count, now);
                     if let Some(ContainerState::Terminated { exit_code, finished_at, started_at, .. }) =
-                        &status.last_state
+                        status.last_state.as_deref()
                     {
                         let exit = Exit { code: *exit_code, oom_killed: false, at: finished_at.unwrap_or(now) };
                         if record.state == State::Absent {

@@ -33,7 +33,7 @@ use super::presets;
 use super::registry::Registry;
 use super::shared_daemon::{Sharing, Verb};
 use super::workload::{Role, Workloads, names};
-use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
+use crate::base::{Cause, Duration, Incarnation, Map, Name, PrefixMap, Stream, Time};
 use crate::objects::Uid;
 use crate::objects::pod::PodIp;
 use crate::wire::MachineId;
@@ -95,9 +95,9 @@ pub struct ContainerEngine {
     times: RuntimeTimes,
     stream: Stream,
     addresses: Addresses,
-    sandboxes: BTreeMap<Uid, SandboxInfo>,
+    sandboxes: PrefixMap<Uid, SandboxInfo>,
     by_ip: Map<PodIp, Uid>,
-    containers: BTreeMap<ContainerId, Container>,
+    containers: PrefixMap<ContainerId, Container>,
     images: ImageStore,
     pulling: BTreeMap<Name, Vec<Requester>>,
     pending: BTreeMap<(Time, u64), Pending>,
@@ -227,9 +227,9 @@ impl ContainerEngine {
             times,
             stream,
             addresses: Addresses::of(block),
-            sandboxes: BTreeMap::new(),
+            sandboxes: PrefixMap::default(),
             by_ip: Map::default(),
-            containers: BTreeMap::new(),
+            containers: PrefixMap::default(),
             images,
             pulling: BTreeMap::new(),
             pending: BTreeMap::new(),
@@ -694,7 +694,7 @@ impl ContainerEngine {
     }
 
     fn of<'a>(&'a self, pod: &'a Uid) -> impl Iterator<Item = (&'a ContainerId, &'a Container)> {
-        self.containers.range(first_of(pod)..).take_while(move |(id, _)| id.pod == *pod)
+        self.containers.alike_from(first_of(pod)).take_while(move |(id, _)| id.pod == *pod)
     }
 
     /// Creates a container and removes the previous attempt's exited container. The kubelet's
@@ -703,9 +703,9 @@ impl ContainerEngine {
         if self.full || !self.sandboxes.contains_key(&id.pod) || self.images.size(&from.image).is_none() {
             return Err(RuntimeError::Engine);
         }
-        let older = ContainerId { attempt: 0, ..id.clone() }..id.clone();
+        let older = self.of(&id.pod).filter(|(other, _)| other.index == id.index && other.attempt < id.attempt);
         let dead: Vec<ContainerId> =
-            self.containers.range(older).filter(|(_, container)| !container.runs()).map(|(id, _)| id.clone()).collect();
+            older.filter(|(_, container)| !container.runs()).map(|(id, _)| id.clone()).collect();
         for id in dead {
             self.containers.remove(&id);
         }

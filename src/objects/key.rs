@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use super::kinds::{Kind, REGISTRY};
 
@@ -23,25 +24,17 @@ pub struct Key {
 impl Key {
     /// `namespace` is ignored for kinds that have none.
     pub fn new(kind: Kind, namespace: &str, name: &str) -> Key {
-        let mut path = String::new();
-        Key::write_path(kind, namespace, name, &mut path);
+        let mut bytes = SmallVec::<[u8; 128]>::new();
+        Key::parts(kind, namespace, name).iter().for_each(|part| bytes.extend_from_slice(part.as_bytes()));
+        let path = str::from_utf8(&bytes).expect("joined strings are valid UTF-8");
         let namespace_at = REGISTRY.len() + kind.path().len() + 1;
         let name_at = if kind.namespaced() { namespace_at + namespace.len() + 1 } else { namespace_at };
         Key { path: path.into(), kind, namespace_at: namespace_at as u16, name_at: name_at as u16 }
     }
 
-    /// Appends the text of a key to `path`. With this text, a map of keys can be searched without
-    /// creating a key (`Borrow<str>`).
-    pub fn write_path(kind: Kind, namespace: &str, name: &str, path: &mut String) {
-        path.reserve(REGISTRY.len() + kind.path().len() + namespace.len() + name.len() + 2);
-        for part in [REGISTRY, kind.path(), "/"] {
-            path.push_str(part);
-        }
-        if kind.namespaced() {
-            path.push_str(namespace);
-            path.push('/');
-        }
-        path.push_str(name);
+    fn parts<'a>(kind: Kind, namespace: &'a str, name: &'a str) -> [&'a str; 6] {
+        let (namespace, slash) = if kind.namespaced() { (namespace, "/") } else { ("", "") };
+        [REGISTRY, kind.path(), "/", namespace, slash, name]
     }
 
     /// Parses an etcd key. `None` if it is not the key of an object.

@@ -11,6 +11,7 @@
 //! `resourceVersion` is not part of an object but stored beside it ([`Stored`]), so that all caches
 //! can share the object.
 
+mod by_key;
 pub mod condition;
 pub mod disruption;
 pub mod imported;
@@ -36,6 +37,7 @@ pub mod volume;
 pub mod without_effect;
 pub mod workload;
 
+pub use by_key::ObjectsByKey;
 pub use condition::{Condition, ConditionStatus, Conditions};
 pub use key::Key;
 pub use kinds::{

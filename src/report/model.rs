@@ -36,7 +36,7 @@ pub struct Model<'r> {
     /// For each fact, the index of the first fact in its chain of causes: a fault, a step, or a
     /// fact without a cause.
     roots: Vec<u32>,
-    node_index: BTreeMap<&'r str, usize>,
+    node_index: Map<&'r str, usize>,
 }
 
 /// What happened to a pod. Another pod with the same name gets its own `Pod`.

@@ -499,15 +499,18 @@ impl Scheduler {
         let pod = stored.object.as_pod().expect("the object under a Pod key is a Pod");
         if pod.status.phase.is_terminal() {
             self.pod_gone(now, change, was_bound);
-        } else if uses_resources(pod) {
+        } else if let Some(node) = &pod.node {
+            if change.old.as_ref().and_then(|old| old.object.as_pod()).is_some_and(|old| counts_the_same(old, pod)) {
+                return;
+            }
             // The pod is bound. This confirms the assumption, or another client has bound the pod,
             // or the answer to the binding was lost.
             self.assumed.remove(key);
             // Volumes that are not bound yet are handled by the volume controllers from now on.
             self.release_volumes(key);
             self.remove_from_queue(key);
-            self.snapshot.set(&stored.object);
-            let new = self.snapshot.pod_info(&stored.object);
+            let new = self.snapshot.keyed_pod_info(key.clone(), &stored.object);
+            self.snapshot.place(new.clone(), node);
             match change.old.as_ref().filter(|_| was_bound) {
                 None => {
                     self.queue.on_event(now, ClusterEvent::PodAdded(&new), &self.snapshot, &self.profiles, change.cause)
@@ -529,7 +532,7 @@ impl Scheduler {
             if self.assumed.contains_key(key) {
                 return;
             }
-            let info = self.snapshot.pod_info(&stored.object);
+            let info = self.snapshot.keyed_pod_info(key.clone(), &stored.object);
             self.renominate(now, &info, change);
             match &mut self.cycle {
                 Some((_, Some(queued))) if queued.info.key == *key => queued.info = info,
@@ -568,7 +571,7 @@ impl Scheduler {
         let was_assumed = self.assumed.remove(&change.key).is_some();
         if self.snapshot.remove_pod(&change.key) && (was_bound || was_assumed) || was_nominated {
             let last = change.old.as_ref().or(change.new.as_ref()).expect("a change has an old or a new version");
-            let info = self.snapshot.pod_info(&last.object);
+            let info = self.snapshot.keyed_pod_info(change.key.clone(), &last.object);
             self.queue.on_event(now, ClusterEvent::PodRemoved(&info), &self.snapshot, &self.profiles, change.cause);
         }
     }
@@ -587,6 +590,13 @@ impl Scheduler {
 /// Whether the pod uses resources of a node: it is bound and has not terminated.
 fn uses_resources(pod: &Pod) -> bool {
     pod.node.is_some() && !pod.status.phase.is_terminal()
+}
+
+/// Whether two versions of a bound pod are equal for every plugin.
+fn counts_the_same(old: &Pod, new: &Pod) -> bool {
+    old.occupies_the_same_as(new)
+        && old.meta.labels == new.meta.labels
+        && old.meta.is_deleting() == new.meta.is_deleting()
 }
 
 fn is_pending(pod: &Pod) -> bool {

@@ -227,6 +227,11 @@ impl NodeTable {
     pub fn set_node(&mut self, object: &Arc<Object>) {
         let node = object.as_node().expect("the argument of set_node is a Node");
         let slot = self.slot_for(&node.meta.name);
+        if let Some(known) = &mut self.infos[slot.index()].object
+            && known.as_node().is_some_and(|known| offers_the_same(known, node))
+        {
+            return known.clone_from(object);
+        }
         let zone = zone_of(node);
         let old_zone = self.infos[slot.index()].object.as_ref().and_then(|old| old.as_node()).map(zone_of);
         self.count += usize::from(old_zone.is_none());
@@ -355,6 +360,14 @@ impl NodeTable {
         self.columns.set(&self.infos[slot.index()]);
         self.changes.node(slot, self.infos.len());
     }
+}
+
+/// Whether two versions of a node are equal for every plugin.
+fn offers_the_same(old: &Node, new: &Node) -> bool {
+    old.meta == new.meta
+        && old.spec == new.spec
+        && old.status.allocatable == new.status.allocatable
+        && old.status.images == new.status.images
 }
 
 /// The first node of each zone, then the second node of each zone, and so on.

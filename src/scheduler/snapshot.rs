@@ -105,6 +105,11 @@ impl Snapshot {
 
     /// Computes the properties of a pod. Adds columns for the topology keys that it uses.
     pub fn pod_info(&mut self, object: &Arc<Object>) -> PodInfo {
+        self.keyed_pod_info(object.key(), object)
+    }
+
+    /// The same for a pod whose key is at hand.
+    pub fn keyed_pod_info(&mut self, key: Key, object: &Arc<Object>) -> PodInfo {
         let pod = object.as_pod().expect("the argument of pod_info is a Pod");
         let shape = self.shapes.of(&pod.spec);
         for constraint in &pod.spec.topology_spread_constraints {
@@ -115,7 +120,7 @@ impl Snapshot {
                 self.nodes.keep_topology(key);
             }
         }
-        PodInfo { key: object.key(), object: object.clone(), shape }
+        PodInfo { key, object: object.clone(), shape }
     }
 
     /// Adds or updates an object. A pod counts while it is bound and has not terminated. A change

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::{Duration, Name, Time};
+use crate::base::{Duration, Name, Prefixed, Time};
 use crate::objects::pod::{PodIp, pull_secrets};
 use crate::objects::{Key, Pod, Uid};
 use crate::wire::usage::Resource;
@@ -17,6 +17,12 @@ pub struct ContainerId {
     pub pod: Uid,
     pub index: u16,
     pub attempt: u32,
+}
+
+impl Prefixed for ContainerId {
+    fn prefix(&self) -> u32 {
+        self.pod.prefix()
+    }
 }
 
 /// A kubelet's request to its container runtime.

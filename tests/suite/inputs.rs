@@ -105,7 +105,7 @@ fn the_status_of_a_pod_is_read_as_an_api_server_returns_it() {
     let statuses = &read.objects[0].as_pod().unwrap().status.container_statuses;
     assert_eq!(statuses[0].last_state, None);
     assert!(matches!(statuses[1].state, ContainerState::Waiting { .. }), "{:?}", statuses[1].state);
-    assert!(matches!(statuses[1].last_state, Some(ContainerState::Terminated { exit_code: 137, .. })));
+    assert!(matches!(statuses[1].last_state.as_deref(), Some(ContainerState::Terminated { exit_code: 137, .. })));
 }
 
 #[test]

@@ -631,7 +631,9 @@ fn a_container_that_exits_while_the_runtime_is_paused_is_restarted_when_it_resum
     assert_eq!(world.seconds("exited"), [200], "{:?}", world.log);
     let status = &world.pod("web").status.container_statuses[0];
     assert_eq!(status.restart_count, 1, "{:?}", world.log);
-    let Some(ContainerState::Terminated { finished_at, .. }) = &status.last_state else { panic!("{status:?}") };
+    let Some(ContainerState::Terminated { finished_at, .. }) = status.last_state.as_deref() else {
+        panic!("{status:?}")
+    };
     assert_eq!(*finished_at, Some(Time::from_secs(120)), "the status has the time of the exit, not of its report");
 }
 

@@ -197,7 +197,7 @@ impl AutoscalerController {
             return self.finish(now, key, skipped, out);
         }
         let object = HorizontalPodAutoscaler { status, ..old.clone() };
-        let object = Arc::new(Object::HorizontalPodAutoscaler(object));
+        let object = Arc::new(Object::from(object));
         out.send(Verb::Update { object, part: Part::Status, revision: Some(stored.revision) });
         SyncResult::Await(Progress::Status)
     }

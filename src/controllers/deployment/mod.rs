@@ -424,7 +424,7 @@ fn deployment_key(view: &View) -> Key {
 fn status_write(view: &View, status: DeploymentStatus) -> Verb {
     let deployment = Deployment { status, ..view.deployment().clone() };
     Verb::Update {
-        object: Arc::new(Object::Deployment(deployment)),
+        object: Arc::new(Object::from(deployment)),
         part: Part::Status,
         revision: Some(view.deployment.revision),
     }

@@ -113,7 +113,7 @@ fn update_deployment(view: &View, new: &Meta, condition: Option<Condition>) -> O
         updated.meta.annotations.update(|annotations| drop(annotations.insert(REVISION.into(), revision.clone())));
     }
     (updated != *known).then(|| Verb::Update {
-        object: Arc::new(Object::Deployment(updated)),
+        object: Arc::new(Object::from(updated)),
         part: Part::Status,
         revision: Some(view.deployment.revision),
     })

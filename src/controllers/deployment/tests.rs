@@ -39,7 +39,7 @@ fn deployment(replicas: u64) -> Deployment {
 fn world(deployment: Deployment) -> World {
     let mut world =
         World::new(vec![Adapter::boxed(DeploymentController::new(5)), Adapter::boxed(ReplicaSetController::new(5))]);
-    world.create(Object::Deployment(deployment)).unwrap();
+    world.create(Object::from(deployment)).unwrap();
     world.run_until_idle();
     world
 }

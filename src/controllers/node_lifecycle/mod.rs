@@ -35,7 +35,10 @@ pub use zones::stops_evictions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use indexmap::IndexMap;
+
 use super::{Answers, Config, Controller, Items, Requests, SyncResult};
+use crate::base::digest::BuildStable;
 use crate::base::{Cause, Duration, Name, Stream, Time};
 use crate::client::{Cache, Change};
 use crate::objects::kinds::lease::NODE_LEASES;
@@ -66,8 +69,8 @@ pub enum Item {
 /// The controller that finds silent nodes and evicts their pods by taints.
 pub struct NodeLifecycleController {
     config: Arc<Config>,
-    /// Every node that exists or has a Lease, by name.
-    nodes: BTreeMap<Name, Watched>,
+    /// Every node that exists or has a Lease. Each pass begins by sorting them by name.
+    nodes: IndexMap<Name, Watched, BuildStable>,
     zones: BTreeMap<ZoneKey, Zone>,
     /// A number for each zone that ever had a ready node, for [`Watched::calm_in`].
     zone_numbers: BTreeMap<ZoneKey, usize>,
@@ -118,7 +121,7 @@ impl NodeLifecycleController {
     pub fn new(config: Arc<Config>, drift: Stream) -> NodeLifecycleController {
         NodeLifecycleController {
             config,
-            nodes: BTreeMap::new(),
+            nodes: IndexMap::default(),
             zones: BTreeMap::new(),
             zone_numbers: BTreeMap::new(),
             pods_to_mark: BTreeSet::new(),

@@ -6,7 +6,6 @@
 //! most one request per node and round.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Bound;
 use std::sync::Arc;
 
 use super::taint_change::{TaintChange, TaintStep};
@@ -35,8 +34,8 @@ pub struct Pass {
     phase: Phase,
     /// The nodes whose taints still have to be removed, in the phases `Added` and `Pardon`.
     waiting: VecDeque<Name>,
-    /// The last node that the pass has judged, in the phase `Judging`.
-    judged: Option<Name>,
+    /// The number of nodes that the pass has looked at, in the phase `Judging`.
+    judged: usize,
     tasks: Vec<Task>,
     /// Ready and not ready nodes by zone.
     counts: BTreeMap<ZoneKey, (usize, usize)>,
@@ -106,10 +105,15 @@ impl NodeLifecycleController {
             }
             node.exists || node.lease.is_some()
         });
+        // Only the order of nodes that exist matters.
+        if !added.is_empty() {
+            added.make_contiguous().sort_unstable();
+            self.nodes.sort_keys();
+        }
         Box::new(Pass {
             phase: Phase::Added,
             waiting: added,
-            judged: None,
+            judged: 0,
             tasks: Vec::new(),
             counts: BTreeMap::new(),
             calm: vec![0; self.zone_numbers.len()],
@@ -127,9 +131,8 @@ impl NodeLifecycleController {
 
     /// Counts calm nodes up to the next one that has to be judged.
     fn next_to_judge(&mut self, now: Time, pass: &mut Pass) -> Option<Name> {
-        let from = pass.judged.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut in_pass = self.nodes.range_mut::<Name, _>((from, Bound::Unbounded)).filter(|(_, node)| node.in_pass);
-        let next = in_pass.find_map(|(name, node)| {
+        let rest = self.nodes[pass.judged..].iter_mut().inspect(|_| pass.judged += 1);
+        rest.filter(|(_, node)| node.in_pass).find_map(|(name, node)| {
             let renewed = node.lease.map(|(renewed, _)| renewed);
             let health = node.health.as_mut();
             match node.calm_in.filter(|_| health.is_some_and(|health| health.update(renewed, now, &self.config))) {
@@ -139,9 +142,7 @@ impl NodeLifecycleController {
                 }
                 None => Some(name.clone()),
             }
-        });
-        pass.judged = next.clone().or_else(|| self.nodes.last_key_value().map(|(last, _)| last.clone()));
-        next
+        })
     }
 
     /// The nodes that the pass covers.

@@ -22,7 +22,7 @@ const REMEMBERED: usize = 100_000;
 /// terms across members.
 #[derive(Default)]
 pub struct Members {
-    seen: BTreeMap<Member, MemberState>,
+    seen: BTreeMap<Member, Box<MemberState>>,
     /// Every entry that has been in a log, with the term of the entry before it.
     entries: BTreeMap<(Index, Term), (Option<Term>, Entry)>,
     committed: BTreeMap<Index, Term>,
@@ -104,6 +104,16 @@ impl Members {
     /// Checks a member after one of its steps.
     pub fn step_done(&mut self, me: Member, member: &EtcdMember, violations: &mut Vec<String>) {
         let (Some(raft), Some(status)) = (member.raft(), member.status()) else { return };
+        // Most steps change nothing that is checked here.
+        if let Some(seen) = self.seen.get(&me).filter(|seen| seen.checked)
+            && (seen.term, seen.role, seen.commit) == (status.term, Some(status.role), status.commit)
+            && (seen.applied, seen.compacted, seen.stable) == (status.applied, status.compacted, status.stable)
+            && (seen.offset, seen.last()) == (raft.log_offset(), status.last_index)
+            && seen.term_at(status.last_index) == raft.entry_term(status.last_index)
+            && status.compacted <= status.revision
+        {
+            return;
+        }
         let mut seen = self.seen.remove(&me).unwrap_or_default();
         if !seen.checked {
             self.first_step(me, raft, &mut seen, violations);
@@ -355,7 +365,7 @@ impl Members {
         term: Term,
     ) -> bool {
         let holds = |member: &&Member| {
-            let seen = if **member == me { Some(own) } else { self.seen.get(member) };
+            let seen = if **member == me { Some(own) } else { self.seen.get(member).map(|seen| &**seen) };
             seen.is_some_and(|seen| seen.holds_durably(index, term))
         };
         let majority = |voters: &[Member]| voters.is_empty() || voters.iter().filter(holds).count() > voters.len() / 2;

@@ -55,7 +55,7 @@ impl Cluster {
         }
         if !self.plan.timings.etcd.planted.has(Bug::RenewalUnseen) {
             for manager in self.managers.iter_mut().flatten() {
-                manager.count_renewal(renewal.key.name(), renewal.renew_time, revision);
+                manager.count_renewal(renewal.node, renewal.renew_time, revision);
             }
         }
         self.expectations.advance(now, &self.observer, recorder);

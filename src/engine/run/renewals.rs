@@ -165,7 +165,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let arrival = self.host.carry_renewal(now, conn, Leg::Request);
         self.renewals.is_void |= arrival >= timeout;
         push(&mut self.queue, arrival, Event::Renewal(node, Leg::Request), process.incarnation, Cause::HEARTBEAT);
-        self.arm(index);
+        // The answer arms the kubelet, unless something is due before the timeout.
+        if self.actors.deadline(process.address) < timeout {
+            self.arm(index);
+        }
         Some(())
     }
 
@@ -191,7 +194,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let renewal = cluster.kubelet(node)?.withheld_renewal()?;
         let (conn, timeout) = (renewal.conn, renewal.timeout);
         let server = self.host.heartbeat_peer(conn)?;
-        let is_shared = !self.renewals.shared.is_empty() && self.renewals.shared.contains(renewal.key.name());
+        let is_shared = !self.renewals.shared.is_empty() && self.renewals.shared.contains(renewal.node);
         if is_quiet && !is_shared && cluster.count_renewal(now, node, server, &mut self.recorder) {
             self.renewals.counted += 1;
             let arrival = self.host.carry_renewal(now, conn, Leg::Answer);
@@ -202,6 +205,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         cluster.kubelet(node)?.send_withheld_renewal(&mut self.out);
         let (cause, Effect::Net(NetOp::Write(_, message))) = self.out.drain().next()? else { return None };
         self.messages += 1;
+        self.arm(self.directory.index(Address::Kubelet(node)));
         self.deliver(Pending::any(Event::data(Address::Api(server), conn, message), cause));
         Some(())
     }

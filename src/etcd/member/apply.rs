@@ -23,7 +23,7 @@ impl Running {
     /// Applies the entries that were read from disk after a start. They are not reported, because
     /// the observer and the clients received them before the restart.
     pub(super) fn replay(&mut self) {
-        let mut ready = std::mem::take(&mut self.ready);
+        let mut ready = self.ready.take().unwrap_or_default();
         if let Some(snapshot) = ready.restore.take() {
             self.restore(&snapshot);
         }
@@ -34,7 +34,7 @@ impl Running {
             ready.messages.is_empty() && ready.persist.is_none(),
             "a member that has just started has nothing to send or to write"
         );
-        self.ready = ready;
+        self.ready = Some(ready);
     }
 
     /// Replaces the state by a snapshot's. Watchers continue from the snapshot's history if it goes

@@ -3,7 +3,7 @@
 //!
 //! All changes are appended to one history, in order. Each change has a link to the previous change
 //! of the same key. Nothing is moved or resized later, and each version is stored once. Every key
-//! has a slot, which fits one cache line and contains all that a put needs: the fields of the
+//! has a slot, which contains all that a put needs: the fields of the
 //! newest version on which the next one depends, and the position of that version. The state of a
 //! key at the last compaction is stored separately, if the key still has it or has changed since.
 
@@ -12,7 +12,7 @@ use std::hash::BuildHasher;
 
 use super::leases::LeaseRef;
 use crate::base::digest::BuildStable;
-use crate::base::{Cause, Map, Revision};
+use crate::base::{Cause, Revision};
 use crate::wire::etcd::{StoreKey, Value};
 
 /// One version of a key.
@@ -28,7 +28,7 @@ pub(super) struct Version {
     pub number: u32,
     pub lease: LeaseRef,
 }
-const _: () = assert!(size_of::<Version>() == 40 && size_of::<Slot>() == 64 && size_of::<Change>() == 48);
+const _: () = assert!(size_of::<Version>() == 40 && size_of::<Slot>() == 40 && size_of::<Change>() == 48);
 
 impl Version {
     /// Returns the version unless it is a deletion.
@@ -38,7 +38,6 @@ impl Version {
 }
 
 /// A key and the fields of its newest version on which the next version depends.
-#[repr(align(64))]
 pub(super) struct Slot {
     pub key: StoreKey,
     /// The newest version's number; 0 if the key doesn't exist.
@@ -156,10 +155,16 @@ pub(super) struct Versions {
     pub slots: Vec<Slot>,
     history: History,
     /// The versions of keys as of the last compaction, by slot.
-    bases: Map<u32, Version>,
+    bases: Vec<Option<Version>>,
 }
 
 impl Versions {
+    /// Makes room for so many keys, and for some that will follow.
+    pub fn reserve(&mut self, keys: usize) {
+        self.slots.reserve(keys + keys / 8);
+        self.bases.reserve(keys + keys / 8);
+    }
+
     pub fn slot(&self, slot: u32) -> &Slot {
         &self.slots[slot as usize]
     }
@@ -182,7 +187,9 @@ impl Versions {
     /// The version at a position of the history. If the position is no longer there, the key's
     /// version as of the last compaction.
     fn version(&self, slot: u32, position: u64) -> Option<&Version> {
-        self.history.at(position).map_or_else(|| self.bases.get(&slot), |change| Some(&change.version))
+        self.history
+            .at(position)
+            .map_or_else(|| self.bases.get(slot as usize)?.as_ref(), |change| Some(&change.version))
     }
 
     /// The versions of a key, newest first.
@@ -203,7 +210,8 @@ impl Versions {
     /// Sets the version of a key as of the last compaction.
     pub fn set_base(&mut self, slot: u32, version: Version) {
         self.slots[slot as usize].set(&version, 0);
-        self.bases.insert(slot, version);
+        self.bases.resize(self.slots.len(), None);
+        self.bases[slot as usize] = Some(version);
     }
 
     /// Adds a new version of a key.
@@ -237,13 +245,14 @@ impl Versions {
         if version.modified > revision {
             return None;
         }
+        bases.resize(slots.len(), None);
         let (at, slot) = (*at, &mut slots[*at as usize]);
-        if let Some(before) = bases.remove(&at) {
+        if let Some(before) = bases[at as usize].take() {
             gone(&slot.key, &before);
         }
         let is_kept = version.number > 0 && !drops(version);
         if is_kept {
-            bases.insert(at, version.clone());
+            bases[at as usize] = Some(version.clone());
         } else {
             gone(&slot.key, version);
         }
@@ -264,7 +273,7 @@ pub(super) fn hash_of(key: &str) -> u64 {
 /// three quarters full. The keys' texts are stored only in the slots.
 #[derive(Default)]
 pub(super) struct KeyIndex {
-    /// (upper half of the hash, slot number plus one). (_, 0) is a free entry.
+    /// (lower half of the hash, slot number plus one). (_, 0) is a free entry.
     places: Vec<(u32, u32)>,
     len: usize,
 }
@@ -285,7 +294,7 @@ impl KeyIndex {
             if slot == 0 {
                 return None;
             }
-            if tag == (hash >> 32) as u32 {
+            if tag == hash as u32 {
                 // Most callers pass the same allocation of the key, so comparing the pointers
                 // avoids reading the text.
                 let text: &str = &slots[slot as usize - 1].key;
@@ -307,12 +316,12 @@ impl KeyIndex {
     }
 
     /// Adds a key, which must not be in the table yet.
-    pub fn insert(&mut self, hash: u64, slot: u32, slots: &[Slot]) {
+    pub fn insert(&mut self, hash: u64, slot: u32) {
         if (self.len + 1) * 4 > self.places.len() * 3 {
             let grown = (self.places.len() * 2).max(16);
             let old = std::mem::replace(&mut self.places, vec![(0, 0); grown]);
-            for (_, slot) in old.into_iter().filter(|(_, slot)| *slot > 0) {
-                self.insert_entry(hash_of(&slots[slot as usize - 1].key), slot);
+            for (tag, slot) in old.into_iter().filter(|(_, slot)| *slot > 0) {
+                self.insert_entry(u64::from(tag), slot);
             }
         }
         self.insert_entry(hash, slot + 1);
@@ -324,7 +333,7 @@ impl KeyIndex {
         while self.places[at].1 != 0 {
             at = (at + 1) & (self.places.len() - 1);
         }
-        self.places[at] = ((hash >> 32) as u32, slot);
+        self.places[at] = (hash as u32, slot);
     }
 
     /// Removes a key and moves later entries into the gap, so that searches still find them.
@@ -335,7 +344,7 @@ impl KeyIndex {
         let mask = self.places.len() - 1;
         let mut at = (gap + 1) & mask;
         while self.places[at].1 != 0 {
-            let home = self.home(hash_of(&slots[self.places[at].1 as usize - 1].key));
+            let home = self.home(u64::from(self.places[at].0));
             // An entry may move into the gap unless its first possible position lies between the
             // gap and the entry.
             if (at.wrapping_sub(home) & mask) >= (at.wrapping_sub(gap) & mask) {

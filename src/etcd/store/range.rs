@@ -57,7 +57,7 @@ impl Store {
         self.check_revision(revision)?;
         let up_to = if revision == Revision::ZERO { self.revision } else { revision };
         let mut hash = 0;
-        for (key, &slot) in &self.ordered {
+        for (key, &slot) in self.ordered() {
             let key = keys::hash_of(key);
             // These include the state at the compacted revision, but nothing before it.
             let mut versions: Vec<&Version> =
@@ -91,7 +91,7 @@ impl Store {
             }
             KeyRange::Prefix(from) | KeyRange::Between(from, _) | KeyRange::From(from) => from,
         };
-        for (key, &slot) in self.ordered.range::<str, _>((Bound::Included(&**from), Bound::Unbounded)) {
+        for (key, &slot) in self.ordered().range::<str, _>((Bound::Included(&**from), Bound::Unbounded)) {
             if !keys.contains(key) {
                 break;
             }

@@ -20,6 +20,7 @@ impl Store {
             revision => revision,
         };
         store.hash = snapshot.hash;
+        store.versions.reserve(snapshot.kvs.len());
         store.alarms = snapshot.alarms.iter().copied().collect();
         snapshot.leases.iter().for_each(|lease| store.leases.restore(lease));
         for kv in &snapshot.kvs {
@@ -61,7 +62,7 @@ impl Store {
     /// The newest state of the store, without its history.
     pub fn newest(&self) -> StoreSnapshot {
         let state = self
-            .ordered
+            .ordered()
             .values()
             .filter_map(|&slot| self.versions.live(slot).map(|version| self.pair(self.versions.slot(slot), version)));
         StoreSnapshot {
@@ -77,7 +78,7 @@ impl Store {
     /// caller provides them.
     pub fn snapshot_at_compaction(&self, leases: Vec<LeaseRecord>, alarms: Vec<(Member, Alarm)>) -> StoreSnapshot {
         let revision = self.compacted;
-        let state = self.ordered.values().filter_map(|&slot| {
+        let state = self.ordered().values().filter_map(|&slot| {
             self.versions.at(slot, revision).map(|version| self.pair(self.versions.slot(slot), version))
         });
         StoreSnapshot {

@@ -35,6 +35,10 @@ pub struct End {
     pub closing: bool,
     /// When the last message to this end arrives. Later messages don't arrive earlier.
     pub last_arrival: Time,
+    /// Whether a kubelet dialled from this end for its node's heartbeats.
+    pub for_heartbeats: bool,
+    /// Whether `silence` may have changed since the connection was opened.
+    was_silent: bool,
     silence: Box<Silence>,
 }
 
@@ -61,8 +65,6 @@ pub struct Silence {
     pub pending_close: Option<(Cause, CloseReason)>,
     /// The latest fault that silenced the connection. It is stored only at the end that dialled.
     cause: Cause,
-    /// Whether a kubelet dialled the connection for its node's heartbeats. Stored like `cause`.
-    pub for_heartbeats: bool,
 }
 
 impl Deref for End {
@@ -75,6 +77,7 @@ impl Deref for End {
 
 impl DerefMut for End {
     fn deref_mut(&mut self) -> &mut Silence {
+        self.was_silent = true;
         &mut self.silence
     }
 }
@@ -133,7 +136,6 @@ impl Connections {
                 heard: Time::ZERO,
                 pending_close: None,
                 cause: Cause::NONE,
-                for_heartbeats: false,
             };
             End {
                 address,
@@ -141,6 +143,8 @@ impl Connections {
                 state: EndState::Open,
                 closing: false,
                 last_arrival: Time::ZERO,
+                for_heartbeats: false,
+                was_silent: false,
                 silence: Box::new(silence),
             }
         };
@@ -237,7 +241,7 @@ impl Connections {
 impl End {
     /// Whether this end is open, and no earlier silence can still close it.
     pub fn is_undisturbed(&self) -> bool {
-        self.state == EndState::Open && !self.closing && !self.checking && self.held.is_empty()
+        self.state == EndState::Open && !self.closing && (!self.was_silent || !self.checking && self.held.is_empty())
     }
 
     /// Called when the peer stops answering. Returns when this end gives up. All earlier

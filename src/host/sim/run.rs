@@ -70,6 +70,8 @@ impl Run {
         let faults = plan.faults.clone();
         let mut engine = Engine::new(cluster, host, &starts, plan.start, plan.seed, faults, options);
         engine.actors.introduce(&mut engine.recorder);
+        let pods = plan.workload.iter().map(|object| object.pods()).sum::<u64>() as usize;
+        engine.recorder.reserve(preloaded.len(), pods.saturating_sub(preloaded.len()) + plan.steps.len());
         engine.preload(&preloaded);
         // Builds push their images without a request from any actor.
         engine.host.arm_registry(&mut engine.queue);

@@ -52,8 +52,14 @@ use super::validation::{NameRule, Violation};
 use super::without_effect::WithoutEffect;
 use crate::base::Time;
 
+/// The type of a variant of [`Object`].
+macro_rules! variant {
+    ($kind:ident) => { $kind };
+    ($kind:ident $pointer:ident) => { $pointer<$kind> };
+}
+
 macro_rules! kinds {
-    ($($module:ident::$kind:ident, $as:ident;)*) => {
+    ($($module:ident::$kind:ident $(in $pointer:ident)?, $as:ident;)*) => {
         $(pub use $module::$kind;)*
 
         /// A kind of object. Cheap to copy and compare.
@@ -67,7 +73,7 @@ macro_rules! kinds {
         /// An object of any kind.
         #[derive(Clone, PartialEq, Eq, Hash, Debug)]
         pub enum Object {
-            $($kind($kind),)*
+            $($kind(variant!($kind $($pointer)?)),)*
             Data(DataObject),
         }
 
@@ -100,6 +106,7 @@ macro_rules! kinds {
 
         $(impl From<$kind> for Object {
             fn from(object: $kind) -> Object {
+                $(let object = $pointer::new(object);)?
                 Object::$kind(object)
             }
         })*
@@ -211,7 +218,7 @@ macro_rules! kinds {
                 match self {
                     $(Object::$kind(object) => {
                         if $kind::WORKLOAD.is_some() {
-                            copy_status(object, &$kind::default());
+                            copy_status::<$kind>(object, &$kind::default());
                         }
                         object.prepare_create(now);
                     })*
@@ -223,7 +230,7 @@ macro_rules! kinds {
             pub fn prepare_update(&mut self, old: &Object) {
                 match (self, old) {
                     $((Object::$kind(object), Object::$kind(old)) => {
-                        copy_status(object, old);
+                        copy_status::<$kind>(object, old);
                         object.prepare_update(old);
                     })*
                     _ => {}
@@ -241,7 +248,7 @@ macro_rules! kinds {
             /// [`Resource::grace_period_seconds`]
             pub fn grace_period_seconds(&self, asked: Option<u64>) -> u64 {
                 match self {
-                    $(Object::$kind(object) => Resource::grace_period_seconds(object, asked),)*
+                    $(Object::$kind(object) => <$kind as Resource>::grace_period_seconds(object, asked),)*
                     Object::Data(_) => 0,
                 }
             }
@@ -343,7 +350,7 @@ kinds! {
     lease::Lease, as_lease;
     service::Service, as_service;
     endpoint_slice::EndpointSlice, as_endpoint_slice;
-    deployment::Deployment, as_deployment;
+    deployment::Deployment in Box, as_deployment;
     replica_set::ReplicaSet, as_replica_set;
     pod::Pod, as_pod;
     pod_disruption_budget::PodDisruptionBudget, as_pod_disruption_budget;
@@ -355,13 +362,15 @@ kinds! {
     persistent_volume_claim::PersistentVolumeClaim, as_persistent_volume_claim;
     volume_attachment::VolumeAttachment, as_volume_attachment;
     controller_revision::ControllerRevision, as_controller_revision;
-    stateful_set::StatefulSet, as_stateful_set;
+    stateful_set::StatefulSet in Box, as_stateful_set;
     daemon_set::DaemonSet, as_daemon_set;
-    job::Job, as_job;
-    cron_job::CronJob, as_cron_job;
+    job::Job in Box, as_job;
+    cron_job::CronJob in Box, as_cron_job;
     replication_controller::ReplicationController, as_replication_controller;
-    horizontal_pod_autoscaler::HorizontalPodAutoscaler, as_horizontal_pod_autoscaler;
+    horizontal_pod_autoscaler::HorizontalPodAutoscaler in Box, as_horizontal_pod_autoscaler;
 }
+
+const _: () = assert!(size_of::<Object>() == size_of::<Pod>(), "a kind that is larger than a pod needs `in Box`");
 
 /// The prefix of the etcd keys of all objects.
 pub(super) const REGISTRY: &str = "/registry/";

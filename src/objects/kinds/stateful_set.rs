@@ -389,7 +389,7 @@ mod tests {
         let errors = |change: fn(&mut StatefulSetSpec)| {
             let Object::StatefulSet(mut new) = set() else { unreachable!("a StatefulSet was created") };
             change(&mut new.spec);
-            validate_update(&set(), &new.into()).len()
+            validate_update(&set(), &Object::StatefulSet(new)).len()
         };
         assert_eq!(errors(|spec| spec.replicas = Some(7)), 0);
         assert_eq!(errors(|spec| spec.update_strategy = StatefulSetStrategy::default()), 0);

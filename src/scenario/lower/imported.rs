@@ -72,7 +72,7 @@ impl Lowering<'_> {
 
     /// The objects of manifests. Only these are searched for mistakes.
     pub fn written_objects(&self) -> impl Iterator<Item = (&Key, &Arc<Object>)> {
-        self.objects.iter().filter(|(key, _)| !self.is_imported(key))
+        self.objects.iter().filter(|(key, object)| object.meta().uid.is_empty() || !self.is_imported(key))
     }
 
     fn imported_object(&mut self, text: &str) -> Result<Arc<Object>, String> {

@@ -275,6 +275,8 @@ impl Lowering<'_> {
             self.error("trace.pods", message, |error| error.expecting(format!("{} or less", super::MAX_PODS)));
             return replay;
         }
+        // Pods that differ only in their names are checked once and share their spec.
+        let mut checked: BTreeMap<_, Option<Arc<Object>>> = BTreeMap::new();
         for arriving in arrivals {
             let pod = &rows[arriving.pod.pod as usize];
             let name = arriving.pod.name(&Name::new(&pod.name));
@@ -282,9 +284,14 @@ impl Lowering<'_> {
                 self.row_error(text, pod.place, format!("\"{}\" is not a valid pod name", short(&pod.name)));
                 continue;
             }
-            let manifest = Node::from_json(&manifest_of(&name, pod, trace.image.as_deref().unwrap_or(IMAGE)));
-            let read = manifest::objects(&text.shown, &manifest, &Path::new("trace.pods"), &mut self.errors);
-            let Some(object) = read.objects.into_iter().next() else { continue };
+            let like =
+                checked.entry((pod.cpu, pod.memory, pod.gpus, pod.gpu_milli, &pod.models)).or_insert_with(|| {
+                    let manifest = Node::from_json(&manifest_of(&name, pod, trace.image.as_deref().unwrap_or(IMAGE)));
+                    let read = manifest::objects(&text.shown, &manifest, &Path::new("trace.pods"), &mut self.errors);
+                    read.objects.into_iter().next()
+                });
+            let Some(mut object) = like.clone() else { continue };
+            Arc::make_mut(&mut object).meta_mut().name = name.clone();
             if self.objects.insert(object.key(), object.clone()).is_some() {
                 self.row_error(text, pod.place, format!("another manifest has the name {}", object.key()));
             }

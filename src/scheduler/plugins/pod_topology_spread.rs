@@ -338,7 +338,9 @@ impl<'a> Soft<'a> {
                 sum += count as f64 * soft.weight + (soft.constraint.max_skew - 1) as f64;
             }
         }
-        sum.round() as i64
+        // Like `round`, which is a slow call. The sum is never negative.
+        let whole = sum as i64;
+        whole + i64::from(sum - whole as f64 >= 0.5)
     }
 }
 
@@ -446,7 +448,22 @@ impl Score for Soft<'_> {
         self.raw(node.slot)
     }
 
-    fn score_all(&self, nodes: &[Slot], _table: &NodeTable, scores: &mut [i64]) {
+    fn score_all(&self, nodes: &[Slot], table: &NodeTable, scores: &mut [i64]) {
+        // The usual constraints: by node and by zone. All nodes of a zone without a matching pod
+        // have the same score.
+        if let [by_node, by_zone] = &self.constraints[..]
+            && (by_node.by_node && !by_zone.by_node)
+            && by_node.constraint.topology.labelled() == table.len()
+        {
+            let (zones, mut of_zone) = (&*by_zone.constraint.topology, vec![None; by_zone.counts.len()]);
+            for (slot, score) in nodes.iter().zip(scores) {
+                *score = match by_node.counts[slot.index()] {
+                    0 => *of_zone[zones.value(*slot)].get_or_insert_with(|| self.raw(*slot)),
+                    _ => self.raw(*slot),
+                };
+            }
+            return;
+        }
         for (slot, score) in nodes.iter().zip(scores) {
             *score = self.raw(*slot);
         }

@@ -84,7 +84,9 @@ fn a_container_above_its_memory_limit_is_killed_and_restarted() {
     assert_eq!(world.seconds("exited with 137"), [50], "{:?}", world.log);
     let status = &world.pod("web").status.container_statuses[0];
     assert_eq!(status.restart_count, 1);
-    let Some(ContainerState::Terminated { reason, exit_code, .. }) = &status.last_state else { panic!("{status:?}") };
+    let Some(ContainerState::Terminated { reason, exit_code, .. }) = status.last_state.as_deref() else {
+        panic!("{status:?}")
+    };
     assert_eq!((&**reason, *exit_code), ("OOMKilled", 137));
 }
 

@@ -15,12 +15,13 @@ mod rollouts;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use crate::base::{Duration, Map, Time};
 use crate::client::Cache;
 use crate::objects::{
-    EndpointSlice, Job, Key, Kind, Meta, Object, OwnerReference, Phase, Pod, PodDisruptionBudget, Stored, Uid,
+    EndpointSlice, Job, Key, Kind, Meta, Object, ObjectsByKey, OwnerReference, Phase, Pod, PodDisruptionBudget, Stored,
+    Uid,
 };
 use crate::wire::api::{ApiRequest, ApiResponse, DeleteOptions, Verb};
 use crate::wire::{Address, Conn};
@@ -67,7 +68,7 @@ pub struct Sent<'a> {
     /// The manager's cache. `None` if it doesn't lead.
     pub cache: Option<&'a Cache>,
     /// The newest version of each object in the store.
-    pub truth: &'a BTreeMap<Key, Stored>,
+    pub truth: &'a ObjectsByKey,
 }
 
 impl Sent<'_> {
@@ -193,7 +194,7 @@ impl Controllers {
     }
 
     /// A manager receives a response.
-    pub fn answered(&mut self, to: Address, conn: Conn, response: &ApiResponse, truth: &BTreeMap<Key, Stored>) {
+    pub fn answered(&mut self, to: Address, conn: Conn, response: &ApiResponse, truth: &ObjectsByKey) {
         self.pods.answered(to, conn, response, truth);
     }
 

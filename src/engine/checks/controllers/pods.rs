@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Sent, VISIBLE, name};
 use crate::base::{Map, Name, Time};
 use crate::objects::selector::Operator;
-use crate::objects::{Key, Kind, Object, Pod, Stored, Uid};
+use crate::objects::{Key, Kind, Object, ObjectsByKey, Pod, Uid};
 use crate::wire::api::{ApiResponse, Body};
 use crate::wire::{Address, Conn};
 
@@ -109,7 +109,7 @@ impl KnownPods {
     }
 
     /// A manager receives the answer to the creation of a pod.
-    pub fn answered(&mut self, to: Address, conn: Conn, response: &ApiResponse, truth: &BTreeMap<Key, Stored>) {
+    pub fn answered(&mut self, to: Address, conn: Conn, response: &ApiResponse, truth: &ObjectsByKey) {
         let Some(known) = self.managers.get_mut(&to).filter(|known| known.conn == conn) else { return };
         let Some((owner, node)) = known.waiting.remove(&response.id) else { return };
         if let Body::Object(created) = &response.body
@@ -136,7 +136,7 @@ fn in_cache(sent: &Sent, owner: &Uid) -> BTreeMap<Name, BTreeSet<Uid>> {
 }
 
 /// The UID of a pod that still counts.
-fn living(truth: &BTreeMap<Key, Stored>, key: &Key, uid: &Uid, node: &Name) -> Option<Uid> {
+fn living(truth: &ObjectsByKey, key: &Key, uid: &Uid, node: &Name) -> Option<Uid> {
     let pod = truth.get(key)?.object.as_pod().filter(|pod| pod.meta.uid == *uid && counts(pod, node))?;
     Some(pod.meta.uid.clone())
 }

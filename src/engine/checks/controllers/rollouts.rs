@@ -5,12 +5,12 @@
 //! The Deployment controller may see old versions of the other ReplicaSets. They therefore count
 //! with the value that is best for the controller among those of the last [`VISIBLE`].
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use super::{Sent, VISIBLE, name};
 use crate::base::{Map, Time};
 use crate::objects::workload::StrategyKind;
-use crate::objects::{Deployment, IntOrPercent, Key, Kind, Object, ReplicaSet, Stored, Uid};
+use crate::objects::{Deployment, IntOrPercent, Key, Kind, Object, ObjectsByKey, ReplicaSet, Uid};
 use crate::wire::api::{Part, Verb};
 
 /// The annotation with the size of the Deployment for which a ReplicaSet was scaled.
@@ -100,7 +100,7 @@ impl Rollouts {
     pub fn scaled(&mut self, sent: &Sent) -> Option<String> {
         let (object, old) = match &sent.request.verb {
             // The API server refuses to create an object that exists.
-            Verb::Create { object } if sent.truth.contains_key(&object.key()) => return None,
+            Verb::Create { object } if sent.truth.get(&object.key()).is_some() => return None,
             Verb::Create { object } => (object, None),
             // An update that is based on an old version is refused.
             Verb::Update { object, part: Part::Main, revision } if object.as_replica_set().is_some() => {
@@ -186,11 +186,10 @@ impl Rollouts {
 }
 
 /// All ReplicaSets by the UIDs of their Deployments.
-fn all_sets(truth: &BTreeMap<Key, Stored>) -> Map<Uid, BTreeSet<Key>> {
+fn all_sets(truth: &ObjectsByKey) -> Map<Uid, BTreeSet<Key>> {
     let mut sets = Map::default();
-    let of_kind =
-        truth.range(Key::new(Kind::ReplicaSet, "", "")..).take_while(|(key, _)| key.kind() == Kind::ReplicaSet);
-    for set in of_kind.filter_map(|(_, stored)| stored.object.as_replica_set()) {
+    let of_kind = truth.select(|stored| stored.key.kind() == Kind::ReplicaSet);
+    for set in of_kind.iter().filter_map(|stored| stored.object.as_replica_set()) {
         index(&mut sets, set, true);
     }
     sets

@@ -16,7 +16,7 @@ const CONN: Conn = Conn(7);
 #[derive(Default)]
 struct World {
     checks: Controllers,
-    truth: BTreeMap<Key, Stored>,
+    truth: ObjectsByKey,
     now: Time,
     revision: u64,
     requests: u64,
@@ -30,14 +30,14 @@ impl World {
         object.meta_mut().uid = object.meta().name.clone();
         self.revision += 1;
         let new = Stored::new(Revision(self.revision), Cause::NONE, Arc::new(object));
-        let old = self.truth.insert(new.key.clone(), new.clone());
+        let old = self.truth.set(&new.key, Some(new.clone()));
         let mut violations = Vec::new();
         self.checks.changed(self.now, old.as_ref().map(|old| &*old.object), Some(&new.object), &mut violations);
         violations
     }
 
     fn remove(&mut self, key: &Key) {
-        let old = self.truth.remove(key).expect("the object exists");
+        let old = self.truth.set(key, None).expect("the object exists");
         self.checks.changed(self.now, Some(&old.object), None, &mut Vec::new());
     }
 
@@ -62,7 +62,7 @@ impl World {
     fn create(&mut self, pod: &Pod, answered: bool) -> Vec<String> {
         let violations = self.send(Verb::Create { object: Arc::new(pod.clone().into()) });
         self.put(pod.clone());
-        let created = self.truth[&Key::pod("default", &pod.meta.name)].clone();
+        let created = self.truth.sorted()[&Key::pod("default", &pod.meta.name)].clone();
         if answered {
             let response = ApiResponse { id: self.requests, body: Body::Object(created) };
             self.checks.answered(MANAGER, CONN, &response, &self.truth);
@@ -74,7 +74,7 @@ impl World {
     fn update(&mut self, object: impl Into<Object>) -> Vec<String> {
         let mut object: Object = object.into();
         object.meta_mut().uid = object.meta().name.clone();
-        let revision = Some(self.truth[&object.key()].revision);
+        let revision = Some(self.truth.sorted()[&object.key()].revision);
         self.send(Verb::Update { object: Arc::new(object), part: Part::Main, revision })
     }
 }
@@ -256,7 +256,7 @@ fn a_dependent_stays_while_one_of_its_owners_exists() {
             ..DeleteOptions::default()
         },
     };
-    let revision = world.truth[&key].revision;
+    let revision = world.truth.sorted()[&key].revision;
     assert_eq!(world.send(delete(revision)), [""; 0]);
     world.put(set("web-1", 1, 1));
     assert_eq!(

@@ -287,6 +287,11 @@ impl PodSpec {
     /// of the init phase, whichever is more. Pod-level requests replace these values, and the
     /// overhead is added (k8s.io/component-helpers `resource/helpers.go`).
     pub fn requests(&self) -> ResourceList {
+        if let ([only], [], None) = (&self.containers[..], &self.init_containers[..], &self.resources)
+            && self.overhead.is_empty()
+        {
+            return only.resources.requests.clone();
+        }
         self.requests_with(|container| container.resources.requests.clone())
     }
 

@@ -100,7 +100,7 @@ pub struct ContainerStatus {
     #[serde(deserialize_with = "state")]
     pub state: ContainerState,
     #[serde(deserialize_with = "state_if_any", skip_serializing_if = "Option::is_none")]
-    pub last_state: Option<ContainerState>,
+    pub last_state: Option<Box<ContainerState>>,
     pub ready: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started: Option<bool>,
@@ -146,7 +146,7 @@ impl Default for ContainerState {
 }
 
 /// An API server writes `{}` for a container that has no last state.
-fn state_if_any<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<ContainerState>, D::Error> {
+fn state_if_any<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<ContainerState>>, D::Error> {
     let state = Value::deserialize(deserializer)?;
     if state.is_null() || state.as_object().is_some_and(Map::is_empty) {
         return Ok(None);
@@ -157,5 +157,5 @@ fn state_if_any<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Con
 /// `{}` means waiting (`ContainerState` in `k8s.io/api/core/v1/types.go`).
 fn state<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ContainerState, D::Error> {
     let waiting = || ContainerState::Waiting { reason: "".into(), message: "".into() };
-    state_if_any(deserializer).map(|state| state.unwrap_or_else(waiting))
+    state_if_any(deserializer).map(|state| state.map_or_else(waiting, |state| *state))
 }

@@ -1,0 +1,116 @@
+//! A small sorted map for keys that differ in their first bytes, such as the UIDs of a node's pods.
+
+use super::Name;
+
+/// A key whose order is mostly decided by a number.
+pub trait Prefixed: Ord {
+    /// A smaller key must not have a larger prefix.
+    fn prefix(&self) -> u32;
+}
+
+impl Prefixed for Name {
+    fn prefix(&self) -> u32 {
+        u32::from_be_bytes(std::array::from_fn(|at| self.as_bytes().get(at).copied().unwrap_or(0)))
+    }
+}
+
+/// A map in key order. A search reads the prefixes and one entry, whereas a tree would read the
+/// texts of many keys, each from another place in memory. Insertions take linear time.
+pub struct PrefixMap<K, V> {
+    entries: Vec<(u32, Box<(K, V)>)>,
+}
+
+impl<K, V> Default for PrefixMap<K, V> {
+    fn default() -> PrefixMap<K, V> {
+        PrefixMap { entries: Vec::new() }
+    }
+}
+
+impl<K: Prefixed, V> PrefixMap<K, V> {
+    fn search(&self, key: &K) -> Result<usize, usize> {
+        let prefix = key.prefix();
+        self.entries.binary_search_by(|(other, entry)| other.cmp(&prefix).then_with(|| entry.0.cmp(key)))
+    }
+
+    pub fn contains_key(&self, key: &K) -> bool {
+        self.search(key).is_ok()
+    }
+
+    pub fn get(&self, key: &K) -> Option<&V> {
+        self.search(key).ok().map(|at| &self.entries[at].1.1)
+    }
+
+    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        self.search(key).ok().map(|at| &mut self.entries[at].1.1)
+    }
+
+    pub fn insert(&mut self, key: K, value: V) {
+        match self.search(&key) {
+            Ok(at) => self.entries[at].1.1 = value,
+            Err(at) => self.entries.insert(at, (key.prefix(), Box::new((key, value)))),
+        }
+    }
+
+    pub fn remove(&mut self, key: &K) -> Option<V> {
+        self.search(key).ok().map(|at| self.entries.remove(at).1.1)
+    }
+
+    pub fn clear(&mut self) {
+        self.entries.clear();
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.entries.iter().map(|(_, entry)| (&entry.0, &entry.1))
+    }
+
+    /// The entries from `first` on that have its prefix.
+    pub fn alike_from(&self, first: K) -> impl Iterator<Item = (&K, &V)> {
+        let (prefix, Ok(at) | Err(at)) = (first.prefix(), self.search(&first));
+        self.entries[at..].iter().take_while(move |(other, _)| *other == prefix).map(|(_, entry)| (&entry.0, &entry.1))
+    }
+
+    pub fn keys(&self) -> impl Iterator<Item = &K> {
+        self.iter().map(|(key, _)| key)
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &V> {
+        self.iter().map(|(_, value)| value)
+    }
+
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
+        self.entries.iter_mut().map(|(_, entry)| &mut entry.1)
+    }
+}
+
+impl<K: Prefixed, V> std::ops::Index<&K> for PrefixMap<K, V> {
+    type Output = V;
+
+    fn index(&self, key: &K) -> &V {
+        self.get(key).expect("the map has the key")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::random::Seed;
+
+    #[test]
+    fn behaves_like_a_tree() {
+        let (mut map, mut tree) = (PrefixMap::default(), std::collections::BTreeMap::new());
+        let mut stream = Seed(1).stream("keys");
+        for value in 0..1000 {
+            let key = Name::from((0..stream.below(7)).map(|_| ['a', 'é'][stream.index(2)]).collect::<String>());
+            assert_eq!(map.get(&key), tree.get(&key));
+            let alike = tree.range(key.clone()..).filter(|(other, _): &(&Name, _)| other.prefix() == key.prefix());
+            assert!(map.alike_from(key.clone()).eq(alike));
+            if stream.chance(0.3) {
+                assert_eq!(map.remove(&key), tree.remove(&key));
+            } else {
+                map.insert(key.clone(), value);
+                tree.insert(key, value);
+            }
+        }
+        assert!(map.iter().eq(&tree));
+    }
+}
