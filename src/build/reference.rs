@@ -35,6 +35,15 @@ pub fn canonical(name: &str) -> String {
     name.split_once('@').map_or_else(|| normal(name), |(_, digest)| format!("{}@{digest}", repository(name)))
 }
 
+/// Whether two names are spellings of the same tag or digest.
+pub fn is_same(one: &str, other: &str) -> bool {
+    /// The last part of the path. Most names differ in it, and finding it allocates nothing.
+    fn stem(name: &str) -> Option<&str> {
+        name.rsplit('/').next()?.split([':', '@']).next()
+    }
+    one == other || stem(one) == stem(other) && canonical(one) == canonical(other)
+}
+
 /// Whether an image is one of Docker's official ones: `postgres:18`, without a user or registry.
 pub fn is_official(name: &str) -> bool {
     !normal(name).contains('/')

@@ -88,6 +88,8 @@ pub struct Partition {
     pub on: Link,
     /// Whether only messages from `on.from` to `on.to` are lost.
     pub one_way: bool,
+    /// Whether the machines of `on.from` also lose all image registries and mirrors.
+    pub registries: bool,
     /// If set, the partition begins and ends repeatedly while the fault lasts.
     pub flap: Option<Flap>,
 }

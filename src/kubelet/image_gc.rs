@@ -3,7 +3,7 @@
 
 use super::Env;
 use super::pod_manager::PodManager;
-use crate::base::{Duration, Time};
+use crate::base::{Duration, KubernetesVersion, Time};
 use crate::wire::container::{ContainerOp, ImageGc, ImagesRemoved};
 
 /// `ImageGCPeriod` in k/k `pkg/kubelet/kubelet.go`.
@@ -38,14 +38,29 @@ impl PodManager {
     /// Returns whether the images on the node have changed.
     pub(super) fn images_removed(&mut self, removed: &ImagesRemoved, env: &mut Env) -> bool {
         removed.images.iter().for_each(|(image, _)| self.shared.images.remove(image));
-        let (wanted, freed) = (removed.wanted, removed.images.iter().map(|(_, bytes)| bytes).sum::<u64>());
-        if freed < wanted {
-            let message = format!(
-                "Failed to garbage collect required amount of images. Attempted to free {wanted} bytes, but only \
-                 found {freed} bytes eligible to free."
-            );
-            env.node_event(true, "FreeDiskSpaceFailed", message);
+        let freed = removed.images.iter().map(|(_, bytes)| bytes).sum::<u64>();
+        if freed < removed.wanted {
+            env.node_event(true, "FreeDiskSpaceFailed", shortage(removed, freed, env.config.version));
         }
         !removed.images.is_empty()
     }
+}
+
+/// The message of `FreeDiskSpaceFailed`. k/k PR 132578 changed it.
+fn shortage(removed: &ImagesRemoved, freed: u64, version: KubernetesVersion) -> String {
+    let ImagesRemoved { wanted, used, capacity, .. } = *removed;
+    if version < KubernetesVersion::V1_35 {
+        return format!(
+            "Failed to garbage collect required amount of images. Attempted to free {wanted} bytes, but only \
+             found {freed} bytes eligible to free."
+        );
+    }
+    let percent = (u128::from(used) * 100).div_ceil(u128::from(capacity.max(1))).min(100);
+    let power = (capacity.max(1).ilog2() / 10).clamp(1, 4) as usize;
+    let (size, unit) = (capacity as f64 / (1u64 << (10 * power)) as f64, ["KiB", "MiB", "GiB", "TiB"][power - 1]);
+    format!(
+        "Insufficient free disk space on the node's image filesystem ({percent}% of {size:.1} {unit} used). Failed to \
+         free sufficient space by deleting unused images (freed {freed} bytes). Investigate disk usage, as it could \
+         be used by active images, logs, volumes, or other data."
+    )
 }

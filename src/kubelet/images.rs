@@ -6,6 +6,7 @@ use super::backoff::{Backoff, first_sync_after, sync_retry};
 use super::pod_worker::Waiting;
 use super::{Config, Env};
 use crate::base::{Cause, Name, Time};
+use crate::build::reference::is_same;
 use crate::client::TokenBucket;
 use crate::objects::node::NodeImage;
 use crate::objects::pod::PullPolicy;
@@ -105,7 +106,7 @@ impl Images {
         env: &mut Env,
     ) -> Ensure {
         let image = &container.image;
-        let present = self.present.contains_key(image);
+        let present = self.present.contains_key(image) || self.present.keys().any(|name| is_same(name, image));
         match (policy(container), present) {
             (PullPolicy::IfNotPresent | PullPolicy::Never, true) => return Ensure::Present,
             (PullPolicy::Never, false) => {

@@ -114,7 +114,7 @@ pub struct Config {
     pub max_parallel_image_pulls: usize,
     /// Default: from 85 % of the disk down to 80 %, and only images older than 2 min.
     pub image_gc: ImageGc,
-    /// Whether the disk for images has a size. Otherwise no garbage collection is needed.
+    /// Whether images can fill their disk. Otherwise no garbage collection is needed.
     pub has_image_disk: bool,
     /// When pods are evicted because the node lacks a resource.
     pub eviction: eviction::Settings,
@@ -184,6 +184,11 @@ impl NodeShape {
     pub fn platform(&self) -> Name {
         let label = |name: &str| self.labels.get(name).cloned().unwrap_or_default();
         format!("{}/{}", label("kubernetes.io/os"), label("kubernetes.io/arch")).into()
+    }
+
+    /// The capacity of ephemeral storage in bytes, if the node reports any.
+    pub fn disk(&self) -> Option<u64> {
+        u64::try_from(self.capacity.get("ephemeral-storage")?.value()).ok().filter(|bytes| *bytes > 0)
     }
 }
 

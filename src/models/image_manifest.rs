@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::base::{Digest, Name};
 use crate::build::files::{combine, digest_texts};
+use crate::build::reference::canonical;
 
 /// A layer. Equal digests stand for equal content.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -51,7 +52,7 @@ impl Manifest {
 
     /// An image of which only the compressed size is known. It has one layer of its own.
     pub fn opaque(name: &str, size: u64) -> Arc<Manifest> {
-        Manifest::new([Blob::compressed(digest_texts([name]), size)])
+        Manifest::new([Blob::compressed(digest_texts([canonical(name).as_str()]), size)])
     }
 
     /// Equal for images with equal layers.

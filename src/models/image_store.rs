@@ -6,13 +6,15 @@ use std::sync::Arc;
 use super::image_manifest::{ChainId, Manifest};
 use super::images::ImageCatalog;
 use crate::base::{Name, Time};
-use crate::build::reference::repository;
+use crate::build::reference::{is_same, repository};
 use crate::wire::container::{ImageGc, ImagesRemoved, RuntimeError};
 
 /// The image store of one container runtime.
 pub struct ImageStore {
     catalog: Arc<ImageCatalog>,
     platform: Name,
+    /// In bytes. `None`: unlimited.
+    disk: Option<u64>,
     /// By name, as written in manifests.
     images: BTreeMap<Name, StoredImage>,
 }
@@ -30,9 +32,14 @@ struct StoredImage {
 impl ImageStore {
     /// A store with the catalog's preloaded images. `platform` is that of the node.
     pub fn new(catalog: &Arc<ImageCatalog>, platform: Name) -> ImageStore {
-        let mut store = ImageStore { catalog: catalog.clone(), platform, images: BTreeMap::new() };
+        let mut store = ImageStore { catalog: catalog.clone(), platform, disk: catalog.disk, images: BTreeMap::new() };
         catalog.preloaded.iter().for_each(|image| store.preload(image, catalog.size(image)));
         store
+    }
+
+    /// Sets the size of the disk in bytes, unless the catalog has one.
+    pub fn or_disk(self, disk: Option<u64>) -> ImageStore {
+        ImageStore { disk: self.disk.or(disk), ..self }
     }
 
     /// Adds an image that is there at the start, unless the store has it. `size` is its compressed
@@ -84,7 +91,7 @@ impl ImageStore {
     /// Adds a pulled image and returns its size. If its tag has moved, the earlier image stays on
     /// the disk without a tag.
     pub fn add(&mut self, now: Time, image: &Name, manifest: Arc<Manifest>) -> Result<u64, RuntimeError> {
-        if self.catalog.disk.is_some_and(|disk| self.used(Some(&manifest)) > disk) {
+        if self.disk.is_some_and(|disk| self.used(Some(&manifest)) > disk) {
             return Err(RuntimeError::NoSpace);
         }
         let (size, earlier) = (manifest.size(), self.manifest(image).filter(|old| old.id() != manifest.id()));
@@ -101,16 +108,17 @@ impl ImageStore {
     pub fn collect(&mut self, now: Time, policy: ImageGc, in_use: &BTreeSet<Name>) -> ImagesRemoved {
         let mut unused = Vec::new();
         for (name, stored) in &mut self.images {
-            if in_use.contains(name) {
+            if in_use.iter().any(|used| is_same(used, name)) {
                 stored.last_used = now;
             } else if stored.pulled.is_none_or(|at| now.since(at) >= policy.minimum_age) {
                 unused.push((stored.last_used, stored.pulled, name.clone()));
             }
         }
         let mut removed = ImagesRemoved::default();
-        let Some(disk) = self.catalog.disk else { return removed };
+        let Some(disk) = self.disk else { return removed };
         let threshold = |percent: u64| (u128::from(disk) * u128::from(percent) / 100) as u64;
         let before = self.used(None);
+        (removed.used, removed.capacity) = (before, disk);
         if before >= threshold(policy.high_percent) {
             removed.wanted = before.saturating_sub(threshold(policy.low_percent));
         }
@@ -124,6 +132,10 @@ impl ImageStore {
             let bytes = before - self.used(None) - freed;
             freed += bytes;
             removed.images.push((name, bytes));
+        }
+        // Clearing a full disk has no target that it could miss (`DeleteUnusedImages`).
+        if policy.high_percent == 0 {
+            removed.wanted = freed;
         }
         removed
     }

@@ -8,7 +8,7 @@ use super::presets;
 use super::registry::credentials::Credentials;
 use super::registry::log::ImageBuild;
 use crate::base::{Duration, Name, Time};
-use crate::build::reference::{canonical, normal};
+use crate::build::reference::{canonical, is_same, normal};
 use crate::wire::MachineId;
 
 /// The images of the registry and the speed of pulls.
@@ -20,8 +20,8 @@ pub struct ImageCatalog {
     pub registry_latency: Distribution,
     /// The speed of unpacking, in uncompressed bytes per second.
     pub unpack_rate: u64,
-    /// Compressed size in bytes by image name, as written in manifests. Images that are not listed
-    /// have `default_size`.
+    /// Compressed size in bytes by image name. A [`canonical`] name applies to all its spellings.
+    /// Images that are not listed have `default_size`.
     pub sizes: BTreeMap<Name, u64>,
     pub default_size: u64,
     /// Images that don't exist in the registry. Pulling them fails.
@@ -39,11 +39,13 @@ pub struct ImageCatalog {
     pub bases: BTreeSet<Name>,
     /// How many layers a pull downloads at once.
     pub concurrent_downloads: u64,
-    /// How many layers a push uploads at once.
+    /// Whether `concurrent_downloads` applies to all pulls of a node together.
+    pub downloads_per_node: bool,
+    /// How many layers a builder uploads at once.
     pub concurrent_uploads: u64,
     /// How often a pull tries to download a layer.
     pub download_attempts: u64,
-    /// The size of each node's disk for images, in bytes. `None`: unlimited.
+    /// The size of each node's disk for images, in bytes. `None`: its ephemeral storage.
     pub disk: Option<u64>,
 }
 
@@ -138,6 +140,9 @@ impl Default for ImageCatalog {
             bases: BTreeSet::new(),
             concurrent_downloads: presets::CONCURRENT_DOWNLOADS,
             concurrent_uploads: presets::CONCURRENT_UPLOADS,
+            downloads_per_node: false,
+            // containerd reopens a broken download at once, and fails if the registry is still
+            // away (`core/remotes/docker/httpreadseeker.go`).
             download_attempts: 1,
             disk: None,
         }
@@ -147,7 +152,14 @@ impl Default for ImageCatalog {
 impl ImageCatalog {
     /// The compressed size in bytes, which a pull transfers.
     pub fn size(&self, image: &str) -> u64 {
-        self.sizes.get(image).copied().unwrap_or(self.default_size)
+        self.listed_size(image).unwrap_or(self.default_size)
+    }
+
+    fn listed_size(&self, image: &str) -> Option<u64> {
+        if self.sizes.is_empty() {
+            return None;
+        }
+        self.sizes.get(image).or_else(|| self.sizes.get(canonical(image).as_str())).copied()
     }
 
     /// An image as it is at the start.
@@ -158,9 +170,9 @@ impl ImageCatalog {
 
     /// Whether the scenario says anything about this image.
     pub fn describes(&self, image: &str) -> bool {
-        self.sizes.contains_key(image)
+        self.listed_size(image).is_some()
             || self.is_missing(image)
-            || self.preloaded.iter().any(|preloaded| *preloaded == *image)
+            || self.preloaded.iter().any(|preloaded| is_same(preloaded, image))
             || self.tags.find(image).is_some()
     }
 
@@ -177,6 +189,6 @@ impl ImageCatalog {
     }
 
     pub fn is_missing(&self, image: &str) -> bool {
-        self.missing.iter().any(|missing| *missing == *image)
+        self.missing.iter().any(|missing| is_same(missing, image))
     }
 }

@@ -97,11 +97,13 @@ pub const UNPACK_RATE: u64 = 150_000_000;
 /// Compressed image size: 100 MB. This is about 0.4 of 245 MB, the median uncompressed size among
 /// frequently pulled images (enterno.io, 2026).
 pub const IMAGE_SIZE: u64 = 100_000_000;
-/// Layers that are transferred at once (moby `daemon/config/config.go`).
+/// Layers that are transferred at once (moby `daemon/config/config.go`). containerd has the same
+/// `max_concurrent_downloads`, but for each image.
 pub const CONCURRENT_DOWNLOADS: u64 = 3;
 pub const CONCURRENT_UPLOADS: u64 = 5;
-/// How often Docker Engine tries to upload a layer.
+/// How often Docker Engine tries to upload a layer (`maxUploadAttempts` in moby
+/// `distribution/xfer/upload.go`).
 pub const UPLOAD_ATTEMPTS: u64 = 5;
 /// Docker Engine waits this long after a layer's first failure, twice as long after the second, and
-/// so on.
+/// so on (moby `distribution/xfer/download.go` and `upload.go`).
 pub const LAYER_RETRY_DELAY: Duration = Duration::from_secs(5);

@@ -9,9 +9,10 @@ use super::model::path_name;
 use super::picture::count;
 use super::tables::{Rows, instant, span};
 use super::text::{Line, listed, tenths};
-use crate::base::{Duration, Time};
+use crate::base::{Duration, Name, Time};
 use crate::build::report::bytes;
 use crate::engine::record::{Entry, ImageTransfer, Record};
+use crate::objects::Key;
 use crate::wire::fact::{Subject, What};
 
 pub(super) const HEADER: &str = "time,action,image,node,pod,registry,result,seconds,waiting,resolving,transferring,\
@@ -142,15 +143,30 @@ fn pull_lines(pulls: &[&ImageTransfer], end: Time, lines: &mut Vec<Line>) {
     }
 }
 
+/// The last pull of an image for a pod that had ended by `at`.
+fn last_pull<'r>(record: &'r Record, pod: &Key, image: &Name, at: Time) -> Option<&'r ImageTransfer> {
+    let all = &record.images.transfers;
+    let mut begun = all[..all.partition_point(|pull| pull.begun <= at)].iter();
+    begun.rfind(|pull| pull.image == *image && pull.pods.contains(pod) && pull.ended.is_some_and(|ended| ended <= at))
+}
+
+/// The fault that made a pull fail, if the fact reports such a pull. The fact's own cause is the
+/// reason for the attempt.
+pub(super) fn fault_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
+    let (Subject::Object(pod), What::PullFailed { image, error }) = (&entry.fact.subject, &entry.fact.what) else {
+        return None;
+    };
+    let pull = last_pull(record, pod, image, entry.at)?;
+    // The kubelet's own rate limit fails a pull without a request.
+    record.fact(pull.fault.filter(|_| pull.error.is_some_and(|logged| logged.words() == error.as_str()))?)
+}
+
 /// Where the time of a pull went, if the fact reports a pulled image.
 pub(super) fn details(record: &Record, entry: &Entry) -> Vec<String> {
     let (Subject::Object(pod), What::Pulled { image }) = (&entry.fact.subject, &entry.fact.what) else {
         return Vec::new();
     };
-    let is_meant = |pull: &&ImageTransfer| {
-        pull.image == *image && pull.pods.contains(pod) && pull.ended.is_some_and(|at| at <= entry.at)
-    };
-    let Some(pull) = record.images.transfers.iter().rfind(is_meant) else { return Vec::new() };
+    let Some(pull) = last_pull(record, pod, image, entry.at) else { return Vec::new() };
     let (whole, phases) = durations(pull, entry.at);
     let phases = phases.into_iter().zip(PHASES).filter(|(time, _)| *time > Duration::ZERO);
     let phases: Vec<String> = phases.map(|(time, phase)| format!("{} s {phase}", tenths(time))).collect();

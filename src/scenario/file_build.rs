@@ -40,6 +40,9 @@ pub struct Build {
     pub costs: BTreeMap<String, StepCost>,
     /// The bandwidth from the builder to the registry. Default 1Gbit/s.
     pub uplink: Option<Bandwidth>,
+    /// The run succeeds although a push fails. Default false.
+    #[serde(default)]
+    pub may_fail: bool,
     /// Later builds on the same builder, in order of time. They use its cache.
     #[serde(default)]
     pub rebuilds: Vec<Rebuild>,

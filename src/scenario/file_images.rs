@@ -23,23 +23,27 @@ pub struct Images {
     pub unpack_rate: Option<Bandwidth>,
     /// The compressed size of images that `list` doesn't name. Default 100M.
     pub default_size: Option<Bytes>,
-    /// Images by name, as written in manifests.
+    /// Images by name. `nginx` and `docker.io/library/nginx:latest` are the same image.
     pub list: BTreeMap<String, Image>,
     /// Registries with settings of their own, by host. Images without a host are in docker.io. All
     /// other hosts share one registry.
     pub registries: BTreeMap<String, ImageRegistry>,
     /// Mirrors and pull-through caches, by any name. A node asks them in the order of their names.
     pub mirrors: BTreeMap<String, Mirror>,
-    /// The size of each node's disk for images. Default: unlimited, without garbage collection.
+    /// The size of each node's disk for images. Default: the node's `ephemeralStorage`, and
+    /// unlimited in imported clusters.
     pub disk: Option<Bytes>,
     /// How many layers a pull downloads at once. Default 3.
     #[schemars(transform = { COUNT })]
     pub max_concurrent_downloads: Option<u64>,
-    /// How many layers a push uploads at once. Default 5.
+    /// `maxConcurrentDownloads` applies to all pulls of a node together, as in Docker Engine.
+    /// Default false, as in containerd.
+    pub limit_downloads_per_node: bool,
+    /// How many layers a builder uploads at once. Default 5.
     #[schemars(transform = { COUNT })]
     pub max_concurrent_uploads: Option<u64>,
-    /// How often a pull tries to download a layer. Docker Engine uses 5. Default 1: the kubelet
-    /// repeats the whole pull.
+    /// How often a pull tries to download a layer. Docker Engine uses 5. Default 1, as in
+    /// containerd: the kubelet repeats the whole pull.
     #[schemars(transform = { COUNT })]
     pub max_download_attempts: Option<u64>,
 }

@@ -316,8 +316,8 @@ overrides! {
         /// The most pulls at a time on each node. Needs `serializeImagePulls: false`. Default: no
         /// limit.
         max_parallel_image_pulls: u64 in COUNT => max_parallel_image_pulls,
-        /// Remove unused images when they use this many per cent of `cluster.images.disk`. 100
-        /// turns that off. Default 85.
+        /// Remove unused images when they use this many per cent of their disk. 100 turns that
+        /// off. Default 85.
         #[serde(rename = "imageGCHighThresholdPercent")]
         image_gc_high_threshold_percent: u64 in PERCENT => image_gc.high_percent,
         /// Stop removing images at this many per cent. Default 80.

@@ -117,6 +117,10 @@ pub struct ImagesRemoved {
     pub images: Vec<(Name, u64)>,
     /// The bytes that the policy wanted to free.
     pub wanted: u64,
+    /// The bytes in use before the removal.
+    pub used: u64,
+    /// The size of the disk in bytes.
+    pub capacity: u64,
 }
 
 /// What a container is created from.

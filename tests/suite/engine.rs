@@ -159,7 +159,7 @@ fn a_client_times_out_on_a_paused_server_but_the_server_keeps_a_paused_client() 
 }
 
 fn cut(one_way: bool, from: MachineId, to: MachineId) -> Fault {
-    Partition { on: Link { from: vec![from], to: vec![to] }, one_way, flap: None }.into()
+    Partition { on: Link { from: vec![from], to: vec![to] }, one_way, registries: false, flap: None }.into()
 }
 
 #[test]

@@ -101,6 +101,47 @@ fn a_collected_image_is_pulled_again() {
 }
 
 #[test]
+fn images_are_collected_from_the_disk_of_the_node_by_default() {
+    // The node has 100 GiB, and the images take 100 GB.
+    let list = "list: {'old:1': {preloaded: true, size: 1G}, 'used:1': {preloaded: true, size: 39G}}";
+    let record = run(list, "duration: 6m", &[pod(20, "a", "docker.io/library/used:1", ON_FIRST)]);
+    assert_eq!(record.images.transfers, []);
+    let removed = record.images.removals.iter().filter(|it| it.node == "w-1");
+    assert_eq!(removed.map(|it| it.image.as_str()).collect::<Vec<_>>(), ["old:1"]);
+    assert!(format!("{:?}", record.events).contains("(94% of 100.0 GiB used)"));
+}
+
+#[test]
+fn the_story_of_a_failed_pull_leads_to_the_fault() {
+    let partition = "partition: {from: {nodes: [w-1]}, to: {nodes: [w-2]}";
+    let play =
+        |fault: &str| run("", &format!("faults: [{{at: 25s, for: 20s, {fault}}}]"), &[pod(20, "a", "a", ON_FIRST)]);
+    for fault in ["registryDown: true", &format!("{partition}, registries: true}}")] {
+        let record = play(fault);
+        let story = |name| report::story::explain(&record, name, "default", None).unwrap().text();
+        assert!(
+            story("pod/a").contains("registry unavailable\n               because of a fault"),
+            "{}",
+            story("pod/a")
+        );
+        assert!(story("fault/1").contains("could not have its image a pulled"));
+        let failed: Vec<_> = record.images.transfers.iter().map(|pull| pull.fault.is_some()).collect();
+        assert_eq!(failed, [true, true, false]);
+    }
+    assert_eq!(play(&format!("{partition}}}")).images.transfers[0].error, None);
+}
+
+#[test]
+fn a_failed_push_fails_the_run_unless_it_may() {
+    for may_fail in [false, true] {
+        let build = format!("build: [{{tag: a, at: 5s, instructions: [FROM os], mayFail: {may_fail}}}]");
+        let plan = load("", &format!("duration: 10s\n{build}\nfaults: [{{at: 1s, registryDown: true}}]")).unwrap().plan;
+        let record = sim::run(plan, Options::default(), &mut |_| {});
+        assert_eq!((record.held(), &*record.failed_steps[0].reason), (may_fail, "registry unavailable"));
+    }
+}
+
+#[test]
 fn a_full_disk_fails_the_pull_and_is_cleared() {
     let log = run("disk: 400M, list: {'old:1': {preloaded: true}}", "", &[pod(20, "new", "new:1", ON_FIRST)]).images;
     assert_eq!(log.transfers.iter().map(|pull| pull.error).collect::<Vec<_>>(), [Some(NoSpace), None]);

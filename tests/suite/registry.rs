@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use clustersim::base::random::Seed;
-use clustersim::base::{Duration, Name, Time};
+use clustersim::base::{Cause, Duration, Name, Time};
 use clustersim::engine::record::ImageTransfer;
 use clustersim::models::image_store::ImageStore;
 use clustersim::models::registry::{PullResult, Registry, Trouble};
@@ -73,7 +73,15 @@ impl World {
 
     fn troubles(mut self, troubles: &[(Option<Name>, Trouble)]) -> World {
         let mut results = Vec::new();
-        self.registry.set_troubles(self.now, troubles, &mut results);
+        let troubles: Vec<_> = troubles.iter().map(|(name, trouble)| (name.clone(), *trouble, Cause::NONE)).collect();
+        self.registry.set_troubles(self.now, &troubles, &mut results);
+        self.store(results);
+        self
+    }
+
+    fn cut(mut self, nodes: &[usize]) -> World {
+        let (machines, mut results) = (Vec::from_iter(nodes.iter().map(|node| self.nodes[*node].0)), Vec::new());
+        self.registry.cut_off(self.now, (0, Cause::NONE), &machines, &mut results);
         self.store(results);
         self
     }
@@ -185,6 +193,24 @@ fn nodes_turn_to_the_registry_if_the_mirror_fails_or_lacks_the_image() {
     assert_eq!(World::new(&fixed).pull(0, "a").pull(1, "b").ends(), ["2.0", "12.0"]);
 }
 
+#[test]
+fn a_slow_registry_is_never_faster_than_before() {
+    assert_eq!(World::new(SIZES).troubles(&[(None, Trouble::Slow(50 * MB))]).pull(0, "big").ends(), ["11.0"]);
+}
+
+#[test]
+fn all_spellings_of_a_name_are_one_image() {
+    let world = World::new(SIZES).pull(0, "docker.io/library/small:latest").pull(1, "gone:latest");
+    assert_eq!(world.at(10).pull(0, "small").ends(), ["6.0", "1.0 ImageNotFound", "11.0"]);
+}
+
+#[test]
+fn the_limit_of_downloads_applies_to_a_pull_or_to_a_node() {
+    let ends = |more| World::new(&format!("maxConcurrentDownloads: 1, {more}")).pull(0, "a").pull(0, "b").ends();
+    assert_eq!(ends(""), ["21.0", "21.0"]);
+    assert_eq!(ends("limitDownloadsPerNode: true"), ["11.0", "21.0"]);
+}
+
 const BUILD: &str = "build: [{tag: app, at: 10s, instructions: [FROM os, RUN make, COPY . .], files: {f: 25M}, \
                      costs: {make: {takes: 10s, unpackedSize: 50M}}, rebuilds: [{at: 100s, change: [f]}]}]";
 
@@ -223,8 +249,9 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn every_transfer_ends_whatever_fails(attempts in 1..4, acts in prop::collection::vec((0..10usize, 0..3usize, 0..4u64), 60)) {
-        let mut world = World::with(&format!("{FAMILY}, {CACHE}, unpackRate: 50MB/s, maxDownloadAttempts: {attempts}"), BUILD);
+    fn every_transfer_ends_whatever_fails(attempts in 1..4, shared: bool, acts in prop::collection::vec((0..13usize, 0..3usize, 0..4u64), 60)) {
+        let mut world = World::with(&format!("{FAMILY}, {CACHE}, unpackRate: 50MB/s, maxDownloadAttempts: {attempts}, \
+            maxConcurrentDownloads: 2, limitDownloadsPerNode: {shared}"), BUILD);
         let mut now = 0;
         for (act, node, wait) in acts {
             now += wait;
@@ -235,6 +262,8 @@ proptest! {
                 5 => world.down(Some("cache")),
                 6 => world.troubles(&[(None, Trouble::Down), (Some("cache".into()), Trouble::Down)]),
                 7 => world.abort(node),
+                8 => world.cut(&[node]),
+                9 | 10 => world.cut(&[]),
                 _ => world.troubles(&[]),
             };
         }

@@ -36,11 +36,11 @@ impl Effect for Partition {
     /// If a flapping partition is currently healed, this only stops its further changes.
     fn end(&self, host: &mut SimHost, change: Change<'_>) {
         host.flaps.remove(&change.fault);
-        connect(host, &self.on, change.now, change.fault, change.queue);
+        connect(host, self, change.now, change.fault, change.queue);
     }
 
     fn real(&self) -> Option<&dyn RealEffect> {
-        if self.flap.is_none() { Some(self) } else { None }
+        if self.flap.is_none() && !self.registries { Some(self) } else { None }
     }
 }
 
@@ -54,6 +54,9 @@ fn cut(host: &mut SimHost, partition: &Partition, change: Change<'_>) {
     let Change { now, fault, cause, queue } = change;
     let Link { from, to } = &partition.on;
     host.links.add_cut(fault, from, to, partition.one_way, cause);
+    if partition.registries {
+        host.cut_off_registries(Change { now, fault, cause, queue }, from);
+    }
     for machine in from.iter().chain(to) {
         host.machine(*machine).holds.begin(fault, Hold::Cut, cause);
     }
@@ -68,8 +71,12 @@ fn cut(host: &mut SimHost, partition: &Partition, change: Change<'_>) {
     }
 }
 
-fn connect(host: &mut SimHost, link: &Link, now: Time, fault: u32, queue: &mut Queue) {
+fn connect(host: &mut SimHost, partition: &Partition, now: Time, fault: u32, queue: &mut Queue) {
+    let link = &partition.on;
     host.links.end(fault);
+    if partition.registries {
+        host.cut_off_registries(Change { now, fault, cause: Cause::NONE, queue }, &[]);
+    }
     for machine in link.from.iter().chain(&link.to) {
         host.machine(*machine).holds.end(now, fault, Hold::Cut);
     }
@@ -86,7 +93,7 @@ pub fn flap(host: &mut SimHost, now: Time, fault: u32, queue: &mut Queue) {
         cut(host, &flapping.partition, Change { now, fault, cause, queue: &mut *queue });
         &flapping.flap.down
     } else {
-        connect(host, &flapping.partition.on, now, fault, queue);
+        connect(host, &flapping.partition, now, fault, queue);
         &flapping.flap.up
     };
     let stays = stays.sample(&mut flapping.stream).max(SHORTEST);

@@ -188,11 +188,20 @@ impl SimHost {
         self.arm_registry(queue);
     }
 
+    /// Sets the machines that a fault cuts off from all registries and mirrors.
+    pub(in crate::host) fn cut_off_registries(&mut self, change: Change<'_>, machines: &[MachineId]) {
+        let Change { now, fault, cause, queue } = change;
+        let mut pulls = Vec::new();
+        self.registry.cut_off(now, (fault, cause), machines, &mut pulls);
+        self.hand_out_pulls(now, pulls, queue);
+        self.arm_registry(queue);
+    }
+
     /// Begins the effect of a fault on registries, or ends it with `None`.
     pub(in crate::host) fn update_registry(&mut self, change: Change<'_>, on: &Registry, trouble: Option<Trouble>) {
-        let Change { now, fault, queue, .. } = change;
+        let Change { now, fault, cause, queue } = change;
         match trouble {
-            Some(trouble) => self.registry_faults.insert(fault, (on.0.clone(), trouble)),
+            Some(trouble) => self.registry_faults.insert(fault, (on.0.clone(), trouble, cause)),
             None => self.registry_faults.remove(&fault),
         };
         let troubles: Vec<_> = self.registry_faults.values().cloned().collect();

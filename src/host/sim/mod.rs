@@ -122,7 +122,7 @@ pub struct SimHost {
     /// The flapping partitions, by fault number.
     pub(super) flaps: BTreeMap<u32, partition::Flapping>,
     /// The active faults of registries and mirrors, by fault number.
-    registry_faults: BTreeMap<u32, (Option<Name>, Trouble)>,
+    registry_faults: BTreeMap<u32, (Option<Name>, Trouble, Cause)>,
     unanswered: Vec<Unanswered>,
     /// Why the last program at each pod address ended. Clients may go on sending requests there.
     ended_pods: Map<PodIp, Cause>,
@@ -164,7 +164,8 @@ impl SimHost {
         let used: Vec<Resource> = Resource::ALL.into_iter().filter(uses).collect();
         let runtime = |(block, node): (usize, &crate::engine::plan::NodePlan)| {
             let stream = seed.stream(&format!("container engine {}", node.shape.name));
-            let store = ImageStore::new(&images, node.shape.platform());
+            let disk = node.shape.disk().filter(|_| plan.timings.kubelet.has_image_disk);
+            let store = ImageStore::new(&images, node.shape.platform()).or_disk(disk);
             let runtime = ContainerEngine::new(node.machine, block as u32, plan.runtime.clone(), store, stream);
             let limits = |resource: Resource| {
                 let (most, alarm) = plan.timings.kubelet.eviction.limits(&node.shape, resource);

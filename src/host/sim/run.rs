@@ -6,7 +6,7 @@ use super::SimHost;
 use crate::base::{Duration, Time};
 use crate::engine::audit::Audit;
 use crate::engine::plan::{Initial, Plan};
-use crate::engine::record::{Counts, NodeInfo, Record, ScenarioInfo};
+use crate::engine::record::{Counts, ImageLog, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
 use crate::engine::run::Renewals;
 use crate::engine::{self, Cluster, Engine, Options, ending, steps};
 use crate::host::prepare;
@@ -118,7 +118,9 @@ impl Run {
         let expectations = engine.actors.finish(now, &mut engine.recorder);
         let violations = std::mem::take(&mut engine.recorder.violations);
         let unfinished = steps::unfinished(&plan, now, engine.actors.observer(), engine.recorder.facts());
-        let failed_steps = steps::failed(&plan, engine.recorder.facts());
+        let images = engine.host.registry.take_log(now);
+        let mut failed_steps = steps::failed(&plan, engine.recorder.facts());
+        failed_steps.extend(failed_pushes(&images));
         let events = engine.recorder.event_objects.all();
         let ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
         let whereabouts = engine.whereabouts();
@@ -139,7 +141,7 @@ impl Run {
             failed_steps,
             assumptions: engine.host.unknown_capacities(now),
             ending,
-            images: engine.host.registry.take_log(now),
+            images,
             objects: engine.actors.observer().settings(),
             counts: Counts {
                 events: engine.events(),
@@ -154,6 +156,14 @@ impl Run {
         engine.recorder.finish(&mut record);
         record
     }
+}
+
+/// A failed push counts as a failed step. The log has builds and their pushes in the same order.
+fn failed_pushes(log: &ImageLog) -> impl Iterator<Item = UnfinishedStep> {
+    log.transfers.iter().filter(|transfer| transfer.node.is_none()).zip(&log.builds).filter_map(|(push, build)| {
+        let (reason, description) = (push.error?.words().into(), format!("push {}", push.image).into());
+        Some(UnfinishedStep { at: push.begun, description, reason, may_fail: build.may_fail })
+    })
 }
 
 /// Returns the data about a node that reports need.

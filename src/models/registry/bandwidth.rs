@@ -79,6 +79,10 @@ impl Transfers {
         done.map(|(_, id)| *id).collect()
     }
 
+    pub fn of_client(&self, client: Client) -> Vec<TransferId> {
+        self.active.range((client, Digest(0))..=(client, Digest(u128::MAX))).map(|(id, _)| *id).collect()
+    }
+
     pub fn of_server(&self, server: ServerId) -> Vec<TransferId> {
         self.active.iter().filter(|(_, transfer)| transfer.server == server).map(|(id, _)| *id).collect()
     }
@@ -106,8 +110,7 @@ impl Transfers {
 
     /// Moves a client's transfers to the classes for their current number.
     fn update_caps(&mut self, client: Client) {
-        let own = self.active.range((client, Digest(0))..=(client, Digest(u128::MAX)));
-        let ids: Vec<TransferId> = own.map(|(id, _)| *id).collect();
+        let ids = self.of_client(client);
         let interface = self.interfaces.get(&client).copied().unwrap_or(u64::MAX);
         for id in &ids {
             let (server, left) = self.leave(*id).expect("the transfer is in progress");

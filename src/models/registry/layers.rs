@@ -68,11 +68,11 @@ impl Registry {
     fn next_layer(&self, id: JobId) -> Option<Blob> {
         let job = self.jobs.get(&id)?;
         let Workspace { moving, moved, .. } = &self.workspaces[&job.client];
-        let most = match job.task {
-            Task::Pull(..) => self.catalog.concurrent_downloads,
-            Task::Push(_) => self.catalog.concurrent_uploads,
+        let (most, is_shared) = match job.task {
+            Task::Pull(..) => (self.catalog.concurrent_downloads, self.catalog.downloads_per_node),
+            Task::Push(_) => (self.catalog.concurrent_uploads, true),
         };
-        let has_room = (moving.values().filter(|layer| layer.job == id).count() as u64) < most;
+        let has_room = (moving.values().filter(|layer| is_shared || layer.job == id).count() as u64) < most;
         let mut blobs = job.layers.as_ref().filter(|_| has_room)?.iter().map(|(_, blob)| *blob);
         blobs.find(|blob| !moved.contains(&blob.digest) && !moving.contains_key(&blob.digest))
     }
@@ -108,7 +108,8 @@ impl Registry {
         let server = &self.servers.all[moving.server.0];
         let origin = self.servers.origin(&self.log.transfers[moving.job.0].image);
         let lacks = server.plan.mirror.as_ref().filter(|_| !server.blobs.contains(&layer));
-        if server.is_down() || lacks.is_some_and(|it| !it.pull_through || self.servers.all[origin.0].is_down()) {
+        let is_away = server.is_down() || self.servers.cut(client).is_some();
+        if is_away || lacks.is_some_and(|it| !it.pull_through || self.servers.all[origin.0].is_down()) {
             self.layer_failed(now, (client, layer), None);
         } else if lacks.is_some() {
             let waiting = self.fills.entry((moving.server, layer)).or_insert_with(|| {
@@ -147,7 +148,7 @@ impl Registry {
         }
     }
 
-    /// Breaks off transfers whose server went down.
+    /// Breaks off transfers whose server went down or out of reach.
     pub(super) fn interrupt(&mut self, now: Time, broken: Vec<TransferId>) {
         let mut failed = Vec::new();
         for (client, layer) in broken {

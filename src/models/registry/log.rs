@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::{Duration, Name, Time};
+use crate::base::{Duration, FactId, Name, Time};
 use crate::objects::Key;
 use crate::wire::container::RuntimeError;
 
@@ -45,6 +45,8 @@ pub struct ImageTransfer {
     pub transferred: Option<Time>,
     pub ended: Option<Time>,
     pub error: Option<RuntimeError>,
+    /// The beginning of the fault that caused the error.
+    pub fault: Option<FactId>,
     pub layers: usize,
     /// The layers that the receiver already had.
     pub present: usize,
@@ -73,6 +75,9 @@ pub struct ImageBuild {
     pub takes: Duration,
     /// Which steps ran, and why.
     pub summary: Name,
+    /// Whether the run succeeds although the push fails.
+    #[serde(default)]
+    pub may_fail: bool,
 }
 
 /// An image that the kubelet's garbage collection removed.

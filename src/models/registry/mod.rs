@@ -18,7 +18,7 @@ use std::sync::Arc;
 use super::image_manifest::{Blob, ChainId, Manifest};
 use super::image_store::ImageStore;
 use super::images::ImageCatalog;
-use crate::base::{Digest, Duration, Name, Stream, Time};
+use crate::base::{Cause, Digest, Duration, Name, Stream, Time};
 use crate::build::reference::host;
 use crate::wire::MachineId;
 use crate::wire::container::{ImagesRemoved, PullFor, RuntimeError};
@@ -188,6 +188,7 @@ impl Registry {
                 break;
             }
         }
+        entry.fault = entry.error.and_then(|error| self.servers.blame(lookup.client, &lookup.image, error)?.as_fact());
         let result = entry.error.map_or(Ok(()), Err);
         self.log.transfers.push(ImageTransfer { ended: Some(at), ..entry });
         (at, result)
@@ -225,13 +226,19 @@ impl Registry {
 
     /// Replaces the effects of faults. Each names a server, or with `None` all registries but no
     /// mirror. The transfers of a server that is down are interrupted.
-    pub fn set_troubles(&mut self, now: Time, troubles: &[(Option<Name>, Trouble)], results: &mut Vec<PullResult>) {
+    pub fn set_troubles(
+        &mut self,
+        now: Time,
+        troubles: &[(Option<Name>, Trouble, Cause)],
+        results: &mut Vec<PullResult>,
+    ) {
         self.wake(now, results);
         let mut broken = Vec::new();
         for (number, server) in self.servers.all.iter_mut().enumerate() {
             let plan = &server.plan;
             let hits = |name: &Option<Name>| name.as_ref().map_or(plan.mirror.is_none(), |name| *name == plan.name);
-            server.troubles = troubles.iter().filter(|(name, _)| hits(name)).map(|(_, trouble)| *trouble).collect();
+            server.troubles =
+                troubles.iter().filter(|(name, ..)| hits(name)).map(|(_, trouble, cause)| (*trouble, *cause)).collect();
             if server.is_down() {
                 broken.extend(self.transfers.of_server(ServerId(number)));
                 let fills = self.fills.keys().filter(|(mirror, _)| mirror.0 == number);
@@ -240,6 +247,24 @@ impl Registry {
         }
         self.interrupt(now, broken);
         self.results.sort_by_key(|result| result.job);
+        results.append(&mut self.results);
+        self.find_deadline();
+    }
+
+    /// Replaces the machines that a fault cuts off from all servers. Their transfers break off.
+    pub fn cut_off(
+        &mut self,
+        now: Time,
+        (fault, cause): (u32, Cause),
+        machines: &[MachineId],
+        results: &mut Vec<PullResult>,
+    ) {
+        self.wake(now, results);
+        self.servers.cuts.retain(|(_, other), _| *other != fault);
+        for client in machines.iter().copied().map(Client::Node) {
+            self.servers.cuts.insert((client, fault), cause);
+            self.interrupt(now, self.transfers.of_client(client));
+        }
         results.append(&mut self.results);
         self.find_deadline();
     }
@@ -361,6 +386,7 @@ impl Registry {
         self.release(job.client, id);
         let entry = &mut self.log.transfers[id.0];
         (entry.ended, entry.error) = (Some(now), error);
+        entry.fault = error.and_then(|error| self.servers.blame(job.client, &entry.image, error)?.as_fact());
         match job.task {
             Task::Pull(Lookup { image, .. }, manifest) => {
                 let Client::Node(machine) = job.client else { unreachable!("only nodes pull") };

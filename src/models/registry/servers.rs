@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::{Client, ServerId};
-use crate::base::{Digest, Name, Time};
+use crate::base::{Cause, Digest, Name, Time};
 use crate::build::reference::{canonical, host, repository};
 use crate::models::image_manifest::{ChainId, ImageIndex, Manifest};
 use crate::models::images::{ImageCatalog, ServerPlan, Tags};
@@ -25,7 +25,7 @@ pub enum Trouble {
 /// A registry or a mirror.
 pub(super) struct Server {
     pub plan: ServerPlan,
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<(Trouble, Cause)>,
     /// The times of the pulls that count towards each quota.
     counted: BTreeMap<Quota, VecDeque<Time>>,
     /// The images that a mirror knows.
@@ -55,21 +55,25 @@ pub(super) struct Lookup {
 
 impl Server {
     pub fn is_down(&self) -> bool {
-        self.troubles.contains(&Trouble::Down)
+        self.cause_of(Trouble::Down).is_some()
+    }
+
+    fn cause_of(&self, wanted: Trouble) -> Option<Cause> {
+        self.troubles.iter().find(|(trouble, _)| *trouble == wanted).map(|(_, cause)| *cause)
     }
 
     pub fn bandwidth(&self) -> u64 {
-        let limits = self.troubles.iter().filter_map(|trouble| match trouble {
+        let limits = self.troubles.iter().filter_map(|(trouble, _)| match trouble {
             Trouble::Slow(bandwidth) => Some(*bandwidth),
             Trouble::Down | Trouble::Unauthorized => None,
         });
-        limits.min().unwrap_or(self.plan.bandwidth)
+        limits.fold(self.plan.bandwidth, u64::min)
     }
 
     pub fn admit(&self, logged_in: bool) -> Result<(), RuntimeError> {
         if self.is_down() {
             Err(RuntimeError::RegistryUnavailable)
-        } else if self.troubles.contains(&Trouble::Unauthorized) || (self.plan.private && !logged_in) {
+        } else if self.cause_of(Trouble::Unauthorized).is_some() || (self.plan.private && !logged_in) {
             Err(RuntimeError::Unauthorized)
         } else {
             Ok(())
@@ -99,6 +103,8 @@ pub(super) struct Servers {
     catalog: Arc<ImageCatalog>,
     /// The servers of the catalog, and last the registry of all other hosts.
     pub all: Vec<Server>,
+    /// The clients that reach no server, each with the number of a fault.
+    pub cuts: BTreeMap<(Client, u32), Cause>,
     tags: Tags,
     /// The repositories that have each layer.
     repositories: BTreeMap<Digest, BTreeSet<String>>,
@@ -124,12 +130,36 @@ impl Servers {
             Server { plan, troubles: Vec::new(), counted: BTreeMap::new(), cached, blobs }
         };
         let all = catalog.servers.iter().cloned().chain([catalog.default_server()]).map(server).collect();
-        let mut servers =
-            Servers { catalog: catalog.clone(), all, tags: catalog.tags.clone(), repositories: BTreeMap::new() };
+        let mut servers = Servers {
+            catalog: catalog.clone(),
+            all,
+            cuts: BTreeMap::new(),
+            tags: catalog.tags.clone(),
+            repositories: BTreeMap::new(),
+        };
         for image in catalog.tags.0.keys().chain(&catalog.bases) {
             catalog.index(image).blobs().for_each(|blob| servers.store(image, blob.digest));
         }
         servers
+    }
+
+    /// The fault that cuts a client off, if any.
+    pub fn cut(&self, client: Client) -> Option<Cause> {
+        self.cuts.range((client, 0)..=(client, u32::MAX)).next().map(|(_, cause)| *cause)
+    }
+
+    /// The fault behind an error that a client gets now, if any.
+    pub fn blame(&self, client: Client, image: &str, error: RuntimeError) -> Option<Cause> {
+        let origin = &self.all[self.origin(image).0];
+        match error {
+            RuntimeError::RegistryUnavailable => self.cut(client).or(origin.cause_of(Trouble::Down)),
+            RuntimeError::Unauthorized => origin.cause_of(Trouble::Unauthorized),
+            RuntimeError::ImageNotFound
+            | RuntimeError::Engine
+            | RuntimeError::TooManyRequests
+            | RuntimeError::NoPlatform
+            | RuntimeError::NoSpace => None,
+        }
     }
 
     /// The registry that an image's name points to.
@@ -167,6 +197,9 @@ impl Servers {
     }
 
     pub fn resolve(&mut self, now: Time, id: ServerId, lookup: &Lookup) -> Result<Arc<Manifest>, RuntimeError> {
+        if self.cut(lookup.client).is_some() {
+            return Err(RuntimeError::RegistryUnavailable);
+        }
         let server = &self.all[id.0];
         server.admit(lookup.logged_in)?;
         let Some(mirror) = &server.plan.mirror else {

@@ -24,11 +24,17 @@ pub fn draw(report: &Report) -> Canvas {
     let lanes: Vec<_> = all.iter().step_by(all.len().div_ceil(MOST_LANES).max(1)).collect();
     let height = (720.0 / lanes.len().max(1) as f64).clamp(14.0, 32.0);
     let top = HEADER + 28.0;
-    let mut panel =
-        Panel { left: MARGIN + LABELS, top, right: WIDTH - MARGIN, bottom: top, start: model.start, end: model.end };
+    let mut panel = Panel {
+        left: MARGIN + LABELS,
+        top,
+        right: WIDTH - MARGIN,
+        bottom: top,
+        start: report.window.start,
+        end: report.window.end,
+    };
     let labels = marks::labels(report, &panel, &mut Canvas::new(WIDTH, 100.0));
     panel.top += labels.height() + 8.0;
-    panel.bottom = panel.top + height * lanes.len() as f64;
+    panel.bottom = panel.top + height * lanes.len().max(1) as f64;
     let mut canvas = Canvas::new(WIDTH, panel.bottom + 74.0);
     let mut legend: Vec<_> = COLOURS.into_iter().zip(PHASES).chain([(palette::VERMILLION, "failed")]).collect();
     if !model.record.images.builds.is_empty() {
@@ -77,6 +83,12 @@ fn lanes(report: &Report) -> Vec<(String, Vec<Bar>)> {
         let phases = times.windows(2).zip(colours).map(|(span, colour)| (span[0], span[1], colour));
         bars.extend(phases.filter(|(from, until, _)| from < until));
         bars.extend(transfer.error.map(|_| (times[4], times[4], palette::VERMILLION)));
+    }
+    for lanes in [&mut images, &mut nodes] {
+        lanes.retain(|_, bars| {
+            bars.retain(|(from, until, _)| report.window.overlaps(*from, *until));
+            !bars.is_empty()
+        });
     }
     let by_zone = super::zones(report).into_iter().flat_map(|(_, nodes)| nodes).map(|node| &model.nodes[node]);
     let nodes = by_zone.filter_map(|node| Some((format!("{} ({})", node.name, node.zone), nodes.remove(node.name)?)));

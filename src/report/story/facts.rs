@@ -8,6 +8,7 @@ use crate::base::{Duration, FactId, Name, Time};
 use crate::engine::plan::APPLY_WORKLOAD;
 use crate::engine::record::{Entry, FaultInfo, Record};
 use crate::objects::{Key, Kind};
+use crate::report::images;
 use crate::report::model::{Bucket, Model, path_name};
 use crate::wire::Address;
 use crate::wire::fact::{Subject, What};
@@ -182,7 +183,9 @@ pub fn of_play<'r>(record: &'r Record, play: &Play) -> Vec<&'r Entry> {
         _ => false,
     };
     let facts = record.facts.iter().filter(|entry| {
-        let is_caused = is_own(&entry.fact.what) || entry.cause.is_some_and(|cause| caused.contains(&cause));
+        let is_caused = is_own(&entry.fact.what)
+            || entry.cause.is_some_and(|cause| caused.contains(&cause))
+            || images::fault_behind(record, entry).is_some_and(|fault| is_own(&fault.fact.what));
         if is_caused {
             caused.insert(entry.id);
         }

@@ -109,13 +109,20 @@ pub fn explain<'r>(
 ///
 /// A container that ends by itself does so because of its behaviour, and not because it was
 /// started. The record names the cause of its start, so the chain ends at such an exit.
+///
+/// If a fault made a pull fail, the chain goes from that pull to the fault.
 pub fn causes<'r>(record: &'r Record, entry: &'r Entry) -> Vec<&'r Entry> {
-    let chain = match restart_behind(record, entry) {
+    let mut chain = match restart_behind(record, entry) {
         Some(started) => record.chain(started.id),
         None => record.chain(entry.id).into_iter().skip(1).collect(),
     };
     if ran_for(record, entry).is_some() {
         return Vec::new();
+    }
+    let mut links = [entry].into_iter().chain(chain.iter().copied()).enumerate();
+    if let Some((kept, fault)) = links.find_map(|(kept, link)| Some((kept, images::fault_behind(record, link)?))) {
+        chain.truncate(kept);
+        chain.push(fault);
     }
     let end = chain.iter().position(|cause| ran_for(record, cause).is_some());
     chain.into_iter().take(end.map_or(usize::MAX, |end| end + 1)).collect()

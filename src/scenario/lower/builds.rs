@@ -102,7 +102,7 @@ impl Lowering<'_> {
             let begun = self.instant(build.at, &at(&path, "at")).max(free);
             free = begun + takes;
             let bandwidth = written.uplink.map_or(UPLINK, |uplink| uplink.0);
-            let build = ImageBuild { image, begun, takes, summary };
+            let build = ImageBuild { image, begun, takes, summary, may_fail: written.may_fail };
             catalog.pushes.push(PushPlan { build, index, builder: number, bandwidth });
         }
         for text in builder.unused {

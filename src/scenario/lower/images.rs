@@ -1,13 +1,15 @@
 //! Lowers `cluster.images`: the images and their layers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use super::doubts::containers;
 use super::{Lowering, at};
 use crate::base::{Digest, Name};
 use crate::build::files::digest_texts;
 use crate::build::{DEFAULT_PLATFORM, image_file, reference};
+use crate::engine::plan::{Action, Plan};
 use crate::kubelet;
 use crate::manifest::short;
 use crate::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
@@ -18,6 +20,34 @@ const LIST: &str = "cluster.images.list";
 
 /// The most layers of an image, as in Docker Engine. It also limits chains of base images.
 const MAX_LAYERS: usize = 125;
+
+/// Whether kubelets have to watch their disks. They don't if all images of the run together stay
+/// below the threshold of the smallest disk, or if the cluster is imported: a dump does not show
+/// how much space images take.
+pub fn can_fill_a_disk(plan: &Plan) -> bool {
+    let catalog = &plan.images;
+    if catalog.disk.is_some() || plan.imported.is_some() {
+        return catalog.disk.is_some();
+    }
+    let (mut objects, mut total) = (Vec::from_iter(&plan.workload), 0);
+    for step in &plan.steps {
+        if let Action::Apply(applied) = &step.action {
+            objects.extend(applied);
+        } else if let Action::Patch { .. } = step.action {
+            // It may set a new image.
+            total += u128::from(Blob::compressed(Digest(0), catalog.default_size).unpacked);
+        }
+    }
+    let used = objects.iter().filter_map(|object| object.pod_spec()).flat_map(|spec| containers(spec));
+    let listed = catalog.sizes.keys().chain(catalog.tags.0.keys()).chain(&catalog.preloaded);
+    let names: BTreeSet<&Name> = used.map(|container| &container.image).chain(listed).collect();
+    let pushed = catalog.pushes.iter().map(|push| push.index.clone());
+    for index in names.into_iter().map(|name| catalog.index(name)).chain(pushed) {
+        total += index.blobs().map(|blob| u128::from(blob.unpacked)).sum::<u128>();
+    }
+    let percent = u128::from(plan.timings.kubelet.image_gc.high_percent);
+    plan.nodes.iter().filter_map(|node| node.shape.disk()).any(|disk| total * 100 >= u128::from(disk) * percent)
+}
 
 impl Lowering<'_> {
     pub fn images(&mut self, written: &Images) -> ImageCatalog {
@@ -34,6 +64,7 @@ impl Lowering<'_> {
             concurrent_downloads: written.max_concurrent_downloads.unwrap_or(preset.concurrent_downloads),
             concurrent_uploads: written.max_concurrent_uploads.unwrap_or(preset.concurrent_uploads),
             download_attempts: written.max_download_attempts.unwrap_or(preset.download_attempts),
+            downloads_per_node: written.limit_downloads_per_node,
             disk: written.disk.map(|size| size.0),
             ..preset
         };
@@ -45,9 +76,12 @@ impl Lowering<'_> {
                     error.expecting("only one of \"missing\" and \"preloaded\"")
                 });
             }
-            images.sizes.extend(image.size.map(|size| (Name::new(name), size.0)));
+            if let Some(size) = image.size {
+                images.sizes.insert(Name::new(name), size.0);
+                images.sizes.entry(reference::canonical(name).into()).or_insert(size.0);
+            }
             if image.missing {
-                images.missing.push(Name::new(name));
+                images.missing.extend([name].into_iter().chain(&image.aliases).map(|name| Name::new(name)));
             } else if image.preloaded {
                 images.preloaded.push(Name::new(name));
             }

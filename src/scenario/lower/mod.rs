@@ -201,7 +201,6 @@ impl Lowering<'_> {
         self.builds(&scenario.build, &mut parts.images);
         self.registries(&cluster.images, &scenario.steps, &mut parts.images);
         self.image_settings(&timings.kubelet);
-        timings.kubelet.has_image_disk = parts.images.disk.is_some();
         self.assume_new_images(&scenario.steps, &parts.images);
         let unplaced = self.warn_of_mistakes(cluster, &scenario.steps, &steps[..written_steps]);
         let mut traffic = self.traffic(&scenario.traffic, &behaviours);
@@ -279,6 +278,7 @@ impl Lowering<'_> {
             study: None,
             docker: None,
         };
+        plan.timings.kubelet.has_image_disk = images::can_fill_a_disk(&plan);
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);
         if let Some(profile) = self.profile(scenario) {
             profile.apply(&mut plan);

@@ -20,6 +20,10 @@ pub struct Partition {
     /// Only messages from `from` to `to` are lost. Default false.
     #[serde(default)]
     pub one_way: bool,
+    /// The machines of `from` also lose all image registries and mirrors. Default false: these are
+    /// outside the cluster, and both sides reach them.
+    #[serde(default)]
+    pub registries: bool,
     /// The partition begins and ends again and again while the fault lasts, at times that are drawn
     /// from the seed. Default: it lasts as long as the fault.
     #[serde(default)]
@@ -52,10 +56,14 @@ impl Written for plan::Partition {
         let rest = form.to.as_ref().map_or("the rest".to_owned(), |places| scenario.shown(places, &to));
         let flap = form.flap.as_ref().map(|flap| lower_flap(flap, &at(path, "flap"), scenario));
         let what = if flap.is_some() { "flapping partition of" } else { "partition of" };
-        let one_way = form.one_way;
-        let mut draft = scenario.draft(what, hit, |from| plan::Partition { on: Link { from, to }, one_way, flap });
+        let (one_way, registries) = (form.one_way, form.registries);
+        let mut draft =
+            scenario.draft(what, hit, |from| plan::Partition { on: Link { from, to }, one_way, registries, flap });
         let arrow = if one_way { "to" } else { "from" };
         draft.whom = format!("{} {arrow} {rest}", draft.whom);
+        if registries {
+            draft.whom.push_str(" and the registries");
+        }
         vec![draft]
     }
 }
