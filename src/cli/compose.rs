@@ -8,6 +8,8 @@ use clap::Args;
 use super::{Outcome, print_errors, print_out};
 use crate::compose::play::{self, Options};
 use crate::compose::{self, Project, Request, Summary, find};
+use crate::docker::results::HostResults;
+use crate::engine::record::{Record, ScenarioInfo};
 
 /// The shipped project: its name, what it shows, and its file.
 pub const EXAMPLE: (&str, &str, &str) = (
@@ -16,7 +18,7 @@ pub const EXAMPLE: (&str, &str, &str) = (
     include_str!("../../scenarios/compose-app/compose.yaml"),
 );
 
-/// The options of `sim run` for Compose files.
+/// The options of `sim run` and `sim explain` for Compose files.
 #[derive(Args, Clone, Default)]
 #[command(next_help_heading = "Compose files")]
 pub struct ComposeOptions {
@@ -129,25 +131,38 @@ impl Found {
         Outcome::Held
     }
 
+    /// Errors have been printed.
+    fn play_options(&self, project: &Project, seed: Option<u64>, until: Option<&str>) -> Result<Options, Outcome> {
+        let acts: Result<Vec<_>, String> = self.options.kill.iter().map(|kill| play::kill_at(project, kill)).collect();
+        match (until.map(compose::duration).transpose(), acts) {
+            (Ok(until), Ok(acts)) => return Ok(Options { seed, until, acts: acts.concat() }),
+            (Err(message), _) => eprintln!("error: --until: {message} (expected a value such as \"90s\" or \"5m30s\")"),
+            (_, Err(message)) => eprintln!("error: --kill: {message}"),
+        }
+        Err(Outcome::BadInput)
+    }
+
+    /// Plays the project for `sim explain`. Errors have been printed.
+    pub fn record(&self, seed: Option<u64>) -> Result<Record, Outcome> {
+        let project = self.load().map_err(|errors| print_errors(&errors))?;
+        let played = play::play(&project, self.play_options(&project, seed, None)?);
+        let name = project.name.as_str().into();
+        Ok(Record {
+            scenario: ScenarioInfo { name, seed: played.seed, end: played.until, ..ScenarioInfo::default() },
+            docker: Some(HostResults { record: played.record, requests: Vec::new(), acts: played.commands }),
+            ..Record::default()
+        })
+    }
+
     pub fn run(&self, common: &Common) -> Outcome {
         let project = match self.load() {
             Ok(project) => project,
             Err(errors) => return print_errors(&errors),
         };
-        let mut options = Options { seed: common.seed, ..Options::default() };
-        let until = common.until.as_deref().map(compose::duration).transpose();
-        let acts: Result<Vec<_>, String> = self.options.kill.iter().map(|kill| play::kill_at(&project, kill)).collect();
-        match (until, acts) {
-            (Ok(until), Ok(acts)) => (options.until, options.acts) = (until, acts.concat()),
-            (Err(message), _) => {
-                eprintln!("error: --until: {message} (expected a value such as \"90s\" or \"5m30s\")");
-                return Outcome::BadInput;
-            }
-            (_, Err(message)) => {
-                eprintln!("error: --kill: {message}");
-                return Outcome::BadInput;
-            }
-        }
+        let options = match self.play_options(&project, common.seed, common.until.as_deref()) {
+            Ok(options) => options,
+            Err(outcome) => return outcome,
+        };
         if !common.quiet {
             for warning in &project.warnings {
                 eprintln!("warning: {warning}");

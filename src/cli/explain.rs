@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::Args;
 
+use super::compose::ComposeOptions;
 use super::{Outcome, print_errors, print_out};
 use crate::base::{Name, Time};
 use crate::engine::Options;
@@ -11,6 +12,7 @@ use crate::engine::record::Record;
 use crate::host::sim;
 use crate::manifest::InputError;
 use crate::objects::{Kind, Reference};
+use crate::report::story::ContainerStories;
 use crate::scheduler::Explained;
 use crate::wire::fact::What;
 use crate::{report, scenario};
@@ -35,17 +37,19 @@ Examples:
   sim explain node-failure node/worker-3
   sim explain output/node-failure-seed1 deployment/web
   sim explain node-failure 'pod/*' --at 200s
+  sim explain compose-app api
   sim explain zone-outage etcd
   sim explain rolling-update step/1
   sim explain control-plane-loss lease/kube-controller-manager --seed 7")]
 pub struct Explain {
-    /// A scenario file, the name of a shipped scenario (see `sim list`), or a folder written by
-    /// `sim run`.
+    /// A scenario file, the name of a shipped scenario (see `sim list`), a Compose file, or a
+    /// folder written by `sim run`.
     scenario: String,
     /// KIND/NAME, with the kind as for kubectl: pod/web-0, node/worker-3, deployment/web, rs/web-0,
     /// svc/web, lease/kube-scheduler. A unique prefix of the name is enough; * matches any suffix.
     /// Or a workload without its kind: web, shop/web. Or etcd, for its leaders. Or fault/1 or
-    /// step/2, for what a fault or step led to; they count from 1 in order of time.
+    /// step/2, for what a fault or step led to; they count from 1 in order of time. On a Docker
+    /// host: a container or a Compose service.
     object: String,
     /// Print only the object's state at this time of the run, and its causes: 90s, 5m30s.
     #[arg(long, value_name = "T", allow_hyphen_values = true)]
@@ -62,6 +66,8 @@ pub struct Explain {
     /// Print JSON: every fact with all its causes.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    compose: ComposeOptions,
 }
 
 impl Explain {
@@ -76,6 +82,13 @@ impl Explain {
     fn record(&self) -> Result<Record, Outcome> {
         let path = Path::new(&self.scenario);
         let wrong = |message: &str| print_errors(&[InputError::new(&self.scenario, None, "", message.to_owned())]);
+        if let Some(project) = self.compose.find(Some(&self.scenario)) {
+            if !self.set.is_empty() {
+                return Err(wrong("--set is for scenarios, and this is a Compose file"));
+            }
+            return project.record(self.seed);
+        }
+        self.compose.unused().map_err(|message| wrong(&message))?;
         if path.is_dir() {
             if self.seed.is_some() || !self.set.is_empty() {
                 return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)"));
@@ -86,7 +99,7 @@ impl Explain {
             })?;
             return match (&record.study, &record.docker) {
                 (Some(_), _) => Err(wrong("a run of the scheduler alone has no objects to explain")),
-                (_, Some(_)) => Err(wrong("a run of a Docker host has no objects to explain: see docker-events.csv")),
+                (_, Some(_)) => Ok(record),
                 (None, None) => Ok(self.completed(record, path)),
             };
         }
@@ -94,7 +107,9 @@ impl Explain {
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let source = scenario::find(&self.scenario).map_err(|error| print_errors(&[error]))?;
         let loaded = scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
-        loaded.needs_cluster("explain").map_err(|error| print_errors(&[error]))?;
+        if loaded.plan.docker.is_none() {
+            loaded.needs_cluster("explain").map_err(|error| print_errors(&[error]))?;
+        }
         let mut plan = loaded.plan;
         plan.timings.scheduler.explained = self.explained_pods();
         Ok(sim::run(plan, Options::default(), &mut |_| {}))
@@ -150,8 +165,14 @@ impl Explain {
             return Outcome::BadInput;
         }
         let at = at.map(|span| -> Time { record.scenario.start + span });
-        match report::story::explain(&record, &self.object, &self.namespace, at) {
-            Ok(explanation) => print_out(&if self.json { explanation.json() } else { explanation.text() }),
+        let text = match &record.docker {
+            Some(host) => ContainerStories::new(&record.scenario, host, &self.object, at)
+                .map(|stories| if self.json { stories.json() } else { stories.text() }),
+            None => report::story::explain(&record, &self.object, &self.namespace, at)
+                .map(|stories| if self.json { stories.json() } else { stories.text() }),
+        };
+        match text {
+            Ok(text) => print_out(&text),
             Err(error) => {
                 eprintln!("error: {error}");
                 return Outcome::BadInput;

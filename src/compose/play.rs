@@ -9,7 +9,7 @@ use super::units::duration;
 use crate::base::random::Seed;
 use crate::base::{Duration, Name, Time};
 use crate::build::reference::is_official;
-use crate::docker::host::{self, Act, Condition, Dependency, HostPlan, HostRecord, Machine, UpResult};
+use crate::docker::host::{self, Act, Condition, Dependency, HostPlan, HostRecord, Machine, UpResult, describe};
 use crate::docker::program::{self, Behaviour, Exit, OnStop, Program, Without, is_simulated};
 use crate::docker::shell::syntax;
 use crate::docker::signal::Signal;
@@ -110,19 +110,6 @@ pub fn play(project: &Project, options: Options) -> Played<'_> {
     Played { project, seed, until, commands, record, assumptions: assumptions(project) }
 }
 
-/// A command or another act in words.
-pub fn describe(act: &Act) -> String {
-    match act {
-        Act::Command(command) => command.line.clone(),
-        Act::Signal { container, signal } => format!("{container} gets the signal {signal}"),
-        Act::Crash { container, code, .. } => format!("{container} crashes with exit code {code}"),
-        Act::EndEngine(signal) => format!("the engine gets the signal {signal}"),
-        Act::RestartEngine => "the engine is restarted".to_owned(),
-        Act::StartEngine => "the engine is started".to_owned(),
-        Act::LosePower => "the host loses power".to_owned(),
-    }
-}
-
 /// Whether `up` has ended, and each health check had a result.
 fn has_settled(record: &HostRecord) -> bool {
     let is_open = |(_, state): &(Name, ContainerState)| state.health == Some(state::Health::Starting);
@@ -144,7 +131,8 @@ fn planned(project: &Project, service: &Service) -> host::Service {
             stop_timeout: service.stop_grace_period.map(Grace::For),
             init: service.init,
             limits: service.limits,
-            networks: service.networks.iter().map(|network| Name::new(network)).collect(),
+            networks: service.networks.iter().map(|network| network_name(project, network)).collect(),
+            aliases: vec![Name::new(&service.name)],
             ..ContainerSpec::new(&name, &image, program(project, service))
         }
     });
@@ -154,6 +142,13 @@ fn planned(project: &Project, service: &Service) -> host::Service {
         required: dependency.required,
     });
     host::Service { name: Name::new(&service.name), containers: containers.collect(), depends_on: depends_on.collect() }
+}
+
+/// The engine knows the mode `service:NAME` as `container:NAME`.
+fn network_name(project: &Project, network: &str) -> Name {
+    let service = network.strip_prefix("service:").and_then(|name| project.service(name));
+    let container = service.and_then(|service| project.containers(service).into_iter().next());
+    container.map_or_else(|| Name::new(network), |name| format!("container:{name}").into())
 }
 
 /// How the software of a service is known.
@@ -234,11 +229,11 @@ fn program(project: &Project, service: &Service) -> Program {
     })
 }
 
-/// A need for a service is one for its first container.
+/// Any replica of a service meets a need for it. Services without containers don't count.
 fn needs(project: &Project, need: &Need) -> Option<program::Need> {
-    let container = project.containers(project.service(&need.service)?).into_iter().next()?;
+    let service = project.service(&need.service).filter(|service| service.replicas > 0)?;
     let without = need.exits.map_or(Without::Unready, |(after, code)| Without::Exits(Exit { after, code }));
-    Some(program::Need { container: Name::new(&container), without })
+    Some(program::Need { container: Name::new(&service.name), without })
 }
 
 fn health_check(project: &Project, service: &Service) -> Option<HealthCheck> {

@@ -8,7 +8,7 @@ use crate::base::digest::{Digest, Digester};
 use crate::base::text::printable;
 use crate::base::{Duration, Time};
 use crate::docker::client::status_word;
-use crate::docker::host::UpResult;
+use crate::docker::host::{HostRecord, UpResult};
 use crate::docker::state::{Health, Status};
 
 /// The maximum number of lines about events. If there are more, those in the middle are left out.
@@ -42,7 +42,8 @@ impl<'a> Summary<'a> {
     /// Runs with equal digests are the same, fact by fact.
     pub fn digest(&self) -> Digest {
         let mut digester = Digester::default();
-        let record = serde_json::to_vec(&self.played.record).expect("a record has only texts as keys");
+        let record = HostRecord { story: Default::default(), ..self.played.record.clone() };
+        let record = serde_json::to_vec(&record).expect("a record has only texts as keys");
         digester.bytes(&record);
         digester.digest()
     }

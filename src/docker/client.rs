@@ -57,6 +57,11 @@ impl Client {
                 inspect(engine, &containers, &format, &mut call);
             }
             Verb::Logs { container, tail } => logs(engine, &container.clone(), *tail, &mut call),
+            Verb::CreateNetwork(network) => {
+                if let Err(failure) = engine.create_network(network) {
+                    call.fail(engine.version, &Name::default(), failure, false);
+                }
+            }
             Verb::List { name, all } => {
                 let shown = engine.containers().filter(|container| *all || container.state.running);
                 let found = shown.filter(|container| container.spec.name.contains(name.as_str()));
@@ -74,6 +79,7 @@ impl Client {
             | Verb::Kill { .. }
             | Verb::Remove { .. }
             | Verb::Update { .. }
+            | Verb::Network { .. }
             | Verb::Rename { .. }
             | Verb::Exec { .. } => call.left = call.command.containers().iter().cloned().collect(),
         }
@@ -179,10 +185,16 @@ fn api(verb: &Verb) -> Option<Api> {
         Verb::Unpause(_) => Api::Unpause,
         Verb::Remove { force, .. } => Api::Remove { force: *force },
         Verb::Rename { to, .. } => Api::Rename(to.clone()),
-        Verb::Update { restart, .. } => Api::Update { restart: *restart },
+        Verb::Update { restart, memory, .. } => Api::Update { restart: *restart, memory: *memory },
+        Verb::Network { network, connects, .. } => Api::Network { network: network.clone(), connects: *connects },
         Verb::Wait(_) => Api::Wait,
         Verb::Exec { words, detached, .. } => Api::Exec { words: words.clone(), detached: *detached },
-        Verb::Create(_) | Verb::Run { .. } | Verb::Inspect { .. } | Verb::Logs { .. } | Verb::List { .. } => {
+        Verb::Create(_)
+        | Verb::Run { .. }
+        | Verb::Inspect { .. }
+        | Verb::Logs { .. }
+        | Verb::List { .. }
+        | Verb::CreateNetwork(_) => {
             return None;
         }
     })
@@ -193,7 +205,7 @@ impl Call {
         match (&self.command.verb, answer) {
             (_, Answer::Id(id)) => self.stdout.push(id.clone()),
             (Verb::Wait(_), Answer::Code(code)) => self.stdout.push(code.to_string()),
-            (Verb::Exec { detached: true, .. }, _) | (Verb::Rename { .. }, _) => {}
+            (Verb::Exec { detached: true, .. }, _) | (Verb::Rename { .. } | Verb::Network { .. }, _) => {}
             (_, Answer::Exec { code, output }) => {
                 self.code = *code;
                 self.stdout.extend(output.lines().map(str::to_owned));

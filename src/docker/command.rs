@@ -55,10 +55,18 @@ pub enum Verb {
         container: Name,
         to: Name,
     },
-    /// Changes the restart policy. Other values are accepted without effect.
+    /// Changes the restart policy and the memory limit. Other values are accepted without effect.
     Update {
         containers: Vec<Name>,
         restart: Option<RestartPolicy>,
+        memory: Option<u64>,
+    },
+    CreateNetwork(Name),
+    /// `docker network connect`, or `disconnect`.
+    Network {
+        network: Name,
+        container: Name,
+        connects: bool,
     },
     Wait(Vec<Name>),
     Exec {
@@ -97,9 +105,9 @@ impl fmt::Display for Refusal {
     }
 }
 
-const VERBS: [&str; 16] = [
-    "create", "exec", "inspect", "kill", "logs", "pause", "ps", "rename", "restart", "rm", "run", "start", "stop",
-    "unpause", "update", "wait",
+const VERBS: [&str; 17] = [
+    "create", "exec", "inspect", "kill", "logs", "network", "pause", "ps", "rename", "restart", "rm", "run", "start",
+    "stop", "unpause", "update", "wait",
 ];
 
 impl Command {
@@ -135,10 +143,11 @@ impl Command {
             | Verb::Remove { containers, .. }
             | Verb::Update { containers, .. }
             | Verb::Inspect { containers, .. } => containers,
-            Verb::Rename { container, .. } | Verb::Exec { container, .. } | Verb::Logs { container, .. } => {
-                std::slice::from_ref(container)
-            }
-            Verb::List { .. } => &[],
+            Verb::Network { container, .. }
+            | Verb::Rename { container, .. }
+            | Verb::Exec { container, .. }
+            | Verb::Logs { container, .. } => std::slice::from_ref(container),
+            Verb::List { .. } | Verb::CreateNetwork(_) => &[],
         }
     }
 
@@ -197,6 +206,7 @@ impl Reader<'_> {
             "kill" => (&[flags::KILL], &[]),
             "rm" => (&[flags::REMOVE], &[]),
             "update" => (&[flags::UPDATE], &[]),
+            "network" => (&[flags::NETWORK], &[]),
             "exec" => (&[flags::EXEC], &[]),
             "inspect" => (&[flags::INSPECT], &[]),
             "logs" => (&[flags::LOGS], &[]),
@@ -263,8 +273,17 @@ impl Reader<'_> {
             "update" => {
                 let (options, arguments) = self.read(words, 1)?;
                 let restart = last(&options, "restart").map(|text| self.policy(text)).transpose()?;
-                Verb::Update { containers: names(&arguments), restart }
+                Verb::Update { containers: names(&arguments), restart, memory: self.memory(&options)? }
             }
+            "network" => match self.read(words, 1)?.1.as_slice() {
+                [verb, network] if verb == "create" => Verb::CreateNetwork(Name::new(network)),
+                [verb, network, container] if verb == "connect" || verb == "disconnect" => Verb::Network {
+                    network: Name::new(network),
+                    container: Name::new(container),
+                    connects: verb == "connect",
+                },
+                _ => return Err(self.refuse("expected create NETWORK, or connect or disconnect NETWORK CONTAINER")),
+            },
             "wait" => Verb::Wait(names(&self.read(words, 1)?.1)),
             "exec" => {
                 let (options, arguments) = self.read(words, 2)?;
@@ -330,6 +349,10 @@ impl Reader<'_> {
         })
     }
 
+    fn memory(&self, options: &Options) -> Result<Option<u64>, Refusal> {
+        last(options, "memory").map(|text| tools::bytes(text).ok_or_else(|| self.invalid("memory", text))).transpose()
+    }
+
     fn health(&self, options: &Options) -> Result<Option<HealthCheck>, Refusal> {
         let Some(command) = last(options, "health-cmd") else { return Ok(None) };
         if is_set(options, "no-healthcheck") {
@@ -374,13 +397,13 @@ impl Reader<'_> {
         spec.user = last(options, "user").map(str::to_owned);
         let networks = options.iter().filter(|(name, _)| matches!(*name, "network" | "net"));
         spec.networks = networks.map(|(_, name)| Name::new(name)).collect();
+        let aliases = options.iter().filter(|(name, _)| *name == "network-alias");
+        spec.aliases = aliases.map(|(_, name)| Name::new(name)).collect();
         if let Some(text) = last(options, "cpus") {
             let cpus = text.parse::<f64>().ok().filter(|cpus| cpus.is_finite() && *cpus >= 0.0);
             spec.limits.milli_cpus = Some((cpus.ok_or_else(|| self.invalid("cpus", text))? * 1000.0 + 0.5) as u64);
         }
-        if let Some(text) = last(options, "memory") {
-            spec.limits.memory = Some(tools::bytes(text).ok_or_else(|| self.invalid("memory", text))?);
-        }
+        spec.limits.memory = self.memory(options)?;
         if let Some(text) = last(options, "cpu-shares") {
             spec.limits.cpu_shares = Some(text.parse().map_err(|_| self.invalid("cpu-shares", text))?);
         }

@@ -6,7 +6,8 @@ use super::health::Monitor;
 use super::sandbox::Sandbox;
 use super::spec::{ContainerSpec, DockerVersion, RestartPolicy};
 use super::state::{ContainerState, Health, Status};
-use crate::base::{Duration, Time};
+use super::story::Trail;
+use crate::base::{Duration, Name, Time};
 
 /// The first wait before a restart, and the longest (moby `daemon/internal/restartmanager`).
 const FIRST_WAIT: Duration = Duration::from_millis(100);
@@ -92,6 +93,9 @@ pub struct Container {
     /// `docker restart` keeps a container with `--rm`.
     pub is_kept: bool,
     pub is_gone: bool,
+    /// The networks that it belongs to now.
+    pub networks: Vec<Name>,
+    pub trail: Trail,
 }
 
 impl Container {
@@ -113,8 +117,10 @@ impl Container {
         };
         Container {
             id,
-            sandbox: Sandbox::new(spec.limits.memory.unwrap_or(memory).min(memory)),
+            sandbox: Sandbox::new(spec.limits.memory.filter(|bytes| *bytes > 0).unwrap_or(memory).min(memory)),
             restarts: RestartManager::new(spec.restart, 0),
+            networks: if spec.networks.is_empty() { vec![Name::new("bridge")] } else { spec.networks.clone() },
+            trail: Trail::default(),
             spec,
             state,
             shown: None,

@@ -73,7 +73,11 @@ impl Engine {
 
     /// The machine loses power. The engine starts when it boots.
     pub fn lose_power(&mut self, now: Time) {
-        for container in &mut self.containers {
+        for at in 0..self.containers.len() {
+            if self.containers[at].sandbox.is_running() {
+                self.note_state(now, at, "lost its processes");
+            }
+            let container = &mut self.containers[at];
             container.sandbox.lose_power();
             container.ended = None;
         }
@@ -94,6 +98,7 @@ impl Engine {
 
     /// Takes stock of the containers, and starts those whose policy asks for it.
     pub(super) fn restore(&mut self, now: Time) {
+        self.cause = self.start_cause;
         let is_first = self.power == Power::Off;
         self.power = Power::Starting;
         let adopts = self.machine.live_restore;
@@ -131,6 +136,13 @@ impl Engine {
                 self.begin(now, at, None, [Step::Remove { force: true }]);
             } else if !container.state.running && container.starts_with_engine(self.version) {
                 self.begin(now, at, None, [Step::Start { by_hand: true }]);
+            } else if !container.state.running {
+                let why = if container.manually_stopped {
+                    "a command had stopped it"
+                } else {
+                    "its restart policy does not ask for that"
+                };
+                self.note(now, at, format!("was not started with the engine: {why}"), None);
             }
         }
         self.at(now + READY.saturating_sub(RESTORE), Timer::Ready);

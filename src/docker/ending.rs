@@ -57,6 +57,7 @@ impl Engine {
                 container.restart_plan += 1;
                 container.state.running = false;
                 container.state.restarting = false;
+                self.note_state(now, at, "was stopped while it waited for its restart");
                 self.show(now, at);
                 self.wake_waiting(now, at);
             }
@@ -64,6 +65,7 @@ impl Engine {
         }
         let resumes = ends && container.state.paused;
         container.sandbox.signal(now, FIRST, signal);
+        self.note_signal(now, at, signal);
         self.read_notices(now, at);
         self.put_back(number, [Step::Signalled { signal, resumes }]);
         self.lock(at, Phase::Signal)
@@ -74,6 +76,7 @@ impl Engine {
         container.state.paused = false;
         container.sandbox.thaw(now);
         self.event(now, at, "unpause", &[]);
+        self.note_state(now, at, "was unpaused");
         self.update_health(now, at);
         self.read_notices(now, at);
     }
@@ -84,6 +87,7 @@ impl Engine {
             return Flow::Next;
         }
         if now >= until {
+            self.note(now, at, "was still running at the end of its grace period", self.containers[at].trail.signal);
             let kill = Step::Signal { signal: Signal::KILL, must_run: false };
             self.put_back(number, [kill, Step::AwaitStop { until: Time::NEVER }]);
             return Flow::Next;
@@ -132,6 +136,7 @@ impl Engine {
         container.locked = false;
         self.show(now, at);
         self.event(now, at, "destroy", &[]);
+        self.note_state(now, at, "was removed");
         let container = &mut self.containers[at];
         container.is_gone = true;
         let name = container.spec.name.clone();
@@ -155,6 +160,7 @@ impl Engine {
         let ran = now.since(container.state.started_at.unwrap_or(now));
         let manually_stopped = container.manually_stopped || is_ending;
         let restart = container.restarts.after_exit(code, manually_stopped, ran);
+        self.note_restart(now, at, code, restart);
         self.stop_health(at);
         self.event(now, at, "die", &[("exitCode", code.to_string())]);
         if let Some(after) = restart {

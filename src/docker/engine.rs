@@ -5,7 +5,7 @@
 //! container hold its lock, as in moby; other operations wait for it. So a `stop` during a start
 //! takes effect when the start is complete.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::container::Container;
 use super::exec::Exec;
@@ -16,6 +16,7 @@ use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
 use super::state::{EngineEvent, EventKind};
 use super::steps::Step;
+use super::story::{NoteId, Story};
 use super::timing::{Phase, Timing};
 use crate::base::random::Seed;
 use crate::base::{Name, Time};
@@ -40,7 +41,8 @@ pub enum Api {
     Unpause,
     Remove { force: bool },
     Rename(Name),
-    Update { restart: Option<RestartPolicy> },
+    Update { restart: Option<RestartPolicy>, memory: Option<u64> },
+    Network { network: Name, connects: bool },
     Wait,
     Exec { words: Vec<String>, detached: bool },
 }
@@ -98,6 +100,7 @@ pub(super) struct Request {
     token: Option<u64>,
     /// Counts how often the request went on, so that a late timer is ignored.
     pub turn: u32,
+    pub cause: Option<NoteId>,
 }
 
 /// Something that is due at a time.
@@ -163,6 +166,15 @@ pub struct Engine {
     pub(super) power: Power,
     /// The engine ends in order to start again.
     pub(super) starts_again: bool,
+    /// The networks that were created, or that a container has named.
+    pub(super) networks: BTreeSet<Name>,
+    pub(super) story: Story,
+    /// The cause of what the engine is doing.
+    pub(super) cause: Option<NoteId>,
+    /// The cause of each request whose answer the client has not read.
+    pub(super) causes: BTreeMap<u64, Option<NoteId>>,
+    /// The cause of the engine's last start.
+    pub(super) start_cause: Option<NoteId>,
     seed: Seed,
     timers: BTreeMap<(Time, u64), Timer>,
     last_number: u64,
@@ -186,6 +198,11 @@ impl Engine {
             timing: Timing::new(plan.seed, plan.measured.clone(), plan.calibration.clone()),
             power: Power::On,
             starts_again: false,
+            networks: ["bridge", "host", "none"].map(Name::new).into(),
+            story: Story::default(),
+            cause: None,
+            causes: BTreeMap::new(),
+            start_cause: None,
             seed: plan.seed,
             timers: BTreeMap::new(),
             last_number: 0,
@@ -196,6 +213,7 @@ impl Engine {
 
     /// Sends a request. The answer comes in [`Engine::answers`] with the same `token`.
     pub fn request(&mut self, now: Time, token: u64, container: &Name, api: Api) {
+        self.causes.insert(token, self.cause);
         if self.power != Power::On {
             return self.answers.push((token, Err(Failure::new(NO_ENGINE))));
         }
@@ -234,8 +252,10 @@ impl Engine {
     }
 
     fn fire(&mut self, now: Time, timer: Timer) {
+        self.cause = None;
         match timer {
             Timer::Created { token, spec } => {
+                self.cause = self.causes.get(&token).copied().flatten();
                 let answer = self.create(now, *spec);
                 self.answers.push((token, answer));
             }
@@ -247,6 +267,7 @@ impl Engine {
             }
             Timer::Restart { at, plan } => {
                 if self.containers[at].restart_plan == plan && self.containers[at].state.restarting {
+                    self.cause = self.containers[at].trail.restart;
                     self.begin(now, at, None, [Step::Start { by_hand: false }]);
                 }
             }
@@ -295,13 +316,14 @@ impl Engine {
 
     pub(super) fn begin(&mut self, now: Time, at: usize, token: Option<u64>, steps: impl Into<VecDeque<Step>>) {
         let request = self.number();
-        self.requests.insert(request, Request { at, steps: steps.into(), token, turn: 0 });
+        self.requests.insert(request, Request { at, steps: steps.into(), token, turn: 0, cause: self.cause });
         self.advance(now, request);
     }
 
     /// A signal to a container's process 1 that does not come through the engine.
     pub fn signal_from_outside(&mut self, now: Time, container: &Name, signal: Signal) {
         if let Some(at) = self.find(container) {
+            self.containers[at].trail.signal = self.cause;
             self.containers[at].sandbox.signal(now, FIRST, signal);
             self.read_notices(now, at);
         }
@@ -310,6 +332,7 @@ impl Engine {
     /// Ends process 1 of a container, as a crash does.
     pub fn crash(&mut self, now: Time, container: &Name, code: i32, out_of_memory: bool) {
         if let Some(at) = self.find(container) {
+            self.containers[at].trail.signal = self.cause;
             self.containers[at].sandbox.crash(code, out_of_memory);
             self.read_notices(now, at);
         }
@@ -326,7 +349,14 @@ impl Engine {
         self.facts.push(HostFact { at, subject: subject.clone(), what });
     }
 
-    fn add_event(&mut self, now: Time, at: usize, kind: EventKind, action: &str, attributes: &[(&str, String)]) {
+    pub(super) fn add_event(
+        &mut self,
+        now: Time,
+        at: usize,
+        kind: EventKind,
+        action: &str,
+        attributes: &[(&str, String)],
+    ) {
         let attributes = attributes.iter().map(|(name, value)| (Name::new(name), value.clone())).collect();
         let event = EngineEvent { kind, action: action.to_owned(), attributes };
         let name = self.containers[at].spec.name.clone();
@@ -339,10 +369,7 @@ impl Engine {
 
     /// Reports `connect` or `disconnect` for each network of a container.
     pub(super) fn network_events(&mut self, now: Time, at: usize, action: &str) {
-        let networks = match self.containers[at].spec.networks.as_slice() {
-            [] => vec![Name::new("bridge")],
-            networks => networks.to_vec(),
-        };
+        let networks = self.containers[at].networks.clone();
         for network in networks.iter().filter(|network| !network.starts_with("container:")) {
             self.add_event(now, at, EventKind::Network, action, &[("network", network.to_string())]);
         }
@@ -382,12 +409,14 @@ impl Engine {
                     // runs.
                     let seen = process != FIRST || !self.timing.loses_race(&name);
                     self.containers[at].out_of_memory |= seen;
+                    self.containers[at].trail.out_of_memory |= process == FIRST;
                     if seen {
                         self.event(now, at, "oom", &[]);
                     }
                 }
                 Notice::Ended { process: FIRST, code } => {
                     self.containers[at].ended = Some((code, now));
+                    self.note_exit(now, at, code);
                     let run = self.containers[at].runs;
                     if self.power != Power::Off {
                         let learnt = now + self.timing.draw(&name, Phase::Exit);
@@ -396,41 +425,6 @@ impl Engine {
                     self.update_needs(now);
                 }
                 Notice::Ended { process, code } => self.exec_process_ended(now, at, process, code),
-            }
-        }
-    }
-
-    /// Notes which containers serve requests, and tells described programs which of those that they
-    /// need are missing.
-    pub(super) fn update_needs(&mut self, now: Time) {
-        let mut there: Vec<Name> = Vec::new();
-        // A container can need one that needs others, so look again until nothing changes.
-        loop {
-            let before = there.len();
-            for container in self.containers().filter(|container| container.is_up()) {
-                let can_serve = container.sandbox.behaviour().is_none_or(|run| run.can_serve(now, &there));
-                if can_serve && !there.contains(&container.spec.name) {
-                    there.push(container.spec.name.clone());
-                }
-            }
-            if there.len() == before {
-                break;
-            }
-        }
-        for at in 0..self.containers.len() {
-            let name = self.containers[at].spec.name.clone();
-            let serves = !self.containers[at].is_gone && there.contains(&name);
-            if std::mem::replace(&mut self.containers[at].serves, serves) != serves {
-                self.fact(now, &name, What::Serves(serves));
-            }
-        }
-        for container in &mut self.containers {
-            if let Program::Behaviour(behaviour) = &container.spec.program
-                && !behaviour.needs.is_empty()
-            {
-                let needed = behaviour.needs.iter().map(|need| need.container.clone());
-                let missing: Vec<Name> = needed.filter(|name| !there.contains(name)).collect();
-                container.sandbox.set_needs(now, &missing);
             }
         }
     }
@@ -463,10 +457,7 @@ impl Engine {
             let text = format!("Range of CPUs is from 0.01 to {cpus}.00, as there are only {cpus} CPUs available");
             return Err(Failure::new(text));
         }
-        // moby `daemon/daemon_unix.go`, linuxMinMemory.
-        if spec.limits.memory.is_some_and(|bytes| bytes > 0 && bytes < 6 << 20) {
-            return Err(Failure::new("Minimum memory limit allowed is 6MB"));
-        }
+        check_memory(spec.limits.memory)?;
         self.check_free(&spec.name)
     }
 
@@ -485,10 +476,20 @@ impl Engine {
         self.check(&mut spec)?;
         let mut stream = self.seed.stream(&format!("docker/id/{}/{}", self.containers.len(), spec.name));
         let id: String = (0..4).map(|_| format!("{:016x}", stream.next_u64())).collect();
+        self.networks.extend(spec.networks.iter().cloned());
         self.containers.push(Container::new(id.clone(), spec, self.machine.memory));
         let at = self.containers.len() - 1;
         self.event(now, at, "create", &[]);
+        self.note_state(now, at, "was created");
         self.show(now, at);
         Ok(Answer::Id(id))
     }
+}
+
+/// Rejects a limit below `linuxMinMemory` (moby `daemon/daemon_unix.go`). 0 is no limit.
+pub(super) fn check_memory(limit: Option<u64>) -> Result<(), Failure> {
+    if limit.is_some_and(|bytes| bytes > 0 && bytes < 6 << 20) {
+        return Err(Failure::new("Minimum memory limit allowed is 6MB"));
+    }
+    Ok(())
 }

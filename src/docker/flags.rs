@@ -187,6 +187,8 @@ pub const STOP: &[Flag] = &[("time", Some('t'), true)];
 pub const STOP_NEW: &[Flag] = &[("signal", Some('s'), true), ("timeout", None, true)];
 pub const KILL: &[Flag] = &[("signal", Some('s'), true)];
 pub const REMOVE: &[Flag] = &[("force", Some('f'), false), ("link", Some('l'), false), ("volumes", Some('v'), false)];
+pub const NETWORK: &[Flag] =
+    &[("driver", Some('d'), true), ("force", Some('f'), false), ("internal", None, false), ("subnet", None, true)];
 pub const UPDATE: &[Flag] = &[
     ("cpu-shares", Some('c'), true),
     ("cpus", None, true),

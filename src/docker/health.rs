@@ -95,6 +95,7 @@ impl Engine {
         if after != before {
             let word = if after == Some(Health::Healthy) { "healthy" } else { "unhealthy" };
             self.event(now, at, &format!("health_status: {word}"), &[]);
+            self.note_health(now, at, word);
         }
         self.show(now, at);
     }

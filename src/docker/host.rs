@@ -36,6 +36,7 @@ use super::program::Behaviour;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Image};
 use super::state::{ContainerState, EngineEvent};
+use super::story::{NoteId, Story};
 use super::timing::{Calibration, Measured, Phase};
 use super::up::Up;
 use crate::base::random::Seed;
@@ -171,6 +172,19 @@ impl Act {
     }
 }
 
+/// A command or another act in words.
+pub fn describe(act: &Act) -> String {
+    match act {
+        Act::Command(command) => command.line.clone(),
+        Act::Signal { container, signal } => format!("{container} gets the signal {signal}"),
+        Act::Crash { container, code, .. } => format!("{container} crashes with exit code {code}"),
+        Act::EndEngine(signal) => format!("the engine gets the signal {signal}"),
+        Act::RestartEngine => "the engine is restarted".to_owned(),
+        Act::StartEngine => "the engine is started".to_owned(),
+        Act::LosePower => "the host loses power".to_owned(),
+    }
+}
+
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HostRecord {
@@ -180,6 +194,9 @@ pub struct HostRecord {
     pub containers: Vec<(Name, ContainerState)>,
     /// How `up` ended.
     pub up: UpResult,
+    /// Empty in the records of earlier versions. Digests are computed without it.
+    #[serde(default, skip_serializing_if = "Story::is_empty")]
+    pub story: Story,
 }
 
 /// How `docker compose up` ended.
@@ -243,13 +260,13 @@ pub enum What {
 enum Next {
     Act(Act),
     /// A command reaches the engine.
-    Arrival(Box<Command>),
+    Arrival(Box<Command>, Option<NoteId>),
 }
 
 /// Plays a host from `Time::ZERO` to the end of the plan.
 pub fn play(plan: &HostPlan) -> HostRecord {
     let mut engine = Engine::new(plan);
-    let (mut client, mut up) = (Client::default(), Up::new(&plan.services));
+    let (mut client, mut up) = (Client::default(), Up::new(&plan.services, &mut engine));
     let mut next: BTreeMap<(Time, usize), Next> = BTreeMap::new();
     for (at, act) in &plan.acts {
         next.insert((*at, next.len()), Next::Act(act.clone()));
@@ -261,6 +278,7 @@ pub fn play(plan: &HostPlan) -> HostRecord {
         // Answers can lead to requests that are answered at once.
         while !engine.answers.is_empty() {
             for (token, answer) in std::mem::take(&mut engine.answers) {
+                engine.cause = engine.causes.remove(&token).flatten();
                 if !client.answered(&mut engine, now, token, &answer) {
                     up.answered(&mut engine, now, token, &answer);
                 }
@@ -276,11 +294,25 @@ pub fn play(plan: &HostPlan) -> HostRecord {
             up.look(&mut engine, now);
         }
         while let Some(entry) = next.first_entry().filter(|entry| entry.key().0 <= now) {
+            match entry.get() {
+                Next::Arrival(_, cause) => engine.cause = *cause,
+                Next::Act(act) => {
+                    let kind = match act {
+                        Act::Command(_) => "a command",
+                        Act::Signal { .. } | Act::Crash { .. } | Act::LosePower => "a fault",
+                        Act::EndEngine(_) | Act::RestartEngine | Act::StartEngine => "a change on the host",
+                    };
+                    engine.note_act(now, format!("{kind}: {}", describe(act)));
+                    if matches!(act, Act::RestartEngine | Act::StartEngine) {
+                        engine.start_cause = engine.cause;
+                    }
+                }
+            }
             match entry.remove() {
-                Next::Arrival(command) => client.begin(&mut engine, now, *command),
+                Next::Arrival(command, _) => client.begin(&mut engine, now, *command),
                 Next::Act(Act::Command(command)) => {
                     let delay = engine.timing.draw(&command.subject(), Phase::Client);
-                    next.insert((now + delay, count), Next::Arrival(command));
+                    next.insert((now + delay, count), Next::Arrival(command, engine.cause));
                     count += 1;
                 }
                 Next::Act(Act::Signal { container, signal }) => engine.signal_from_outside(now, &container, signal),
@@ -298,5 +330,5 @@ pub fn play(plan: &HostPlan) -> HostRecord {
         let state = container.shown.clone().unwrap_or_else(|| container.state.clone());
         (container.spec.name.clone(), state)
     });
-    HostRecord { containers: containers.collect(), up: up.finish(), facts: engine.facts }
+    HostRecord { containers: containers.collect(), up: up.finish(), facts: engine.facts, story: engine.story }
 }

@@ -21,6 +21,7 @@ pub mod exec;
 pub mod flags;
 pub mod health;
 pub mod host;
+mod network;
 pub mod program;
 pub mod results;
 pub mod sandbox;
@@ -30,6 +31,7 @@ pub mod spec;
 mod starting;
 pub mod state;
 pub mod steps;
+pub mod story;
 #[cfg(test)]
 mod tests;
 pub mod timing;

@@ -85,6 +85,7 @@ pub enum OnStop {
 /// A container that another one needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Need {
+    /// A name or an alias. One of the containers that have it is enough.
     pub container: Name,
     pub without: Without,
 }
@@ -133,11 +134,6 @@ impl BehaviourRun {
     /// True if health checks succeed now.
     pub fn is_ready(&self, now: Time) -> bool {
         now >= self.ready_at() && self.missing.is_empty()
-    }
-
-    /// True if the program is ready and everything that it needs is in the list.
-    pub fn can_serve(&self, now: Time, there: &[Name]) -> bool {
-        now >= self.ready_at() && self.behaviour.needs.iter().all(|need| there.contains(&need.container))
     }
 
     /// The time and code of the first end that is planned now.

@@ -84,7 +84,8 @@ pub struct Sandbox {
     frozen: bool,
     /// Signals that came while the container was paused.
     held: Vec<(u32, Signal)>,
-    memory: u64,
+    /// The limit in bytes.
+    pub memory: u64,
     /// The beginning of a line, by the process that the engine started.
     unfinished: BTreeMap<u32, String>,
 }

@@ -52,6 +52,8 @@ pub struct ContainerSpec {
     pub limits: Limits,
     /// The networks in the order in which the engine connects them. Empty: `bridge`.
     pub networks: Vec<Name>,
+    /// Further names in DNS: its Compose service, or `--network-alias`.
+    pub aliases: Vec<Name>,
     /// `-u`, which must exist in the image.
     pub user: Option<String>,
 }
@@ -71,6 +73,7 @@ impl ContainerSpec {
             auto_remove: false,
             limits: Limits::default(),
             networks: Vec::new(),
+            aliases: Vec::new(),
             user: None,
         }
     }

@@ -5,6 +5,7 @@ use super::engine::{Answer, Engine, Failure, FailureKind, Power, Timer};
 use super::program::{BehaviourRun, Program};
 use super::spec::DockerVersion;
 use super::steps::{Flow, Step};
+use super::story::Trail;
 use super::timing::Phase;
 use crate::base::{Duration, Time};
 
@@ -77,6 +78,8 @@ impl Engine {
         container.runs += 1;
         container.state.started_at = Some(now);
         container.ended = None;
+        container.trail = Trail { network: container.trail.network, ..Trail::default() };
+        self.note_state(now, at, "was started");
         self.read_notices(now, at);
         Flow::After(LAUNCH)
     }
@@ -84,6 +87,7 @@ impl Engine {
     /// A start failed: the container keeps its status, and policies don't apply.
     pub(super) fn not_started(&mut self, now: Time, at: usize, failure: Failure) -> Flow {
         self.network_events(now, at, "disconnect");
+        self.note_state(now, at, format!("could not start: {}", failure.text));
         let container = &mut self.containers[at];
         container.is_starting = false;
         container.state.error = failure.text.clone();

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use super::container::RestartManager;
-use super::engine::{Answer, Api, Engine, Failure, Timer};
+use super::engine::{Answer, Api, Engine, Failure, Timer, check_memory};
 use super::exec::Purpose;
 use super::signal::Signal;
 use super::spec::{Grace, RestartPolicy};
@@ -52,7 +52,14 @@ pub enum Step {
     },
     Removed,
     Rename(Name),
-    Update(Option<RestartPolicy>),
+    Update {
+        restart: Option<RestartPolicy>,
+        memory: Option<u64>,
+    },
+    Network {
+        network: Name,
+        connects: bool,
+    },
     /// Waits for the next exit, if the container runs.
     Wait,
     AwaitExit {
@@ -97,7 +104,8 @@ impl Step {
             Api::Unpause => vec![Step::Unpause],
             Api::Remove { force } => vec![Step::Remove { force }],
             Api::Rename(to) => vec![Step::Rename(to)],
-            Api::Update { restart } => vec![Step::Update(restart)],
+            Api::Update { restart, memory } => vec![Step::Update { restart, memory }],
+            Api::Network { network, connects } => vec![Step::Network { network, connects }],
             Api::Wait => vec![Step::Wait],
             Api::Exec { words, detached } => vec![Step::Exec { words, detached }],
             Api::Create(_) => unreachable!("a container that is created has no steps yet"),
@@ -114,7 +122,8 @@ impl Step {
             | Step::Unpause
             | Step::Remove { .. }
             | Step::Rename(_)
-            | Step::Update(_)
+            | Step::Update { .. }
+            | Step::Network { .. }
             | Step::Exec { .. }
             | Step::HandleExit => true,
             Step::Connected
@@ -144,6 +153,7 @@ impl Engine {
         let turn = request.turn;
         while let Some(request) = self.requests.get_mut(&number) {
             let at = request.at;
+            self.cause = request.cause;
             let Some(step) = request.steps.pop_front() else {
                 return self.finish(number, Ok(Answer::Done));
             };
@@ -260,6 +270,7 @@ impl Engine {
                 container.state.paused = true;
                 self.update_health(now, at);
                 self.event(now, at, "pause", &[]);
+                self.note_state(now, at, "was paused");
                 self.unlock(now, at);
                 Flow::Next
             }
@@ -278,7 +289,8 @@ impl Engine {
             Step::Remove { force } => self.remove(now, number, at, force),
             Step::Removed => self.removed(now, at),
             Step::Rename(to) => self.rename(now, at, to),
-            Step::Update(policy) => self.update(now, at, policy),
+            Step::Update { restart, memory } => self.update(now, at, restart, memory),
+            Step::Network { network, connects } => self.change_network(now, at, network, connects),
             Step::Wait => {
                 let container = &self.containers[at];
                 if !container.state.running {
@@ -335,12 +347,19 @@ impl Engine {
             return Flow::End(Err(conflict));
         }
         let from = std::mem::replace(&mut self.containers[at].spec.name, to);
+        for note in self.story.notes.iter_mut().filter(|note| note.container == from) {
+            note.container = self.containers[at].spec.name.clone();
+        }
+        self.note(now, at, format!("was renamed from {from}"), self.cause);
         self.event(now, at, "rename", &[("oldName", format!("/{from}"))]);
         self.show(now, at);
         Flow::Next
     }
 
-    fn update(&mut self, now: Time, at: usize, policy: Option<RestartPolicy>) -> Flow {
+    fn update(&mut self, now: Time, at: usize, policy: Option<RestartPolicy>, memory: Option<u64>) -> Flow {
+        if let Err(failure) = check_memory(memory) {
+            return Flow::End(Err(failure));
+        }
         let container = &mut self.containers[at];
         if let Some(policy) = policy {
             if container.spec.auto_remove && policy != RestartPolicy::No {
@@ -356,6 +375,11 @@ impl Engine {
             return Flow::End(Err(Failure::new(text)));
         }
         container.spec.restart = policy.unwrap_or(container.spec.restart);
+        if let Some(bytes) = memory.filter(|bytes| *bytes > 0) {
+            container.spec.limits.memory = Some(bytes);
+            container.sandbox.memory = bytes.min(self.machine.memory);
+        }
+        self.note(now, at, "was updated", self.cause);
         self.event(now, at, "update", &[]);
         Flow::Next
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use super::engine::{Answer, Api, Engine, Failure};
 use super::host::{Condition, Dependency, Service, UpResult, What};
 use super::state::{Health, Status};
+use super::story::NoteId;
 use crate::base::{Duration, Name, Time};
 
 /// How often a condition is looked at (`waitDependencies`).
@@ -41,17 +42,28 @@ pub struct Up {
     services: Vec<Progress>,
     requests: BTreeMap<u64, usize>,
     next_look: Time,
+    cause: Option<NoteId>,
     pub result: Option<UpResult>,
 }
 
 impl Up {
-    pub fn new(services: &[Service]) -> Up {
+    pub fn new(services: &[Service], engine: &mut Engine) -> Up {
+        for service in services {
+            engine
+                .story
+                .services
+                .extend(service.containers.iter().map(|spec| (spec.name.clone(), service.name.clone())));
+        }
+        if !services.is_empty() {
+            engine.note_act(Time::ZERO, "a command: docker compose up".to_owned());
+        }
         let begin =
             |service: &Service| Progress { service: service.clone(), stage: Stage::New, next: 0, settled: Vec::new() };
         Up {
             services: services.iter().map(begin).collect(),
             requests: BTreeMap::new(),
             next_look: Time::NEVER,
+            cause: engine.cause,
             result: None,
         }
     }
@@ -125,6 +137,16 @@ impl Up {
         progress.next += 1;
         let (name, token) = (spec.name.clone(), engine.number());
         let api = if progress.stage == Stage::Creating { Api::Create(Box::new(spec)) } else { Api::Start };
+        let waited: Vec<String> = progress.service.depends_on.iter().map(awaited).collect();
+        engine.cause = self.cause;
+        if progress.stage == Stage::Starting && !waited.is_empty() {
+            engine.cause = engine.story.add(
+                now,
+                name.clone(),
+                format!("had waited for {}", waited.join(", and for ")),
+                self.cause,
+            );
+        }
         self.requests.insert(token, at);
         engine.request(now, token, &name, api);
     }
@@ -227,4 +249,14 @@ impl Up {
         };
         self.result.clone().or_else(waits).unwrap_or(UpResult::Started(Time::ZERO))
     }
+}
+
+/// `db to be healthy`
+fn awaited(dependency: &Dependency) -> String {
+    let condition = match dependency.condition {
+        Condition::Started => "start",
+        Condition::Healthy => "be healthy",
+        Condition::CompletedSuccessfully => "complete",
+    };
+    format!("{} to {condition}", dependency.service)
 }

@@ -35,10 +35,12 @@ pub fn play(plan: &Plan, docker: &DockerPlan) -> Record {
     let seed = Seed(plan.seed);
     let record = play_host(&HostPlan { seed, until, ..docker.host.clone() });
     let acts = docker.acts.iter().filter(|(at, _)| *at <= until).cloned().collect();
-    let results = HostResults::new(record, &docker.requests, acts, seed);
+    let mut results = HostResults::new(record, &docker.requests, acts, seed);
     let (failed_steps, unfinished) = steps(plan, docker, &results, until);
     let mut digester = Digester::default();
+    let story = std::mem::take(&mut results.record.story);
     digester.bytes(&postcard::to_stdvec(&results).expect("encoding a record cannot fail"));
+    results.record.story = story;
     Record {
         scenario: ScenarioInfo {
             name: plan.name.clone(),

@@ -111,3 +111,36 @@ fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
     let record = clustersim::sweep::play(clustersim::scenario::load(&source, &[]).unwrap().plan).unwrap();
     assert_eq!(record.expectations.iter().map(|it| it.held).collect::<Vec<_>>(), [false, true]);
 }
+
+#[test]
+fn a_memory_limit_can_be_updated_and_zero_is_no_limit() {
+    let text =
+        "{version: 1, name: host, duration: 1m, docker: {containers: {db: {memory: 100M}, free: {memory: 100M}}},
+        steps: [{at: 0s, run: docker run -d --name db -m 50m x}, {at: 1s, run: docker run -d --name free -m 0 x},
+                {at: 10s, run: docker update -m 200m --memory-swap 400m db}, {at: 20s, run: docker start db}]}";
+    let source = Source { file: "host.yaml".to_owned(), text: text.into(), folder: None };
+    let record = sim::run(scenario::load(&source, &[]).unwrap().plan, Options::default(), &mut |_| {});
+    let lives: Vec<_> = record.docker.unwrap().lives().into_iter().map(|life| (life.starts, life.exits)).collect();
+    assert_eq!(lives, [(2, vec![137]), (1, vec![])]);
+}
+
+#[test]
+fn a_container_joins_an_existing_network_once() {
+    let commands = [
+        "run -d --name web x",
+        "network connect a web",
+        "network create a",
+        "network connect a web",
+        "network connect a web",
+    ];
+    let steps = commands.iter().zip(1..).map(|(line, at)| format!(r#"{{ "at": "{at}s", "run": "docker {line}" }}"#));
+    let record = run(&format!(r#""steps": [{}]"#, steps.collect::<Vec<_>>().join(", ")));
+    let errors: Vec<_> = record.failed_steps.iter().map(|step| step.reason.split_once(": ").unwrap().1).collect();
+    assert_eq!(errors, ["network a not found", "endpoint with name web already exists in network a"]);
+}
+
+#[test]
+fn a_fault_for_an_unknown_container_gives_a_warning() {
+    let loaded = load(&format!(r#"{WEB}, "faults": [{{ "at": "5s", "containerCrash": {{ "workload": "webb" }} }}]"#));
+    assert_eq!(loaded.unwrap().warnings[0].message, "no container is named webb (did you mean \"web\"?)");
+}

@@ -6,6 +6,7 @@
 
 pub mod axis;
 pub mod canvas;
+mod containers;
 mod etcd;
 mod images;
 pub mod marks;
@@ -29,13 +30,14 @@ struct Picture {
     draw: fn(&Report) -> Canvas,
 }
 
-const PICTURES: [Picture; 8] = [
+const PICTURES: [Picture; 9] = [
     Picture { file: "placement.png", applies: |report| report.has_cluster(), draw: placement::draw },
     Picture { file: "recovery.png", applies: |report| report.has_cluster(), draw: recovery::draw },
     Picture { file: "utilisation.png", applies: |report| report.has_cluster(), draw: utilisation::draw },
     Picture { file: "etcd.png", applies: |report| report.has_cluster(), draw: etcd::draw },
     Picture { file: "traffic.png", applies: |report| report.has_cluster(), draw: traffic::draw },
     Picture { file: "images.png", applies: |report| !report.model.record.images.is_empty(), draw: images::draw },
+    Picture { file: "docker-containers.png", applies: |report| report.docker().is_some(), draw: containers::draw },
     Picture { file: "clients.png", applies: |report| report.has_clients(), draw: traffic::draw_clients },
     Picture { file: "allocation.png", applies: |report| report.study().is_some(), draw: study::draw_run },
 ];
@@ -76,6 +78,8 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
             subtitle.push_str(&format!(" in {zones} zones"));
         }
         subtitle.push_str(&format!("  ·  {}", count(model.pods.len(), "pod")));
+    } else if report.docker().is_some() {
+        subtitle.push_str("one Docker host");
     } else {
         subtitle.push_str(&count(scenario.etcd_members.into(), "etcd member"));
     }

@@ -12,12 +12,14 @@
 
 mod conclusion;
 mod considered;
+mod containers;
 mod facts;
 mod object;
 mod waiting;
 mod words;
 
 pub use conclusion::scheduling::plain as why_unschedulable;
+pub use containers::ContainerStories;
 
 use std::collections::{BTreeMap, BTreeSet};
 

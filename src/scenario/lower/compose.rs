@@ -6,6 +6,7 @@ use std::path::{Path as FilePath, PathBuf};
 use super::Lowering;
 use crate::base::{Name, Time};
 use crate::compose::{self, Project, Request, find, play};
+use crate::docker::host::describe;
 use crate::docker::results::{Claim, Condition};
 use crate::docker::state::Status;
 use crate::engine::plan::{Expectation, Predicate, When};
@@ -103,5 +104,5 @@ pub fn implied(project: &Project) -> Vec<Expectation> {
 
 /// The steps of a Compose file in `x-sim`, in words.
 pub fn steps(project: &Project) -> Vec<(Time, String)> {
-    project.settings.steps.iter().map(|(at, act)| (*at, play::describe(act))).collect()
+    project.settings.steps.iter().map(|(at, act)| (*at, describe(act))).collect()
 }

@@ -9,6 +9,7 @@ use crate::base::random::Seed;
 use crate::base::text::per_mille_range;
 use crate::base::{Duration, Name, Time};
 use crate::compose::play;
+use crate::docker::command::Verb;
 use crate::docker::host::{Act, HostPlan, Machine};
 use crate::docker::program::{Behaviour, Exit, Need, OnStop, Without};
 use crate::docker::results::{Claim, Condition, Requests};
@@ -17,6 +18,7 @@ use crate::docker::spec::DockerVersion;
 use crate::docker::state::{Health, Status};
 use crate::engine::docker::{Command, DockerPlan};
 use crate::engine::plan::{Expectation, Plan, Predicate, When};
+use crate::manifest::{Concern, short, suggestion};
 use crate::scenario::file::{self, DockerContainer, DockerHost, DockerState, Scenario};
 
 impl Lowering<'_> {
@@ -57,6 +59,7 @@ impl Lowering<'_> {
             calibration: self.calibration(scenario),
             ..HostPlan::default()
         };
+        self.unknown_containers(scenario, written, &host);
         let requests = self.docker_requests(scenario);
         let mut expectations = self.docker_expectations(scenario, &requests);
         expectations.extend(project.iter().flat_map(compose::implied));
@@ -65,6 +68,36 @@ impl Lowering<'_> {
             expectations,
             docker: Some(Arc::new(DockerPlan { host, commands, requests, acts: words })),
             ..Plan::nothing(Name::new(&scenario.name), Name::new(&scenario.description), scenario.seed, self.start)
+        }
+    }
+
+    /// Warns of faults, traffic and behaviours for containers that nothing creates.
+    fn unknown_containers(&mut self, scenario: &Scenario, written: &DockerHost, host: &HostPlan) {
+        let specs = host.services.iter().flat_map(|service| &service.containers);
+        let mut known: Vec<&str> = specs.map(|spec| spec.name.as_str()).collect();
+        for (_, act) in &host.acts {
+            let Act::Command(command) = act else { continue };
+            if let Verb::Create(spec) | Verb::Run { spec, .. } = &command.verb {
+                known.push(&spec.name);
+            } else if let Verb::Rename { to, .. } = &command.verb {
+                known.push(to);
+            }
+        }
+        let crashes = scenario.faults.iter().enumerate().filter_map(|(index, fault)| {
+            Some((&fault.container_crash.as_ref()?.workload, format!("faults[{index}].containerCrash.workload")))
+        });
+        let traffic =
+            scenario.traffic.iter().enumerate().map(|(index, it)| (&it.service, format!("traffic[{index}].service")));
+        let described = written.containers.keys().map(|name| (name, at("docker.containers", name)));
+        // The engine numbers containers without a name.
+        let exists = |name: &str| known.contains(&name) || name.starts_with("container-") && known.contains(&"");
+        for (name, path) in crashes.chain(traffic).chain(described).filter(|(name, _)| !exists(name)) {
+            let service = host.services.iter().find(|service| service.name.as_str() == *name);
+            let hint = match service.and_then(|service| service.containers.first()) {
+                Some(spec) => format!(" (did you mean \"{}\"?)", spec.name),
+                None => suggestion(name, known.iter().copied()),
+            };
+            self.warn(Concern::Mistake, &path, format!("no container is named {}{hint}", short(name)));
         }
     }
 
