@@ -71,7 +71,7 @@ fn every_shipped_scenario_gives_the_same_bytes_in_two_processes_one_with_the_cod
         // The scheduler alone and a Docker host have files of their own.
         let result = match ["allocation.csv", "docker-events.csv"].map(|file| plain.files.contains_key(file)) {
             [true, _] => "allocation.png",
-            [_, true] => "docker-containers.csv",
+            [_, true] => "docker-containers.png",
             [false, false] => "placement.png",
         };
         assert!(plain.files.contains_key(result) && plain.files.contains_key("summary.json"), "{name}");

@@ -33,7 +33,7 @@ pub fn can_fill_a_disk(plan: &Plan) -> bool {
     for step in &plan.steps {
         if let Action::Apply(applied) = &step.action {
             objects.extend(applied);
-        } else if let Action::Patch { .. } = step.action {
+        } else if let Action::Patch { .. } | Action::SetImage { .. } = step.action {
             // It may set a new image.
             total += u128::from(Blob::compressed(Digest(0), catalog.default_size).unpacked);
         }
