@@ -81,11 +81,12 @@ impl Engine {
     fn why_missing(&self, mut client: usize, name: &Name, serves: &[bool]) -> (String, Option<NoteId>) {
         let (mut name, mut text, mut seen) = (name.clone(), String::new(), vec![client]);
         let trail = |at: usize| &self.containers[at].trail;
+        let moved = |at: usize| trail(self.namespace(at)).network;
         loop {
             let best = self.named(&name).map(|at| (self.share_a_network(client, at), trail(at).state, at)).max();
             let Some((is_reached, state, server)) = best else { return (text + ", which did not exist", None) };
             if !is_reached {
-                return (text + ": they had no network in common", trail(client).network.max(trail(server).network));
+                return (text + ": they had no network in common", moved(client).max(moved(server)));
             } else if !self.containers[server].is_up() {
                 return (text + ", which was not running", state);
             } else if seen.contains(&server) {

@@ -142,5 +142,5 @@ fn a_container_joins_an_existing_network_once() {
 #[test]
 fn a_fault_for_an_unknown_container_gives_a_warning() {
     let loaded = load(&format!(r#"{WEB}, "faults": [{{ "at": "5s", "containerCrash": {{ "workload": "webb" }} }}]"#));
-    assert_eq!(loaded.unwrap().warnings[0].message, "no container is named webb (did you mean \"web\"?)");
+    assert_eq!(loaded.unwrap().warnings[0].message, "no container is named webb (did you mean web?)");
 }

@@ -74,6 +74,8 @@ pub fn draw(report: &Report) -> Canvas {
 fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
     let (mut lanes, mut has_engine) = (Vec::<Lane>::new(), true);
     for HostFact { at, subject, what } in facts {
+        // A starting engine changes states before it is ready.
+        has_engine |= matches!(what, What::State(_));
         let find = |name: &str| lanes.iter().position(|lane| *lane.name == *name);
         match (what, find(subject)) {
             (What::State(state), None) => {

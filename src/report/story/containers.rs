@@ -89,18 +89,16 @@ impl<'r> ContainerStories<'r> {
         let story = |container: &&Name| {
             let title = format!("Container {container}  ({}, seed {}{when})", self.scenario.name, self.scenario.seed);
             let mut lines = vec![title, format!("  {}", self.conclusion(container)), String::new()];
-            let (mut shown, mut previous) = (BTreeSet::new(), None);
+            let mut shown = BTreeSet::new();
             for (id, note) in self.notes(container) {
                 lines.push(format!("{:>11} s  {}", thousandths(note.at.since(Time::ZERO)), note.text));
-                // The line above needs no repetition.
-                for cause in self.results.record.story.causes(id).take_while(|cause| Some(*cause) != previous) {
+                for cause in self.results.record.story.causes(id) {
                     lines.push(format!("               because {}", self.reason(cause)));
                     if !shown.insert(cause) {
                         break;
                     }
                 }
                 shown.insert(id);
-                previous = Some(id);
             }
             lines.iter().map(|line| format!("{}\n", printable(line))).collect::<String>()
         };

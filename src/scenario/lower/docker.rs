@@ -94,7 +94,7 @@ impl Lowering<'_> {
         for (name, path) in crashes.chain(traffic).chain(described).filter(|(name, _)| !exists(name)) {
             let service = host.services.iter().find(|service| service.name.as_str() == *name);
             let hint = match service.and_then(|service| service.containers.first()) {
-                Some(spec) => format!(" (did you mean \"{}\"?)", spec.name),
+                Some(spec) => format!(" (did you mean {}?)", spec.name),
                 None => suggestion(name, known.iter().copied()),
             };
             self.warn(Concern::Mistake, &path, format!("no container is named {}{hint}", short(name)));
