@@ -204,23 +204,16 @@ fn reasons(step: &Step, before: &[Step], steps: &[Step], fates: &[Fate]) -> Vec<
     let Some(old) = before.iter().filter(same).min_by_key(|old| old.number.abs_diff(step.number)) else {
         return vec![Reason::Instruction];
     };
-    let mut found = Vec::new();
+    let changed = changed(old, step);
+    let mut found = Vec::from_iter((!changed.is_empty()).then_some(Reason::Files(changed)));
     let mut below = None;
     for input in &step.inputs {
         match input {
-            Input::Text(_) | Input::Below(None) => {}
+            Input::Text(_) | Input::Files(_) | Input::Below(None) => {}
             Input::Below(Some(step)) => below = not_cached(*step, steps, fates),
             Input::Source(name, _) => found.extend((!old.inputs.contains(input)).then(|| Reason::Base(name.clone()))),
             Input::Variable(name, _) => {
                 found.extend((!old.inputs.contains(input)).then(|| Reason::Variable(name.clone())));
-            }
-            Input::Files(files) => {
-                let old_files = old.inputs.iter().find_map(|input| match input {
-                    Input::Files(files) => Some(files),
-                    _ => None,
-                });
-                let changed = changed(old_files.map_or(&[], |files| files.as_slice()), files);
-                found.extend((!changed.is_empty()).then_some(Reason::Files(changed)));
             }
             Input::Stage { step, content, .. } => {
                 let same = |input: &Input| matches!(input, Input::Stage { content: old, .. } if old == content);
@@ -232,10 +225,15 @@ fn reasons(step: &Step, before: &[Step], steps: &[Step], fates: &[Fate]) -> Vec<
     if found.is_empty() { vec![Reason::Instruction] } else { found }
 }
 
+/// The files of the context that a step reads. A `RUN` has one input for each bind mount.
+fn files(step: &Step) -> BTreeMap<String, Digest> {
+    let lists = step.inputs.iter().filter_map(|input| if let Input::Files(files) = input { Some(files) } else { None });
+    lists.flat_map(|files| files.iter().cloned()).collect()
+}
+
 /// The paths whose files differ.
-fn changed(before: &[(String, Digest)], after: &[(String, Digest)]) -> Vec<String> {
-    let (old, new): (BTreeMap<_, _>, BTreeMap<_, _>) =
-        (before.iter().cloned().collect(), after.iter().cloned().collect());
+fn changed(before: &Step, after: &Step) -> Vec<String> {
+    let (old, new) = (files(before), files(after));
     let differs = |path: &&String| old.get(*path) != new.get(*path);
     let mut paths: Vec<String> = old.keys().chain(new.keys()).filter(differs).cloned().collect();
     paths.sort();

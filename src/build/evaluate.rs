@@ -65,7 +65,7 @@ impl Metadata {
                 }
                 let mut all: Vec<String> = Vec::new();
                 for word in &words {
-                    all.extend(ports(word)?);
+                    all.extend(if is_unknown(word) { vec![word.clone()] } else { ports(word)? });
                 }
                 all.sort();
                 all.dedup();
@@ -95,7 +95,7 @@ impl Metadata {
             }
             Instruction::StopSignal(signal) => {
                 let signal = expand(signal)?;
-                if !is_signal(&signal) {
+                if !is_signal(&signal) && !is_unknown(&signal) {
                     return Err(format!("Invalid signal: {signal}"));
                 }
                 config.stop_signal = signal;
@@ -117,6 +117,11 @@ impl Metadata {
             | Instruction::Workdir(_) => return Ok(None),
         }))
     }
+}
+
+/// Whether an expanded text still has a variable, which an unknown base image may set.
+fn is_unknown(text: &str) -> bool {
+    text.contains('$')
 }
 
 /// Whether Linux has a signal with this name or number.

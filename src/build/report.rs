@@ -301,6 +301,11 @@ fn short(text: &str, length: usize) -> String {
     if text.chars().count() <= length {
         return text;
     }
+    // The command identifies a `RUN` better than its mounts do.
+    if let Some(rest) = text.strip_prefix("RUN ").filter(|rest| rest.starts_with("--")) {
+        let command: Vec<&str> = rest.split(' ').skip_while(|word| word.starts_with("--")).collect();
+        return short(&format!("RUN ... {}", command.join(" ")), length);
+    }
     text.chars().take(length - 3).collect::<String>() + "..."
 }
 

@@ -175,7 +175,11 @@ fn is_predictable(words: &[String]) -> bool {
         }
         _ => is_known(path),
     };
-    all_known && is_simulated(words)
+    // A test of a file depends on the image and volumes. `test` alone is meant for an entrypoint.
+    let parts: Vec<&str> = words.iter().flat_map(|word| word.split_whitespace()).collect();
+    let is_file_test = |flag: &str| flag.len() == 2 && flag.starts_with('-') && !matches!(flag, "-n" | "-z");
+    let reads_files = parts.windows(2).any(|pair| matches!(pair[0], "test" | "[" | "!") && is_file_test(pair[1]));
+    all_known && !reads_files && parts != ["test"] && is_simulated(words)
 }
 
 fn known<'a>(project: &Project, service: &'a Service) -> Known<'a> {

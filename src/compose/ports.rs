@@ -21,12 +21,17 @@ pub struct Port {
 impl Port {
     /// Whether two containers can't both publish their port.
     pub fn conflicts(&self, other: &Port) -> bool {
-        let everywhere = |port: &Port| port.host_ip.is_empty() || port.host_ip == "0.0.0.0" || port.host_ip == "::";
+        let covers = |port: &Port, address: &str| match port.host_ip.as_str() {
+            "" => true,
+            "0.0.0.0" => !address.contains(':'),
+            "::" => address.contains(':'),
+            own => own == address,
+        };
         let single = |port: &Port| port.published.filter(|(first, last)| first == last);
         single(self).is_some()
             && single(self) == single(other)
             && self.protocol == other.protocol
-            && (self.host_ip == other.host_ip || everywhere(self) || everywhere(other))
+            && (covers(self, &other.host_ip) || covers(other, &self.host_ip))
     }
 }
 
