@@ -24,7 +24,7 @@ pub struct Piece<'a> {
 pub struct Document<'a> {
     /// The document without its items. Their line breaks stay, so that errors have the right line.
     pub head: Piece<'a>,
-    /// In YAML, each is a list of one item.
+    /// In YAML's block style, each is a list of one item.
     pub items: Vec<Piece<'a>>,
 }
 
@@ -43,8 +43,9 @@ pub fn split<'a>(file: &str, text: &'a str) -> Result<Vec<Document<'a>>, InputEr
             reader.take();
         } else if line.trim_start().starts_with(['{', '[']) {
             let start = reader.place();
-            documents
-                .push(reader.json().ok_or_else(|| truncated(file, start, "the JSON that begins here has no end"))?);
+            documents.push(
+                reader.bracketed().ok_or_else(|| truncated(file, start, "the document that begins here has no end"))?,
+            );
         } else {
             documents.push(reader.yaml());
         }
@@ -136,8 +137,12 @@ impl<'a> Reader<'a> {
         Document { head: Piece { text: head.into(), line: start.1, syntax: Syntax::Yaml }, items }
     }
 
-    /// Reads up to the closing bracket; `None` if there is none. Items become `0` in the head.
-    fn json(&mut self) -> Option<Document<'a>> {
+    /// Reads JSON or KYAML up to the closing bracket; `None` if there is none. Items become `0` in
+    /// the head.
+    fn bracketed(&mut self) -> Option<Document<'a>> {
+        let first_key = self.text[self.at..].trim_start().strip_prefix('{').unwrap_or_default().trim_start();
+        let is_kyaml = first_key.starts_with(|first: char| first.is_ascii_alphabetic() || first == '#');
+        let syntax = if is_kyaml { Syntax::Yaml } else { Syntax::Json };
         let (bytes, line) = (self.text.as_bytes(), self.line);
         let (mut head, mut items, mut copied) = (String::new(), Vec::new(), self.at);
         let (mut depth, mut depth_of_items, mut item, mut last_string) = (0, None, None, &bytes[..0]);
@@ -152,11 +157,17 @@ impl<'a> Reader<'a> {
                     }
                     last_string = &bytes[at + 1..self.at];
                     self.at += 1;
+                    if is_kyaml {
+                        self.line += last_string.iter().filter(|byte| **byte == b'\n').count() as u32;
+                    }
                 }
+                b' ' => self.at += indent(&self.text[self.at..]),
+                b'#' if is_kyaml => self.at += self.text[self.at..].find('\n')?,
                 b'{' | b'[' => {
+                    let follows_items = || last_string == b"items" || bytes[..at].ends_with(b" items: ");
                     if depth_of_items == Some(depth) {
                         item = Some((at, self.line));
-                    } else if byte == b'[' && (depth == 0 || (depth == 1 && last_string == b"items")) {
+                    } else if byte == b'[' && (depth == 0 || (depth == 1 && follows_items())) {
                         depth_of_items = Some(depth + 1);
                     }
                     depth += 1;
@@ -168,11 +179,11 @@ impl<'a> Reader<'a> {
                         head.extend([&self.text[copied..item.0], "0"]);
                         head.extend((item.1..self.line).map(|_| '\n'));
                         copied = self.at;
-                        items.push(self.since(item, Syntax::Json));
+                        items.push(self.since(item, syntax));
                     }
                     if depth == 0 {
                         head.push_str(&self.text[copied..self.at]);
-                        return Some(Document { head: Piece { text: head.into(), line, syntax: Syntax::Json }, items });
+                        return Some(Document { head: Piece { text: head.into(), line, syntax }, items });
                     }
                 }
                 _ => {}

@@ -44,6 +44,8 @@ pub struct Dump {
     pub listed: BTreeSet<Kind>,
     /// Kinds that the collector could not read, or collects only in part.
     pub incomplete: BTreeSet<Kind>,
+    /// The file of each `PodList`.
+    pod_lists: Vec<Arc<str>>,
     pub usage: Vec<Usage>,
     pub notes: Notes,
     pub errors: Vec<InputError>,
@@ -152,13 +154,14 @@ impl Dump {
             Some("") => {}
             Some(kind) => {
                 context.implied = Some((api_version, kind));
+                self.pod_lists.extend((kind == "Pod").then(|| file.clone()));
                 self.listed.extend(kinds::built_in(api_version, kind));
             }
             None => self.listed.extend(of_path),
         }
         let parse = |piece: &Piece| {
             let mut value = piece.parse(file)?;
-            let value = if is_yaml { value.get_mut(0).map(Value::take).unwrap_or_default() } else { value };
+            let value = value.get_mut(0).filter(|_| is_yaml).map(Value::take).unwrap_or(value);
             Ok((piece.line, item(&context, piece.line, value)))
         };
         let parsed: Vec<Result<_, InputError>> = match inner {
@@ -197,6 +200,19 @@ impl Dump {
             }
         }
         self.items.insert(id, item);
+    }
+
+    /// Recognizes `kubectl cluster-info dump` without `-A`. It lists pods and
+    /// ReplicationControllers for at most two namespaces, and each cluster has at least three.
+    pub fn check_namespaces(&mut self) {
+        if let [file] | [file, _] = &self.pod_lists[..]
+            && self.listed.contains(&Kind::ReplicationController)
+            && !self.listed.contains(&Kind::StatefulSet)
+            && self.items.keys().filter(|id| id.0 == "Pod").map(|id| &id.1).collect::<Set<_>>().len() <= 2
+        {
+            self.incomplete.insert(Kind::Pod);
+            self.notes.add("the dump has only some namespaces; use kubectl cluster-info dump -A", file);
+        }
     }
 
     /// Removes the pods that the collector of a support bundle started. They are in folders beside

@@ -1,4 +1,4 @@
-//! Finds the files of a dump: single files, standard input, folders and tar archives, with or
+//! Finds the files of a dump: single files, standard input, folders, tar and zip archives, with or
 //! without gzip.
 
 use std::fs::{self, File};
@@ -84,13 +84,27 @@ fn stream(
         // A complete archive ends in two empty blocks, of which the first has been read.
         return archive.into_inner().read_exact(&mut [0; 512]);
     }
-    if is_named && bytes.starts_with(b"PK\x03\x04") {
-        return Err(io::Error::other("it is a zip archive; unpack it and name the folder"));
-    }
     reader.take(MAX_BYTES).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_BYTES {
         return Err(io::Error::other("a file has more than 2 GiB; export the kinds or namespaces into several files"));
     }
+    if is_named && bytes.starts_with(b"PK\x03\x04") {
+        return unzip(name, nesting, bytes, visit);
+    }
     visit(Member { name: name.to_owned(), is_named, bytes });
+    Ok(())
+}
+
+fn unzip(name: &str, nesting: usize, bytes: Vec<u8>, visit: &mut dyn FnMut(Member)) -> io::Result<()> {
+    // The list of files is at the end of a zip archive.
+    let mut archive = zip::ZipArchive::new(Cursor::new(bytes))
+        .map_err(|error| io::Error::other(format!("the file is truncated or damaged: {error}")))?;
+    for index in 0..archive.len() {
+        let mut entry = archive.by_index(index)?;
+        let path = format!("{name}/{}", entry.name().replace('\\', "/"));
+        if entry.is_file() && !is_log(Path::new(&path)) {
+            stream(&path, false, nesting + 1, &mut entry, visit)?;
+        }
+    }
     Ok(())
 }

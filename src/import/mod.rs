@@ -102,6 +102,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
         return Err(dump.errors);
     }
     dump.remove_collectors();
+    dump.check_namespaces();
     dump.usage.extend(dump.items.values_mut().flat_map(|item| std::mem::take(&mut item.usage)));
     if options.mask {
         state::mask(&mut dump);

@@ -33,7 +33,7 @@ fn list(items: &[Value]) -> Value {
 }
 
 /// Imports a folder with these files, or the only file. The error is the first one.
-fn imported(files: &[(String, String)]) -> Result<Cluster, String> {
+fn imported(files: &[(String, impl AsRef<[u8]>)]) -> Result<Cluster, String> {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
         let path = folder.path().join(name);

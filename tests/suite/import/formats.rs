@@ -1,5 +1,7 @@
 //! The formats of dumps, and dumps that are damaged.
 
+use std::io::{Cursor, Write};
+
 use clustersim::import::Options;
 use clustersim::objects::Kind;
 use clustersim::report::kubectl::yaml;
@@ -133,4 +135,42 @@ fn tables_give_usage_and_autoscalers() {
         .find(|scaler| scaler.meta.name == "api")
         .unwrap();
     assert_eq!((&*scaler.meta.namespace, scaler.spec.max_replicas), ("shop", 6));
+}
+
+/// As `kubectl get -o kyaml` prints it: flow style, bare keys, a comma after each field.
+fn kyaml(value: &Value) -> String {
+    match value {
+        Value::Object(fields) => {
+            let fields: String = fields.iter().map(|(key, value)| format!("  {key}: {},\n", kyaml(value))).collect();
+            format!("{{\n{fields}}}")
+        }
+        Value::Array(items) => format!("[{}]", items.iter().map(kyaml).collect::<Vec<_>>().join(", ")),
+        Value::String(text) if text.ends_with('\n') => format!("\"\\\n   {}", &value.to_string()[1..]),
+        _ => value.to_string(),
+    }
+}
+
+#[test]
+fn kyaml_and_zip_give_the_same_scenario() {
+    let dump = format!("---\n{}\n", kyaml(&list(&items(SHOP)))).replacen("{\n", "{ # a \" and a }\n", 1);
+    let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    archive.start_file("a/dump.yaml", zip::write::SimpleFileOptions::default()).unwrap();
+    archive.write_all(dump.as_bytes()).unwrap();
+    let bytes = archive.finish().unwrap().into_inner();
+    let read = |bytes: &[u8]| imported(&[("dump".to_owned(), bytes)]);
+    assert!(text(&read(&bytes).unwrap()) == text(&recorded(SHOP, &Options::default())));
+    for whole in [&bytes, dump.as_bytes()] {
+        assert!(read(&whole[..whole.len() / 2]).unwrap_err().contains("truncated"));
+    }
+}
+
+#[test]
+fn a_cluster_info_dump_of_some_namespaces_lacks_pods() {
+    let [nodes, ..] = by_kind();
+    let namespace = [Kind::ReplicationController, Kind::Pod].map(|kind| typed_list(&(kind, Vec::new()))).concat();
+    let lacks_pods = |count| {
+        let cluster = of_text(typed_list(&nodes) + &namespace.repeat(count)).unwrap();
+        cluster.summary.contains(&"Incomplete in the dump: pods".to_owned())
+    };
+    assert_eq!([2, 3].map(lacks_pods), [true, false]);
 }
