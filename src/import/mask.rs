@@ -3,21 +3,31 @@
 //! Names keep their parts and their length, so `web-0` still belongs to `web`. An invented word
 //! depends only on the order in which words occur, so it can't be traced back by trying names.
 
+use std::net::Ipv4Addr;
+
 use serde_json::Value;
 
 use crate::base::Map;
 use crate::base::time::unix_nanos;
 use crate::objects::Quantity;
-use crate::objects::imported::LAST_APPLIED;
+use crate::objects::imported::{LAST_APPLIED, POOL_LABELS};
+use crate::objects::node::labels::RACK;
 
 /// Words with a meaning for Kubernetes.
 const KEPT_WORDS: &str = "\
     default kube system public node lease cluster critical scheduler kubernetes k8s linux windows amd64 \
     arm64 true false yes latest docker library sha256 cpu memory metadata name pod template hash controller revision \
-    generation job uid redacted sleep bin bash orphan foregroundDeletion";
+    generation job uid redacted sleep bin bash ash orphan foregroundDeletion role control plane controlplane master \
+    labels annotations";
+
+/// Domains below `kubernetes.io` in which users choose the names.
+const USERS_DOMAINS: [&str; 4] = ["node-role.", "node-restriction.", "container.", "feature."];
+
+/// Longer numbers are replaced: they identify cloud accounts. Names of Jobs have up to ten digits.
+const LONGEST_NUMBER: usize = 10;
 
 /// Fields that only contain Kubernetes' own vocabulary.
-const KEPT_FIELDS: [&str; 15] = [
+const KEPT_FIELDS: [&str; 14] = [
     "apiVersion",
     "kind",
     "apiGroup",
@@ -29,7 +39,6 @@ const KEPT_FIELDS: [&str; 15] = [
     "resource",
     "nodeInfo",
     "ipFamilies",
-    "clusterIP",
     "admissionReviewVersions",
     "divisor",
     "sizeLimit",
@@ -52,8 +61,22 @@ const USERS_MAPS: [&str; 12] = [
 ];
 
 /// Fields with users' text, even if it looks like an enumeration or a quantity.
-const USERS_TEXTS: [&str; 10] =
-    ["name", "namespace", "key", "value", "values", "topologyKey", "matchLabelKeys", "command", "args", "description"];
+const USERS_TEXTS: [&str; 14] = [
+    "name",
+    "namespace",
+    "key",
+    "value",
+    "values",
+    "topologyKey",
+    "matchLabelKeys",
+    "command",
+    "args",
+    "description",
+    "path",
+    "subPath",
+    "prefix",
+    "message",
+];
 
 /// The words that were replaced so far.
 #[derive(Default)]
@@ -61,6 +84,7 @@ pub struct Mask {
     words: Map<String, String>,
     /// The number of invented words of each length.
     counts: Map<usize, u64>,
+    addresses: Map<Ipv4Addr, Ipv4Addr>,
 }
 
 impl Mask {
@@ -70,6 +94,7 @@ impl Mask {
 
     fn value(&mut self, field: &str, value: &mut Value) {
         match value {
+            Value::String(path) if field == "fieldPath" && path.contains('[') => *path = self.text(path),
             _ if KEPT_FIELDS.contains(&field) => {}
             Value::Array(items) => items.iter_mut().for_each(|item| self.value(field, item)),
             Value::Object(fields) if USERS_MAPS.contains(&field) && fields.values().all(Value::is_string) => {
@@ -107,12 +132,16 @@ impl Mask {
     }
 
     pub fn text(&mut self, text: &str) -> String {
-        let is_well_known = text.split_once('/').is_some_and(|(domain, _)| {
-            (domain.ends_with("kubernetes.io") && domain != "node-role.kubernetes.io") && !text.contains(' ')
+        let is_well_known = text.split_once('/').is_some_and(|(domain, name)| {
+            domain.ends_with("kubernetes.io")
+                && !USERS_DOMAINS.iter().any(|start| domain.starts_with(start))
+                && !name.contains('/')
+                && !text.contains([' ', '=', ',', '['])
         });
-        if is_well_known || unix_nanos(text).is_some() {
+        if is_well_known || text == RACK || POOL_LABELS.contains(&text) || unix_nanos(text).is_some() {
             return text.to_owned();
         }
+        let text = self.without_public_addresses(text);
         let is_break = |letter: char| !letter.is_alphanumeric();
         let mut masked = String::with_capacity(text.len());
         for part in text.split_inclusive(is_break) {
@@ -122,8 +151,28 @@ impl Mask {
         masked
     }
 
+    /// Replaces public IPv4 addresses by reserved ones (240.0.0.0/4).
+    fn without_public_addresses(&mut self, text: &str) -> String {
+        let is_break = |letter: char| !letter.is_ascii_digit() && letter != '.';
+        let is_public = |ip: &Ipv4Addr| !(ip.is_private() || ip.is_loopback() || ip.is_unspecified());
+        let mut masked = String::with_capacity(text.len());
+        for part in text.split_inclusive(is_break) {
+            let address = part.trim_end_matches(|letter: char| !letter.is_ascii_digit());
+            let next = Ipv4Addr::from(0xf000_0001 + self.addresses.len() as u32);
+            match address.parse().ok().filter(is_public) {
+                Some(ip) => {
+                    masked += &format!("{}{}", self.addresses.entry(ip).or_insert(next), &part[address.len()..])
+                }
+                None => masked += part,
+            }
+        }
+        masked
+    }
+
     fn word<'a>(&'a mut self, word: &'a str) -> &'a str {
-        if word.len() < 3 || word.bytes().all(|byte| byte.is_ascii_digit()) {
+        // The `s` is that of `sleep 15s`.
+        let is_number = word.trim_end_matches('s').bytes().all(|byte| byte.is_ascii_digit());
+        if word.len() < 3 || (is_number && word.len() <= LONGEST_NUMBER) {
             return word;
         }
         if !self.words.contains_key(word) {

@@ -16,6 +16,15 @@ pub const UNHEALTHY: &str = "clustersim.io/unhealthy";
 /// has the same spec, apart from its node.
 pub const SAME_SPEC: &str = "sameAs";
 
+/// Labels that name the pool of a node, which becomes its group.
+pub const POOL_LABELS: [&str; 5] = [
+    "cloud.google.com/gke-nodepool",
+    "eks.amazonaws.com/nodegroup",
+    "kubernetes.azure.com/agentpool",
+    "karpenter.sh/nodepool",
+    "node.cluster.x-k8s.io/pool",
+];
+
 /// Why an object can't be simulated. Imported objects are not validated like manifests, because a
 /// real API server of another release has accepted them.
 pub fn defect(object: &Object) -> Option<&'static str> {

@@ -280,3 +280,45 @@ fn requests_reach_imported_pods() {
     at(&mut run, 40);
     assert!(run.finish().expectations[0].held);
 }
+
+fn named<'a>(all: &'a mut [Value], kind: &str, start: &str) -> &'a mut Value {
+    let is_it =
+        |item: &&mut Value| item["kind"] == kind && item["metadata"]["name"].as_str().unwrap().starts_with(start);
+    all.iter_mut().find(is_it).unwrap()
+}
+
+#[test]
+fn credentials_in_arguments_options_and_messages_are_left_out() {
+    let mut all = items(SHOP);
+    named(&mut all, "StorageClass", "")["parameters"] = json!({ "restuserkey": "hunter2", "type": "kept-1" });
+    named(&mut all, "PersistentVolume", "")["spec"]["mountOptions"] = json!(["password=hunter2"]);
+    let pod = named(&mut all, "Pod", "api");
+    pod["metadata"]["annotations"] =
+        json!({ "a/api-token": "hunter2", "cause": "set env PASSWORD=hunter2", "checksum/secret": "kept-2" });
+    pod["status"]["containerStatuses"][0]["lastState"] =
+        json!({ "terminated": { "exitCode": 1, "message": "hunter2" } });
+    let container = &mut pod["spec"]["containers"][0];
+    container["command"] = json!(["sh", "-c", "redis-cli -a hunter2 ping"]);
+    container["args"] =
+        json!(["--token=hunter2", "--requirepass", "hunter2", "-phunter2", "db://a:hunter2@b", "-v=kept-3"]);
+    container["readinessProbe"]["httpGet"]["path"] = json!("/ready?apiKey=hunter2");
+    let cluster = of_text(list(&all)).unwrap();
+    assert_eq!(["hunter2", "kept-"].map(|word| text(&cluster).matches(word).count()), [0, 3]);
+}
+
+#[test]
+fn masking_hides_accounts_and_addresses_and_keeps_what_has_an_effect() {
+    let (mut all, role) = (items(SHOP), "node-role.kubernetes.io/control-plane");
+    for label in [role, "node-restriction.kubernetes.io/acme"] {
+        named(&mut all, "Node", "")["metadata"]["labels"][label] = json!("");
+    }
+    named(&mut all, "Pod", "api")["spec"]["containers"][0]["args"] =
+        json!(["--select=app.kubernetes.io/name=acme", "role/123456789012", "203.0.113.7:80", "sleep 15s"]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, list(&all).to_string()).unwrap();
+    let cluster =
+        import::cluster(file.path().to_str().unwrap(), &Options { mask: true, ..Options::default() }).unwrap();
+    let has = |part| text(&cluster).contains(part);
+    assert_eq!(["acme", "123456789012", "203.0.113.7"].map(has), [false; 3]);
+    assert_eq!([role, "node.cluster.x-k8s.io/pool", "sleep 15s"].map(has), [true; 3]);
+}

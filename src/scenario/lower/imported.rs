@@ -11,22 +11,13 @@ use crate::base::Name;
 use crate::engine::imported::Imported;
 use crate::engine::plan::Timings;
 use crate::kubelet::{self, eviction::Pressure};
-use crate::objects::imported::{SAME_SPEC, defect};
+use crate::objects::imported::{POOL_LABELS, SAME_SPEC, defect};
 use crate::objects::node::labels;
 use crate::objects::{Conditions, Key, Node, Object, Taint};
 use crate::scenario::file;
 
 /// The most nodes: each needs a block of pod addresses beside those that the dump uses.
 const MAX_NODES: usize = 20_000;
-
-/// Labels that name the pool of a node, which becomes its group.
-const POOL_LABELS: [&str; 5] = [
-    "cloud.google.com/gke-nodepool",
-    "eks.amazonaws.com/nodegroup",
-    "kubernetes.azure.com/agentpool",
-    "karpenter.sh/nodepool",
-    "node.cluster.x-k8s.io/pool",
-];
 
 impl Lowering<'_> {
     pub fn imported(&mut self, written: &file::Imported, parts: &Parts, timings: &mut Timings) -> Imported {
