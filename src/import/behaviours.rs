@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::state::State;
 use super::tables::Usage;
 use crate::base::{Duration, Name};
-use crate::objects::{Conditions, ContainerState, Key, Kind, Object, Pod, Quantity};
+use crate::objects::{Conditions, Container, ContainerState, Key, Kind, Object, Pod, Quantity};
 use crate::scenario::units::format_duration;
 use crate::wire::container::PodIdentity;
 
@@ -29,7 +29,15 @@ pub fn all(state: &mut State, usage: &[Usage]) -> Map<String, Value> {
     let mut found: Vec<(Key, Value)> = Vec::new();
     for (key, pods) in workloads {
         let mut behaviour = json!({});
-        if let Some(time) = pods.iter().filter_map(|pod| start_up_time(pod)).min() {
+        let times = pods.iter().filter_map(|pod| Some((start_up_time(pod)?, &pod.spec.containers)));
+        if let Some((mut time, containers)) = times.min_by_key(|(time, _)| *time) {
+            // The pod has not restarted, so it passed its liveness and startup probes in time.
+            if let Some(limit) = containers.iter().filter_map(start_up_limit).min().filter(|limit| *limit < time) {
+                match containers.iter().any(|container| container.readiness_probe.is_some()) {
+                    true => behaviour["aliveAfter"] = format_duration(limit).into(),
+                    false => time = limit,
+                }
+            }
             behaviour["readyAfter"] = json!({ "constant": format_duration(time) });
         } else if pods.iter().any(|pod| {
             pod.is_ready() && pod.spec.containers.iter().any(|container| container.readiness_probe.is_some())
@@ -77,6 +85,15 @@ fn start_up_time(pod: &Pod) -> Option<Duration> {
     let is_probed =
         containers.iter().any(|container| container.readiness_probe.is_some() || container.startup_probe.is_some());
     (is_probed && time <= LONGEST_START).then_some(time)
+}
+
+/// The longest start-up for which the kubelet never restarts a container. It has a margin of one
+/// second, since the kubelet counts from a start time in whole seconds.
+fn start_up_limit(container: &Container) -> Option<Duration> {
+    let probe = container.startup_probe.as_ref().or(container.liveness_probe.as_ref())?;
+    let retries = probe.failure_threshold?.saturating_sub(1).saturating_mul(probe.period_seconds?);
+    let seconds = retries.saturating_add(probe.initial_delay_seconds.unwrap_or(0)).saturating_sub(1);
+    Some(Duration::from_secs(seconds.min(LONGEST_START.as_secs())))
 }
 
 type UsageByPod<'a> = BTreeMap<&'a str, Vec<&'a Usage>>;

@@ -149,6 +149,8 @@ pub struct Answering<'a> {
 struct Process {
     started_at: Time,
     ready_at: Time,
+    /// See [`super::workload::Behaviour::alive_after`].
+    alive_after: Option<Duration>,
     stops_after: Duration,
     stop_code: i32,
     /// The planned end of the process: its time, the exit code, and the number of the pending
@@ -486,7 +488,15 @@ impl ContainerEngine {
             self.containers.insert(id.clone(), container);
             if *init {
                 let (stops_after, stop_code) = (Duration::ZERO, 0);
-                let process = Process { started_at: at, ready_at: at, stops_after, stop_code, end: None, kill: None };
+                let process = Process {
+                    started_at: at,
+                    ready_at: at,
+                    alive_after: None,
+                    stops_after,
+                    stop_code,
+                    end: None,
+                    kill: None,
+                };
                 self.containers.get_mut(&id).expect("just inserted").process = Some(process);
             } else {
                 self.usage.created(&id, from, workloads.usage(identity, name));
@@ -599,7 +609,8 @@ impl ContainerEngine {
         let life = workloads.life(&self.sandboxes[&id.pod].identity, role, id.attempt);
         let (ready_after, stops_after) = (self.stretch(life.ready_after), self.stretch(life.stops_after));
         let (ready_at, stop_code) = (now + ready_after, life.stop_code);
-        let process = Process { started_at: now, ready_at, stops_after, stop_code, end: None, kill: None };
+        let alive_after = life.alive_after.map(|after| self.stretch(after));
+        let process = Process { started_at: now, ready_at, alive_after, stops_after, stop_code, end: None, kill: None };
         self.containers.get_mut(id).expect("the container exists").process = Some(process);
         self.usage.started(now, id);
         if let Some((after, code)) = life.exits_after {
@@ -671,7 +682,7 @@ impl ContainerEngine {
                 answers.push(requester.answer(ContainerEvent::SandboxStopped { pod }));
             }
             Pending::Probe(requester, container, probe) => {
-                let (success, holds_until) = self.probe(now, &container);
+                let (success, holds_until) = self.probe(now, &container, probe);
                 answers.push(requester.answer(ContainerEvent::Probed { container, probe, success, holds_until }));
             }
             Pending::Usage(requester) => {
@@ -727,17 +738,14 @@ impl ContainerEngine {
     }
 
     /// The current result of a probe, and the time until which it cannot change.
-    fn probe(&self, now: Time, id: &ContainerId) -> (bool, Time) {
-        match self
-            .containers
-            .get(id)
-            .filter(|container| container.runs())
-            .and_then(|container| container.process.as_ref())
-        {
-            None => (false, Time::NEVER),
-            Some(process) if now < process.ready_at => (false, process.ready_at),
-            Some(process) => (true, process.end.map_or(Time::NEVER, |(at, ..)| at)),
-        }
+    fn probe(&self, now: Time, id: &ContainerId, kind: ProbeKind) -> (bool, Time) {
+        let running = self.containers.get(id).filter(|container| container.runs());
+        let Some(process) = running.and_then(|container| container.process.as_ref()) else {
+            return (false, Time::NEVER);
+        };
+        let early = process.alive_after.filter(|_| kind != ProbeKind::Readiness);
+        let from = early.map_or(process.ready_at, |after| process.ready_at.min(process.started_at + after));
+        if now < from { (false, from) } else { (true, process.end.map_or(Time::NEVER, |(at, ..)| at)) }
     }
 
     fn list(&self) -> ContainerEvent {

@@ -21,6 +21,8 @@ use crate::wire::usage::{Resource, Usage};
 pub struct Behaviour {
     /// From the start of the process until it serves requests and its probes succeed.
     pub ready_after: Distribution,
+    /// Liveness and startup probes succeed after this time, even if the process is not ready.
+    pub alive_after: Option<Duration>,
     /// From the start of the process until it ends by itself with `exit_code`. `None`: it runs
     /// until it is stopped.
     pub exits_after: Option<Distribution>,
@@ -70,6 +72,7 @@ impl Default for Behaviour {
     fn default() -> Behaviour {
         Behaviour {
             ready_after: Distribution::Constant(Duration::ZERO),
+            alive_after: None,
             exits_after: None,
             exit_code: 0,
             failures: None,
@@ -101,6 +104,7 @@ impl Behaviour {
 #[derive(Clone, Debug)]
 pub struct Life {
     pub ready_after: Duration,
+    pub alive_after: Option<Duration>,
     /// When the process ends by itself, and its exit code.
     pub exits_after: Option<(Duration, i32)>,
     pub stops_after: Duration,
@@ -191,7 +195,7 @@ impl Workloads {
         });
         let Some(init_takes) = init_takes else {
             let exits_after = exits_after.into_iter().chain(fails_after).min();
-            return Life { ready_after, exits_after, stops_after, stop_code };
+            return Life { ready_after, alive_after: behaviour.alive_after, exits_after, stops_after, stop_code };
         };
         // The behaviour of the workload describes its servers. An init container succeeds after a
         // while, unless it has an entry of its own.
@@ -202,7 +206,7 @@ impl Workloads {
                 fails_after.map_or(by_itself, |failure| failure.min(by_itself))
             }
         };
-        Life { ready_after: Duration::ZERO, exits_after: Some(ends), stops_after, stop_code }
+        Life { ready_after: Duration::ZERO, alive_after: None, exits_after: Some(ends), stops_after, stop_code }
     }
 
     /// Draws how long a container of this pod takes to answer a request. Uses the caller's stream,

@@ -19,6 +19,9 @@ macro_rules! behaviour {
             /// How long a container takes from its start until it serves requests and its probes
             /// succeed. Default 0s.
             pub ready_after: Option<Distribution>,
+            /// From the start of a container until its liveness and startup probes succeed, if that
+            /// is before `readyAfter`. Real runs ignore it. Default: `readyAfter`.
+            pub alive_after: Option<Span>,
             /// How long a container runs before it exits by itself. Default: it never does.
             pub exits_after: Option<Distribution>,
             /// The exit code with which it exits by itself: 0 to 255. Default 0.
@@ -73,6 +76,7 @@ impl Behaviour {
         let own = self.clone();
         ContainerBehaviour {
             ready_after: own.ready_after,
+            alive_after: own.alive_after,
             exits_after: own.exits_after,
             exit_code: own.exit_code,
             failures: own.failures,

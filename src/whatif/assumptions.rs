@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::experiment::targets;
 use super::play::WARM_UP;
 use super::{Comparison, span, state};
+use crate::base::Duration;
 use crate::engine::plan::Action;
 use crate::objects::imported::{REDACTED, UNHEALTHY};
 use crate::objects::{Key, Kind, Object};
@@ -62,7 +63,9 @@ impl Comparison<'_> {
         let used = with.written.iter().filter_map(|key| state::get(self.end, key)).flat_map(images);
         let new_images = used.filter(|image| !known.contains(image) && !plan.images.is_missing(image));
         let is_timed = |key: &Key| {
-            plan.behaviours.contains_key(path_name(key).as_str()) || plan.behaviours.contains_key(key.name())
+            let own = plan.behaviours.get(path_name(key).as_str()).or_else(|| plan.behaviours.get(key.name()));
+            // An import writes an entry for each workload, with or without a time.
+            own.is_some_and(|own| plan.imported.is_none() || own.ready_after.mean() > Duration::ZERO)
         };
         let applies = with.actions().filter(|action| matches!(action, Action::Apply(_)));
         let applied: BTreeSet<Key> = applies.flat_map(targets).collect();

@@ -322,3 +322,23 @@ fn masking_hides_accounts_and_addresses_and_keeps_what_has_an_effect() {
     assert_eq!(["acme", "123456789012", "203.0.113.7"].map(has), [false; 3]);
     assert_eq!([role, "node.cluster.x-k8s.io/pool", "sleep 15s"].map(has), [true; 3]);
 }
+
+#[test]
+fn a_slow_start_does_not_fail_a_liveness_probe_that_the_real_pod_has_passed() {
+    let mut all = items(SHOP);
+    for item in all.iter_mut().filter(|item| item["metadata"]["name"].as_str().unwrap().starts_with("search")) {
+        for at in ["/spec/containers/0", "/spec/template/spec/containers/0"] {
+            if let Some(container) = item.pointer_mut(at) {
+                container["startupProbe"] = Value::Null;
+                container["livenessProbe"] = json!({ "tcpSocket": { "port": 80 } });
+            }
+        }
+    }
+    let steps = json!([{ "at": "20s", "restart": { "workload": "search", "namespace": "shop" } }]);
+    let mut run = start(&of_text(list(&all)).unwrap(), &[format!("steps={steps}")]);
+    for (second, is_ready) in [(78, false), (140, true)] {
+        let objects = at(&mut run, second);
+        let pod = pods(&objects).find(|pod| pod.meta.name.starts_with("search")).unwrap();
+        assert_eq!((pod.is_ready(), pod.restarts()), (is_ready, 0));
+    }
+}

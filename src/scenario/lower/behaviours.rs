@@ -123,6 +123,7 @@ impl Lowering<'_> {
         let pids = usage(&written.pids, "pids", Quantity::value);
         plan::Behaviour {
             ready_after: ready_after.unwrap_or_else(|| default.ready_after.clone()),
+            alive_after: written.alive_after.map(|span| span.0).or(default.alive_after),
             exits_after: exits_after.or_else(|| default.exits_after.clone()),
             exit_code: written.exit_code.unwrap_or(default.exit_code),
             failures: failures.or_else(|| default.failures.clone()),
