@@ -41,6 +41,9 @@ pub struct Knowledge {
     pub custom_controllers: Vec<CustomController>,
     /// Objects that the dump refers to, but lacks. The import derived them from the references.
     pub assumed: Vec<ObjectName>,
+    /// Objects that had finalizers of controllers which are not modelled. Their real deletion may
+    /// take longer.
+    pub finalizers_removed: Vec<ObjectName>,
     /// The program that adds and removes nodes, if the dump shows one. It is not modelled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_autoscaler: Option<String>,

@@ -2,7 +2,7 @@
 //! where it runs.
 //!
 //! 1. `files`, `documents` and `dump` find the objects, which `clean` and `redact` reduce.
-//! 2. `state` reads them into the simulator's types.
+//! 2. `state` reads them into the simulator's types, and `leftovers` removes stale marks.
 //! 3. `owners`, `revisions` and `references` add what controllers need and dumps lack.
 //! 4. `health`, `images` and `behaviours` derive the rest of the scenario, and `write` writes it.
 //!
@@ -17,6 +17,7 @@ mod files;
 mod health;
 mod images;
 mod kinds;
+mod leftovers;
 mod mask;
 mod notes;
 mod owners;
@@ -119,6 +120,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     }
     state.knowledge = summary::knowledge(&dump, options.complete);
     health::remove_homeless_pods(&mut state, &dump);
+    leftovers::remove(&mut state);
     owners::complete(&mut state);
     revisions::complete(&mut state);
     references::complete(&mut state);

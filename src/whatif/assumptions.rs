@@ -85,6 +85,7 @@ impl Comparison<'_> {
         let left =
             base.iter().filter(|key| !applied.is_empty() && !applied.contains(*key) && self.end.get(key).is_some());
         let is_gone = |key: &&Key| self.end.get(key).is_none();
+        let had_finalizers = |key: &&Key| self.experiment.knowledge.finalizers_removed.iter().any(|it| it.is(key));
         let claims = with.before.keys().filter(|key| key.kind() == Kind::PersistentVolumeClaim);
         let changed = || with.written.iter().filter(|key| !is_gone(key));
         let limits = changed().filter(|key| [Kind::ResourceQuota, Kind::LimitRange].contains(&key.kind()));
@@ -92,7 +93,7 @@ impl Comparison<'_> {
             ("the data of the deleted claims {} is not needed", claims.filter(is_gone).map(path_name).collect()),
             (
                 "the finalizers of {} don't delay the deletion",
-                self.experiment.released.iter().filter(is_gone).map(ToString::to_string).collect(),
+                with.before.keys().filter(is_gone).filter(had_finalizers).map(ToString::to_string).collect(),
             ),
             ("later pods keep within {} (--restart tests a workload)", limits.map(ToString::to_string).collect()),
             (

@@ -1,8 +1,7 @@
 //! Turns a cluster and changes into one plan. The changes are steps and faults without a time, so
 //! the same plan serves the runs with and without them.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
@@ -10,7 +9,6 @@ use super::change::{Change, find, wrong};
 use super::play::WARM_UP;
 use super::requests;
 use crate::base::{Duration, Name, Time};
-use crate::controllers::job;
 use crate::engine::imported::Knowledge;
 use crate::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, NodePlan, Plan, Step};
 use crate::manifest::{self, InputError, Syntax, Warning};
@@ -62,8 +60,6 @@ pub struct Experiment {
     /// The number of the step that applies the base.
     pub(super) base: Option<u32>,
     pub(super) knowledge: Knowledge,
-    /// The objects whose finalizers were removed.
-    pub(super) released: BTreeSet<Key>,
     pub(super) has_test_traffic: bool,
     /// When the scenario has applied its workload and started its traffic.
     pub(super) ready_at: Time,
@@ -100,19 +96,7 @@ impl Experiment {
         plan.expectations.clear();
         plan.duration = ready_at.since(plan.start) + WARM_UP * 2 + question.limit;
         let knowledge = plan.imported.as_ref().map(|imported| imported.knowledge.clone()).unwrap_or_default();
-        let released = remove_finalizers(&mut plan);
-        Ok(Experiment {
-            plan,
-            warnings,
-            question,
-            changes,
-            base,
-            knowledge,
-            released,
-            has_test_traffic,
-            ready_at,
-            own_end,
-        })
+        Ok(Experiment { plan, warnings, question, changes, base, knowledge, has_test_traffic, ready_at, own_end })
     }
 
     pub(super) fn action(&self, step: u32) -> &Action {
@@ -140,21 +124,6 @@ pub(super) fn targets(action: &Action) -> Vec<Key> {
         | Action::Taint(_)
         | Action::ReplaceNodes(_) => Vec::new(),
     }
-}
-
-/// Removes the finalizers of a dump whose controllers are not modelled, such as those of load
-/// balancers and of the nodes of k3s. They would block each deletion. Returns their objects.
-fn remove_finalizers(plan: &mut Plan) -> BTreeSet<Key> {
-    let is_modelled = |name: &Name| name.as_str() == job::FINALIZER;
-    let mut released = BTreeSet::new();
-    for object in plan.imported.iter_mut().flat_map(|imported| &mut imported.objects) {
-        let is_storage = [Kind::PersistentVolume, Kind::PersistentVolumeClaim].contains(&object.kind());
-        if !is_storage && !object.meta().is_deleting() && !object.meta().finalizers.iter().all(is_modelled) {
-            Arc::make_mut(object).meta_mut().finalizers.retain(is_modelled);
-            released.insert(object.key());
-        }
-    }
-    released
 }
 
 fn add_step(plan: &mut Plan, description: &str, action: Action) -> u32 {

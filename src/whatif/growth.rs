@@ -49,7 +49,10 @@ impl Comparison<'_> {
             return None;
         }
         let (mut copy, name) = (node.clone(), Name::from(format!("{}+", node.meta.name)));
-        copy.meta.labels.update(|labels| drop(labels.insert(HOSTNAME.into(), name.clone())));
+        copy.meta.labels.update(|labels| {
+            labels.values_mut().filter(|value| **value == node.meta.name).for_each(|value| *value = name.clone());
+            labels.insert(HOSTNAME.into(), name.clone());
+        });
         copy.meta.name = name;
         copy.spec.unschedulable = false;
         copy.spec.taints.retain(|taint| !taint.key.starts_with("node.kubernetes.io/"));

@@ -342,3 +342,24 @@ fn a_slow_start_does_not_fail_a_liveness_probe_that_the_real_pod_has_passed() {
         assert_eq!((pod.is_ready(), pod.restarts()), (is_ready, 0));
     }
 }
+
+#[test]
+fn a_node_with_a_finalizer_is_replaced_by_one_without_its_state() {
+    let (mut all, name) = (items(SHOP), "extra-a-h6n3r");
+    let node = named(&mut all, "Node", name);
+    node["metadata"]["finalizers"] = json!(["example.com/node"]);
+    node["metadata"]["labels"]["example.com/disk"] = json!(name);
+    node["spec"]["taints"] = json!([
+        { "key": "node.kubernetes.io/unreachable", "effect": "NoExecute", "timeAdded": "2026-12-01T00:00:00Z" },
+        { "key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule" },
+        { "key": "node.kubernetes.io/spot", "effect": "PreferNoSchedule" },
+    ]);
+    let cluster = of_text(list(&all)).unwrap();
+    assert_steady(&cluster, 40);
+    let steps = json!([{ "at": "20s", "replaceNodes": { "selector": name } }]);
+    let objects = at(&mut start(&cluster, &[format!("steps={steps}")]), 200);
+    assert!(!objects.contains_key(&Key::node(name)));
+    let new = objects[&Key::node(&format!("{name}-new"))].as_node().unwrap();
+    assert_eq!(new.spec.taints.iter().map(|taint| &*taint.key).collect::<Vec<_>>(), ["node.kubernetes.io/spot"]);
+    assert_eq!(new.meta.label("example.com/disk"), Some(&new.meta.name));
+}

@@ -12,12 +12,30 @@ use crate::engine::imported::Imported;
 use crate::engine::plan::Timings;
 use crate::kubelet::{self, eviction::Pressure};
 use crate::objects::imported::{POOL_LABELS, SAME_SPEC, defect};
-use crate::objects::node::labels;
+use crate::objects::node::{labels, taints};
 use crate::objects::{Conditions, Key, Node, Object, Taint};
 use crate::scenario::file;
 
 /// The most nodes: each needs a block of pod addresses beside those that the dump uses.
 const MAX_NODES: usize = 20_000;
+
+/// Taints that describe the state of one node. Its successor doesn't have them.
+const STATE_TAINTS: [&str; 14] = [
+    taints::NOT_READY,
+    taints::UNREACHABLE,
+    taints::UNSCHEDULABLE,
+    taints::MEMORY_PRESSURE,
+    taints::DISK_PRESSURE,
+    taints::PID_PRESSURE,
+    taints::NETWORK_UNAVAILABLE,
+    taints::OUT_OF_SERVICE,
+    "node.cloudprovider.kubernetes.io/shutdown",
+    "node.cloudprovider.kubernetes.io/uninitialized",
+    "ToBeDeletedByClusterAutoscaler",
+    "DeletionCandidateOfClusterAutoscaler",
+    "karpenter.sh/disrupted",
+    "karpenter.sh/disruption",
+];
 
 impl Lowering<'_> {
     pub fn imported(&mut self, written: &file::Imported, parts: &Parts, timings: &mut Timings) -> Imported {
@@ -99,8 +117,7 @@ impl Lowering<'_> {
         let rack = rack.map_or_else(|| format!("{zone}-rack-1"), str::to_owned);
         let spot = Spot { region: label(labels::REGION).unwrap_or(region), zone, rack: &rack };
         let group = Name::new(POOL_LABELS.into_iter().find_map(label).unwrap_or("imported"));
-        // Controllers derive the other taints from the node's state.
-        let is_own = |taint: &&Taint| !taint.key.starts_with("node.kubernetes.io/");
+        let is_own = |taint: &&Taint| !STATE_TAINTS.contains(&taint.key.as_str());
         let taints = node.spec.taints.iter().filter(is_own).cloned().collect();
         let size = (&node.status.capacity, &node.status.allocatable);
         if !self.add_node(name, &spot, size, &BTreeMap::new(), taints, &group, &parts.disk, parts.bandwidth) {

@@ -50,9 +50,11 @@ impl Lowering<'_> {
         let (id, machine) = (NodeId(topology.nodes.len() as u32), MachineId(topology.machines.len() as u32));
         topology.machines.push(Machine { name: name.clone(), ..topology.machines[old.machine.0 as usize].clone() });
         let mut node = NodePlan { machine, joins_later: true, ..old };
-        node.shape.name = name.clone();
+        let old_name = std::mem::replace(&mut node.shape.name, name.clone());
         // The value of a label has at most 63 characters.
         let hostname = if name.len() > 63 { format!("new-node-{}", id.0).into() } else { name.clone() };
+        // Drivers of local volumes have labels of their own with the name of the node.
+        node.shape.labels.values_mut().filter(|value| **value == old_name).for_each(|value| *value = hostname.clone());
         node.shape.labels.insert(labels::HOSTNAME.into(), hostname);
         topology.nodes.push(node);
         topology.node_by_name.insert(name.clone(), id);
