@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::state::State;
 use crate::base::Name;
+use crate::objects::imported::INVENTED_ADDRESS;
 use crate::objects::node::labels;
 use crate::objects::volume::annotations::BIND_COMPLETED;
 use crate::objects::{Key, Kind, Object, Phase, PriorityClass};
@@ -140,6 +141,7 @@ fn service_addresses(state: &mut State) {
             next += 1;
             spec.cluster_ip = Ipv4Addr::from(next).to_string().into();
             spec.rest.insert("clusterIPs", json!([spec.cluster_ip]));
+            service.meta.annotations.update(|all| drop(all.insert(INVENTED_ADDRESS.into(), "true".into())));
         }
     }
 }

@@ -12,6 +12,9 @@ pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration
 /// the kubelet leaves the pod as it is until it is deleted.
 pub const UNHEALTHY: &str = "clustersim.io/unhealthy";
 
+/// Annotation of a Service whose cluster IP the import has invented. It equals any address.
+pub const INVENTED_ADDRESS: &str = "clustersim.io/invented-address";
+
 /// Field of a pod's spec in an imported scenario: the name of an earlier pod of the namespace that
 /// has the same spec, apart from its node.
 pub const SAME_SPEC: &str = "sameAs";

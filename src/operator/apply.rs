@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
-use crate::objects::imported::{LAST_APPLIED, REDACTED};
+use crate::objects::imported::{INVENTED_ADDRESS, LAST_APPLIED, REDACTED};
 use crate::objects::merge_key::merge_key;
 use crate::objects::{Object, Stored};
 use crate::wire::api::{Part, Verb};
@@ -36,6 +36,12 @@ pub fn merged(manifest: &Object, last: Option<&Object>, live: &Object) -> Object
     let mut json = live.to_json();
     let fields = json.as_object_mut().expect("an object is written as a JSON object");
     merge(fields, &written(manifest.to_json()), last.as_ref());
+    if let Some(service) = live.as_service().filter(|it| it.meta.annotation(INVENTED_ADDRESS).is_some())
+        && json["spec"]["clusterIP"] != "None"
+    {
+        let ip = service.spec.cluster_ip.as_str();
+        (json["spec"]["clusterIP"], json["spec"]["clusterIPs"]) = (ip.into(), vec![ip].into());
+    }
     // If the result is no valid object, the API server says why.
     Object::from_json_as(live.kind(), json).unwrap_or_else(|_| manifest.clone())
 }
@@ -75,6 +81,42 @@ fn may_equal(known: &Value, new: &Value) -> bool {
     }
 }
 
+/// Whether a real API server leaves out this value, so that a dump lacks it (`omitempty` on a field
+/// that is no pointer). Charts often write such values.
+fn is_omitted(name: &str, value: &Value) -> bool {
+    let is_among = |names: &[&str]| names.contains(&name);
+    match value {
+        Value::Null => true,
+        Value::Bool(set) => !set && is_among(&["readOnly", "hostPID", "hostIPC", "stdin", "stdinOnce", "tty"]),
+        Value::Number(_) => *value == 0 && is_among(&["initialDelaySeconds", "hostPort"]),
+        Value::String(text) => {
+            text.is_empty() && is_among(&["value", "subPath", "medium", "host", "workingDir", "serviceAccountName"])
+        }
+        Value::Array(items) => items.is_empty(),
+        Value::Object(_) => false,
+    }
+}
+
+/// Lists without a merge key, in whose elements a real API server sets defaults.
+const LISTS_WITH_DEFAULTS: [&str; 3] = ["volumeClaimTemplates", "sources", "items"];
+
+/// Whether a part of such a list has the values of the manifest, and otherwise only defaults.
+fn adds_only_defaults(live: &Value, manifest: &Value) -> bool {
+    const DEFAULTED: [&str; 6] = ["apiVersion", "kind", "status", "volumeMode", "divisor", "expirationSeconds"];
+    match (live, manifest) {
+        (Value::Array(live), Value::Array(manifest)) => {
+            live.len() == manifest.len() && live.iter().zip(manifest).all(|(live, new)| adds_only_defaults(live, new))
+        }
+        (Value::Object(known), Value::Object(new)) => {
+            known.keys().filter(|name| !new.contains_key(*name)).chain(new.keys()).all(|name| {
+                (DEFAULTED.contains(&name.as_str()) && !sets(new, name))
+                    || adds_only_defaults(&live[name], &manifest[name])
+            })
+        }
+        _ => may_equal(live, manifest),
+    }
+}
+
 fn merge(live: &mut Map<String, Value>, manifest: &Map<String, Value>, last: Option<&Map<String, Value>>) {
     if let Some(last) = last {
         live.retain(|name, _| sets(manifest, name) || !sets(last, name));
@@ -83,6 +125,9 @@ fn merge(live: &mut Map<String, Value>, manifest: &Map<String, Value>, last: Opt
         let last = last.and_then(|last| last.get(name));
         match (live.get_mut(name), value) {
             (Some(live), _) if may_equal(live, value) && last.is_none_or(|last| may_equal(last, value)) => {}
+            (None, _) if is_omitted(name, value) => {}
+            (Some(live), Value::Array(_))
+                if LISTS_WITH_DEFAULTS.contains(&name.as_str()) && adds_only_defaults(live, value) => {}
             (Some(Value::Object(live)), Value::Object(manifest)) => {
                 merge_object(name == "strategy", live, manifest, last);
             }

@@ -34,9 +34,13 @@ pub struct Gauge {
 #[derive(Clone, Copy, Debug)]
 pub struct Dip {
     pub lowest: Level,
-    /// Their sum.
+    /// The time at the lowest level.
+    pub lowest_lasts: Duration,
+    /// The time at all levels that are too low.
     pub lasts: Duration,
     pub is_over: bool,
+    /// Whether the run ends at the lowest level.
+    pub ends_lowest: bool,
 }
 
 impl Gauge {
@@ -54,9 +58,13 @@ impl Gauge {
     pub fn dip(&self, end: Time, least: fn(&Level) -> u64) -> Option<Dip> {
         let is_low = |level: &Level| level.ready < least(level).min(level.peak);
         let low = || self.spans(end).filter(|(.., level)| is_low(level));
+        let lowest = low().map(|(.., level)| level).min_by_key(|level| level.ready)?;
+        let add = |sum: Duration, (from, until, _): (Time, Time, Level)| sum + until.since(from);
         Some(Dip {
-            lowest: low().map(|(.., level)| level).min_by_key(|level| level.ready)?,
-            lasts: low().fold(Duration::ZERO, |sum, (from, until, _)| sum + until.since(from)),
+            lowest,
+            lowest_lasts: low().filter(|(.., level)| level.ready == lowest.ready).fold(Duration::ZERO, add),
+            lasts: low().fold(Duration::ZERO, add),
+            ends_lowest: is_low(&self.last()) && self.last().ready == lowest.ready,
             is_over: !is_low(&self.last()),
         })
     }

@@ -16,8 +16,11 @@ fn is_worse(with: u64, without: u64) -> bool {
     with > without + without / 4
 }
 
+/// How long the lowest level lasts, and the whole dip if that is longer.
 fn how_long(dip: Dip) -> String {
-    if dip.is_over { format!("for {}", span(dip.lasts)) } else { "until the end".to_owned() }
+    let whole = if dip.is_over { format!("for {}", span(dip.lasts)) } else { "until the end".to_owned() };
+    let lowest = format!("for {}", span(dip.lowest_lasts));
+    if dip.ends_lowest || lowest == whole { whole } else { format!("{lowest} (too few {whole})") }
 }
 
 impl Comparison<'_> {
@@ -63,12 +66,21 @@ impl Comparison<'_> {
         is_new.then_some(dip)
     }
 
-    /// The pods that a workload lacks at the end of the run without the change. A Deployment that
-    /// is scaled down deletes these first.
+    /// The pods that a workload lacks at the end of the run without the change, apart from those
+    /// that a scale-down removes. A StatefulSet removes its last pods, others their unready ones.
     pub(super) fn missing_anyway(&self, key: &Key) -> u64 {
-        let wanted = self.end.tally(key).wanted;
-        let most = if key.kind() == Kind::Deployment { wanted } else { u64::MAX };
-        self.without.gauges.get(key).map(Gauge::last).map_or(0, |last| last.wanted.min(most).saturating_sub(last.ready))
+        let Some(last) = self.without.gauges.get(key).map(Gauge::last) else { return 0 };
+        let sets = [self.with.old(key), state::get(self.end, key)].map(|it| it.and_then(Object::as_stateful_set));
+        let removed = if let [Some(old), Some(new)] = sets {
+            let pod = |ordinal: u64| self.with.old(&Key::pod(key.namespace(), &format!("{}-{ordinal}", key.name())));
+            let removed = old.ordinals().filter(|ordinal| !new.ordinals().contains(ordinal));
+            removed.filter(|ordinal| !pod(*ordinal).and_then(Object::as_pod).is_some_and(Pod::is_ready)).count() as u64
+        } else if key.kind().is_scalable() {
+            last.wanted.saturating_sub(self.end.tally(key).wanted)
+        } else {
+            0
+        };
+        last.wanted.saturating_sub(last.ready + removed)
     }
 
     fn missing(&self, key: &Key, gauge: &Gauge) -> Option<Finding> {

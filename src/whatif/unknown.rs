@@ -7,6 +7,7 @@ use super::answer::{Class, Finding};
 use super::causes::Explanation;
 use super::webhooks::{self, Request};
 use super::{Comparison, span, state};
+use crate::base::Name;
 use crate::engine::imported::{ADMISSION_GROUP, ObjectName};
 use crate::engine::plan::Action;
 use crate::objects::{Key, Kind, Labels, Object};
@@ -51,10 +52,8 @@ impl Comparison<'_> {
         let own_pod = custom.zip(touched).and_then(|(custom, touched)| {
             touched.ended.iter().find(|pod| custom.pods.iter().any(|name| name == pod.name()))
         });
-        let has = |field: &str| {
-            touched.is_some_and(|it| it.created > 0)
-                && object.pod_spec().is_some_and(|spec| spec.rest.get(field).is_some())
-        };
+        let creates = touched.is_some_and(|it| it.created > 0);
+        let has = |field: &str| creates && object.pod_spec().is_some_and(|spec| spec.rest.get(field).is_some());
         let (summary, cause) = if !Kind::built_in().any(|kind| kind == key.kind()) {
             (
                 format!("what the controller of {key} does with the change is not known"),
@@ -73,6 +72,8 @@ impl Comparison<'_> {
             && (is_written || key.kind() != Kind::DaemonSet)
         {
             (format!("{key} is not in the dump"), "its replicas, template and strategy are derived from its pods")
+        } else if creates && !self.experiment.lacks("PersistentVolume") && self.uses_assumed_volume(key) {
+            (format!("a volume of {} is not in the dump", path_name(key)), "it could tie a pod to a zone or node")
         } else if has("readinessGates") {
             (
                 format!("new pods of {} have readiness gates", path_name(key)),
@@ -112,22 +113,36 @@ impl Comparison<'_> {
         found.collect()
     }
 
-    /// The control plane of a dump is simulated on machines of its own, which no loss hits.
+    /// Whether a workload's pods use a claim or a volume that the import has made up.
+    fn uses_assumed_volume(&self, workload: &Key) -> bool {
+        let is_assumed = |key: &Key| self.experiment.knowledge.assumed.iter().any(|it| it.is(key));
+        let claims = self.end.pods(workload).flat_map(|pod| pod.claims().map(|claim| pod.claim_key(&claim.name)));
+        claims
+            .filter_map(|key| self.object(&key)?.as_persistent_volume_claim())
+            .any(|claim| is_assumed(&Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name)))
+    }
+
+    /// The control plane of a dump is simulated on machines of its own, which no change hits.
     fn lost_control_plane(&self) -> Option<Finding> {
-        const ROLES: [&str; 2] = ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
         let plan = &self.experiment.plan;
-        let nodes = || plan.first_nodes().filter(|node| ROLES.iter().any(|role| node.shape.labels.contains_key(*role)));
-        let (lost, all) =
-            (nodes().filter(|node| self.with.lost_nodes.contains(&node.shape.name)).count(), nodes().count());
-        (plan.imported.is_some() && lost > 0 && lost * 2 >= all).then(|| {
-            let why = Explanation::new("the real control plane probably stops, and then replaces no pod");
-            Finding::new(
-                Class::Unknown,
-                "control plane",
-                format!("the control plane loses {lost} of its {all} nodes"),
-                why,
-            )
-        })
+        plan.imported.as_ref()?;
+        let roles = ["control-plane", "controlplane", "master"].map(|role| format!("node-role.kubernetes.io/{role}"));
+        let nodes = plan.first_nodes().filter(|node| roles.iter().any(|role| node.shape.labels.contains_key(&**role)));
+        let nodes: BTreeSet<&Name> = nodes.map(|node| &node.shape.name).collect();
+        let replaced_at_once = |action: &Action| {
+            let Action::ReplaceNodes(it) = action else { return 0 };
+            it.pairs.iter().filter(|pair| nodes.contains(&pair.drain.node)).count().min(it.surge.max(1))
+        };
+        let replaced = self.with.actions().map(replaced_at_once).max().unwrap_or(0);
+        let lost = self.with.lost_nodes.iter().filter(|node| nodes.contains(node)).count();
+        let (gone, all) = ((lost + replaced).min(nodes.len()), nodes.len());
+        let why = Explanation::new(match lost * 2 >= all {
+            true => "the real control plane probably stops, and then replaces no pod",
+            false => "it stops unless etcd and the API server move to the new nodes first, which is not modelled",
+        });
+        let share = if all == 1 { "its only node".to_owned() } else { format!("{gone} of its {all} nodes") };
+        (gone > 0 && gone * 2 >= all)
+            .then(|| Finding::new(Class::Unknown, "control plane", format!("the control plane loses {share}"), why))
     }
 
     fn webhooks(&self) -> Vec<Finding> {

@@ -131,8 +131,64 @@ fn the_base_hides_drift_and_reveals_changes_of_masked_values() {
 #[test]
 fn pods_that_a_scale_down_removes_excuse_no_later_loss() {
     let full = "small.yaml --until 3m --set workload[0].manifest.spec.replicas=20";
-    let answer = ask(&format!("{full} --scale deploy/web=9 --drain worker-1"), &[]);
-    assert_first(&answer, "missingReplicas", "of 9 pods");
+    for kind in ["Deployment", "ReplicaSet", "StatefulSet"] {
+        let changes = format!("--scale {}/web=9 --drain worker-1", kind.to_lowercase());
+        let answer = ask(&format!("{full} --set initial=empty --set workload[0].manifest.kind={kind} {changes}"), &[]);
+        assert_first(&answer, "missingReplicas", "of 9 pods");
+    }
+}
+
+#[test]
+fn a_dip_that_partly_recovers_names_both_times() {
+    let sizes = "--set workload[0].manifest.spec.replicas=9 --set workload[2].manifest.spec.minAvailable=9";
+    let findings = ask(&format!("small.yaml {sizes} --until 8m --lose node/worker-2"), &[])["findings"].to_string();
+    assert!(findings.contains("6 ready pods for ") && findings.contains("(too few until the end)"), "{findings}");
+}
+
+/// The answer for `tiny-dump.yaml` together with `stored.yaml`.
+fn ask_stored(change: &str) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    let cluster = folder.path().join("cluster.yaml").display().to_string();
+    assert_eq!(status(&sim("import tiny-dump.yaml stored.yaml --complete -o", &[&cluster])), 0);
+    ask(change, &[&cluster])
+}
+
+#[test]
+fn empty_values_defaults_and_redacted_addresses_are_no_change() {
+    let answer = ask_stored("--apply changes/unchanged.yaml");
+    assert!(
+        answer["effects"][0] == "nothing changes, no pod is replaced" && answer["verdict"] == "noHarmFound",
+        "{answer:#}"
+    );
+}
+
+#[test]
+fn a_volume_that_a_complete_dump_lacks_makes_the_answer_unsure() {
+    assert_first(&ask_stored("--restart sts/db"), "unknown", "a volume of default/db");
+}
+
+#[test]
+fn each_thing_that_is_not_modelled_makes_the_answer_unsure() {
+    let pods =
+        |field: &str| format!("small.yaml --scale deploy/web=4 --set workload[0].manifest.spec.template.spec.{field}");
+    let first = |field: &str| pods(field) + " --set workload[0].manifest.spec.replicas=0 --until 2m";
+    let hook = r#"containers[0].lifecycle.preStop.exec.command=["stop"] --restart deploy/web
+                  --set traffic=[{"service":"web","rate":"100/s"}]"#;
+    let cases = [
+        (pods(r#"readinessGates=[{"conditionType":"a.io/b"}]"#), "readiness gates"),
+        (pods(r#"resourceClaims=[{"name":"a","resourceClaimName":"a"}]"#), "claim devices"),
+        (first(r#"schedulingGates=[{"name":"a"}]"#), "removes the gates"),
+        (first("schedulerName=other"), "the scheduler other"),
+        (pods(hook), "preStop hook"),
+        ("small.yaml --apply changes/policy.yaml".into(), "network policies"),
+        ("tiny-dump.yaml --complete --replace-nodes head".into(), "move to the new nodes first"),
+        ("tiny-dump.yaml --complete --lose node/head".into(), "loses its only node"),
+        (
+            "small.yaml --set workload[0].manifest.spec.replicas=0 --lose node/worker-2@50s --until 1m".into(),
+            "still changing",
+        ),
+    ];
+    for_each(&cases, |(question, words)| assert_first(&ask(question, &[]), "unknown", words));
 }
 
 #[test]

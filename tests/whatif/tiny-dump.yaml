@@ -1,4 +1,4 @@
-# One node, and one pod behind a load balancer.
+# One node with a pod behind a load balancer, and the node of the control plane.
 apiVersion: v1
 kind: List
 items:
@@ -7,6 +7,12 @@ items:
     metadata: { name: one, uid: n1, creationTimestamp: "2026-01-01T00:00:00Z" }
     status:
       capacity: { cpu: "2", memory: 4Gi, pods: "110" }
+      allocatable: { cpu: "2", memory: 4Gi, pods: "110" }
+      conditions: [{ type: Ready, status: "True" }]
+  - apiVersion: v1
+    kind: Node
+    metadata: { name: head, uid: n2, labels: { node-role.kubernetes.io/control-plane: "" } }
+    status:
       allocatable: { cpu: "2", memory: 4Gi, pods: "110" }
       conditions: [{ type: Ready, status: "True" }]
   - apiVersion: v1
@@ -20,7 +26,7 @@ items:
   - apiVersion: v1
     kind: Service
     metadata: { name: web, namespace: default, uid: s1, finalizers: [service.kubernetes.io/load-balancer-cleanup] }
-    spec: { type: LoadBalancer, selector: { app: web }, ports: [{ port: 80 }] }
+    spec: { type: LoadBalancer, clusterIP: "***HIDDEN***", selector: { app: web }, ports: [{ port: 80 }] }
   - apiVersion: v1
     kind: ConfigMap
     metadata: { name: settings, namespace: default, uid: c1 }
