@@ -12,9 +12,21 @@ pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration
 /// the kubelet leaves the pod as it is until it is deleted.
 pub const UNHEALTHY: &str = "clustersim.io/unhealthy";
 
+/// Annotation of a Service whose cluster IP the import has invented. It equals any address.
+pub const INVENTED_ADDRESS: &str = "clustersim.io/invented-address";
+
 /// Field of a pod's spec in an imported scenario: the name of an earlier pod of the namespace that
 /// has the same spec, apart from its node.
 pub const SAME_SPEC: &str = "sameAs";
+
+/// Labels that name the pool of a node, which becomes its group.
+pub const POOL_LABELS: [&str; 5] = [
+    "cloud.google.com/gke-nodepool",
+    "eks.amazonaws.com/nodegroup",
+    "kubernetes.azure.com/agentpool",
+    "karpenter.sh/nodepool",
+    "node.cluster.x-k8s.io/pool",
+];
 
 /// Why an object can't be simulated. Imported objects are not validated like manifests, because a
 /// real API server of another release has accepted them.

@@ -33,7 +33,7 @@ fn list(items: &[Value]) -> Value {
 }
 
 /// Imports a folder with these files, or the only file. The error is the first one.
-fn imported(files: &[(String, String)]) -> Result<Cluster, String> {
+fn imported(files: &[(String, impl AsRef<[u8]>)]) -> Result<Cluster, String> {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
         let path = folder.path().join(name);
@@ -279,4 +279,87 @@ fn requests_reach_imported_pods() {
     let mut run = start(&recorded(SHOP, &Options::default()), &sets);
     at(&mut run, 40);
     assert!(run.finish().expectations[0].held);
+}
+
+fn named<'a>(all: &'a mut [Value], kind: &str, start: &str) -> &'a mut Value {
+    let is_it =
+        |item: &&mut Value| item["kind"] == kind && item["metadata"]["name"].as_str().unwrap().starts_with(start);
+    all.iter_mut().find(is_it).unwrap()
+}
+
+#[test]
+fn credentials_in_arguments_options_and_messages_are_left_out() {
+    let mut all = items(SHOP);
+    named(&mut all, "StorageClass", "")["parameters"] = json!({ "restuserkey": "hunter2", "type": "kept-1" });
+    named(&mut all, "PersistentVolume", "")["spec"]["mountOptions"] = json!(["password=hunter2"]);
+    let pod = named(&mut all, "Pod", "api");
+    pod["metadata"]["annotations"] =
+        json!({ "a/api-token": "hunter2", "cause": "set env PASSWORD=hunter2", "checksum/secret": "kept-2" });
+    pod["status"]["containerStatuses"][0]["lastState"] =
+        json!({ "terminated": { "exitCode": 1, "message": "hunter2" } });
+    let container = &mut pod["spec"]["containers"][0];
+    container["command"] = json!(["sh", "-c", "redis-cli -a hunter2 ping"]);
+    container["args"] =
+        json!(["--token=hunter2", "--requirepass", "hunter2", "-phunter2", "db://a:hunter2@b", "-v=kept-3"]);
+    container["readinessProbe"]["httpGet"]["path"] = json!("/ready?apiKey=hunter2");
+    let cluster = of_text(list(&all)).unwrap();
+    assert_eq!(["hunter2", "kept-"].map(|word| text(&cluster).matches(word).count()), [0, 3]);
+}
+
+#[test]
+fn masking_hides_accounts_and_addresses_and_keeps_what_has_an_effect() {
+    let (mut all, role) = (items(SHOP), "node-role.kubernetes.io/control-plane");
+    for label in [role, "node-restriction.kubernetes.io/acme"] {
+        named(&mut all, "Node", "")["metadata"]["labels"][label] = json!("");
+    }
+    named(&mut all, "Pod", "api")["spec"]["containers"][0]["args"] =
+        json!(["--select=app.kubernetes.io/name=acme", "role/123456789012", "203.0.113.7:80", "sleep 15s"]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, list(&all).to_string()).unwrap();
+    let cluster =
+        import::cluster(file.path().to_str().unwrap(), &Options { mask: true, ..Options::default() }).unwrap();
+    let has = |part| text(&cluster).contains(part);
+    assert_eq!(["acme", "123456789012", "203.0.113.7"].map(has), [false; 3]);
+    assert_eq!([role, "node.cluster.x-k8s.io/pool", "sleep 15s"].map(has), [true; 3]);
+}
+
+#[test]
+fn a_slow_start_does_not_fail_a_liveness_probe_that_the_real_pod_has_passed() {
+    let mut all = items(SHOP);
+    for item in all.iter_mut().filter(|item| item["metadata"]["name"].as_str().unwrap().starts_with("search")) {
+        for at in ["/spec/containers/0", "/spec/template/spec/containers/0"] {
+            if let Some(container) = item.pointer_mut(at) {
+                container["startupProbe"] = Value::Null;
+                container["livenessProbe"] = json!({ "tcpSocket": { "port": 80 } });
+            }
+        }
+    }
+    let steps = json!([{ "at": "20s", "restart": { "workload": "search", "namespace": "shop" } }]);
+    let mut run = start(&of_text(list(&all)).unwrap(), &[format!("steps={steps}")]);
+    for (second, is_ready) in [(78, false), (140, true)] {
+        let objects = at(&mut run, second);
+        let pod = pods(&objects).find(|pod| pod.meta.name.starts_with("search")).unwrap();
+        assert_eq!((pod.is_ready(), pod.restarts()), (is_ready, 0));
+    }
+}
+
+#[test]
+fn a_node_with_a_finalizer_is_replaced_by_one_without_its_state() {
+    let (mut all, name) = (items(SHOP), "extra-a-h6n3r");
+    let node = named(&mut all, "Node", name);
+    node["metadata"]["finalizers"] = json!(["example.com/node"]);
+    node["metadata"]["labels"]["example.com/disk"] = json!(name);
+    node["spec"]["taints"] = json!([
+        { "key": "node.kubernetes.io/unreachable", "effect": "NoExecute", "timeAdded": "2026-12-01T00:00:00Z" },
+        { "key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule" },
+        { "key": "node.kubernetes.io/spot", "effect": "PreferNoSchedule" },
+    ]);
+    let cluster = of_text(list(&all)).unwrap();
+    assert_steady(&cluster, 40);
+    let steps = json!([{ "at": "20s", "replaceNodes": { "selector": name } }]);
+    let objects = at(&mut start(&cluster, &[format!("steps={steps}")]), 200);
+    assert!(!objects.contains_key(&Key::node(name)));
+    let new = objects[&Key::node(&format!("{name}-new"))].as_node().unwrap();
+    assert_eq!(new.spec.taints.iter().map(|taint| &*taint.key).collect::<Vec<_>>(), ["node.kubernetes.io/spot"]);
+    assert_eq!(new.meta.label("example.com/disk"), Some(&new.meta.name));
 }
