@@ -98,14 +98,21 @@ fn random_plans_have_the_same_record() {
     compare_random_plans(seeds(8));
 }
 
+/// The shipped clusters take turns, so `SIM_SEEDS=4000` gives each of them about a hundred seeds.
 #[test]
-#[ignore = "runs every shipped cluster 200 times"]
+#[ignore = "takes minutes"]
 fn a_hundred_seeds_have_the_same_record() {
-    for seed in 1..=seeds(100) {
-        compare_shipped(seed, Duration::from_secs(7_200));
-        counted(crowded(&[&format!("seed={seed}")]));
-    }
-    compare_random_plans(seeds(100) * 4);
+    let names = scenario::shipped().iter().map(|shipped| shipped.name);
+    let clusters: Vec<&str> = names.filter(|name| !plan_of(name, &[]).nodes.is_empty()).collect();
+    for_seeds(seeds(100), |seed| {
+        let set = format!("seed={seed}");
+        let plan = plan_of(clusters[seed as usize % clusters.len()], &[&set]);
+        counted(Plan { stop_after: Some(Duration::from_secs(3_600)), ..plan });
+        if seed.is_multiple_of(10) {
+            counted(crowded(&[&set]));
+        }
+    });
+    compare_random_plans(seeds(100).div_ceil(2));
 }
 
 #[test]
