@@ -10,6 +10,7 @@
 //!
 //! Invariant: no input causes a panic (`tests/suite/inputs.rs`).
 
+mod block;
 mod check;
 mod error;
 mod json;
@@ -23,6 +24,7 @@ mod text;
 mod tree;
 mod yaml;
 
+pub use block::parse_quickly;
 pub use error::{Concern, Errors, InputError, MAX_ERRORS, NOT_MODELLED, Warning, nearest, partly_modelled, suggestion};
 pub use kinds::UsedKinds;
 pub use objects::{Manifests, node_affinity, objects, objects_of, quoted};
@@ -30,7 +32,7 @@ pub use path::{Path, Step, indexed, parse_path, set};
 pub use prune::Pruned;
 pub use text::text;
 pub use tree::{Entry, Node, Place, Value};
-pub use yaml::{Document, Tagged, parse_quickly};
+pub use yaml::{Document, Tagged};
 
 /// Maximum size of a file: 64 MiB.
 pub const MAX_BYTES: usize = 64 << 20;

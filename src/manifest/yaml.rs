@@ -24,7 +24,7 @@ pub fn parse_compose<'a>(file: &'a str, text: &'a str, errors: &'a mut Errors) -
 
 /// Parses one document without positions, which is several times faster. `None` if it has an error,
 /// an alias or a tag: [`parse`] deals with those.
-pub fn parse_quickly(text: &str) -> Option<serde_json::Value> {
+pub fn parse_events(text: &str) -> Option<serde_json::Value> {
     use serde_json::Value as Json;
     // The open lists and maps, each with the key that waits for its value.
     let mut open: Vec<(Json, Option<String>)> = Vec::new();
@@ -37,10 +37,7 @@ pub fn parse_quickly(text: &str) -> Option<serde_json::Value> {
                     continue;
                 }
                 _ if style != ScalarStyle::Plain => Json::String(text.into_owned()),
-                _ => match plain(&text) {
-                    Value::String(text) => Json::String(text),
-                    value => Node { value, place: None }.to_json(),
-                },
+                _ => plain_json(&text),
             },
             Event::SequenceStart(..) if open.len() < MAX_DEPTH => {
                 open.push((Json::Array(Vec::new()), None));
@@ -63,6 +60,14 @@ pub fn parse_quickly(text: &str) -> Option<serde_json::Value> {
         }
     }
     Some(root)
+}
+
+/// The value of a scalar without quotes.
+pub fn plain_json(text: &str) -> serde_json::Value {
+    match plain(text) {
+        Value::String(text) => text.into(),
+        value => Node { value, place: None }.to_json(),
+    }
 }
 
 /// A document of a Compose file.

@@ -3,6 +3,7 @@
 use std::io::{Cursor, Write};
 
 use clustersim::import::Options;
+use clustersim::manifest::{self, Syntax};
 use clustersim::objects::Kind;
 use clustersim::report::kubectl::yaml;
 use serde_json::{Value, json};
@@ -173,4 +174,41 @@ fn a_cluster_info_dump_of_some_namespaces_lacks_pods() {
         cluster.summary.contains(&"Incomplete in the dump: pods".to_owned())
     };
     assert_eq!([2, 3].map(lacks_pods), [true, false]);
+}
+
+#[test]
+fn the_quick_parser_agrees_with_the_general_one() {
+    let check = |text: &str| {
+        let general = manifest::parse("a", text.as_bytes(), Syntax::Yaml).ok();
+        let general = general.map(|documents| documents.first().map_or(Value::Null, manifest::Node::to_json));
+        assert_eq!(manifest::parse_quickly(text), general, "{text:?}");
+    };
+    let lines = [
+        "",
+        "# c",
+        "K:",
+        " K: 1",
+        "  K:",
+        "K: a b # c",
+        "K: a: b",
+        "K: |",
+        "  K: >+",
+        "    text",
+        "- K: 'it''s'",
+        "- K:",
+        "- --a=b:c",
+        "  - \"1\"",
+        "- - {}",
+        "K: \"a\\n",
+        "  b\"",
+        "  K: null ",
+        "K: [1,",
+        "- |-",
+    ];
+    for number in 0..lines.len().pow(3) {
+        let line = |at: u32| lines[number / lines.len().pow(at) % lines.len()].replace('K', &format!("k{at}")) + "\n";
+        check(&(0..3).map(line).collect::<String>());
+    }
+    let packed = std::fs::read(format!("tests/dumps/{SHOP}")).unwrap();
+    check(std::str::from_utf8(&clustersim::scenario::unpacked(&packed).unwrap()).unwrap());
 }
