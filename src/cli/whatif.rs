@@ -257,7 +257,8 @@ fn play((experiment, seeds): (Experiment, Seeds)) -> Result<Answer, Outcome> {
         eprintln!("error: the two runs need about {}, more memory than is available", super::run::mebibytes(needed));
         return Err(Outcome::Lacking);
     }
-    let jobs = std::thread::available_parallelism().map_or(1, usize::from).min(fitting as usize);
+    // With one thread per core, the last of five seeds would leave all other cores idle.
+    let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(SEEDS as usize).min(fitting as usize);
     whatif::answer(&experiment, seeds, jobs).map_err(|error| match error {
         Unplayable::Base(error) => print_errors(&[InputError::new("--base", None, "", error)]),
         Unplayable::Violation(violation) => {

@@ -48,9 +48,7 @@ impl Comparison<'_> {
     pub(super) fn behind(&self, key: &Key) -> Vec<&Key> {
         let versions = [state::get(self.end, key), self.with.old(key)];
         let is_covered = |pod: &Object| versions.iter().flatten().any(|selecting| state::covers(selecting, pod));
-        let first = Key::pod(key.namespace(), "");
-        let pods = self.with.owners.range(first..).take_while(|(pod, _)| pod.namespace() == key.namespace());
-        let owners = pods.filter(|(pod, _)| self.object(pod).is_some_and(is_covered)).map(|(_, owner)| owner);
+        let owners = self.samples.iter().filter(|(_, pod)| is_covered(pod)).map(|(owner, _)| *owner);
         owners.collect::<BTreeSet<_>>().into_iter().collect()
     }
 

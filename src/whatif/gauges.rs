@@ -26,7 +26,7 @@ pub struct Level {
 #[derive(Clone, Debug, Default)]
 pub struct Gauge {
     pub levels: Vec<(Time, Level)>,
-    /// When the object was last seen.
+    /// When the level was last set.
     seen: Time,
 }
 
@@ -81,11 +81,14 @@ impl Gauge {
 /// By the key of the Service, budget or workload.
 pub type Gauges = BTreeMap<Key, Gauge>;
 
-/// Adds the current levels. `before` has the objects before the change.
-pub fn read(gauges: &mut Gauges, now: Time, observer: &Observer, before: &BTreeMap<Key, Stored>) {
-    let mut set = |key: &Key, ready: u64, wanted: u64, needed: u64| {
-        gauges.entry(key.clone()).or_default().set(now, ready, wanted, needed)
-    };
+/// The ready, wanted and needed pods of each object at one instant.
+pub type Readings = Vec<(Key, [u64; 3])>;
+
+/// Adds the levels that differ from the `last` ones. `before` has the objects before the change.
+pub fn read(gauges: &mut Gauges, last: &mut Readings, now: Time, observer: &Observer, before: &BTreeMap<Key, Stored>) {
+    let mut readings = Readings::with_capacity(last.len());
+    let mut set =
+        |key: &Key, ready: u64, wanted: u64, needed: u64| readings.push((key.clone(), [ready, wanted, needed]));
     let mut endpoints: Map<(&str, &str), u64> = Map::default();
     for slice in state::all(observer, Kind::EndpointSlice).filter_map(|(_, object)| object.as_endpoint_slice()) {
         let Some(service) = slice.meta.label(SERVICE_NAME_LABEL) else { continue };
@@ -107,6 +110,16 @@ pub fn read(gauges: &mut Gauges, now: Time, observer: &Observer, before: &BTreeM
         let rolls = tally.ready < tally.wanted && is_updated() && object.rollout().is_some_and(|it| it.is_update);
         let needed = if rolls { tally.wanted.saturating_sub(max_unavailable(object, tally.wanted)) } else { 0 };
         set(key, tally.ready, tally.wanted, needed);
+    }
+    let has_same_keys = readings.iter().map(|(key, _)| key).eq(last.iter().map(|(key, _)| key));
+    for (index, (key, numbers @ [ready, wanted, needed])) in readings.iter().enumerate() {
+        if !has_same_keys || last[index].1 != *numbers {
+            gauges.entry(key.clone()).or_default().set(now, *ready, *wanted, *needed);
+        }
+    }
+    *last = readings;
+    if has_same_keys {
+        return;
     }
     // The clients of a deleted Service still need it.
     for (key, gauge) in gauges.iter_mut().filter(|(_, gauge)| gauge.seen != now) {

@@ -41,7 +41,7 @@ use crate::base::Duration;
 use crate::engine::ending;
 use crate::engine::observer::Observer;
 use crate::engine::record::Ending;
-use crate::objects::Key;
+use crate::objects::{Key, Object};
 use crate::sweep::STACK;
 use crate::sweep::plan::Seeds;
 use answer::{Answer, SeedResult};
@@ -58,6 +58,8 @@ struct Comparison<'c> {
     end: &'c Observer,
     ending: Ending,
     without: &'c Measured,
+    /// The workloads, each with a pod for each set of labels that its pods have or had.
+    samples: Vec<(&'c Key, &'c Object)>,
     /// Computed when the first Pending pod needs it.
     growth: OnceCell<BTreeSet<Key>>,
 }
@@ -77,7 +79,11 @@ fn compare(experiment: &Experiment, seed: u64) -> Result<SeedResult, Unplayable>
     let without = Player::steady(experiment, seed)?.leave_alone(with.now())?;
     let (end, recorder) = (with.observer(), with.recorder());
     let ending = ending::of(with.now(), end, recorder.facts(), recorder.event_objects.all());
-    let comparison = Comparison { experiment, with: &with, end, ending, without: &without, growth: OnceCell::new() };
+    let pods = with.owners.iter().filter_map(|(pod, owner)| Some((owner, state::get(end, pod).or(with.old(pod))?)));
+    let mut samples: Vec<_> = pods.collect();
+    samples.dedup_by_key(|(owner, pod)| (*owner, pod.pod_labels()));
+    let comparison =
+        Comparison { experiment, samples, with: &with, end, ending, without: &without, growth: OnceCell::new() };
     let findings = [comparison.blocked(), comparison.harm(), comparison.unknowns()].concat();
     Ok(SeedResult {
         seed,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::experiment::{Experiment, PlannedChange, targets};
-use super::gauges::{self, Gauges};
+use super::gauges::{self, Gauges, Readings};
 use super::motion::{self, Motion};
 use super::requests::RequestLog;
 use super::state;
@@ -87,6 +87,7 @@ pub struct Player<'e> {
     last_motion: Time,
     /// The losses with a time of their own that have not begun.
     timed: Vec<(Time, &'e PlannedChange)>,
+    readings: Readings,
     pub measured: Measured,
     /// The objects before the first change.
     pub before: BTreeMap<Key, Stored>,
@@ -128,6 +129,7 @@ impl<'e> Player<'e> {
             last_fact: Time::ZERO,
             last_motion: experiment.ready_at,
             timed: Vec::new(),
+            readings: Readings::new(),
             measured: Measured { begin: Time::NEVER, ..Measured::default() },
             before: BTreeMap::new(),
             owners: BTreeMap::new(),
@@ -239,7 +241,7 @@ impl<'e> Player<'e> {
                 self.unhealthy.push(format!("{} ({state})", path_name(key)));
             }
         }
-        gauges::read(&mut self.measured.gauges, now, observer, &self.before);
+        gauges::read(&mut self.measured.gauges, &mut self.readings, now, observer, &self.before);
     }
 
     fn end_measuring(&mut self) {
@@ -363,9 +365,17 @@ impl<'e> Player<'e> {
             self.read_fact();
             self.read += 1;
         }
-        // The status of a budget changes without a fact, shortly after one.
-        if now > self.measured.begin && now <= self.last_fact + CHECK {
-            gauges::read(&mut self.measured.gauges, now, self.run.engine.actors.observer(), &self.before);
+        // The status of a budget changes without a fact, shortly after one. So further readings
+        // follow a fact, at growing intervals for five seconds.
+        let ticks = now.since(self.last_fact).as_millis() / TICK.as_millis();
+        if now > self.measured.begin && matches!(ticks, 0 | 1 | 4 | 8 | 19) {
+            gauges::read(
+                &mut self.measured.gauges,
+                &mut self.readings,
+                now,
+                self.run.engine.actors.observer(),
+                &self.before,
+            );
         }
         Ok(())
     }
