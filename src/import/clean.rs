@@ -19,6 +19,12 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
     if api_version.contains("beta") {
         remove(object, "/spec", &["templateGeneration", "rollbackTo"]);
     }
+    // A cluster may have another range than the simulated API server. Node ports have no effect.
+    for port in items(object, "/spec/ports") {
+        if port["nodePort"].as_u64().is_some_and(|number| !(30_000..=32_767).contains(&number)) {
+            remove(port, "", &["nodePort"]);
+        }
+    }
     if kind == Kind::Pod {
         pod(object);
     } else if kind == Kind::Node {

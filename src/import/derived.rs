@@ -10,7 +10,7 @@ use crate::base::{Name, Set, Time, stable_hash};
 use crate::controllers::daemonset::eligibility::{Eligibility, eligibility, target, tolerations};
 use crate::controllers::deployment::TEMPLATE_HASH_LABEL;
 use crate::controllers::history::REVISION_LABEL;
-use crate::objects::{Key, Kind, Node, Pod, ReplicaSet, Uid};
+use crate::objects::{Key, Kind, Node, Pod, PodSpec, ReplicaSet, Uid};
 
 /// The kinds of workloads that own pods.
 const POD_OWNERS: [Kind; 5] =
@@ -91,19 +91,48 @@ fn metadata(key: &Key, uid: &Uid, created: Option<Time>) -> Value {
 fn restrict_to_present_nodes(spec: &mut Value, newest: &Pod, pods: &[Pod], nodes: &[Node]) {
     let mut template = (*newest.spec).clone();
     template.affinity.iter_mut().for_each(|affinity| affinity.node_affinity = None);
-    let (used, tolerations): (Set<&Name>, _) = (pods.iter().filter_map(target).collect(), tolerations(&template));
-    let without = nodes.iter().filter(|node| {
-        !used.contains(&node.meta.name) && eligibility(&template, &tolerations, node) == Eligibility::Runs
-    });
-    let fields: Vec<Value> = without
-        .map(|node| json!({ "key": "metadata.name", "operator": "NotIn", "values": [node.meta.name] }))
-        .collect();
+    let fields = exclusions(&template, &pods.iter().filter_map(target).collect(), nodes);
     remove(spec, "/template/spec/affinity", &["nodeAffinity"]);
     if !fields.is_empty() {
         let required = json!({ "nodeSelectorTerms": [{ "matchFields": fields }] });
         spec["template"]["spec"]["affinity"]["nodeAffinity"] =
             json!({ "requiredDuringSchedulingIgnoredDuringExecution": required });
     }
+}
+
+/// Keeps each DaemonSet that has all the pods it wants off the other nodes. The reason may not be
+/// in the template: OpenShift, for example, also applies the node selector of the namespace.
+pub fn restrict_daemon_sets(state: &mut State, nodes: &[Node]) {
+    let pods = state.by_controller(Kind::Pod);
+    for key in state.keys(Kind::DaemonSet) {
+        let Some(set) = state.objects[&key].as_daemon_set() else { continue };
+        let own = pods.get(&set.meta.uid).into_iter().flatten().filter_map(|pod| state.objects[pod].as_pod());
+        let used: Set<&Name> = own.filter_map(target).collect();
+        let fields = exclusions(&set.spec.template.spec, &used, nodes);
+        if fields.is_empty() || !(1..=used.len() as u64).contains(&set.status.desired_number_scheduled) {
+            continue;
+        }
+        let fields: Vec<_> = serde_json::from_value(fields.into()).expect("exclusions are requirements");
+        state.get_mut(&key).template_mut().expect("a DaemonSet has a template").spec.update(|spec| {
+            let affinity = spec.affinity.get_or_insert_default().node_affinity.get_or_insert_default();
+            let terms = &mut affinity.required.get_or_insert_default().node_selector_terms;
+            if terms.is_empty() {
+                terms.push(Default::default());
+            }
+            terms.iter_mut().for_each(|term| term.match_fields.extend_from_slice(&fields));
+        });
+        let finding = "DaemonSets want fewer nodes than their templates select, and are kept off the others";
+        state.notes.add(finding, format!("{}/{}", key.namespace(), key.name()));
+    }
+}
+
+/// The `matchFields` that keep a DaemonSet off the nodes that it selects but doesn't use.
+fn exclusions(template: &PodSpec, used: &Set<&Name>, nodes: &[Node]) -> Vec<Value> {
+    let tolerations = tolerations(template);
+    let without = nodes.iter().filter(|node| {
+        !used.contains(&node.meta.name) && eligibility(template, &tolerations, node) == Eligibility::Runs
+    });
+    without.map(|node| json!({ "key": "metadata.name", "operator": "NotIn", "values": [node.meta.name] })).collect()
 }
 
 fn ordinal(pod: &Pod) -> Option<(&str, u16)> {

@@ -65,6 +65,7 @@ pub fn complete(state: &mut State) {
     }
     state.knowledge.custom_controllers = controllers.into_values().collect();
     repair_references(state, &mut custom);
+    derived::restrict_daemon_sets(state, &nodes);
 }
 
 fn key_of(reference: &OwnerReference, dependent: &Key, custom: &mut CustomKinds) -> Option<Key> {

@@ -59,8 +59,10 @@ pub fn draw(answer: &Answer) -> Canvas {
             }
         }
         let last = panel(rows.len());
-        let caption =
-            format!("Failed {}requests per second, all Services", if answer.test_traffic { "test " } else { "" });
+        let caption = format!(
+            "Failed {}requests per second, all Services that had endpoints",
+            if answer.test_traffic { "test " } else { "" }
+        );
         let most = frame(&mut canvas, &last, &caption, failures.iter().flatten().copied().max().unwrap_or(0));
         for (second, failed) in (0..).zip(&failures[column]).filter(|(_, failed)| **failed > 0) {
             let [from, until] = [second, second + 1].map(|second| last.x(run.begin + Duration::from_secs(second)));
@@ -94,12 +96,12 @@ fn target(key: &Key, level: &Level) -> u64 {
     if key.kind().is_workload() { level.wanted } else { level.needed }
 }
 
-/// The failed requests of each second.
+/// The failed requests of each second. A Service that never has an endpoint would hide the others.
 fn failures(run: &Measured) -> Vec<u64> {
-    let seconds = run.requests.values().map(Vec::len).max().unwrap_or(0);
-    let failed =
-        |second: usize| run.requests.values().filter_map(|all| all.get(second)).map(|it| u64::from(it.failed)).sum();
-    (0..seconds).map(failed).collect()
+    let served = run.requests.iter().filter(|(key, _)| run.gauges.get(*key).is_some_and(|it| it.last().peak > 0));
+    let served: Vec<_> = served.map(|(_, seconds)| seconds).collect();
+    let failed = |second: usize| served.iter().filter_map(|all| all.get(second)).map(|it| u64::from(it.failed)).sum();
+    (0..served.iter().map(|all| all.len()).max().unwrap_or(0)).map(failed).collect()
 }
 
 /// Draws the caption and the axes of a panel for values up to `most`. Returns the value at its top.

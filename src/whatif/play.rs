@@ -241,6 +241,13 @@ impl<'e> Player<'e> {
                 self.unhealthy.push(format!("{} ({state})", path_name(key)));
             }
         }
+        // The simulated scheduler may have found room for a pod that the real one has not placed.
+        for known in self.experiment.knowledge.unhealthy.iter().filter(|known| known.object.kind == "Pod") {
+            let key = Key::pod(&known.object.namespace, &known.object.name);
+            if known.reason == "Pending" && self.old(&key).and_then(Object::as_pod).is_some_and(Pod::is_ready) {
+                self.unhealthy.push(format!("{} (Pending in the dump, but runs here)", path_name(&key)));
+            }
+        }
         gauges::read(&mut self.measured.gauges, &mut self.readings, now, observer, &self.before);
     }
 

@@ -363,3 +363,14 @@ fn a_node_with_a_finalizer_is_replaced_by_one_without_its_state() {
     assert_eq!(new.spec.taints.iter().map(|taint| &*taint.key).collect::<Vec<_>>(), ["node.kubernetes.io/spot"]);
     assert_eq!(new.meta.label("example.com/disk"), Some(&new.meta.name));
 }
+
+#[test]
+fn a_daemon_set_that_has_all_its_pods_gets_no_more() {
+    let mut all = items(SHOP);
+    let pod = named(&mut all, "Pod", "node-agent").clone();
+    all.retain(|item| *item != pod);
+    named(&mut all, "DaemonSet", "")["status"]["desiredNumberScheduled"] = json!(4);
+    let cluster = of_text(list(&all)).unwrap();
+    assert!(cluster.warnings.concat().contains("kept off the others: kube-system/node-agent"));
+    assert_steady(&cluster, 40);
+}

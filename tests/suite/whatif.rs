@@ -250,3 +250,10 @@ fn wrong_changes_are_errors_that_help() {
         assert!(status(&output) == 2 && complaints(&output).contains(words), "{change}: {}", complaints(&output));
     }
 }
+
+#[test]
+fn an_unusual_node_port_blocks_nothing_and_pending_pods_of_the_dump_are_listed() {
+    let answer = ask_stored("--apply changes/web-service.yaml");
+    assert_eq!(answer["verdict"], "noHarmFound", "{answer:#}");
+    assert_eq!(answer["unhealthyBefore"], json!(["default/late (Pending in the dump, but runs here)"]));
+}

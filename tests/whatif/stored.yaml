@@ -1,5 +1,5 @@
 # An addition to tiny-dump.yaml: the StatefulSet of changes/unchanged.yaml as an API server stores
-# it, and a claim without its volume.
+# it, a claim without its volume, and a pod that waits for the scheduler.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: { name: db, namespace: default }
@@ -30,3 +30,9 @@ kind: PersistentVolumeClaim
 metadata: { name: data-db-0, namespace: default }
 spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } }, volumeName: disk }
 status: { phase: Bound }
+---
+apiVersion: v1
+kind: Pod
+metadata: { name: late, namespace: default }
+spec: { containers: [{ name: late, image: "late:1" }] }
+status: { phase: Pending }

@@ -26,7 +26,7 @@ items:
   - apiVersion: v1
     kind: Service
     metadata: { name: web, namespace: default, uid: s1, finalizers: [service.kubernetes.io/load-balancer-cleanup] }
-    spec: { type: LoadBalancer, clusterIP: "***HIDDEN***", selector: { app: web }, ports: [{ port: 80 }] }
+    spec: { type: LoadBalancer, clusterIP: "***HIDDEN***", selector: { app: web }, ports: [{ port: 80, nodePort: 80 }] }
   - apiVersion: v1
     kind: ConfigMap
     metadata: { name: settings, namespace: default, uid: c1 }
