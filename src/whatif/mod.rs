@@ -11,7 +11,7 @@
 //! | [`answer`], `assumptions` | the verdict over all seeds |
 //! | [`text`], [`markdown`], [`picture`] | the outputs |
 //!
-//! Invariant: both runs of a seed have the same plan, and are equal until the first change begins.
+//! Invariant: both runs of a seed are equal until the first change begins.
 
 pub mod answer;
 mod assumptions;
@@ -74,9 +74,14 @@ pub fn answer(experiment: &Experiment, seeds: Seeds, jobs: usize) -> Result<Answ
 }
 
 fn compare(experiment: &Experiment, seed: u64) -> Result<SeedResult, Unplayable> {
-    let mut with = Player::steady(experiment, seed)?;
+    let mut plan = experiment.plan.clone();
+    plan.seed = seed;
+    let mut with = Player::steady(experiment, plan.clone())?;
     with.make_changes()?;
-    let without = Player::steady(experiment, seed)?.leave_alone(with.now())?;
+    if experiment.has_test_traffic && experiment.own_end.is_none() {
+        requests::end_after_failures(&mut plan, &with.measured);
+    }
+    let without = Player::steady(experiment, plan)?.leave_alone(with.now())?;
     let (end, recorder) = (with.observer(), with.recorder());
     let ending = ending::of(with.now(), end, recorder.facts(), recorder.event_objects.all());
     let pods = with.owners.iter().filter_map(|(pod, owner)| Some((owner, state::get(end, pod).or(with.old(pod))?)));

@@ -12,7 +12,7 @@ use super::state;
 use crate::base::{Duration, FactId, Name, Set, Time};
 use crate::engine::Options;
 use crate::engine::observer::Observer;
-use crate::engine::plan::Action;
+use crate::engine::plan::{Action, Plan};
 use crate::engine::recorder::Recorder;
 use crate::host::sim::Run;
 use crate::objects::{Key, Kind, Object, Phase, Pod, Stored, Uid};
@@ -115,9 +115,7 @@ pub struct Player<'e> {
 
 impl<'e> Player<'e> {
     /// Plays until the first change can begin.
-    pub fn steady(experiment: &'e Experiment, seed: u64) -> Result<Player<'e>, Unplayable> {
-        let mut plan = experiment.plan.clone();
-        plan.seed = seed;
+    pub fn steady(experiment: &'e Experiment, plan: Plan) -> Result<Player<'e>, Unplayable> {
         let run = Run::new(plan, Options::default());
         let mut player = Player {
             experiment,

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::play::Measured;
 use crate::base::{Duration, Time};
-use crate::engine::plan::{Machine, Plan, Traffic};
+use crate::engine::plan::{Behaviour, Machine, Plan, Traffic};
 use crate::objects::{Key, Service};
 use crate::wire::MachineId;
+use crate::wire::usage::Level;
 
 /// Test requests per second to each Service, in thousandths.
 const RATE: u64 = 5_000;
@@ -40,6 +42,28 @@ pub fn add_test_traffic(plan: &mut Plan) -> bool {
         has_times: false,
     }));
     true
+}
+
+/// Ends the test traffic to each Service a minute after its last failure in the run `with` the
+/// change. Later requests of the other run could excuse nothing, and are most of its cost.
+pub fn end_after_failures(plan: &mut Plan, with: &Measured) {
+    if plan.behaviours.values().any(needs_all_requests) {
+        return;
+    }
+    for source in &mut plan.traffic {
+        let last = with.requests.get(&source.service).and_then(|all| all.iter().rposition(|it| it.failed > 0));
+        source.end = with.begin + Duration::from_secs(last.unwrap_or(0) as u64 + 62);
+    }
+}
+
+/// Whether requests affect the containers, or fail at random times.
+fn needs_all_requests(behaviour: &Behaviour) -> bool {
+    let usage = &behaviour.usage;
+    let levels = [&usage.cpu, &usage.memory, &usage.storage, &usage.inodes, &usage.pids];
+    levels.iter().any(|level| matches!(level, Some(Level::PerRequest { .. })))
+        || behaviour.serving.is_some()
+        || behaviour.failures.is_some()
+        || behaviour.containers.values().any(needs_all_requests)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -2,7 +2,7 @@
 # it, a claim without its volume, and a pod that waits for the scheduler.
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: { name: db, namespace: default }
+metadata: { name: db, namespace: default, generation: 1 }
 spec:
   replicas: 1
   selector: { matchLabels: { app: db } }
