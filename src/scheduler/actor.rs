@@ -595,6 +595,7 @@ fn uses_resources(pod: &Pod) -> bool {
 /// Whether two versions of a bound pod are equal for every plugin.
 fn counts_the_same(old: &Pod, new: &Pod) -> bool {
     old.occupies_the_same_as(new)
+        && super::preemption::ranks_the_same(old, new)
         && old.meta.labels == new.meta.labels
         && old.meta.is_deleting() == new.meta.is_deleting()
 }

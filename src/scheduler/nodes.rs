@@ -301,6 +301,12 @@ impl NodeTable {
         slot
     }
 
+    /// Replaces a pod by a version with the same requests.
+    pub fn renew_pod(&mut self, slot: Slot, old: &PodInfo, new: &PodInfo) {
+        let known = self.infos[slot.index()].pods.iter_mut().rfind(|known| known.key == old.key);
+        known.expect("a counted pod is on its node").clone_from(new);
+    }
+
     /// Removes a pod that was added with [`NodeTable::add_pod`].
     pub fn remove_pod(&mut self, slot: Slot, pod: &PodInfo) {
         let was_there = self.infos[slot.index()].remove_pod(pod);

@@ -168,6 +168,11 @@ fn eligible(filters: &Filters<'_>, rejections: &[(Slot, Rejection)]) -> Result<(
 /// The reason of a victim's `DisruptionTarget` condition (`v1.PodReasonPreemptionByScheduler`).
 pub const PREEMPTION_REASON: &str = "PreemptionByScheduler";
 
+/// Whether two versions of a pod are equal in the parts of their status that preemption reads.
+pub(super) fn ranks_the_same(old: &Pod, new: &Pod) -> bool {
+    old.status.start_time == new.status.start_time && is_being_preempted(old) == is_being_preempted(new)
+}
+
 fn is_being_preempted(pod: &Pod) -> bool {
     let preempted =
         |condition: &Condition| condition.status == ConditionStatus::True && condition.reason == *PREEMPTION_REASON;

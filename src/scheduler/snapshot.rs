@@ -244,6 +244,10 @@ impl Snapshot {
             let same_shape = Arc::ptr_eq(&placed.info.shape, &info.shape);
             let class = |info: &PodInfo| ClassKey::of(info.pod(), info.shape.has_pod_affinity);
             if same_shape && self.nodes.info(placed.slot).name == *node && class(&placed.info) == class(&info) {
+                if !super::preemption::ranks_the_same(placed.info.pod(), info.pod()) {
+                    self.nodes.renew_pod(placed.slot, &placed.info, &info);
+                    placed.info = info;
+                }
                 return;
             }
             let key = info.key.clone();

@@ -210,3 +210,36 @@ fn the_scheduler_alone_gives_freed_room_to_the_longest_waiting_pod_that_fits() {
     assert_eq!(started, [Some(1), Some(2), Some(24), Some(13), Some(16), None]);
     assert_eq!(&*record.ending.waiting[0].reason, "Insufficient cpu on 1 node");
 }
+
+#[test]
+fn the_summary_of_a_trace_says_how_long_pods_waited() {
+    // One pod fits at a time. With its start and stop, it holds the node for 3 s.
+    let pods: String = (0..100).map(|nth| format!("p{nth},4,1Gi,1,1\n")).collect();
+    let files = json!({ "p": format!("name,cpu,memory,arrival,duration\n{pods}") });
+    let scenario = json!({
+        "version": 1, "name": "alone", "duration": "1m", "cluster": { "nodes": [{ "count": 1 }] },
+        "trace": { "format": "csv", "pods": "p", "files": files, "schedulerAlone": { "bind": "0s" } },
+    });
+    let record = sim::run(load(&scenario, None).plan, Options::default(), &mut |_| {});
+    let text = clustersim::report::text::summary(&clustersim::report::Report::new(&record), false);
+    assert!(text.contains("100 pods without a controller arrived, 20 got a node, 19 ended"), "{text}");
+    assert!(text.contains("median 27.00 s, p99 57.00 s"), "{text}");
+}
+
+#[test]
+fn preemption_evicts_the_pod_that_started_last() {
+    let apply = |at: &str, name: &str, class: &str| {
+        let container = json!({"name": "c", "image": "i", "resources": {"requests": {"cpu": 3}}});
+        let spec = json!({"priorityClassName": class, "containers": [container]});
+        json!({"at": at, "apply": [{"manifest": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}}]})
+    };
+    for seed in 1..=6 {
+        let steps = [apply("10s", "old", ""), apply("20s", "young", ""), apply("30s", "new", "system-node-critical")];
+        let cluster = json!({"nodes": [{"count": 2}]});
+        let scenario =
+            json!({"version": 1, "name": "p", "seed": seed, "duration": "50s", "cluster": cluster, "steps": steps});
+        let record = sim::run(load(&scenario, None).plan, Options::default(), &mut |_| {});
+        assert_eq!(placement(&record, "new").len(), 1);
+        assert_eq!(placement(&record, "new"), placement(&record, "young"), "seed {seed}");
+    }
+}
