@@ -214,6 +214,11 @@ impl Plan {
                 format!("{group}: everything fits with {nodes}; {help}\n")
             }
         };
+        if self.lose == Some(Lose::Zone) && matches!(found.answer, Answer::TooFew { is_hopeless: true, .. }) {
+            text.push_str(
+                "to survive the loss of a zone, each pod needs nodes that it may use in at least two zones\n",
+            );
+        }
         if let (Some(lose), Some(more)) = (self.lose, found.answer.more_to_fit()) {
             let trial = found.trials.iter().find(|trial| trial.more == more && trial.remedies.is_empty());
             let lost =
@@ -259,12 +264,16 @@ fn counted(number: u64, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
+fn waiting(pods: usize) -> String {
+    if pods == 1 { "1 pod waits".to_owned() } else { format!("{pods} pods wait") }
+}
+
 /// A trial in one line.
 fn line(trial: &Trial) -> String {
     let mut parts = Vec::new();
     let because = |why: &Option<String>| why.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
     if trial.waiting > 0 {
-        parts.push(format!("{} pods wait{}", trial.waiting, because(&trial.why)));
+        parts.push(format!("{}{}", waiting(trial.waiting), because(&trial.why)));
     } else if trial.holds() {
         parts.push("everything fits, all expectations hold".to_owned());
     } else {
@@ -274,7 +283,7 @@ fn line(trial: &Trial) -> String {
         parts.push(format!("pods had waited for room, up to {} s", trial.waited.as_secs()));
     }
     if let Some(worst) = trial.losses.first() {
-        parts.push(format!("after the loss of {} {} pods wait{}", worst.nodes, worst.waiting, because(&worst.why)));
+        parts.push(format!("after the loss of {} {}{}", worst.nodes, waiting(worst.waiting), because(&worst.why)));
     }
     if let Some((first, runs)) = trial.failed.first() {
         let runs = if trial.runs == 1 { String::new() } else { format!(" (in {runs} of {} runs)", trial.runs) };

@@ -1,9 +1,8 @@
 //! The informer cache: the newest version of each object that the reflectors have seen, with the
 //! indexes that controllers need.
 //!
-//! Invariant: the indexes equal those that a rebuild from the objects would give. They only change
-//! in [`Cache::reindex`]. Debug builds rebuild them from time to time and compare
-//! ([`Cache::check`]).
+//! Invariant: the indexes equal those that a rebuild from the objects would give. Some are built on
+//! first use. Debug builds rebuild them from time to time and compare ([`Cache::check`]).
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -253,8 +252,8 @@ impl Cache {
         }
     }
 
-    /// Stores the first list of a kind. This is faster than `replace`, because the sorted index is
-    /// built in one step.
+    /// Stores the first list of a kind. This is faster than `replace`, because nothing is compared
+    /// or sorted object by object.
     fn fill(&mut self, kind: Kind, items: Vec<Stored>, mut changed: impl FnMut(Change)) {
         let (mut order, count) = (Vec::new(), items.len());
         // With exactly enough room, the next object would double it.

@@ -15,11 +15,11 @@ const BASE: u64 = 12 << 20;
 /// A node without pods: its kubelet, its machine, and the versions of its Lease between two
 /// compactions. Measured: 165 KB.
 const PER_NODE: u64 = 170 << 10;
-/// A pod in all stores, caches and indexes, with its facts. Measured: 9 KB.
-const PER_POD: u64 = 9 << 10;
+/// A pod in all stores, caches and indexes, with its facts. Measured: 5 KB.
+const PER_POD: u64 = 6 << 10;
 /// The versions, messages and facts of a pod that is created during the run, at the clients'
-/// highest request rates. Measured: 13 KB.
-const PER_CHANGED_POD: u64 = 14 << 10;
+/// highest request rates. Measured: 8 KB.
+const PER_CHANGED_POD: u64 = 9 << 10;
 /// One sample per node and second: 24 bytes. A record has at most two million samples.
 const PER_SAMPLE: u64 = 24;
 const SAMPLES_MAX: u64 = 2_000_000;

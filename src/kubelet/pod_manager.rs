@@ -65,6 +65,8 @@ pub(super) struct PodManager {
     /// The pods that existed at the start have been added.
     started: bool,
     booted: Time,
+    /// Why the kubelet started.
+    boot_cause: Cause,
     /// See [`Env::status_passes`].
     status_passes: Time,
     /// When the pods are added after a restart of the kubelet; `NEVER` if that is not yet known.
@@ -101,6 +103,7 @@ impl PodManager {
             registered: false,
             started: false,
             booted: now,
+            boot_cause: out.cause(),
             status_passes,
             start_at: Time::NEVER,
             sync_loop_resumes_at: Time::NEVER,
@@ -193,6 +196,10 @@ impl PodManager {
     ) {
         let uid = stored.object.meta().uid.clone();
         let mut worker = PodWorker::new(stored, env.now);
+        if sandbox.is_none() && worker.pod().is_active() && worker.pod().status.start_time.is_some() {
+            // The pod ran before the machine restarted.
+            worker.cause = self.boot_cause.or(worker.cause);
+        }
         env.out.because(worker.cause);
         if env.config.strict_references {
             worker.wait_for_references();

@@ -73,7 +73,7 @@ pub fn partly_modelled(warnings: &[Warning]) -> usize {
 /// What a warning is about. The variants are in the order of their importance for the result.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Concern {
-    /// Objects of this kind have a pod template, but are only stored: their pods don't exist.
+    /// Objects of this kind have a pod template or replicas, but are only stored.
     Workload(String),
     /// Objects of this custom kind are only stored. In a real cluster, an operator may create pods
     /// for them.

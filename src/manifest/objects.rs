@@ -197,7 +197,11 @@ impl Reader<'_> {
             let has_pods = ["spec.template.spec.containers", "spec.jobTemplate.spec.template.spec.containers"]
                 .iter()
                 .any(|path| node.at(path).is_some());
-            let (concern, message) = if has_pods {
+            let has_replicas = node.at("spec.replicas").is_some();
+            let (concern, message) = if has_replicas && !has_pods {
+                let message = format!("{name} has no simulated behaviour: its replicas don't exist");
+                (Concern::Workload(name), message)
+            } else if has_pods {
                 let message = format!("{name} has no simulated behaviour: the pods of its template don't exist");
                 (Concern::Workload(name), message)
             } else {

@@ -36,6 +36,11 @@ pub fn wanted(selector: &Labels, namespace: &str, pods: &PodLabels) -> String {
     let known: BTreeSet<String> = here.iter().flat_map(|labels| pairs(labels)).collect();
     let missing = wanted.iter().find(|pair| !known.contains(*pair));
     let near = missing.and_then(|pair| nearest(pair, known.iter().map(String::as_str)));
+    let has_near_value = |other: &&String| {
+        let values = missing.and_then(|pair| pair.split_once('=')).zip(other.split_once('='));
+        values.is_some_and(|((_, wrong), (_, value))| nearest(wrong, [value]).is_some())
+    };
+    let near = near.or_else(|| known.iter().find(has_near_value).cloned());
     let hint = match (near, matching) {
         (_, Some((namespace, _))) => format!(" (pods with these labels are in the namespace {namespace})"),
         (Some(near), None) => format!(" (did you mean {near}?)"),

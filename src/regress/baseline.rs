@@ -53,6 +53,9 @@ pub struct Baseline {
     pub expectations: Vec<Expectation>,
     pub violations: Vec<String>,
     pub figures: BTreeMap<String, Option<Number>>,
+    /// Whether `figures` includes the recovery from steps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_steps: bool,
     /// The tolerance of figures, by name: `2.5` in the figure's unit, or `"5%"`. `*` in a name
     /// matches any text, and the longest matching name applies. May be edited, and is kept when the
     /// baseline is recorded again.
@@ -96,8 +99,10 @@ impl Baseline {
             held: verdict.reached.then_some(verdict.held),
         };
         let ignored = !with_digest && before.is_none_or(Baseline::ignores_digest);
-        let figures: BTreeMap<String, Option<Number>> =
-            figures::figures(record).into_iter().map(|figure| (figure.name, figure.value.map(number))).collect();
+        let figures: BTreeMap<String, Option<Number>> = figures::figures(record, ignored)
+            .into_iter()
+            .map(|figure| (figure.name, figure.value.map(number)))
+            .collect();
         let calm = || {
             let is_used = |pattern: &str| ignored && figures.keys().any(|name| fits(pattern, name));
             let used = CALM.into_iter().filter(|(pattern, _)| is_used(pattern));
@@ -122,6 +127,7 @@ impl Baseline {
             violations: record.violations.iter().map(|violation| violation.to_string()).collect(),
             tolerance: before.map_or_else(calm, kept),
             figures,
+            with_steps: ignored,
             checkpoints: if ignored { Checkpoints::default() } else { Checkpoints::of(record, None) },
         }
     }

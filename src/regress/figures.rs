@@ -17,14 +17,13 @@ pub struct Figure {
     pub unit: &'static str,
 }
 
-/// All figures of a run that baselines have, in the order of reports. Figures of steps, and the
-/// failed requests of each fault and step, are not among them: a baseline of an earlier version
-/// does not know them.
-pub fn figures(record: &Record) -> Vec<Figure> {
+/// All figures of a run that baselines have, in the order of reports. Baselines that compare
+/// the digest, and those of earlier versions, lack the recovery from steps.
+pub fn figures(record: &Record, with_steps: bool) -> Vec<Figure> {
     let outcome = Outcome::of(record);
     let mut figures: Vec<Figure> = figure::recovery_figures(std::slice::from_ref(&outcome))
         .into_iter()
-        .filter(|figure| !matches!(figure.source, figure::Source::Step(_)))
+        .filter(|figure| with_steps || !matches!(figure.source, figure::Source::Step(_)))
         .map(|figure| Figure {
             name: figure.name(),
             value: figure.of(&outcome).map(|micros| i64::try_from(micros).unwrap_or(i64::MAX)),

@@ -234,7 +234,7 @@ fn check(case: &Case, record: &Record, baselines: &Path) -> Check {
     let other_scenario = baseline.scenario != case.content;
     let mut changes = Changes {
         other_scenario,
-        figures: changed(baseline, &figures::figures(record)),
+        figures: changed(baseline, &figures::figures(record, baseline.with_steps)),
         expectations: expectations(baseline, &now.expectations, other_scenario, record),
         violations: now
             .violations

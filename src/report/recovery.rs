@@ -99,7 +99,10 @@ fn of_faults(model: &Model) -> Vec<Recovery> {
                 hit.iter().copied().filter(|&pod| model.pods[pod].workload == Some(workload)).collect();
             count_replacements(model, &mut row, &pods);
             measure_shortfall(model, &mut row);
-            if !pods.is_empty() || row.unavailable > 0 {
+            // Every run of a Job lacks its pods while they start.
+            let is_usual =
+                model.workloads[workload].key.kind().is_finite() && !has_long_shortfall(model, workload, &row);
+            if !pods.is_empty() || row.unavailable > 0 && !is_usual {
                 row.detected = loss_detected(model, workload, number, fault);
                 rows.push(row);
             }
@@ -109,6 +112,12 @@ fn of_faults(model: &Model) -> Vec<Recovery> {
         }
     }
     rows
+}
+
+/// Whether the workload made no progress towards its pods for more than a minute.
+fn has_long_shortfall(model: &Model, workload: usize, row: &Recovery) -> bool {
+    let spans = shortfalls(model, &model.workloads[workload].steps, row);
+    spans.iter().any(|span| span.ours && span.until.since(span.from) > Duration::from_secs(60))
 }
 
 /// The steps after which a workload had fewer available replicas than before, and fewer than it
@@ -287,7 +296,7 @@ fn measure_shortfall(model: &Model, row: &mut Recovery) {
     for Span { from, until, step, ours } in shortfalls(model, &model.workloads[workload].steps, row) {
         let lasting = until.since(from);
         if step.shortfall() == 0 {
-            if short_since.is_some() {
+            if short_since.is_some() && step.wanted > 0 {
                 let since = *whole_since.get_or_insert(from);
                 if row.ready_again.is_none() && until.since(since) >= STEADY {
                     row.ready_again = Some(since);

@@ -80,6 +80,9 @@ fn retries(model: &Model, service: usize) -> u64 {
 fn because(model: &Model, origin: Origin, failed: &Failures) -> String {
     let second = |at: Time| at.since(model.start).as_secs();
     let why = match origin {
+        Origin::Start if model.traffic[failed.service].sum(|bucket| bucket.ok) == 0 => {
+            "and the Service never answered".to_owned()
+        }
         Origin::Start => "before the first answer".to_owned(),
         Origin::Fault(_) => format!("because of {}", model.description(origin)),
         Origin::Step(_) => format!("because of the step \"{}\"", model.description(origin)),

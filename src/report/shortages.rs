@@ -4,6 +4,7 @@ use super::model::{Workload, path_name};
 use super::picture::{count, grouped};
 use super::text::{Line, listed};
 use super::{Report, restarts, rollouts, waiting};
+use crate::base::{Duration, Time};
 use crate::engine::record::WaitingPods;
 
 /// More workloads than this share a line.
@@ -56,9 +57,9 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     let shared: Vec<&Workload> =
         [never, later].into_iter().filter(|workloads| workloads.len() > FEW).flatten().collect();
     let is_left = |group: &&WaitingPods| match &group.workload {
-        Some(workload) if workload.kind().is_finite() => !is_starting(group),
+        Some(workload) if workload.kind().is_finite() => !is_starting(group, model.end),
         Some(workload) => shared.iter().any(|short| short.key == workload),
-        None => !is_starting(group),
+        None => !is_starting(group, model.end),
     };
     let why = waiting::words(record.ending.waiting.iter().filter(is_left), model.start);
     if !why.is_empty() {
@@ -67,6 +68,8 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
 }
 
 /// Whether nothing is known to be wrong with these pods.
-fn is_starting(group: &WaitingPods) -> bool {
-    group.reason.is_empty() || !matches!(&*group.state, "Pending" | "ImagePullBackOff" | "CrashLoopBackOff")
+fn is_starting(group: &WaitingPods, end: Time) -> bool {
+    let is_late = group.since.is_some_and(|since| end.since(since) > Duration::from_secs(60));
+    !is_late
+        && (group.reason.is_empty() || !matches!(&*group.state, "Pending" | "ImagePullBackOff" | "CrashLoopBackOff"))
 }

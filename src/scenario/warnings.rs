@@ -57,10 +57,7 @@ fn together(similar: &[&Warning], objects: usize) -> Vec<String> {
     let count = similar.len();
     vec![match similar[0].concern {
         Concern::Workload(_) => {
-            format!(
-                "{count} kinds have no simulated behaviour, the pods of their templates don't exist: {}",
-                names(similar)
-            )
+            format!("{count} kinds have no simulated behaviour, their pods don't exist: {}", names(similar))
         }
         Concern::CustomKind(_) | Concern::StoredKind(_) => {
             format!("{count} kinds have no simulated behaviour, their objects are only stored: {}", names(similar))

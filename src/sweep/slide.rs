@@ -80,11 +80,27 @@ fn short(what: What) -> String {
     words.fold(first, |name, word| name + &word[..1].to_uppercase() + &word[1..])
 }
 
+/// `replicas=6` for `workload[0].spec.replicas=6`, or only the value if even that is too long.
+fn short_setting(setting: &str) -> &str {
+    let Some((path, value)) = setting.split_once('=') else { return setting };
+    let end = &setting[path.rfind('.').map_or(0, |dot| dot + 1)..];
+    if end.chars().count() <= LETTERS { end } else { value }
+}
+
+/// The length of a line of a lane's name.
+const LETTERS: usize = 25;
+
 /// The picture of a sweep.
 pub fn of_sweep(wanted: &Wanted, results: &Results, summary: &Summary) -> Result<Canvas, InputError> {
     let variations = &results.sweep.variations;
+    let label = |variation: &super::Variation| {
+        let settings =
+            summary.vary.iter().zip(&variation.values).map(|(varied, value)| format!("{}={value}", varied.path));
+        let label = settings.map(|setting| short_setting(&setting).to_owned()).collect::<Vec<_>>().join(", ");
+        if label.chars().count() <= LETTERS { label } else { variation.values.join(", ") }
+    };
     let group = |(number, variation): (usize, &super::Variation)| Group {
-        label: variation.values.join(", "),
+        label: label(variation),
         outcomes: results.of(number),
     };
     let groups: Vec<Group> = variations.iter().enumerate().map(group).collect();
@@ -238,8 +254,12 @@ fn number(value: f64) -> String {
 
 /// Writes the names of a lane, the first one in bold. A single long name gets two lines.
 fn draw_names(canvas: &mut Canvas, names: &[&str], middle: f64) {
-    const LETTERS: usize = 25;
-    let names = match names {
+    let first = names.first().map(|name| match name.chars().count() > LETTERS {
+        true => name.split(", ").map(short_setting).collect::<Vec<_>>().join(", "),
+        false => (*name).to_owned(),
+    });
+    let names: Vec<&str> = first.as_deref().into_iter().chain(names.iter().skip(1).copied()).collect();
+    let names = match &names[..] {
         [name] if name.chars().count() > LETTERS => {
             let space = name.char_indices().take(LETTERS).filter(|(_, letter)| *letter == ' ').last();
             space.map_or_else(|| vec![*name], |(at, _)| vec![&name[..at], &name[at + 1..]])

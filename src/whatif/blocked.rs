@@ -146,8 +146,10 @@ impl Comparison<'_> {
         }
         for (key, touched) in &self.with.touched {
             let replaced = touched.created.min(touched.ended.len());
+            let unbound = self.end.pods(key).filter(|pod| pod.node.is_none() && pod.is_active()).count().min(replaced);
             let counts = [
-                (replaced, "replaced"),
+                (replaced - unbound, "replaced"),
+                (unbound, "with a Pending successor"),
                 (touched.created - replaced, "added"),
                 (touched.ended.len() - replaced, "ended"),
             ];

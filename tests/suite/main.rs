@@ -42,6 +42,7 @@ mod running;
 mod scenarios;
 mod scheduling;
 mod stories;
+mod summaries;
 mod swarm;
 mod sweep;
 mod tidy;

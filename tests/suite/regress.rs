@@ -279,3 +279,13 @@ fn golden(name: &str, is: &str) {
     let wanted = fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     assert!(wanted == is, "{}: if this output is right, run again with UPDATE_GOLDENS=1:\n{is}", file.display());
 }
+
+#[test]
+fn a_slower_recovery_from_a_step_is_found_without_the_digest() {
+    let folder = tempfile::tempdir().unwrap();
+    let regress = |more: &str| seen(&["regress", "drain", "--baselines=base", more], folder.path());
+    assert_eq!(regress("--bless").0, Some(0));
+    assert_eq!(regress("--quiet").0, Some(0));
+    let (status, told) = regress(r#"--set=behaviours={"web":{"readyAfter":{"constant":"15s"}}}"#);
+    assert!(status == Some(1) && told.contains(".default/web.ready_again_after"), "{told}");
+}

@@ -69,7 +69,8 @@ pub enum Item {
 /// The controller that finds silent nodes and evicts their pods by taints.
 pub struct NodeLifecycleController {
     config: Arc<Config>,
-    /// Every node that exists or has a Lease. Each pass begins by sorting them by name.
+    /// Every node that exists or has a Lease. A pass sorts them by name if it finds a new node.
+    /// Entries keep their places during a pass.
     nodes: IndexMap<Name, Watched, BuildStable>,
     zones: BTreeMap<ZoneKey, Zone>,
     /// A number for each zone that ever had a ready node, for [`Watched::calm_in`].

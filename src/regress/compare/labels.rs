@@ -23,6 +23,8 @@ pub fn of(runs: [&Run; 2]) -> [String; 2] {
         compare(&mut String::new(), [Some(&a), Some(&b)], &mut differences);
         for (path, values) in differences.iter().take(MOST_SETTINGS) {
             for (label, value) in labels.iter_mut().zip(values) {
+                let is_long = path.len() + value.len() >= LETTERS;
+                let path = path.rsplit('.').next().filter(|_| is_long).unwrap_or(path);
                 label.push(shorten(&format!("{path}={value}"), LETTERS));
             }
         }

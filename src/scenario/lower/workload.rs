@@ -99,7 +99,7 @@ impl Lowering<'_> {
             }
         }
         self.resolve_list(path, resolved);
-        let mut namespaces = self.assumed_namespaces(path);
+        let mut namespaces = self.assumed_namespaces();
         namespaces.append(&mut objects);
         namespaces
     }
@@ -224,12 +224,12 @@ impl Lowering<'_> {
         }
     }
 
-    /// The namespaces that the manifests at `path` use and nothing creates. Dumps of a cluster
+    /// The namespaces that the last manifests use and nothing creates. Dumps of a cluster
     /// often lack them. It is an error if a later manifest creates the namespace, or one with a
     /// similar name.
-    fn assumed_namespaces(&mut self, path: &str) -> Vec<Arc<Object>> {
+    fn assumed_namespaces(&mut self) -> Vec<Arc<Object>> {
         let mut assumed = Vec::new();
-        let mut names = Vec::new();
+        let (mut names, mut first) = (Vec::new(), None);
         let of_scenario = self.objects.keys().filter(|key| key.kind() == Kind::Namespace);
         let known: Vec<String> = of_scenario.map(|key| key.name().to_owned()).collect();
         for (name, error) in std::mem::take(&mut self.missing_namespaces) {
@@ -244,13 +244,13 @@ impl Lowering<'_> {
             self.objects.insert(object.key(), object.clone());
             assumed.push(object);
             names.push(name);
+            first.get_or_insert(error);
         }
-        if !names.is_empty() {
-            let (file, place) = self.place(path);
+        if let Some(manifest::InputError { file, place, path, .. }) = first {
             let which = if names.len() == 1 { "namespace" } else { "namespaces" };
             let message = format!("no manifest creates the {which} {}: assumed to exist", names.join(", "));
             let concern = manifest::Concern::Other;
-            self.assumptions.push(manifest::Warning { concern, file, place, path: path.to_owned(), message });
+            self.assumptions.push(manifest::Warning { concern, file, place, path, message });
         }
         assumed
     }

@@ -158,7 +158,7 @@ pub fn exit_words(name: &str, container: &Container) -> String {
             format!("container {name} is OOMKilled at its limit of {limit}")
         }
         Some(What::ContainerExited { code, .. }) => format!("container {name} exits with code {code}"),
-        _ => format!("container {name} has not ended"),
+        _ => format!("the end of container {name} was not observed"),
     }
 }
 
