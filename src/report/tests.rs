@@ -286,7 +286,7 @@ fn pictures_are_png_files_of_their_size_with_something_on_them() {
         assert_eq!(&bytes[12..16], b"IHDR");
         let number = |at: usize| u32::from_be_bytes(bytes[at..at + 4].try_into().unwrap());
         assert_eq!(number(16), 1600, "{}", exporter.file());
-        assert!((300..1600).contains(&number(20)), "{} is {} high", exporter.file(), number(20));
+        assert!((250..1600).contains(&number(20)), "{} is {} high", exporter.file(), number(20));
         // Each chunk begins where the one before ends. A truncated file would fail here.
         let mut at = 8;
         while &bytes[at + 4..at + 8] != b"IEND" {

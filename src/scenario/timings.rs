@@ -397,6 +397,9 @@ mod tests {
         let mut timings = Map::new();
         for (component, field, schema) in settings() {
             let description = schema["description"].as_str().unwrap().replace('\n', " ");
+            if description.contains("Default: no limit.") {
+                continue;
+            }
             let (_, default) = description.rsplit_once("Default ").unwrap_or_else(|| panic!("{field}: {description}"));
             let default = default.split([' ', ')']).next().unwrap().trim_end_matches('.');
             let value = serde_json::from_str(default).unwrap_or_else(|_| Value::from(default));

@@ -80,7 +80,7 @@ fn status_is_2_when_the_input_or_the_command_line_is_wrong() {
         (&["run", "node-failure", "--set", "cluster.nods=1"], "nodes"),
         (&["run", "node-failure", "--until", "soon"], "--until"),
         (&["run", "node-failure", "--seed", "one"], "--seed"),
-        (&["run", "."], "this is a folder"),
+        (&["run", "."], "has no manifests"),
         (&["run", "shop/node-failure.json"], "did you mean \"node-failure\"?"),
         (&["validate", "validate-smoke", "--repeat", "0"], "--repeat"),
     ];
