@@ -278,7 +278,10 @@ fn pictures_are_png_files_of_their_size_with_something_on_them() {
     let record = node_failure();
     let dir = tempfile::tempdir().unwrap();
     let report = Report::new(&record);
-    for exporter in picture::exporters() {
+    let exporters: Vec<_> = picture::exporters().into_iter().filter(|exporter| exporter.applies(&report)).collect();
+    let files: Vec<_> = exporters.iter().map(|exporter| exporter.file()).collect();
+    assert_eq!(files, ["placement.png", "recovery.png", "utilisation.png", "etcd.png", "traffic.png"]);
+    for exporter in exporters {
         let path = dir.path().join(exporter.file());
         exporter.export(&report, &path).unwrap();
         let bytes = fs::read(&path).unwrap();
