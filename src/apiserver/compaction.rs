@@ -31,9 +31,9 @@ impl Compaction {
         let value = Value::bytes(self.revision.to_string().as_bytes());
         let put = Op::put(KEY.into(), value, LeaseId::default());
         Txn {
-            compares: vec![compare],
+            compares: [compare].into(),
             then: smallvec::smallvec![put],
-            otherwise: vec![Op::Range(Range::one(KEY.into()).into())],
+            otherwise: [Op::Range(Range::one(KEY.into()).into())].into(),
         }
     }
 

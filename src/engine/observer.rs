@@ -309,7 +309,7 @@ impl Observer {
     /// Adds a bound pod's requests to its node's total, or subtracts them (`sign` is -1).
     fn count(&mut self, pod: &Pod, sign: i64) {
         let Some(node) = pod.node.as_ref().filter(|_| !pod.status.phase.is_terminal()) else { return };
-        let requests = pod.spec.requests();
+        let requests = pod.spec.borrow_requests();
         self.requests_changed = true;
         let entry = self.requested.entry(node.clone()).or_default();
         entry.0 = entry.0.wrapping_add_signed(sign as i32);

@@ -8,6 +8,7 @@
 //! Invariant: equal sequences of mutations give equal stores. Members that have applied the same
 //! entries can therefore be compared by a single number, [`Store::hash`].
 
+mod counted;
 mod keys;
 mod leases;
 mod range;
@@ -18,13 +19,14 @@ mod txn;
 
 pub use txn::{Answered, put_bytes, validate};
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::base::planted::{Bug, Planted};
 use crate::base::{Cause, LazyOrder, Revision, stable_hash};
 use crate::wire::Member;
 use crate::wire::etcd::{Alarm, EtcdError, KeyRange, KeyValue, LeaseId, StoreKey, Value, WatchEvent};
+use counted::CountedRevisions;
 use keys::{KeyIndex, Slot, Version, Versions};
 use leases::Leases;
 
@@ -53,8 +55,8 @@ pub struct Store {
     /// The size of the database file. The file never shrinks without a defragmentation, so this is
     /// the maximum that was ever in use.
     bytes_allocated: u64,
-    /// The revisions of [`Store::count_rewrite`] since the last compaction, and their bytes.
-    counted: VecDeque<(Revision, u64)>,
+    /// The revisions of [`Store::count_rewrite`] since the last compaction.
+    counted: CountedRevisions,
     /// The empty value, shared by all deletions.
     empty_value: Value,
     /// The empty key, shared by all free slots.
@@ -93,7 +95,7 @@ impl Store {
             hash: 0,
             bytes_in_use: 0,
             bytes_allocated: 0,
-            counted: VecDeque::new(),
+            counted: CountedRevisions::default(),
             empty_value: Value::bytes(&[]),
             empty_key: "".into(),
             prefetched: Vec::new(),
@@ -160,7 +162,7 @@ impl Store {
     pub fn count_rewrite(&mut self, key: &str, size: u32) -> Revision {
         let bytes = pair_bytes(key, size);
         self.revision = self.revision.next();
-        self.counted.push_back((self.revision, bytes));
+        self.counted.add(self.revision, bytes);
         self.use_bytes(bytes);
         self.revision
     }
@@ -180,10 +182,9 @@ impl Store {
         // Only keys that changed since the last compaction can have superseded versions or be
         // deleted.
         while self.drop_oldest_change() {}
-        while let Some((_, bytes)) = self.counted.pop_front_if(|(counted, _)| *counted <= revision) {
-            if !self.planted.has(Bug::RenewalNotCompacted) {
-                self.bytes_in_use -= bytes;
-            }
+        let freed = self.counted.compact(revision);
+        if !self.planted.has(Bug::RenewalNotCompacted) {
+            self.bytes_in_use -= freed;
         }
         Ok(())
     }

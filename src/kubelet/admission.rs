@@ -127,7 +127,7 @@ impl Admitted {
         if !place.admits_under_pressure(pod) {
             return Err(PodFailure::rejected("Evicted", format!("The node had condition: [{}]. ", place.pressure)));
         }
-        let requests = pod.spec.requests();
+        let requests = pod.spec.borrow_requests();
         let missing = self.check_requests(&requests, place.shape);
         // A critical pod that only lacks resources may preempt others, so its other failures count
         // first.
@@ -144,9 +144,9 @@ impl Admitted {
     pub fn add(&mut self, pod: &Pod) {
         self.pods += 1;
         self.host_ports.extend(pod.spec.host_ports());
-        for (resource, quantity) in pod.spec.requests() {
-            let wanted = amount(&resource, &quantity);
-            *self.requested.entry(resource).or_default() += wanted;
+        for (resource, quantity) in &*pod.spec.borrow_requests() {
+            let wanted = amount(resource, quantity);
+            *self.requested.entry(resource.clone()).or_default() += wanted;
         }
     }
 
@@ -204,9 +204,9 @@ impl Admitted {
         for port in pod.spec.host_ports() {
             self.host_ports.remove(&port);
         }
-        for (resource, quantity) in pod.spec.requests() {
-            let wanted = amount(&resource, &quantity);
-            *self.requested.entry(resource).or_default() -= wanted;
+        for (resource, quantity) in &*pod.spec.borrow_requests() {
+            let wanted = amount(resource, quantity);
+            *self.requested.entry(resource.clone()).or_default() -= wanted;
         }
         assert!(
             self.pods >= 0 && self.requested.values().all(|used| *used >= 0),
@@ -243,7 +243,7 @@ mod tests {
     fn shape() -> NodeShape {
         let allocatable =
             BTreeMap::from([(Name::new("cpu"), Quantity::from_units(1)), (Name::new("pods"), Quantity::from_units(3))]);
-        NodeShape { allocatable, ..NodeShape::default() }
+        NodeShape { allocatable: crate::objects::Shared::new(allocatable), ..NodeShape::default() }
     }
 
     fn place<'a>(shape: &'a NodeShape, node: Option<&'a Node>, pressure: Pressure) -> Place<'a> {

@@ -473,10 +473,8 @@ impl Heartbeat {
             node.spec.taints.clone_from(&env.shape.taints);
         }
         let status = &mut node.status;
-        if (&status.capacity, &status.allocatable) != (&env.shape.capacity, &env.shape.allocatable) {
-            status.capacity.clone_from(&env.shape.capacity);
-            status.allocatable.clone_from(&env.shape.allocatable);
-        }
+        status.capacity.clone_from(&env.shape.capacity);
+        status.allocatable.clone_from(&env.shape.allocatable);
         status.images = images();
         status.rest.default_to("nodeInfo", || NodeStatus::info(env.config.version));
         let (own, lasting) =

@@ -32,9 +32,8 @@
 //! - A pod worker goes from sync to terminating to terminated, and never back.
 //! - A pod has at most one status patch or delete request in progress.
 //!
-//! Not modelled: the time that mounting takes, pressure on disks and process numbers, image
-//! garbage collection, in-place changes of a running pod's spec, hooks other than a preStop sleep,
-//! readiness gates.
+//! Not modelled: the time that mounting takes, in-place changes of a running pod's spec, hooks
+//! other than a preStop sleep, readiness gates.
 
 mod admission;
 mod backoff;
@@ -66,7 +65,7 @@ use std::sync::Arc;
 use crate::base::random::Seed;
 use crate::base::{Cause, Duration, Incarnation, KubernetesVersion, Name, Stream, Time};
 use crate::client::{Informers, Reply, Session, SessionConfig, SessionOutput};
-use crate::objects::{Key, Kind, Labels, Pod, Quantity, Stored, Taint, Uid};
+use crate::objects::{Key, Kind, Labels, Pod, Quantity, Shared, Stored, Taint, Uid};
 use crate::wire::api::{Scope, Verb};
 use crate::wire::container::{ContainerEvent, ImageGc};
 use crate::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
@@ -171,8 +170,8 @@ impl Default for Config {
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct NodeShape {
     pub name: Name,
-    pub capacity: BTreeMap<Name, Quantity>,
-    pub allocatable: BTreeMap<Name, Quantity>,
+    pub capacity: Shared<BTreeMap<Name, Quantity>>,
+    pub allocatable: Shared<BTreeMap<Name, Quantity>>,
     pub labels: Labels,
     pub taints: Vec<Taint>,
     /// The manifests of the pods that the kubelet starts itself.

@@ -120,10 +120,10 @@ impl PodWorker {
     /// The status to report.
     pub(super) fn status(&self, now: Time) -> PodStatus {
         let known = &self.pod().status;
-        let mut status = known.clone();
         if self.is_left_unhealthy() {
-            return status;
+            return known.clone();
         }
+        let mut status = known.without_container_statuses();
         // An admitted pod is not reported as finished before its containers have stopped. Otherwise
         // the scheduler would give its resources to another pod too early (k/k
         // `pkg/kubelet/status/status_manager.go`, mergePodStatus).
@@ -143,6 +143,7 @@ impl PodWorker {
         if self.failure.is_some() && !self.admitted {
             // A rejected pod never had any containers.
             status.start_time.get_or_insert(now.truncate_to_second());
+            status.container_statuses.clone_from(&known.container_statuses);
             return status;
         }
         status.start_time.get_or_insert(self.started_at.truncate_to_second());
@@ -164,7 +165,6 @@ impl PodWorker {
             status
         });
         status.init_container_statuses = statuses.by_ref().take(inits).collect();
-        status.container_statuses.clear();
         status.container_statuses.reserve_exact(statuses.len());
         status.container_statuses.extend(statuses);
 

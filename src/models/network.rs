@@ -125,10 +125,11 @@ pub struct Links {
     network: Network,
     /// The region, zone and rack of each machine, as numbers.
     places: Vec<[u32; 3]>,
-    streams: Map<(MachineId, MachineId), Stream>,
+    /// The streams are boxed, so that the table of a large cluster fits the processor's cache.
+    streams: Map<(MachineId, MachineId), Box<Stream>>,
     /// Separate streams for the heartbeats of nodes, so that their number doesn't change other
     /// delays.
-    heartbeat_streams: Map<(MachineId, MachineId), Stream>,
+    heartbeat_streams: Map<(MachineId, MachineId), Box<Stream>>,
     /// Separate streams for [`Links::passage`], so that an unreliable link doesn't change the drawn
     /// delays.
     passage_streams: Map<(MachineId, MachineId), Stream>,
@@ -164,14 +165,14 @@ impl Links {
 
     /// Draws how long a message takes from one machine to another.
     pub fn delay(&mut self, from: MachineId, to: MachineId) -> Duration {
-        let new = || self.seed.stream(&format!("network {} -> {}", from.0, to.0));
+        let new = || self.seed.stream(&format!("network {} -> {}", from.0, to.0)).into();
         let stream = self.streams.entry((from, to)).or_insert_with(new);
         draw_delay(&self.network, &self.places, &self.slows, (from, to), stream)
     }
 
     /// The same for a heartbeat of a node on its way to an API server or back.
     pub fn heartbeat_delay(&mut self, from: MachineId, to: MachineId) -> Duration {
-        let new = || self.seed.stream(&format!("heartbeats {} -> {}", from.0, to.0));
+        let new = || self.seed.stream(&format!("heartbeats {} -> {}", from.0, to.0)).into();
         let stream = self.heartbeat_streams.entry((from, to)).or_insert_with(new);
         draw_delay(&self.network, &self.places, &self.slows, (from, to), stream)
     }

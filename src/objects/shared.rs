@@ -1,6 +1,5 @@
 //! Immutable values that objects share to save memory.
 
-use std::borrow::Cow;
 use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -8,9 +7,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::base::stable_hash;
-
-/// Reasons, messages and condition types. Most are constants, some are composed.
-pub type Text = Cow<'static, str>;
 
 /// The fields of an object that are not modelled, as JSON with sorted keys. The versions of an
 /// object share them. If there are none, this takes only one word.

@@ -386,7 +386,10 @@ impl Client {
             then.push(op);
             meaning.then.push(step);
         }
-        (Operation::Txn(Txn { compares, then: then.into(), otherwise }.into()), meaning)
+        (
+            Operation::Txn(Txn { compares: compares.into(), then: then.into(), otherwise: otherwise.into() }.into()),
+            meaning,
+        )
     }
 
     fn returned(

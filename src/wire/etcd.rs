@@ -303,9 +303,9 @@ pub type Answers = SmallVec<[OpAnswer; 1]>;
 /// A transaction: does `then` if all comparisons hold, and `otherwise` if not.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Txn {
-    pub compares: Vec<Compare>,
+    pub compares: SmallVec<[Compare; 1]>,
     pub then: Ops,
-    pub otherwise: Vec<Op>,
+    pub otherwise: Ops,
 }
 
 /// A comparison of a transaction.
@@ -376,7 +376,7 @@ impl Compare {
 impl Txn {
     /// A transaction that does `op` without a condition.
     pub fn unconditional(op: Op) -> Txn {
-        Txn { compares: Vec::new(), then: smallvec![op], otherwise: Vec::new() }
+        Txn { compares: SmallVec::new(), then: smallvec![op], otherwise: Ops::new() }
     }
 
     /// A transaction that creates the key if it is absent, and otherwise reads it.
@@ -388,7 +388,11 @@ impl Txn {
     /// absent), and otherwise reads the key.
     pub fn if_unchanged(key: StoreKey, revision: Revision, op: Op) -> Txn {
         let compare = Compare::one(key.clone(), CompareTarget::ModRevision(revision), CompareResult::Equal);
-        Txn { compares: vec![compare], then: smallvec![op], otherwise: vec![Op::Range(Range::one(key).into())] }
+        Txn {
+            compares: smallvec![compare],
+            then: smallvec![op],
+            otherwise: smallvec![Op::Range(Range::one(key).into())],
+        }
     }
 
     pub fn is_read_only(&self) -> bool {

@@ -121,7 +121,7 @@ fn txn(text: &str) -> Txn {
         }
     }
     let [then, otherwise] = branches;
-    Txn { compares: vec![compare], then: then.into(), otherwise }
+    Txn { compares: [compare].into(), then: then.into(), otherwise: otherwise.into() }
 }
 
 fn show_value(value: &Value) -> String {
@@ -245,7 +245,7 @@ fn run(slot: &mut Option<World>, command: &str, output: &mut String) {
                 // Several operations in one transaction: `put a 1 & put a 2`.
                 _ if command.contains('&') => {
                     let then = command.split('&').map(op).collect();
-                    Operation::Txn(Txn { compares: Vec::new(), then, otherwise: Vec::new() }.into())
+                    Operation::Txn(Txn { compares: Default::default(), then, otherwise: Default::default() }.into())
                 }
                 op => Operation::Txn(Txn::unconditional(op).into()),
             },

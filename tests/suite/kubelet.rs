@@ -56,7 +56,12 @@ const DELAY: Duration = Duration::from_millis(1);
 fn shape() -> NodeShape {
     let resources =
         || BTreeMap::from([("cpu".into(), Quantity::from_units(4)), ("pods".into(), Quantity::from_units(110))]);
-    NodeShape { name: "worker-1".into(), capacity: resources(), allocatable: resources(), ..NodeShape::default() }
+    NodeShape {
+        name: "worker-1".into(),
+        capacity: Shared::new(resources()),
+        allocatable: Shared::new(resources()),
+        ..NodeShape::default()
+    }
 }
 
 fn kubelet(incarnation: u32, config: &Config, shape: &Arc<NodeShape>) -> Kubelet {

@@ -198,7 +198,14 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if is_quiet && !is_shared && cluster.count_renewal(now, node, server, &mut self.recorder) {
             self.renewals.counted += 1;
             let arrival = self.host.carry_renewal(now, conn, Leg::Answer);
-            push(&mut self.queue, arrival, Event::Renewal(node, Leg::Answer), incarnation, Cause::HEARTBEAT);
+            let kubelet = cluster.kubelet(node)?;
+            if kubelet.is_idle(arrival) {
+                // The answer would only plan the next renewal, so it needs no event.
+                kubelet.renewal_counted(arrival);
+                self.arm(self.directory.index(Address::Kubelet(node)));
+            } else {
+                push(&mut self.queue, arrival, Event::Renewal(node, Leg::Answer), incarnation, Cause::HEARTBEAT);
+            }
             return (arrival < timeout).then_some(());
         }
         self.out.begin(Cause::HEARTBEAT);

@@ -237,7 +237,7 @@ impl Draw {
     fn txn(&mut self, depth: u32) -> Txn {
         let ops = |draw: &mut Draw| (0..draw.below(4)).map(|_| draw.op(depth)).collect::<Vec<Op>>();
         let compares = (0..self.below(3)).map(|_| self.compare()).collect();
-        Txn { compares, then: ops(self).into(), otherwise: ops(self) }
+        Txn { compares, then: ops(self).into(), otherwise: ops(self).into() }
     }
 
     fn compare(&mut self) -> Compare {

@@ -83,7 +83,7 @@ impl Store {
             Op::Txn(inner) => Op::Txn(Box::new(self.evaluate_comparisons(inner))),
             op => op.clone(),
         });
-        Txn { compares: Vec::new(), then: ops.collect(), otherwise: Vec::new() }
+        Txn { compares: SmallVec::new(), then: ops.collect(), otherwise: SmallVec::new() }
     }
 
     /// Executes a read-only transaction.

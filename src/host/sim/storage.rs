@@ -70,8 +70,9 @@ impl Storage {
     pub fn synced(&mut self, number: u64) -> Option<(Address, Incarnation, SyncId)> {
         let sync = self.syncs.remove(&number)?;
         let log = self.logs.get_mut(&sync.address)?;
-        let durable: Vec<DiskRecord> = log.unsynced.synced(sync.mark).collect();
-        log.append(durable);
+        let first = log.durable.len();
+        log.durable.extend(log.unsynced.synced(sync.mark));
+        log.shorten(first);
         Some((sync.address, sync.incarnation, sync.id))
     }
 
@@ -153,9 +154,15 @@ impl Storage {
 impl Log {
     /// Adds records that have become durable.
     fn append(&mut self, records: Vec<DiskRecord>) {
-        let shortens = records.iter().any(|record| matches!(record, DiskRecord::Snapshot(_) | DiskRecord::Release(_)));
+        let first = self.durable.len();
         self.durable.extend(records);
-        if shortens {
+        self.shorten(first);
+    }
+
+    /// Removes the records that a snapshot or a release from position `first` on replaces.
+    fn shorten(&mut self, first: usize) {
+        if self.durable[first..].iter().any(|record| matches!(record, DiskRecord::Snapshot(_) | DiskRecord::Release(_)))
+        {
             let damaged = std::mem::take(&mut self.damaged).into_iter();
             let damaged = damaged
                 .map(|(damaged, reads)| (self.durable[damaged.at].clone(), damaged.torn, reads))

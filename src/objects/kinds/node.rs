@@ -15,7 +15,7 @@ use crate::objects::object::fill;
 use crate::objects::print::Printer;
 use crate::objects::quantity::Quantity;
 use crate::objects::resource::{Names, Resource, Served, Transition};
-use crate::objects::shared::{List, Rest};
+use crate::objects::shared::{List, Rest, Shared};
 use crate::objects::validation::{Violation, label_value, qualified_name};
 use crate::objects::without_effect::WithoutEffect;
 
@@ -42,8 +42,8 @@ pub struct NodeSpec {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeStatus {
-    pub capacity: BTreeMap<Name, Quantity>,
-    pub allocatable: BTreeMap<Name, Quantity>,
+    pub capacity: Shared<BTreeMap<Name, Quantity>>,
+    pub allocatable: Shared<BTreeMap<Name, Quantity>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: List<Condition>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

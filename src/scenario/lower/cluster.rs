@@ -11,7 +11,7 @@ use crate::models::disk::StallPattern;
 use crate::models::distribution::Distribution;
 use crate::models::presets;
 use crate::objects::node::labels;
-use crate::objects::{Quantity, Taint, TaintEffect, validation};
+use crate::objects::{Quantity, Shared, Taint, TaintEffect, validation};
 use crate::scenario::file::{self, Cluster, Disk, NodeGroup};
 use crate::wire::address::{MachineId, NodeId};
 
@@ -282,10 +282,15 @@ impl Lowering<'_> {
         for (key, value) in own {
             all_labels.insert(Name::new(key), Name::new(value));
         }
+        let [mut capacity, mut allocatable] = [capacity, allocatable].map(|list| Shared::new(list.clone()));
+        if let Some(previous) = self.topology.nodes.last() {
+            capacity.share_with(&previous.shape.capacity);
+            allocatable.share_with(&previous.shape.allocatable);
+        }
         let shape = NodeShape {
             name: name.clone(),
-            capacity: capacity.clone(),
-            allocatable: allocatable.clone(),
+            capacity,
+            allocatable,
             labels: all_labels,
             taints,
             static_pods: Vec::new(),

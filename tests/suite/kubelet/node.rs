@@ -8,7 +8,7 @@ use super::*;
 fn small_node() -> NodeShape {
     let mut shape = shape();
     for list in [&mut shape.capacity, &mut shape.allocatable] {
-        list.insert("memory".into(), Quantity::from_bytes(1 << 30));
+        list.update(|list| _ = list.insert("memory".into(), Quantity::from_bytes(1 << 30)));
     }
     shape
 }

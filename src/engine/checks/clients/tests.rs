@@ -57,7 +57,8 @@ impl Fixture {
             Step::Delete(key) => Op::delete(KeyRange::One(key.store_key())),
             Step::Read(_) => unreachable!("apply takes only writes and deletions"),
         };
-        let txn = Txn { compares: Vec::new(), then: steps.iter().map(op).collect(), otherwise: Vec::new() };
+        let txn =
+            Txn { compares: Default::default(), then: steps.iter().map(op).collect(), otherwise: Default::default() };
         self.store.txn(&txn, Cause::NONE, true).unwrap();
         self.applied(alter)
     }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Name;
 use crate::objects::condition::ConditionStatus;
-use crate::objects::shared::Text;
+use crate::objects::text::Text;
 
 /// What to do about failed pods. The first rule that matches a pod applies to it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! The part of a pod that comes from a template: containers, requests and constraints on its node.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -287,12 +288,17 @@ impl PodSpec {
     /// of the init phase, whichever is more. Pod-level requests replace these values, and the
     /// overhead is added (k8s.io/component-helpers `resource/helpers.go`).
     pub fn requests(&self) -> ResourceList {
+        self.borrow_requests().into_owned()
+    }
+
+    /// Like [`PodSpec::requests`], but without a copy for the usual pod with one container.
+    pub fn borrow_requests(&self) -> Cow<'_, ResourceList> {
         if let ([only], [], None) = (&self.containers[..], &self.init_containers[..], &self.resources)
             && self.overhead.is_empty()
         {
-            return only.resources.requests.clone();
+            return Cow::Borrowed(&only.resources.requests);
         }
-        self.requests_with(|container| container.resources.requests.clone())
+        Cow::Owned(self.requests_with(|container| container.resources.requests.clone()))
     }
 
     /// Like [`PodSpec::requests`], but with other requests of the containers. The scheduler's

@@ -6,7 +6,8 @@ use serde_json::{Map, Value};
 
 use crate::base::{Name, Time};
 use crate::objects::condition::Condition;
-use crate::objects::shared::{List, Rest, Text};
+use crate::objects::shared::{List, Rest};
+use crate::objects::text::Text;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
 pub enum Phase {
@@ -58,6 +59,24 @@ pub struct PodStatus {
     pub qos_class: Text,
     #[serde(flatten)]
     pub rest: Rest,
+}
+
+impl PodStatus {
+    /// A copy without the statuses of the app containers. It needs no allocation.
+    pub fn without_container_statuses(&self) -> PodStatus {
+        PodStatus {
+            reason: self.reason.clone(),
+            message: self.message.clone(),
+            conditions: self.conditions.clone(),
+            host_ip: self.host_ip.clone(),
+            init_container_statuses: self.init_container_statuses.clone(),
+            container_statuses: Vec::new(),
+            nominated_node_name: self.nominated_node_name.clone(),
+            qos_class: self.qos_class.clone(),
+            rest: self.rest.clone(),
+            ..*self
+        }
+    }
 }
 
 /// The IPv4 address of a pod as a number. Network traffic and endpoints identify pods by it.
