@@ -26,8 +26,11 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
             return vec![format!("Has no endpoints: no pod matches {}", wanted(selector, key.namespace(), &pods))];
         }
     }
-    let (ready, total) = endpoints(world, key);
     let pods: Vec<&Pod> = world.pods.values().filter(|pod| is_behind(world, service, pod)).collect();
+    let (ready, total) = endpoints(world, key).unwrap_or_else(|| {
+        let ready = pods.iter().filter(|pod| pod.is_ready).count() as u32;
+        (ready, ready)
+    });
     let troubles = workload::troubles(world, &pods).join("; ");
     let why = if troubles.is_empty() || ready == total && total > 0 { String::new() } else { format!(": {troubles}") };
     let mut lines = vec![match total {
@@ -50,14 +53,18 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     lines
 }
 
-/// (ready, all) endpoints in the Service's slices.
-fn endpoints(world: &World, service: &Key) -> (u32, u32) {
-    let mut slices = BTreeMap::new();
+/// (ready, all) endpoints in the Service's slices. `None` if no fact has the numbers, because a
+/// slice exists since the start of the run and has not changed.
+fn endpoints(world: &World, service: &Key) -> Option<(u32, u32)> {
+    let mut slices: BTreeMap<&Key, Option<(u32, u32)>> = BTreeMap::new();
     for entry in world.record.facts.iter().take_while(|entry| entry.at <= world.at) {
         let Subject::Object(slice) = &entry.fact.subject else { continue };
         match &entry.fact.what {
             What::Endpoints { ready, total, .. } if is_slice(slice, service) => {
-                slices.insert(slice, (*ready, *total));
+                slices.insert(slice, Some((*ready, *total)));
+            }
+            What::Created { .. } if entry.at == world.record.scenario.start && is_slice(slice, service) => {
+                slices.insert(slice, None);
             }
             What::Removed { .. } if is_slice(slice, service) => {
                 slices.remove(slice);
@@ -65,7 +72,7 @@ fn endpoints(world: &World, service: &Key) -> (u32, u32) {
             _ => {}
         }
     }
-    slices.values().fold((0, 0), |(ready, total), slice| (ready + slice.0, total + slice.1))
+    slices.into_values().try_fold((0u32, 0u32), |(ready, total), slice| slice.map(|it| (ready + it.0, total + it.1)))
 }
 
 /// Whether the Service selects this pod.
