@@ -8,7 +8,8 @@ use super::text::{Line, listed, tenths};
 use super::{Report, restarts, waiting};
 use crate::base::Time;
 use crate::engine::ending::{not_pulled, unschedulable};
-use crate::objects::{Deployment, Key, Kind};
+use crate::objects::kinds::stateful_set::SetStrategyKind;
+use crate::objects::{Deployment, Key, Kind, Object};
 use crate::wire::fact::{Subject, What};
 
 /// Roll-outs beyond this number share a line.
@@ -34,7 +35,40 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
         let names = rollouts[shown..].iter().map(|rollout| path_name(&rollout.workload));
         lines.push(Line::about_the_end(format!("roll-outs of {} not finished", listed(names))));
     }
+    for object in &record.objects {
+        if let Some(why) = held(&object.0) {
+            let text = format!("roll-out of {} waits: {why}", path_name(&object.0.key()));
+            lines.push(Line::about_the_end(text));
+        }
+    }
     add_replaced(&report.model, lines);
+}
+
+/// The setting that keeps a workload from replacing the pods of an earlier template: `the
+/// Deployment is paused (0 of 3 pods updated)`. `None` if there is none, or all pods are updated.
+pub(super) fn held(object: &Object) -> Option<String> {
+    const ON_DELETE: &str = "with the strategy OnDelete, only deleted pods are replaced";
+    let (why, updated, all) = if let Some(deployment) = object.as_deployment() {
+        let why = deployment.spec.paused.then_some("the Deployment is paused")?;
+        (why.to_owned(), deployment.status.updated_replicas, deployment.spec.replicas.unwrap_or(1))
+    } else if let Some(set) = object.as_stateful_set() {
+        let (strategy, status) = (&set.spec.update_strategy, &set.status);
+        let partition = strategy.rolling_update.as_ref().and_then(|rolling| rolling.partition).unwrap_or(0);
+        let why = if status.update_revision == status.current_revision {
+            return None;
+        } else if strategy.kind == SetStrategyKind::OnDelete {
+            ON_DELETE.to_owned()
+        } else if partition > 0 && status.updated_replicas + partition >= status.replicas {
+            format!("partition {partition} keeps the pods with lower ordinals")
+        } else {
+            return None;
+        };
+        (why, status.updated_replicas, status.replicas)
+    } else {
+        let set = object.as_daemon_set().filter(|set| set.spec.update_strategy.kind == SetStrategyKind::OnDelete)?;
+        (ON_DELETE.to_owned(), set.status.updated_number_scheduled, set.status.current_number_scheduled)
+    };
+    (updated < all).then(|| format!("{why} ({updated} of {all} pods updated)"))
 }
 
 /// A roll-out that has not finished so far.

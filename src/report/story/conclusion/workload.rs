@@ -6,7 +6,9 @@ use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
 use super::{capital, count, others, reason, shortage, since};
 use crate::engine::record::Entry;
-use crate::objects::{Key, Kind};
+use crate::objects::kinds::deployment::StrategyKind;
+use crate::objects::{Key, Kind, Object};
+use crate::report::rollouts;
 use crate::wire::fact::{Subject, What};
 
 /// Reasons of events about a controller that can't create pods.
@@ -23,8 +25,11 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     if let Some(result) = finished(world, key) {
         return vec![result];
     }
-    // A pod that is being deleted has a successor already, except in a StatefulSet.
-    let counts = |pod: &&Pod| pod.deleted.is_none() || key.kind() == Kind::StatefulSet;
+    // A pod that is being deleted has a successor already, unless the controller waits for its end.
+    let deployment = world.record.object(key).and_then(Object::as_deployment);
+    let waits = matches!(key.kind(), Kind::StatefulSet | Kind::DaemonSet)
+        || deployment.is_some_and(|deployment| deployment.spec.strategy.kind == StrategyKind::Recreate);
+    let counts = |pod: &&Pod| pod.deleted.is_none() || waits;
     let pods: Vec<&Pod> = world.pods_of(key).filter(counts).collect();
     let mut lines: Vec<String> = Vec::new();
     let (refused, was_refused) = refused(world, key);
@@ -42,6 +47,8 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.push("Wants no pods".to_owned());
     }
     lines.extend(roll_out(world, key, &pods, &obstacles));
+    let held = world.record.object(key).filter(|_| world.is_end()).and_then(rollouts::held);
+    lines.extend(held.map(|why| format!("The roll-out waits: {why}")));
     if obstacles.is_empty() || matches!(key.kind(), Kind::Deployment | Kind::CronJob) {
         lines.extend(past(world, key, missing > 0));
     } else {
@@ -185,10 +192,12 @@ pub fn troubles(world: &World, pods: &[&Pod]) -> Vec<String> {
     lines
 }
 
-/// Whether the pods of a Deployment's newest template have not replaced the others yet.
+/// Whether the pods of the newest template have not replaced the others yet. For other kinds than
+/// Deployments, that is known only at the end of the run.
 fn roll_out(world: &World, key: &Key, pods: &[&Pod], obstacles: &[String]) -> Option<String> {
     if key.kind() != Kind::Deployment {
-        return None;
+        let rollout = world.record.ending.rollouts.iter().find(|it| it.workload == *key && world.is_end())?;
+        return Some(format!("The roll-out has not finished: {}", rollout.progress));
     }
     let sets: Vec<&Key> = world.below(key).filter(|set| set.kind() == Kind::ReplicaSet).collect();
     let prefix = format!("{}-", newest(world, &sets)?.name());
