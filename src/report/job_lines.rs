@@ -6,10 +6,20 @@ use super::model::path_name;
 use super::picture::{count, grouped};
 use super::text::{Line, listed, tenths};
 use crate::base::Time;
-use crate::engine::record::MissedRuns;
+use crate::engine::record::{MissedRuns, Record};
+use crate::objects::Key;
 
 /// More Jobs than this share one line.
 const FEW: usize = 3;
+
+/// Why a CronJob did not start a run, if [`was_forbidden`] holds.
+pub(super) const FORBIDDEN: &str = "an earlier Job was still running, and concurrencyPolicy is Forbid";
+
+/// Whether the concurrency policy of a CronJob has held back a run until this time.
+pub(super) fn was_forbidden(record: &Record, cron_job: &Key, until: Time) -> bool {
+    let mut events = record.events.iter().filter(|event| event.about.key == *cron_job);
+    events.any(|event| event.reason == *"JobAlreadyActive" && event.first <= until)
+}
 
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     for missed in &report.model.record.ending.missed_runs {
@@ -77,7 +87,10 @@ fn add_missed(report: &Report, missed: &MissedRuns, lines: &mut Vec<Line>) {
         if lost > times.len() as u64 {
             times.push("...".to_owned());
         }
-        let text = format!("{name} missed {}, due at {}", count(lost as usize, "run"), times.join(", "));
+        let mut text = format!("{name} missed {}, due at {}", count(lost as usize, "run"), times.join(", "));
+        if was_forbidden(report.model.record, &missed.cron_job, Time::NEVER) {
+            text.push_str(&format!(" ({FORBIDDEN})"));
+        }
         lines.push(Line::about_the_end(text));
     }
 }

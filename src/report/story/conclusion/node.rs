@@ -6,6 +6,7 @@ use crate::base::Duration;
 use crate::controllers::node_lifecycle::stops_evictions;
 use crate::engine::record::Entry;
 use crate::objects::{Key, Phase};
+use crate::wire::fact::What;
 
 /// The taint that evicts the pods of a lost node follows within one pass of the controller, unless
 /// a rate or the state of the zone delays it.
@@ -36,6 +37,9 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     if let Some(workload) = held.map(|pod| pod.owner.unwrap_or(pod.key)) {
         lines.extend(trouble::refused(world, workload, &pods));
     }
+    if node.is_ready && node.cordoned.is_some() {
+        lines.extend(pods.iter().find_map(|pod| terminating(world, pod)));
+    }
     let evicted = world.pods.values().filter(|pod| pod.node == Some(key.name()) && pod.phase == Phase::Failed);
     let evicted: Vec<&Pod> = evicted.filter(|pod| pod.reason == "Evicted").collect();
     if let Some(why) = evicted.first().and_then(|pod| pod.reported) {
@@ -43,6 +47,14 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.push(format!("Its kubelet evicted {}: {why}", count(evicted.len(), "pod")));
     }
     lines
+}
+
+/// A pod whose end a drain waits for.
+fn terminating(world: &World, pod: &Pod) -> Option<String> {
+    let marked = pod.deleted?;
+    let What::DeletionMarked { grace_seconds, .. } = marked.fact.what else { return None };
+    let (name, at) = (pod.key.name(), since(world.record, marked.at));
+    Some(format!("Pod {name} has been Terminating since {at}, with a grace period of {grace_seconds} s"))
 }
 
 /// What happens to the pods of a lost node.

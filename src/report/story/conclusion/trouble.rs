@@ -82,7 +82,13 @@ pub fn of(world: &World, pod: &Pod) -> Option<Trouble> {
     if pod.containers.values().all(|container| container.started.is_none())
         && let Some((event, version)) = world.warning(pod.key, &NOT_STARTED)
     {
+        // The kubelet only reports that it waits for a volume. The controller reports why.
+        let attach = world.warning(pod.key, &["FailedAttachVolume"]).filter(|_| event.reason == *"FailedMount");
+        let (event, version) = attach.unwrap_or((event, version));
         return Some(Trouble::new("not started", format!("{}: {}", event.reason, version.message.trim())));
+    }
+    if let Some(why) = outlived(world, pod) {
+        return Some(Trouble::new("not complete", why));
     }
     if let Some((container, probe)) = pod.unhealthy {
         return Some(Trouble::new("not ready", format!("the {probe} probe of {container} fails")));
@@ -102,6 +108,15 @@ pub fn of(world: &World, pod: &Pod) -> Option<Trouble> {
     }
 }
 
+/// The container that keeps a pod of a Job running after another one has ended, such as a proxy.
+fn outlived(world: &World, pod: &Pod) -> Option<String> {
+    let spec = world.record.object(pod.owner.filter(|owner| owner.kind().is_finite())?)?.pod_spec()?;
+    let known = || spec.containers.iter().filter_map(|it| pod.containers.get_key_value(it.name.as_str()));
+    let (ended, _) = known().find(|(_, container)| !container.is_running)?;
+    let (runs, _) = known().find(|(_, container)| container.is_running)?;
+    Some(format!("container {ended} has ended, but {runs} still runs"))
+}
+
 /// Why a pod has no node.
 fn pending(world: &World, pod: &Pod) -> String {
     match pod.unschedulable.map(|entry| &entry.fact.what) {
@@ -112,8 +127,19 @@ fn pending(world: &World, pod: &Pod) -> String {
                 None => why,
             }
         }
-        _ => "the scheduler has not tried to place it".to_owned(),
+        _ => untried(world, pod).unwrap_or_else(|| "the scheduler has not tried to place it".to_owned()),
     }
+}
+
+/// The setting that keeps a pod from the default scheduler.
+fn untried(world: &World, pod: &Pod) -> Option<String> {
+    let spec = world.record.object(pod.owner.unwrap_or(pod.key))?.pod_spec()?;
+    if let Some(gate) = spec.scheduling_gates.first() {
+        return Some(format!("it has the scheduling gate {}", gate.name));
+    }
+    let name = spec.scheduler_name.as_str();
+    (!matches!(name, "" | "default-scheduler"))
+        .then(|| format!("its schedulerName is {name}, and no such scheduler has tried to place it"))
 }
 
 /// The nodeSelector of the pod: `disktype=ssd`.

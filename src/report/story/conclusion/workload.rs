@@ -8,7 +8,7 @@ use super::{capital, count, others, reason, shortage, since};
 use crate::engine::record::Entry;
 use crate::objects::kinds::deployment::StrategyKind;
 use crate::objects::{Key, Kind, Object};
-use crate::report::rollouts;
+use crate::report::{job_lines, rollouts};
 use crate::wire::fact::{Subject, What};
 
 /// Reasons of events about a controller that can't create pods.
@@ -56,7 +56,13 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     }
     lines.extend(was_refused);
     lines.extend(trouble::refused(world, key, &pods));
+    if missing == 0 && key.kind() == Kind::Deployment {
+        lines.extend(evicted(world, key));
+    }
     lines.extend(runs(world, key));
+    if job_lines::was_forbidden(world.record, key, world.at) {
+        lines.push(format!("Runs did not start when they were due: {}", job_lines::FORBIDDEN));
+    }
     lines.extend(others::autoscaler_of(world, key));
     lines
 }
@@ -101,6 +107,14 @@ fn last_crash(world: &World, key: &Key) -> Option<String> {
             _ => None,
         });
     failed.max_by_key(|(id, ..)| *id).map(|(_, name, container)| exit_words(name, container))
+}
+
+/// The pods that kubelets evicted, with the reason for the newest one.
+fn evicted(world: &World, key: &Key) -> Option<String> {
+    let pods = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.reason == "Evicted");
+    let why = pods().max_by_key(|pod| pod.created.id)?.reported?.strip_prefix("Evicted: ")?;
+    let why = why.split(". ").next().unwrap_or(why).trim_end_matches(['.', ' ']);
+    Some(format!("Lost {} to evictions by kubelets: {why}", count(pods().count(), "pod")))
 }
 
 /// The results of a CronJob's runs, if some failed.
@@ -246,7 +260,8 @@ fn past(world: &World, key: &Key, lasts: bool) -> Option<String> {
         let last = all.last().filter(|last| last.until.is_none() && last.is_from_outside(world))?;
         return Some(format!("This began at {}{}", since(world.record, last.from.at), last.reason(world)));
     }
-    let worst = shortage::worst(world, &all)?;
+    // A pod of a Job is not ready for a moment when it has done its work.
+    let worst = shortage::worst(world, &all).filter(|_| !key.kind().is_finite())?;
     let more = if all.len() > 1 { format!(", the longest of {} times", all.len()) } else { String::new() };
     let (missing, when) = (count(worst.most as usize, "pod"), worst.when(world));
     Some(format!("Was short of up to {missing} {when}{more}{}", worst.reason(world)))
