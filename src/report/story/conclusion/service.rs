@@ -1,13 +1,15 @@
 //! The conclusion about a Service: whether pods stand behind it, and why not.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::world::{Pod, World};
 use super::{capital, count, play, shortage, workload};
 use crate::manifest::selection::{missing_port, pod_labels, wanted};
+use crate::objects::kinds::deployment::StrategyKind;
 use crate::objects::service::selects;
 use crate::objects::{Key, Object, Service};
 use crate::report::model::Model;
+use crate::report::origin::Origin;
 use crate::report::recovery::recoveries;
 use crate::report::story::facts::is_slice;
 use crate::wire::fact::{Subject, What};
@@ -49,8 +51,32 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         let model = Model::new(world.record);
         let losses = recoveries(&model);
         lines.extend(play::failed_requests(world, &model, &losses, true, |_, service| service == key));
+        let by_steps = play::failed_requests(world, &model, &losses, false, |origin, service| {
+            matches!(origin, Origin::Step(_)) && service == key
+        });
+        if !by_steps.is_empty() {
+            let workloads: BTreeSet<&Key> = pods.iter().filter_map(|pod| pod.owner).collect();
+            lines.extend(workloads.into_iter().filter_map(|workload| unprotected(world, workload)));
+        }
     }
     lines
+}
+
+/// The settings of a workload that let requests fail when its pods are replaced. The facts don't
+/// say which of them did.
+fn unprotected(world: &World, workload: &Key) -> Option<String> {
+    let object = world.record.object(workload)?;
+    let containers = &object.pod_spec()?.containers;
+    let recreates = object.as_deployment().is_some_and(|it| it.spec.strategy.kind == StrategyKind::Recreate);
+    let has_probe = containers.iter().any(|it| it.readiness_probe.is_some() || it.startup_probe.is_some());
+    let has_hook = containers.iter().any(|it| it.lifecycle.as_ref().is_some_and(|hooks| hooks.pre_stop.is_some()));
+    let settings = [
+        (recreates, "the strategy Recreate ends all pods before it starts new ones"),
+        (!has_probe, "without a readiness probe, new pods get requests before they serve"),
+        (!has_hook, "without a preStop sleep, old pods end before clients stop sending to them"),
+    ];
+    let found: Vec<&str> = settings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect();
+    (!found.is_empty()).then(|| format!("Possible causes in {}: {}", workload.name(), found.join("; ")))
 }
 
 /// (ready, all) endpoints in the Service's slices. `None` if no fact has the numbers, because a
