@@ -14,7 +14,7 @@ use super::{Loaded, Source, is_manifest, load_with, read_file, shipped};
 use crate::base::{Duration, Time};
 use crate::engine::plan::{Initial, Plan};
 use crate::manifest::{self, Concern, InputError, Node, Syntax, Warning};
-use crate::objects::volume::annotations::DEFAULT_CLASS;
+use crate::objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
 use crate::objects::{Key, Kind, Object};
 
 /// When the manifests are applied. All nodes are Ready by then.
@@ -66,6 +66,7 @@ impl Plain<'_> {
         files.iter().try_for_each(refuse_dump).map_err(|error| vec![error])?;
         let mut notes = Vec::new();
         remove_hooks(&mut files, &mut notes);
+        remove_repeated(&mut files, &mut notes);
         if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
             notes.push("its subfolders are not read, as with kubectl: --recursive reads them".to_owned());
         }
@@ -256,6 +257,29 @@ fn remove_hooks(files: &mut [ManifestFile], notes: &mut Vec<String>) {
     }
 }
 
+/// Keeps only the last manifest of each object, which is the one that `kubectl apply` leaves.
+fn remove_repeated(files: &mut [ManifestFile], notes: &mut Vec<String>) {
+    let mut seen: BTreeSet<[String; 4]> = BTreeSet::new();
+    let mut repeated: BTreeSet<String> = BTreeSet::new();
+    for file in files.iter_mut().rev() {
+        file.documents.reverse();
+        file.documents.retain(|document| {
+            let paths = ["apiVersion", "kind", "metadata.namespace", "metadata.name"];
+            let (kind, name) = (text(document, "kind"), text(document, "metadata.name"));
+            let is_last = name.is_empty() || seen.insert(paths.map(|path| text(document, path).to_owned()));
+            if !is_last {
+                repeated.insert(format!("{kind} {name}"));
+            }
+            is_last
+        });
+        file.documents.reverse();
+    }
+    if !repeated.is_empty() {
+        let names: Vec<String> = repeated.into_iter().collect();
+        notes.push(format!("objects are given more than once, and the last manifest counts: {}", names.join(", ")));
+    }
+}
+
 fn annotation<'n>(object: &'n Node, key: &str) -> Option<&'n str> {
     object.at("metadata.annotations")?.get(key)?.as_str()
 }
@@ -272,6 +296,11 @@ fn claims(object: &Node) -> impl Iterator<Item = &Node> {
     own.into_iter().chain(list("spec.volumeClaimTemplates")).chain(ephemeral)
 }
 
+/// The StorageClass that a claim or a volume names. The old annotation has precedence.
+fn class_of(object: &Node) -> Option<&str> {
+    annotation(object, OLD_CLASS).or_else(|| object.at("spec.storageClassName").and_then(Node::as_str))
+}
+
 /// Entries that create the StorageClasses which claims need and the manifests don't bring.
 fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<Value> {
     const STANDARD: &str = "standard";
@@ -279,9 +308,8 @@ fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<Value
     let of_kind = |kind: &'static str| objects().filter(move |it| text(it, "kind") == kind);
     let has_default = of_kind("StorageClass").any(|class| annotation(class, DEFAULT_CLASS) == Some("true"));
     let default = (!has_default).then_some(STANDARD);
-    let used =
-        objects().flat_map(claims).filter_map(|it| it.at("spec.storageClassName").and_then(Node::as_str).or(default));
-    let of_volumes = of_kind("PersistentVolume").map(|it| text(it, "spec.storageClassName"));
+    let used = objects().flat_map(claims).filter_map(|it| class_of(it).or(default));
+    let of_volumes = of_kind("PersistentVolume").filter_map(class_of);
     let known = of_kind("StorageClass").map(|it| text(it, "metadata.name")).chain(of_volumes).chain([""]).collect();
     let missing: Vec<&str> = used.collect::<BTreeSet<_>>().difference(&known).copied().collect();
     if !missing.is_empty() {

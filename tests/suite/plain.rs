@@ -22,6 +22,15 @@ fn commands_with_manifests_print_the_expected_output() {
 }
 
 #[test]
+fn the_last_manifest_of_an_object_counts_and_an_annotation_can_name_a_class() {
+    let output = sim(FOLDER, &["run", "repeated.yaml", "--no-output"]).output().unwrap();
+    let shown = transcript::shown(&output);
+    assert!(output.status.success(), "{shown}");
+    assert!(shown.contains("the last manifest counts: Pod db"), "{shown}");
+    assert!(shown.contains("with zonal volumes: fast"), "{shown}");
+}
+
+#[test]
 fn a_file_standard_input_and_the_saved_scenario_give_the_same_run() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().to_str().unwrap();
