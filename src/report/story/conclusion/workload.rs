@@ -6,7 +6,9 @@ use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
 use super::{capital, count, others, reason, shortage, since};
 use crate::engine::record::Entry;
-use crate::objects::{Key, Kind};
+use crate::objects::kinds::deployment::StrategyKind;
+use crate::objects::{Key, Kind, Object};
+use crate::report::{job_lines, rollouts};
 use crate::wire::fact::{Subject, What};
 
 /// Reasons of events about a controller that can't create pods.
@@ -23,8 +25,11 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     if let Some(result) = finished(world, key) {
         return vec![result];
     }
-    // A pod that is being deleted has a successor already, except in a StatefulSet.
-    let counts = |pod: &&Pod| pod.deleted.is_none() || key.kind() == Kind::StatefulSet;
+    // A pod that is being deleted has a successor already, unless the controller waits for its end.
+    let deployment = world.record.object(key).and_then(Object::as_deployment);
+    let waits = matches!(key.kind(), Kind::StatefulSet | Kind::DaemonSet)
+        || deployment.is_some_and(|deployment| deployment.spec.strategy.kind == StrategyKind::Recreate);
+    let counts = |pod: &&Pod| pod.deleted.is_none() || waits;
     let pods: Vec<&Pod> = world.pods_of(key).filter(counts).collect();
     let mut lines: Vec<String> = Vec::new();
     let (refused, was_refused) = refused(world, key);
@@ -42,6 +47,8 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.push("Wants no pods".to_owned());
     }
     lines.extend(roll_out(world, key, &pods, &obstacles));
+    let held = world.record.object(key).filter(|_| world.is_end()).and_then(rollouts::held);
+    lines.extend(held.map(|why| format!("The roll-out waits: {why}")));
     if obstacles.is_empty() || matches!(key.kind(), Kind::Deployment | Kind::CronJob) {
         lines.extend(past(world, key, missing > 0));
     } else {
@@ -49,7 +56,13 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     }
     lines.extend(was_refused);
     lines.extend(trouble::refused(world, key, &pods));
+    if missing == 0 && key.kind() == Kind::Deployment {
+        lines.extend(evicted(world, key));
+    }
     lines.extend(runs(world, key));
+    if job_lines::was_forbidden(world.record, key, world.at) {
+        lines.push(format!("Runs did not start when they were due: {}", job_lines::FORBIDDEN));
+    }
     lines.extend(others::autoscaler_of(world, key));
     lines
 }
@@ -94,6 +107,14 @@ fn last_crash(world: &World, key: &Key) -> Option<String> {
             _ => None,
         });
     failed.max_by_key(|(id, ..)| *id).map(|(_, name, container)| exit_words(name, container))
+}
+
+/// The pods that kubelets evicted, with the reason for the newest one.
+fn evicted(world: &World, key: &Key) -> Option<String> {
+    let pods = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.reason == "Evicted");
+    let why = pods().max_by_key(|pod| pod.created.id)?.reported?.strip_prefix("Evicted: ")?;
+    let why = why.split(". ").next().unwrap_or(why).trim_end_matches(['.', ' ']);
+    Some(format!("Lost {} to evictions by kubelets: {why}", count(pods().count(), "pod")))
 }
 
 /// The results of a CronJob's runs, if some failed.
@@ -185,10 +206,12 @@ pub fn troubles(world: &World, pods: &[&Pod]) -> Vec<String> {
     lines
 }
 
-/// Whether the pods of a Deployment's newest template have not replaced the others yet.
+/// Whether the pods of the newest template have not replaced the others yet. For other kinds than
+/// Deployments, that is known only at the end of the run.
 fn roll_out(world: &World, key: &Key, pods: &[&Pod], obstacles: &[String]) -> Option<String> {
     if key.kind() != Kind::Deployment {
-        return None;
+        let rollout = world.record.ending.rollouts.iter().find(|it| it.workload == *key && world.is_end())?;
+        return Some(format!("The roll-out has not finished: {}", rollout.progress));
     }
     let sets: Vec<&Key> = world.below(key).filter(|set| set.kind() == Kind::ReplicaSet).collect();
     let prefix = format!("{}-", newest(world, &sets)?.name());
@@ -237,7 +260,8 @@ fn past(world: &World, key: &Key, lasts: bool) -> Option<String> {
         let last = all.last().filter(|last| last.until.is_none() && last.is_from_outside(world))?;
         return Some(format!("This began at {}{}", since(world.record, last.from.at), last.reason(world)));
     }
-    let worst = shortage::worst(world, &all)?;
+    // A pod of a Job is not ready for a moment when it has done its work.
+    let worst = shortage::worst(world, &all).filter(|_| !key.kind().is_finite())?;
     let more = if all.len() > 1 { format!(", the longest of {} times", all.len()) } else { String::new() };
     let (missing, when) = (count(worst.most as usize, "pod"), worst.when(world));
     Some(format!("Was short of up to {missing} {when}{more}{}", worst.reason(world)))
