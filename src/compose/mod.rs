@@ -25,6 +25,7 @@ mod service;
 mod settings;
 mod shape;
 mod sources;
+mod spacing;
 mod story;
 mod template;
 #[cfg(test)]

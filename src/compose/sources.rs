@@ -3,7 +3,8 @@
 
 use std::io;
 
-use crate::manifest::{Document, Errors, InputError, Node, Place, Value, parse_compose};
+use super::spacing;
+use crate::manifest::{Document, Errors, InputError, Node, Place, Value};
 
 /// Reads a file by its path. The command line passes one for the disk; tests have their own.
 pub type ReadFile<'a> = dyn Fn(&str) -> io::Result<Vec<u8>> + 'a;
@@ -33,7 +34,7 @@ impl<'a> Sources<'a> {
     /// Parses a Compose file. The positions in the result are those of the common numbering.
     pub fn parse(&mut self, name: &str, bytes: &[u8]) -> Result<Vec<Document>, Vec<InputError>> {
         let mut errors = Errors::default();
-        let mut documents = parse_compose(name, bytes, &mut errors).map_err(|error| vec![error])?;
+        let mut documents = spacing::parse(name, bytes, &mut errors).map_err(|error| vec![error])?;
         if !errors.is_empty() {
             return Err(errors.into_vec());
         }
