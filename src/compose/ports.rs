@@ -27,7 +27,8 @@ impl Port {
             "::" => address.contains(':'),
             own => own == address,
         };
-        let single = |port: &Port| port.published.filter(|(first, last)| first == last);
+        // Port 0 asks for any free port.
+        let single = |port: &Port| port.published.filter(|(first, last)| first == last && *first != 0);
         single(self).is_some()
             && single(self) == single(other)
             && self.protocol == other.protocol

@@ -9,6 +9,7 @@ use super::project::{Dependency, Health, Service};
 use super::settings;
 use super::tree::{entries, items, scalar, wrong};
 use super::words;
+use crate::base::Duration;
 use crate::docker::host::Condition;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
@@ -133,7 +134,10 @@ fn limits(node: &Node, path: &Path, errors: &mut Errors) -> Limits {
     };
     let milli_cpus = agree("cpus", "limits", "cpus", |fields, key| fields.thousandths(key));
     let memory = agree("mem_limit", "limits", "memory", |fields, key| fields.bytes(key));
-    agree("pids_limit", "limits", "pids", |fields, key| fields.whole(key));
+    agree("pids_limit", "limits", "pids", |fields, key| {
+        // -1 means no limit, too.
+        fields.whole::<i64>(key).map(|limit| u64::try_from(limit).unwrap_or(0))
+    });
     agree("mem_reservation", "reservations", "memory", |fields, key| fields.bytes(key));
     let cpu_shares = Fields { node, path, errors }.whole("cpu_shares").filter(|shares| *shares > 0);
     Limits { milli_cpus, cpu_shares, memory }
@@ -194,12 +198,14 @@ fn health(node: &Node, path: &Path, errors: &mut Errors) -> Health {
     };
     let mut fields = Fields { node: check, path: &path, errors };
     let is_off = fields.flag("disable").unwrap_or(false);
+    // The engine replaces a duration of zero by its default.
+    let is_set = |span: &Duration| *span != Duration::ZERO;
     let mut health = HealthCheck {
-        interval: fields.duration("interval").unwrap_or(defaults.interval),
-        timeout: fields.duration("timeout").unwrap_or(defaults.timeout),
+        interval: fields.duration("interval").filter(is_set).unwrap_or(defaults.interval),
+        timeout: fields.duration("timeout").filter(is_set).unwrap_or(defaults.timeout),
         retries: fields.whole("retries").filter(|retries| *retries > 0).unwrap_or(defaults.retries),
         start_period: fields.duration("start_period").unwrap_or(defaults.start_period),
-        start_interval: fields.duration("start_interval").unwrap_or(defaults.start_interval),
+        start_interval: fields.duration("start_interval").filter(is_set).unwrap_or(defaults.start_interval),
         ..defaults
     };
     if is_off {

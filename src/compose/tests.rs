@@ -377,3 +377,19 @@ fn no_text_makes_the_loader_panic() {
         let _ = loaded(&[("compose.yaml", &format!("{}{}", &text[..end], &text[(end + 3).min(text.len())..]))]);
     }
 }
+
+#[test]
+fn zero_and_minus_one_leave_the_choice_to_the_engine() {
+    let project = project(
+        "services:
+  a:
+    image: x
+    scale: 2
+    ports: ['0:80']
+    pids_limit: -1
+    healthcheck: {test: [CMD, probe], interval: 0s, timeout: 0s}
+",
+    );
+    let played = play(&project, Options::default());
+    assert!(Summary::new(&played).held());
+}
