@@ -69,7 +69,10 @@ impl ComposeOptions {
                 input.as_ref()?;
                 vec!["-".to_owned()]
             }
-            Some(folder) if Path::new(folder).is_dir() => find::in_folder(folder, &exists),
+            Some(folder) if Path::new(folder).is_dir() => {
+                let env = std::fs::read_to_string(Path::new(folder).join(".env")).unwrap_or_default();
+                find::listed(folder, &env).unwrap_or_else(|| find::in_folder(folder, &exists))
+            }
             Some(name) if !exists(name) && name == EXAMPLE.0 => {
                 input = Some(EXAMPLE.2.as_bytes().to_vec());
                 vec![format!("{name}.yaml")]

@@ -1,6 +1,7 @@
 //! Finds the files of a project as Docker Compose does: by their names, with an override beside
 //! them.
 
+use super::dotenv::{self, Variables};
 use super::sources::{folder_of, join};
 
 const NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
@@ -11,6 +12,16 @@ const OVERRIDES: [&str; 4] =
 pub fn in_folder(folder: &str, exists: &dyn Fn(&str) -> bool) -> Vec<String> {
     let main = NAMES.iter().map(|name| join(folder, name)).find(|file| exists(file));
     main.map_or_else(Vec::new, |main| with_override(&main, exists))
+}
+
+/// The files that `COMPOSE_FILE` lists in `env`, which is the text of the folder's `.env`. They
+/// replace those of [`in_folder`].
+pub fn listed(folder: &str, env: &str) -> Option<Vec<String>> {
+    let mut lookup = |_: &str| None::<String>;
+    let variables = dotenv::parse(env, &mut lookup, &Variables::new()).ok()?;
+    let list = variables.get("COMPOSE_FILE").filter(|list| !list.is_empty())?;
+    let separator = variables.get("COMPOSE_PATH_SEPARATOR").filter(|text| !text.is_empty()).map_or(":", String::as_str);
+    Some(list.split(separator).map(|file| join(folder, file)).collect())
 }
 
 /// A file, and the override beside it if the file has one of the names that Docker Compose looks
@@ -35,5 +46,12 @@ mod tests {
         );
         assert!(files(&["shop/compose.override.yml"]).is_empty());
         assert_eq!(with_override("shop/prod.yml", &|_| true), ["shop/prod.yml"]);
+    }
+
+    #[test]
+    fn a_variable_can_list_the_files() {
+        assert_eq!(listed("shop", "COMPOSE_FILE=a.yml:b/c.yml\n").unwrap(), ["shop/a.yml", "shop/b/c.yml"]);
+        assert_eq!(listed(".", "COMPOSE_PATH_SEPARATOR=,\nCOMPOSE_FILE=a.yml,b.yml\n").unwrap(), ["a.yml", "b.yml"]);
+        assert_eq!(listed("shop", "A=1\n"), None);
     }
 }
