@@ -56,11 +56,13 @@ pub enum PickError {
     Invalid(String),
 }
 
-/// Finds the files that a source names. A pattern can name several, or none.
-pub fn pick(files: &Snapshot, source: &str, exclude: &Ignore) -> Result<Vec<Picked>, PickError> {
+/// Finds the files that a source names. A pattern can name several, or none. With `deep`, as
+/// for `COPY --parents`, `**` matches any number of folders.
+pub fn pick(files: &Snapshot, source: &str, exclude: &Ignore, deep: bool) -> Result<Vec<Picked>, PickError> {
     let paths = if has_wildcards(source) {
         let cleaned = clean(source);
-        let pattern = Pattern::new(&cleaned).map_err(PickError::Invalid)?;
+        let pattern = if deep { Pattern::ignore(&cleaned) } else { Pattern::new(&cleaned) };
+        let pattern = pattern.map_err(PickError::Invalid)?;
         // Only the folder before the first wildcard matters.
         let plain = cleaned.split('/').take_while(|name| !has_wildcards(name));
         let folder = plain.map(literal).collect::<Vec<_>>().join("/");

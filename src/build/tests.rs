@@ -270,3 +270,14 @@ fn line() -> impl proptest::strategy::Strategy<Value = String> {
     ];
     (name, rest).prop_map(|(name, rest)| format!("{name} {rest}"))
 }
+
+#[test]
+fn a_copy_with_parents_searches_all_folders_and_keeps_those_after_the_pivot() {
+    let of = |dockerfile: &str| {
+        let folder = context(&[("Dockerfile", dockerfile), ("packages/ui/package.json", "{}")]);
+        fates(&question(folder.path(), change("packages/ui/package.json")))
+    };
+    assert_eq!(of("FROM a\nCOPY --parents **/package.json /app/\nRUN install\n"), "crr");
+    let pivot = "FROM scratch AS s\nCOPY --parents packages/./ui /out/\nFROM a\nCOPY --from=s /out/ui /ui\n";
+    assert_eq!(of(pivot), "rcr");
+}

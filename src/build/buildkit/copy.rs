@@ -5,7 +5,7 @@ use crate::base::Digest;
 use crate::build::Release;
 use crate::build::copy::{PickError, Picked, Target, file_input, owner, pick, stage_input};
 use crate::build::dockerfile::{Copy, Fault, Heredoc, Quotes, Step as Line};
-use crate::build::files::{Entry, Layer, Snapshot, combine, digest_of, digest_texts};
+use crate::build::files::{Entry, Layer, Snapshot, clean, combine, digest_of, digest_texts};
 use crate::build::ignore::Ignore;
 use crate::build::names::find;
 use crate::build::outcome::{Input, Kind};
@@ -57,7 +57,7 @@ impl BuildKit<'_> {
                 picked.push(Picked { path: path.clone(), name, files: Err(unknown) });
                 continue;
             }
-            let found = pick(files, path, &exclude).map_err(|error| match error {
+            let found = pick(files, path, &exclude, copy.parents).map_err(|error| match error {
                 PickError::Missing(path) => {
                     let fault = wrong(self.missing(&path));
                     Fault { missing: from.is_none().then_some(path), ..fault }
@@ -71,6 +71,11 @@ impl BuildKit<'_> {
         }
         if from.is_none() {
             inputs.push(file_input(&picked));
+        }
+        if copy.parents {
+            for source in &mut picked {
+                source.path = below_pivot(&source.path, &paths);
+            }
         }
         let flags = format!(
             "{name} {paths:?} {target} {chown} {chmod} {} {:?} {:?} {:?}",
@@ -134,6 +139,13 @@ impl BuildKit<'_> {
         let text = heredoc.content();
         if heredoc.expand { self.expand_with(&text, Quotes::Ignore, false) } else { Ok(text) }
     }
+}
+
+/// The part of a path that `--parents` keeps: what follows `/./` in the source that names it.
+fn below_pivot(path: &str, sources: &[String]) -> String {
+    let mut pivots = sources.iter().filter_map(|source| source.split_once("/./"));
+    let rest = pivots.find_map(|(above, _)| path.strip_prefix(clean(above).as_str())?.strip_prefix('/'));
+    rest.unwrap_or(path).to_owned()
 }
 
 fn is_remote(path: &str) -> bool {

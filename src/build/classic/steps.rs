@@ -40,7 +40,7 @@ impl Classic<'_> {
             if from.is_none() && leaves(path) {
                 return Err(wrong(format!("{name} failed: forbidden path outside the build context: {path} ()")));
             }
-            let found = pick(files, path, &Ignore::default()).map_err(|error| match error {
+            let found = pick(files, path, &Ignore::default(), false).map_err(|error| match error {
                 PickError::Missing(path) if from.is_none() => {
                     let rule = "file not found in build context or excluded by .dockerignore";
                     let (fault, status) = wrong(format!("{name} failed: {rule}: stat {path}: file does not exist"));
