@@ -281,3 +281,10 @@ fn a_copy_with_parents_searches_all_folders_and_keeps_those_after_the_pivot() {
     let pivot = "FROM scratch AS s\nCOPY --parents packages/./ui /out/\nFROM a\nCOPY --from=s /out/ui /ui\n";
     assert_eq!(of(pivot), "rcr");
 }
+
+#[test]
+fn a_copy_with_a_mode_is_not_linked() {
+    let dockerfile = "FROM a\nCOPY one /\nCOPY --link --chmod=755 two /\nCOPY --link three /\n";
+    let folder = context(&[("Dockerfile", dockerfile), ("one", "1"), ("two", "2"), ("three", "3")]);
+    assert_eq!(fates(&question(folder.path(), change("one"))), "crrc");
+}

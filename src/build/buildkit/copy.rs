@@ -82,8 +82,10 @@ impl BuildKit<'_> {
             copy.parents, copy.unpack, copy.exclude, documents
         );
         inputs.insert(0, Input::Text(flags.clone()));
-        // A linked layer does not depend on what is below it.
-        let below = if copy.link { Digest::default() } else { self.state.result };
+        // A linked layer does not depend on what is below it. BuildKit ignores `--link` together
+        // with `--chmod` (`dockerfile2llb/convert_copy.go`).
+        let linked = copy.link && chmod.is_empty();
+        let below = if linked { Digest::default() } else { self.state.result };
         let working_dir = self.state.metadata.config.working_dir.clone();
         let own = combine([below, digest_texts([flags.as_str(), &working_dir])]);
         let contents = picked.iter().map(Picked::content);
@@ -101,7 +103,7 @@ impl BuildKit<'_> {
         let names: String = copy.documents.iter().map(|heredoc| format!(" <<{}", heredoc.name)).collect();
         let listed: String = paths.iter().map(|path| format!(" {path}")).collect();
         self.note(format!("{name}{chown_text}{chmod_text}{listed}{names} {target} # buildkit"), false);
-        let task = Task { kind: Kind::Copy, text, inputs, keys, linked: copy.link };
+        let task = Task { kind: Kind::Copy, text, inputs, keys, linked };
         self.perform(stage, line.line, task, |builder| {
             let below = &builder.state.files;
             let place = Target {
