@@ -288,3 +288,13 @@ fn a_copy_with_a_mode_is_not_linked() {
     let folder = context(&[("Dockerfile", dockerfile), ("one", "1"), ("two", "2"), ("three", "3")]);
     assert_eq!(fates(&question(folder.path(), change("one"))), "crrc");
 }
+
+#[test]
+fn an_undeclared_variable_in_a_source_is_unset() {
+    let folder = context(&[("Dockerfile", "FROM a\nCOPY ${FROM:-src}${SUFFIX} /app\n"), ("src/main.rs", "")]);
+    for builder in [Builder::BuildKit, Builder::Classic] {
+        let mut question = question(folder.path(), change("src/main.rs"));
+        question.options.builder = builder;
+        assert_eq!(fates(&question), "cr");
+    }
+}

@@ -26,7 +26,14 @@ impl BuildKit<'_> {
         let sources = self.sources;
         let wrong = |message: String| Fault::new(line.line, message);
         let expand = |text: &str| self.expand(text).map_err(wrong);
-        let paths: Vec<String> = copy.sources.iter().map(|path| expand(path)).collect::<Result<_, _>>()?;
+        let expand_path = |path: &str| {
+            if copy.from.is_empty() && !path.contains("://") {
+                self.expand_source(path).map_err(wrong)
+            } else {
+                expand(path)
+            }
+        };
+        let paths: Vec<String> = copy.sources.iter().map(|path| expand_path(path)).collect::<Result<_, _>>()?;
         let (target, chown, chmod) = (expand(&copy.target)?, expand(&copy.chown)?, expand(&copy.chmod)?);
         let exclude: Vec<String> = copy.exclude.iter().map(|pattern| expand(pattern)).collect::<Result<_, _>>()?;
         let exclude = Ignore::of_patterns(&exclude).map_err(wrong)?;

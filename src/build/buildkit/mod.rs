@@ -256,6 +256,16 @@ impl BuildKit<'_> {
         self.expand_with(text, Quotes::Remove, false)
     }
 
+    /// Expands a path in the context. An unknown base image is assumed to set none of its
+    /// variables, because the files must be found.
+    fn expand_source(&self, text: &str) -> Result<String, String> {
+        let lexer = Lexer { escape: self.sources.file.escape, quotes: Quotes::Remove };
+        lexer.text(text, &|name| match self.state.variables.iter().find(|(key, _)| key == name) {
+            Some((_, value)) => Variable::Set(value.clone()),
+            None => Variable::Unset,
+        })
+    }
+
     /// The instruction as BuildKit prints it.
     fn title(&self, line: &Line) -> String {
         let quotes = if matches!(line.instruction, Instruction::Run(_)) { Quotes::KeepQuotes } else { Quotes::Remove };

@@ -219,6 +219,11 @@ impl Classic<'_> {
     }
 
     fn expand(&self, text: &str) -> Result<String, String> {
+        self.expand_with(text, self.state.unknown_base.is_some())
+    }
+
+    /// With `keep_unknown`, variables that the Dockerfile doesn't declare stay in the text.
+    fn expand_with(&self, text: &str, keep_unknown: bool) -> Result<String, String> {
         let lexer = Lexer { escape: self.sources.file.escape, quotes: Quotes::Remove };
         let arguments = self.build_variables();
         lexer.text(text, &|name| {
@@ -226,7 +231,7 @@ impl Classic<'_> {
             let is_declared = self.state.arguments.iter().any(|(key, _)| key == name);
             match self.state.metadata.config.variable(name).map(str::to_owned).or_else(argument) {
                 Some(value) => Variable::Set(value),
-                None if self.state.unknown_base.is_some() && !is_declared => Variable::Unknown,
+                None if keep_unknown && !is_declared => Variable::Unknown,
                 None => Variable::Unset,
             }
         })

@@ -16,7 +16,14 @@ impl Classic<'_> {
         let sources = self.sources;
         let wrong = |message: String| (Fault::new(line.line, message), 1);
         let expand = |text: &str| self.expand(text).map_err(wrong);
-        let paths: Vec<String> = copy.sources.iter().map(|path| expand(path)).collect::<Result<_, _>>()?;
+        let expand_path = |path: &str| {
+            if copy.from.is_empty() && !path.contains("://") {
+                self.expand_with(path, false).map_err(wrong)
+            } else {
+                expand(path)
+            }
+        };
+        let paths: Vec<String> = copy.sources.iter().map(|path| expand_path(path)).collect::<Result<_, _>>()?;
         let (target, chown) = (expand(&copy.target)?, expand(&copy.chown)?);
         let below = Input::Below(self.state.last);
         self.record(stage, line.line, &line.text, Kind::Copy, Vec::new());
