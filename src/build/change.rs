@@ -120,6 +120,8 @@ pub fn compare(before: &Sources, after: &Sources, kept: Kept) -> Result<Outlook,
     for (at, step) in built.steps.iter().enumerate() {
         let fate = if step.kind == Kind::Base {
             base_fate(step, &first.steps, &built.steps, &fates)
+        } else if is_global_argument(step) {
+            Fate::Cached
         } else if let Some(twin) = twin(&built.steps[..at], step) {
             // Equal steps of two stages run once.
             Fate::clone(&fates[twin])
@@ -153,6 +155,12 @@ fn base_fate(step: &Step, before: &[Step], steps: &[Step], fates: &[Fate]) -> Fa
         return Fate::Cached;
     }
     Fate::Rebuilt(reasons(step, before, steps, fates))
+}
+
+/// Whether a step is an `ARG` before the first `FROM`. The classic builder counts it, but builds
+/// nothing for it.
+fn is_global_argument(step: &Step) -> bool {
+    step.kind == Kind::Metadata && !step.inputs.iter().any(|input| matches!(input, Input::Below(_)))
 }
 
 /// An earlier step with the same result, which a cached step may have taken it from.

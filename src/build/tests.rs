@@ -298,3 +298,11 @@ fn an_undeclared_variable_in_a_source_is_unset() {
         assert_eq!(fates(&question), "cr");
     }
 }
+
+#[test]
+fn the_classic_builder_does_not_rebuild_an_argument_before_the_first_stage() {
+    let folder = context(&[("Dockerfile", "ARG TAG=1\nFROM a:$TAG\nRUN one\nCOPY file /\n"), ("file", "1")]);
+    let mut question = question(folder.path(), change("file"));
+    question.options.builder = Builder::Classic;
+    assert_eq!(fates(&question), "cccr");
+}
