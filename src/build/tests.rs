@@ -270,3 +270,39 @@ fn line() -> impl proptest::strategy::Strategy<Value = String> {
     ];
     (name, rest).prop_map(|(name, rest)| format!("{name} {rest}"))
 }
+
+#[test]
+fn a_copy_with_parents_searches_all_folders_and_keeps_those_after_the_pivot() {
+    let of = |dockerfile: &str| {
+        let folder = context(&[("Dockerfile", dockerfile), ("packages/ui/package.json", "{}")]);
+        fates(&question(folder.path(), change("packages/ui/package.json")))
+    };
+    assert_eq!(of("FROM a\nCOPY --parents **/package.json /app/\nRUN install\n"), "crr");
+    let pivot = "FROM scratch AS s\nCOPY --parents packages/./ui /out/\nFROM a\nCOPY --from=s /out/ui /ui\n";
+    assert_eq!(of(pivot), "rcr");
+}
+
+#[test]
+fn a_copy_with_a_mode_is_not_linked() {
+    let dockerfile = "FROM a\nCOPY one /\nCOPY --link --chmod=755 two /\nCOPY --link three /\n";
+    let folder = context(&[("Dockerfile", dockerfile), ("one", "1"), ("two", "2"), ("three", "3")]);
+    assert_eq!(fates(&question(folder.path(), change("one"))), "crrc");
+}
+
+#[test]
+fn an_undeclared_variable_in_a_source_is_unset() {
+    let folder = context(&[("Dockerfile", "FROM a\nCOPY ${FROM:-src}${SUFFIX} /app\n"), ("src/main.rs", "")]);
+    for builder in [Builder::BuildKit, Builder::Classic] {
+        let mut question = question(folder.path(), change("src/main.rs"));
+        question.options.builder = builder;
+        assert_eq!(fates(&question), "cr");
+    }
+}
+
+#[test]
+fn the_classic_builder_does_not_rebuild_an_argument_before_the_first_stage() {
+    let folder = context(&[("Dockerfile", "ARG TAG=1\nFROM a:$TAG\nRUN one\nCOPY file /\n"), ("file", "1")]);
+    let mut question = question(folder.path(), change("file"));
+    question.options.builder = Builder::Classic;
+    assert_eq!(fates(&question), "cccr");
+}

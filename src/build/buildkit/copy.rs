@@ -5,7 +5,7 @@ use crate::base::Digest;
 use crate::build::Release;
 use crate::build::copy::{PickError, Picked, Target, file_input, owner, pick, stage_input};
 use crate::build::dockerfile::{Copy, Fault, Heredoc, Quotes, Step as Line};
-use crate::build::files::{Entry, Layer, Snapshot, combine, digest_of, digest_texts};
+use crate::build::files::{Entry, Layer, Snapshot, clean, combine, digest_of, digest_texts};
 use crate::build::ignore::Ignore;
 use crate::build::names::find;
 use crate::build::outcome::{Input, Kind};
@@ -26,7 +26,14 @@ impl BuildKit<'_> {
         let sources = self.sources;
         let wrong = |message: String| Fault::new(line.line, message);
         let expand = |text: &str| self.expand(text).map_err(wrong);
-        let paths: Vec<String> = copy.sources.iter().map(|path| expand(path)).collect::<Result<_, _>>()?;
+        let expand_path = |path: &str| {
+            if copy.from.is_empty() && !path.contains("://") {
+                self.expand_source(path).map_err(wrong)
+            } else {
+                expand(path)
+            }
+        };
+        let paths: Vec<String> = copy.sources.iter().map(|path| expand_path(path)).collect::<Result<_, _>>()?;
         let (target, chown, chmod) = (expand(&copy.target)?, expand(&copy.chown)?, expand(&copy.chmod)?);
         let exclude: Vec<String> = copy.exclude.iter().map(|pattern| expand(pattern)).collect::<Result<_, _>>()?;
         let exclude = Ignore::of_patterns(&exclude).map_err(wrong)?;
@@ -57,7 +64,7 @@ impl BuildKit<'_> {
                 picked.push(Picked { path: path.clone(), name, files: Err(unknown) });
                 continue;
             }
-            let found = pick(files, path, &exclude).map_err(|error| match error {
+            let found = pick(files, path, &exclude, copy.parents).map_err(|error| match error {
                 PickError::Missing(path) => {
                     let fault = wrong(self.missing(&path));
                     Fault { missing: from.is_none().then_some(path), ..fault }
@@ -72,13 +79,20 @@ impl BuildKit<'_> {
         if from.is_none() {
             inputs.push(file_input(&picked));
         }
+        if copy.parents {
+            for source in &mut picked {
+                source.path = below_pivot(&source.path, &paths);
+            }
+        }
         let flags = format!(
             "{name} {paths:?} {target} {chown} {chmod} {} {:?} {:?} {:?}",
             copy.parents, copy.unpack, copy.exclude, documents
         );
         inputs.insert(0, Input::Text(flags.clone()));
-        // A linked layer does not depend on what is below it.
-        let below = if copy.link { Digest::default() } else { self.state.result };
+        // A linked layer does not depend on what is below it. BuildKit ignores `--link` together
+        // with `--chmod` (`dockerfile2llb/convert_copy.go`).
+        let linked = copy.link && chmod.is_empty();
+        let below = if linked { Digest::default() } else { self.state.result };
         let working_dir = self.state.metadata.config.working_dir.clone();
         let own = combine([below, digest_texts([flags.as_str(), &working_dir])]);
         let contents = picked.iter().map(Picked::content);
@@ -96,7 +110,7 @@ impl BuildKit<'_> {
         let names: String = copy.documents.iter().map(|heredoc| format!(" <<{}", heredoc.name)).collect();
         let listed: String = paths.iter().map(|path| format!(" {path}")).collect();
         self.note(format!("{name}{chown_text}{chmod_text}{listed}{names} {target} # buildkit"), false);
-        let task = Task { kind: Kind::Copy, text, inputs, keys, linked: copy.link };
+        let task = Task { kind: Kind::Copy, text, inputs, keys, linked };
         self.perform(stage, line.line, task, |builder| {
             let below = &builder.state.files;
             let place = Target {
@@ -134,6 +148,13 @@ impl BuildKit<'_> {
         let text = heredoc.content();
         if heredoc.expand { self.expand_with(&text, Quotes::Ignore, false) } else { Ok(text) }
     }
+}
+
+/// The part of a path that `--parents` keeps: what follows `/./` in the source that names it.
+fn below_pivot(path: &str, sources: &[String]) -> String {
+    let mut pivots = sources.iter().filter_map(|source| source.split_once("/./"));
+    let rest = pivots.find_map(|(above, _)| path.strip_prefix(clean(above).as_str())?.strip_prefix('/'));
+    rest.unwrap_or(path).to_owned()
 }
 
 fn is_remote(path: &str) -> bool {

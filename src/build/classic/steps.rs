@@ -16,7 +16,14 @@ impl Classic<'_> {
         let sources = self.sources;
         let wrong = |message: String| (Fault::new(line.line, message), 1);
         let expand = |text: &str| self.expand(text).map_err(wrong);
-        let paths: Vec<String> = copy.sources.iter().map(|path| expand(path)).collect::<Result<_, _>>()?;
+        let expand_path = |path: &str| {
+            if copy.from.is_empty() && !path.contains("://") {
+                self.expand_with(path, false).map_err(wrong)
+            } else {
+                expand(path)
+            }
+        };
+        let paths: Vec<String> = copy.sources.iter().map(|path| expand_path(path)).collect::<Result<_, _>>()?;
         let (target, chown) = (expand(&copy.target)?, expand(&copy.chown)?);
         let below = Input::Below(self.state.last);
         self.record(stage, line.line, &line.text, Kind::Copy, Vec::new());
@@ -40,7 +47,7 @@ impl Classic<'_> {
             if from.is_none() && leaves(path) {
                 return Err(wrong(format!("{name} failed: forbidden path outside the build context: {path} ()")));
             }
-            let found = pick(files, path, &Ignore::default()).map_err(|error| match error {
+            let found = pick(files, path, &Ignore::default(), false).map_err(|error| match error {
                 PickError::Missing(path) if from.is_none() => {
                     let rule = "file not found in build context or excluded by .dockerignore";
                     let (fault, status) = wrong(format!("{name} failed: {rule}: stat {path}: file does not exist"));
