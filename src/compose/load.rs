@@ -9,8 +9,10 @@ use super::shape::{self, Shape};
 use super::sources::{Sources, folder_of, join};
 use super::template::{self, TemplateError};
 use super::tree::{entries, get_mut, items, put, remove, remove_at, scalar, wrong};
-use super::{merge, paths, spacing};
-use crate::manifest::{Concern, Document, Errors, InputError, Node, Path, Place, Tagged, Value, Warning};
+use super::{merge, paths};
+use crate::manifest::{
+    Concern, Document, Errors, InputError, Node, Path, Place, Tagged, Value, Warning, parse_compose,
+};
 
 /// Either a result or all errors that were found.
 pub type Loaded<T> = Result<T, Vec<InputError>>;
@@ -270,7 +272,7 @@ impl Loader<'_> {
         let mut name = String::new();
         for file in files {
             let Ok(bytes) = self.sources.read(file) else { continue };
-            for document in spacing::parse(file, &bytes, &mut Errors::default()).unwrap_or_default() {
+            for document in parse_compose(file, &bytes, &mut Errors::default()).unwrap_or_default() {
                 let Some(written) = document.root.get("name").map(scalar) else { continue };
                 let mut lookup = |name: &str| (self.shell)(name).or_else(|| scope.variables.get(name).cloned());
                 name = template::substitute(&written, &mut lookup, &mut |_| {}).unwrap_or_default();

@@ -25,7 +25,6 @@ mod service;
 mod settings;
 mod shape;
 mod sources;
-mod spacing;
 mod story;
 mod template;
 #[cfg(test)]

@@ -3,8 +3,7 @@
 
 use std::io;
 
-use super::spacing;
-use crate::manifest::{Document, Errors, InputError, Node, Place, Value};
+use crate::manifest::{Document, Errors, InputError, Node, Place, Value, parse_compose};
 
 /// Reads a file by its path. The command line passes one for the disk; tests have their own.
 pub type ReadFile<'a> = dyn Fn(&str) -> io::Result<Vec<u8>> + 'a;
@@ -34,7 +33,7 @@ impl<'a> Sources<'a> {
     /// Parses a Compose file. The positions in the result are those of the common numbering.
     pub fn parse(&mut self, name: &str, bytes: &[u8]) -> Result<Vec<Document>, Vec<InputError>> {
         let mut errors = Errors::default();
-        let mut documents = spacing::parse(name, bytes, &mut errors).map_err(|error| vec![error])?;
+        let mut documents = parse_compose(name, bytes, &mut errors).map_err(|error| vec![error])?;
         if !errors.is_empty() {
             return Err(errors.into_vec());
         }

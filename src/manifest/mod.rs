@@ -20,6 +20,7 @@ mod objects;
 mod path;
 mod prune;
 pub mod selection;
+mod spacing;
 mod text;
 mod tree;
 mod yaml;
@@ -102,7 +103,7 @@ pub fn parse_on(file: &str, bytes: &[u8], syntax: Syntax, errors: &mut Errors) -
     let text = text(file, bytes)?;
     match syntax {
         Syntax::Json => json::parse(file, &text, errors).map(|node| vec![node]),
-        Syntax::Yaml => yaml::parse(file, &text, errors),
+        Syntax::Yaml => spacing::parse(&text, errors, |text, errors| yaml::parse(file, text, errors)),
     }
 }
 
@@ -110,7 +111,7 @@ pub fn parse_on(file: &str, bytes: &[u8], syntax: Syntax, errors: &mut Errors) -
 /// Continues after duplicate keys like [`parse_on`].
 pub fn parse_compose(file: &str, bytes: &[u8], errors: &mut Errors) -> Result<Vec<Document>, InputError> {
     check_size(file, bytes)?;
-    yaml::parse_compose(file, &text(file, bytes)?, errors)
+    spacing::parse(&text(file, bytes)?, errors, |text, errors| yaml::parse_compose(file, text, errors))
 }
 
 /// The size limit of a file that begins with these bytes.

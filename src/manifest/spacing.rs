@@ -1,25 +1,29 @@
-//! Adds white space that YAML 1.2 requires, but Docker Compose's parser does not. The usual case is
-//! a list in brackets whose `]` stands in the column of its key.
+//! Adds white space that YAML 1.2 requires, but the parsers of kubectl and Docker Compose do not.
+//! The usual case is a list in brackets whose `]` stands in the column of its key.
 
 use saphyr_parser::Parser;
 
-use crate::manifest::{self, Document, Errors, InputError, parse_compose};
+use super::{Errors, InputError};
 
 /// The file is parsed again after each repair, so its size and the number of repairs are limited.
 const MAX_BYTES: usize = 1 << 18;
 const MAX_REPAIRS: usize = 500;
 
-/// Parses a Compose file. If added spaces don't make it valid, the error is that of the original
-/// text. Line numbers stay the same.
-pub fn parse(file: &str, bytes: &[u8], errors: &mut Errors) -> Result<Vec<Document>, InputError> {
+/// Parses a text, if necessary with added spaces. If they don't make it valid, the error is that of
+/// the original text. Line numbers stay the same.
+pub fn parse<T>(
+    text: &str,
+    errors: &mut Errors,
+    strictly: impl Fn(&str, &mut Errors) -> Result<T, InputError>,
+) -> Result<T, InputError> {
     let before = errors.clone();
-    let error = match parse_compose(file, bytes, errors) {
-        Err(error) if bytes.len() <= MAX_BYTES => error,
+    let error = match strictly(text, errors) {
+        Err(error) if text.len() <= MAX_BYTES => error,
         result => return result,
     };
-    let Some(text) = repaired(&manifest::text(file, bytes)?) else { return Err(error) };
+    let text = repaired(text).ok_or(error)?;
     *errors = before;
-    parse_compose(file, text.as_bytes(), errors)
+    strictly(&text, errors)
 }
 
 /// The text with spaces at the places that the parser rejects. `None` if it has another error.
@@ -61,6 +65,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::manifest::{self, Syntax, parse_compose, yaml};
 
     #[test]
     fn lists_and_quoted_texts_continue_at_any_indentation() {
@@ -73,16 +78,18 @@ mod tests {
             ("a:\n  b:\tx\n", json!("x")),
         ];
         for (text, expected) in cases {
-            let documents = parse("compose.yaml", text.as_bytes(), &mut Errors::default()).unwrap();
+            let documents = parse_compose("compose.yaml", text.as_bytes(), &mut Errors::default()).unwrap();
             assert_eq!(documents[0].root.to_json(), json!({"a": {"b": expected}}), "{text}");
+            let manifests = manifest::parse("pod.yaml", text.as_bytes(), Syntax::Yaml).unwrap();
+            assert_eq!(manifests[0].to_json(), json!({"a": {"b": expected}}), "{text}");
         }
     }
 
     #[test]
     fn a_list_or_text_without_an_end_keeps_its_error() {
         for text in ["a:\n  b: [x\n  c: 1\n", "a:\n  b: \"x\n  c: 1\n"] {
-            let original = parse_compose("compose.yaml", text.as_bytes(), &mut Errors::default()).unwrap_err();
-            assert_eq!(parse("compose.yaml", text.as_bytes(), &mut Errors::default()).unwrap_err(), original);
+            let original = yaml::parse("pod.yaml", text, &mut Errors::default()).unwrap_err();
+            assert_eq!(manifest::parse("pod.yaml", text.as_bytes(), Syntax::Yaml).unwrap_err(), original);
         }
     }
 }
