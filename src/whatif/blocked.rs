@@ -50,7 +50,7 @@ impl Comparison<'_> {
             (format!("\"{description}\" does not finish within {limit}"), None)
         };
         let mut why = drain
-            .and_then(|drain| self.held_by_budgets(drain))
+            .and_then(|drain| self.held_by_budgets(drain).or_else(|| self.held_by_terminating_pod(drain)))
             .unwrap_or_else(|| Explanation::new(steps::waiting_for(action, self.end)));
         let provisions =
             matches!(action, Action::ReplaceNodes(_)) && drain.is_none() && self.with.lost_nodes.is_empty();
@@ -58,6 +58,13 @@ impl Comparison<'_> {
             why = why.instead(MORE_TIME);
         }
         Finding::new(Class::Blocked, description, summary, why)
+    }
+
+    fn held_by_terminating_pod(&self, drain: &Drain) -> Option<Explanation> {
+        state::all(self.end, Kind::Pod)
+            .filter_map(|(_, object)| object.as_pod())
+            .filter(|pod| pod.node.as_ref() == Some(&drain.node) && drain.deletes(pod))
+            .find_map(|pod| self.why_terminating(pod))
     }
 
     fn held_by_budgets(&self, drain: &Drain) -> Option<Explanation> {
@@ -113,9 +120,10 @@ impl Comparison<'_> {
             None if tally.wanted.saturating_sub(tally.available) <= self.missing_anyway(key) => return None,
             None => format!("{name} gets {} of {} pods", tally.available, tally.wanted),
         };
+        let terminating = || self.end.pods(key).find_map(|pod| self.why_terminating(pod));
         let mut why = match object.as_deployment().is_some_and(|it| it.spec.paused) && is_updated {
             true => Explanation::new("the Deployment is paused").instead("kubectl rollout resume"),
-            false => self.why_missing(key).unwrap_or_default(),
+            false => self.why_missing(key).or_else(terminating).unwrap_or_default(),
         };
         if why.instead.is_none() && !self.with.is_steady {
             why = why.instead(MORE_TIME);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Comparison, gauges, state};
+use crate::controllers::job::FINALIZER;
 use crate::engine::ending;
 use crate::engine::plan::Action;
 use crate::engine::record::WaitingPods;
@@ -78,6 +79,18 @@ impl Comparison<'_> {
         let groups = self.ending.waiting.iter().filter(is_own).map(|it| WaitingPods { since: None, ..it.clone() });
         let words = waiting::words(groups.collect::<Vec<_>>().iter(), self.with.measured.begin);
         (!words.is_empty()).then(|| Explanation::new(words))
+    }
+
+    /// `None` unless the pod is deleted, and something keeps it from ending.
+    pub(super) fn why_terminating(&self, pod: &Pod) -> Option<Explanation> {
+        let node = pod.node.as_ref().filter(|_| pod.meta.is_deleting())?;
+        let stays = format!("{} stays Terminating", name(pod));
+        if state::node(self.end, node).is_some_and(|node| !node.is_ready()) {
+            let why = Explanation::new(format!("{stays}: {node} is not Ready, so nothing confirms its end"));
+            return Some(why.instead("delete the Node, or taint it node.kubernetes.io/out-of-service"));
+        }
+        let finalizer = pod.meta.finalizers.iter().find(|finalizer| finalizer.as_str() != FINALIZER)?;
+        Some(Explanation::new(format!("{stays}: it has the finalizer {finalizer}")))
     }
 
     pub(super) fn is_on_lost_node(&self, pod: &Pod) -> bool {

@@ -257,3 +257,12 @@ fn an_unusual_node_port_blocks_nothing_and_pending_pods_of_the_dump_are_listed()
     assert_eq!(answer["verdict"], "noHarmFound", "{answer:#}");
     assert_eq!(answer["unhealthyBefore"], json!(["default/late (Pending in the dump, but runs here)"]));
 }
+
+#[test]
+fn a_change_that_waits_for_a_dead_node_names_it() {
+    let node = "ip-10-0-77-130.eu-central-1.compute.internal";
+    for change in [["--drain", node], ["--restart", "kube-system/ds/aws-node"]] {
+        let answer = ask("../dumps/get-all.json.gz --until 2m", &change);
+        assert_first(&answer, "blocked", &format!("stays Terminating: {node} is not Ready"));
+    }
+}
