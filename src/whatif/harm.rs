@@ -233,6 +233,12 @@ impl Comparison<'_> {
         if ended().any(|pod| self.is_on_lost_node(pod)) {
             return Some(Explanation::new("pods on a lost node get requests until the node counts as not Ready"));
         }
+        let is_on_removed_node = |pod: &Pod| pod.node.as_ref().is_some_and(|it| state::node(self.end, it).is_none());
+        // A drain leaves these pods, so no hook of theirs runs.
+        if workload.kind() == Kind::DaemonSet && ended().any(is_on_removed_node) {
+            let why = Explanation::new(format!("pods of {name} still get requests after their node is removed"));
+            return Some(why.unsure("whether the real node ends them first is not known"));
+        }
         let containers = ended().flat_map(|pod| &pod.spec.containers);
         let hooks: Vec<_> = containers.filter_map(|it| it.lifecycle.as_ref()?.pre_stop.as_ref()).collect();
         if !touched.ended.is_empty() && hooks.iter().all(|hook| hook.sleep_seconds().is_none()) {

@@ -266,3 +266,9 @@ fn a_change_that_waits_for_a_dead_node_names_it() {
         assert_first(&answer, "blocked", &format!("stays Terminating: {node} is not Ready"));
     }
 }
+
+#[test]
+fn requests_to_a_daemon_on_a_replaced_node_make_the_answer_unsure() {
+    let answer = ask("small.yaml --base changes/agent.yaml --replace-nodes worker-1", &[]);
+    assert_first(&answer, "unknown", "default/agent still get requests after their node is removed");
+}
