@@ -56,7 +56,7 @@ impl Comparison<'_> {
         all
     }
 
-    fn about_objects(&self) -> [(&'static str, BTreeSet<String>); 12] {
+    fn about_objects(&self) -> [(&'static str, BTreeSet<String>); 13] {
         let (plan, with) = (&self.experiment.plan, self.with);
         let starting = || with.touched.iter().filter(|(_, touched)| touched.created > 0).map(|(key, _)| key);
         let known: BTreeSet<&str> = with.before.values().flat_map(|stored| images(&stored.object)).collect();
@@ -89,7 +89,16 @@ impl Comparison<'_> {
         let claims = with.before.keys().filter(|key| key.kind() == Kind::PersistentVolumeClaim);
         let changed = || with.written.iter().filter(|key| !is_gone(key));
         let limits = changed().filter(|key| [Kind::ResourceQuota, Kind::LimitRange].contains(&key.kind()));
+        let waits_for_deletions = |key: &&Key| {
+            with.old(key).zip(state::get(self.end, key)).is_some_and(|(old, new)| {
+                !state::same_template(old, new) && new.to_json()["spec"]["updateStrategy"]["type"] == "OnDelete"
+            })
+        };
         [
+            (
+                "the new template of {} works: with the strategy OnDelete, the change replaces no pod",
+                changed().filter(waits_for_deletions).map(path_name).collect(),
+            ),
             ("the data of the deleted claims {} is not needed", claims.filter(is_gone).map(path_name).collect()),
             (
                 "the finalizers of {} don't delay the deletion",

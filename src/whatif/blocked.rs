@@ -12,7 +12,7 @@ use crate::report::model::path_name;
 use crate::report::picture::count;
 use crate::report::text::listed;
 
-const MORE_TIME: &str = "the change is still under way: give it more time with --until";
+pub(super) const MORE_TIME: &str = "the change is still under way: give it more time with --until";
 
 impl Comparison<'_> {
     pub(super) fn blocked(&self) -> Vec<Finding> {

@@ -1,6 +1,7 @@
 //! The answer for a terminal, and the sentences that all outputs share.
 
 use super::answer::{Answer, Finding, SeedVerdict, Verdict};
+use super::blocked::MORE_TIME;
 use super::span;
 use crate::base::Duration;
 use crate::base::text::printable;
@@ -53,7 +54,9 @@ pub(super) fn duration(answer: &Answer) -> String {
         if least == most { least } else { format!("{least} to {most}") }
     };
     let took = range(|seed| seed.took_seconds);
+    let is_under_way = answer.findings.iter().any(|finding| finding.instead.as_deref() == Some(MORE_TIME));
     let took = match answer.seeds.iter().all(|seed| seed.steady) {
+        true if is_under_way => "the change is still under way at the end".to_owned(),
         true if answer.verdict == Verdict::Blocked => format!("no progress after {took}"),
         true => format!("the change takes {took}"),
         false => "the cluster is not steady at the end".to_owned(),

@@ -272,3 +272,18 @@ fn requests_to_a_daemon_on_a_replaced_node_make_the_answer_unsure() {
     let answer = ask("small.yaml --base changes/agent.yaml --replace-nodes worker-1", &[]);
     assert_first(&answer, "unknown", "default/agent still get requests after their node is removed");
 }
+
+#[test]
+fn a_template_that_no_pod_gets_is_an_assumption() {
+    let set = r#"--set workload[0].manifest.kind=StatefulSet --set initial=empty
+                 --set workload[0].manifest.spec.updateStrategy={"type":"OnDelete"}"#;
+    let answer = ask(&format!("small.yaml {set} --restart sts/web"), &[]);
+    assert!(answer["assumptions"].to_string().contains("the new template of default/web works"), "{answer:#}");
+}
+
+#[test]
+fn a_replacement_that_waits_for_a_new_node_is_still_under_way() {
+    let question = "whatif small.yaml --replace-nodes worker --provisioning-delay 5m --until 2m --seed 1 --no-output";
+    let output = sim(question, &[]);
+    assert!(printed(&output).contains("Time: the change is still under way"), "{}", printed(&output));
+}
