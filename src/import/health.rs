@@ -10,7 +10,11 @@ use crate::controllers::disruption;
 use crate::engine::imported::{ObjectName, Unhealthy};
 use crate::kubelet::{MIRROR, is_mirror};
 use crate::objects::imported::UNHEALTHY;
+use crate::objects::pod::SchedulingGate;
 use crate::objects::{Conditions, ContainerState, Key, Kind, Object, Phase, Pod, Stored};
+
+/// The scheduling gate of a pod that waits for devices.
+const DEVICES_GATE: &str = "clustersim.io/devices";
 
 fn shown(key: &Key) -> String {
     format!("{}/{}", key.namespace(), key.name())
@@ -57,6 +61,11 @@ pub fn mark(state: &mut State) {
             state
                 .notes
                 .add("these schedulers are not modelled, so their new pods stay Pending", &pod.spec.scheduler_name);
+        }
+        // The simulated scheduler ignores claims of devices, and might preempt pods for this one.
+        if pod.is_active() && pod.node.is_none() && pod.spec.rest.get("resourceClaims").is_some() {
+            pod.spec.update(|spec| spec.scheduling_gates.push(SchedulingGate { name: Name::new(DEVICES_GATE) }));
+            state.notes.add("Pending pods that claim devices stay Pending", shown(key));
         }
         let is_lost = pod.is_active() && pod.node.as_ref().is_some_and(|node| down.contains(node));
         if let Some(reason) = trouble(pod).or(is_lost.then_some("NodeNotReady")) {

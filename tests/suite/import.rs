@@ -374,3 +374,24 @@ fn a_daemon_set_that_has_all_its_pods_gets_no_more() {
     assert!(cluster.warnings.concat().contains("kept off the others: kube-system/node-agent"));
     assert_steady(&cluster, 40);
 }
+
+#[test]
+fn a_pod_that_waits_for_devices_preempts_no_other() {
+    let mut all = items(SHOP);
+    all.push(json!({
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": { "name": "train", "namespace": "default" },
+        "spec": {
+            "priority": 1_000_000,
+            "resourceClaims": [{ "name": "gpu", "resourceClaimName": "gpu" }],
+            "containers": [{ "name": "train", "image": "train:1", "resources": { "requests": { "cpu": "2500m" } } }],
+        },
+        "status": { "phase": "Pending" },
+    }));
+    let cluster = of_text(list(&all)).unwrap();
+    assert!(cluster.warnings.concat().contains("claim devices stay Pending: default/train"));
+    let objects = at(&mut start(&cluster, &[]), 60);
+    let waiting: Vec<&str> = pods(&objects).filter(|pod| pod.node.is_none()).map(|pod| &*pod.meta.name).collect();
+    assert_eq!(waiting, ["train"]);
+}
