@@ -257,3 +257,33 @@ fn an_unusual_node_port_blocks_nothing_and_pending_pods_of_the_dump_are_listed()
     assert_eq!(answer["verdict"], "noHarmFound", "{answer:#}");
     assert_eq!(answer["unhealthyBefore"], json!(["default/late (Pending in the dump, but runs here)"]));
 }
+
+#[test]
+fn a_change_that_waits_for_a_dead_node_names_it() {
+    let node = "ip-10-0-77-130.eu-central-1.compute.internal";
+    for change in [["--drain", node], ["--restart", "kube-system/ds/aws-node"]] {
+        let answer = ask("../dumps/get-all.json.gz --until 2m", &change);
+        assert_first(&answer, "blocked", &format!("stays Terminating: {node} is not Ready"));
+    }
+}
+
+#[test]
+fn requests_to_a_daemon_on_a_replaced_node_make_the_answer_unsure() {
+    let answer = ask("small.yaml --base changes/agent.yaml --replace-nodes worker-1", &[]);
+    assert_first(&answer, "unknown", "default/agent still get requests after their node is removed");
+}
+
+#[test]
+fn a_template_that_no_pod_gets_is_an_assumption() {
+    let set = r#"--set workload[0].manifest.kind=StatefulSet --set initial=empty
+                 --set workload[0].manifest.spec.updateStrategy={"type":"OnDelete"}"#;
+    let answer = ask(&format!("small.yaml {set} --restart sts/web"), &[]);
+    assert!(answer["assumptions"].to_string().contains("the new template of default/web works"), "{answer:#}");
+}
+
+#[test]
+fn a_replacement_that_waits_for_a_new_node_is_still_under_way() {
+    let question = "whatif small.yaml --replace-nodes worker --provisioning-delay 5m --until 2m --seed 1 --no-output";
+    let output = sim(question, &[]);
+    assert!(printed(&output).contains("Time: the change is still under way"), "{}", printed(&output));
+}
