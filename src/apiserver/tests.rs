@@ -76,7 +76,7 @@ impl Store {
                     }
                 };
                 let succeeded = txn.compares.iter().all(holds);
-                let ops = if succeeded { txn.then.to_vec() } else { txn.otherwise.clone() };
+                let ops = if succeeded { txn.then.to_vec() } else { txn.otherwise.to_vec() };
                 self.revision += u64::from(succeeded);
                 let mut answers = Vec::new();
                 for op in ops {

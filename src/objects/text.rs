@@ -1,5 +1,7 @@
 //! Reasons, messages and condition types.
 
+use std::borrow::Borrow;
+use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::Deref;
@@ -40,6 +42,24 @@ impl PartialEq for Text {
     #[inline]
     fn eq(&self, other: &Text) -> bool {
         *self == *other.as_str()
+    }
+}
+
+impl Ord for Text {
+    fn cmp(&self, other: &Text) -> Ordering {
+        self.as_str().cmp(other.as_str())
+    }
+}
+
+impl PartialOrd for Text {
+    fn partial_cmp(&self, other: &Text) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Borrow<str> for Text {
+    fn borrow(&self) -> &str {
+        &self.0
     }
 }
 
@@ -112,7 +132,8 @@ mod tests {
         for one in all {
             assert_eq!(stable_hash(&Text::from(one)), stable_hash(one));
             for other in all {
-                assert_eq!(Text::from(one) == Text::from(other.to_owned()), one == other, "{one:?} and {other:?}");
+                let (constant, composed) = (Text::from(one), Text::from(other.to_owned()));
+                assert_eq!(constant == composed, one == other, "{one:?} and {other:?}");
             }
         }
     }

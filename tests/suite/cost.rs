@@ -52,6 +52,15 @@ fn no_count_grows_faster_than_linearly() {
 }
 
 #[test]
+fn the_scheduler_alone_places_starts_and_ends_every_pod_of_the_trace() {
+    let arguments = ["bench", "--suite=placement", "--shrink=100", "--json"];
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).output().unwrap();
+    let cost = serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["rows"][0]["measured"].take();
+    // Each of 1,000 pods arrives, is bound, starts and ends.
+    assert_eq!((cost["events"].as_u64(), cost["messages"].as_u64()), (Some(4_000), Some(0)));
+}
+
+#[test]
 fn a_row_of_the_suite_has_the_same_digest_with_exact_and_more_events() {
     let measure = |more: &[&str]| {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_sim"));

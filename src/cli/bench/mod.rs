@@ -6,20 +6,23 @@ mod engine;
 mod etcd;
 mod growth;
 mod measure;
+mod picture;
 mod queue;
 mod scheduling;
 mod suite;
 mod work;
 
 use std::fmt::Write;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use cluster::Start;
 use serde::Serialize;
 
-use super::{Outcome, print_errors, print_out};
+use super::{Outcome, lacking, print_errors, print_out};
 use crate::base::Duration;
 use crate::models::distribution::Distribution;
+use crate::report::files::write_whole;
 
 /// Measure how fast the simulator is on this machine.
 ///
@@ -40,6 +43,9 @@ pub struct Bench {
     /// Change a field of the clusters' scenario: duration=5m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
+    /// Also draw the CPU time and the memory of the clusters against their size into this PNG file.
+    #[arg(long, value_name = "FILE", value_parser = png_file, conflicts_with_all = ["scheduling", "suite", "growth"])]
+    picture: Option<PathBuf>,
     /// Measure only scheduling decisions.
     #[arg(long, conflicts_with_all = ["cluster", "set"])]
     scheduling: bool,
@@ -77,6 +83,16 @@ pub struct Bench {
 /// The name of a value on the command line.
 fn name_of(value: &impl clap::ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+}
+
+/// Checks the path before the measurements, which take minutes.
+fn png_file(text: &str) -> Result<PathBuf, &'static str> {
+    let path = Path::new(text);
+    if path.extension().is_none_or(|extension| extension != "png") {
+        return Err("expected a name that ends in .png");
+    }
+    let has_folder = path.parent().is_some_and(|folder| folder.as_os_str().is_empty() || folder.is_dir());
+    if has_folder { Ok(path.to_owned()) } else { Err("its folder does not exist") }
 }
 
 /// All measured figures.
@@ -171,7 +187,12 @@ impl Bench {
             && figures.clusters.iter().all(|cluster| cluster.held)
             && figures.stores.len() == self.stores()
             && figures.stores.iter().all(|store| store.held);
-        self.print(Ok(figures), Figures::tables, |_| complete)
+        let file = self.picture.as_deref().and_then(|path| path.parent().zip(path.file_name()));
+        let drawn = file.map_or(Ok(()), |(folder, name)| {
+            write_whole(folder, &name.to_string_lossy(), |part| picture::draw(&figures.clusters).save(part))
+        });
+        let outcome = self.print(Ok(figures), Figures::tables, |_| complete);
+        drawn.map_or_else(lacking, |()| outcome)
     }
 
     fn print<T: Serialize>(

@@ -26,6 +26,8 @@ pub enum Row {
     Small,
     /// 10,000 seeds of etcd-chaos, all checks
     Seeds,
+    /// the pods of trace, placed by the scheduler alone
+    Placement,
 }
 
 /// CPU time and memory of a release build on two shared cores.
@@ -49,6 +51,7 @@ impl Row {
         let part = |count: u64| (count / shrink).max(3);
         match self {
             Row::Trace => Work::trace(part(1_000), part(100_000), 12_000),
+            Row::Placement => Row::Trace.work(shrink).with_scheduler_alone(),
             Row::Idle => Work::idle(part(1_000), 3_600),
             Row::Running => Work::cluster(part(5_000)),
             Row::Day => Work::day(part(5_000)),
@@ -70,6 +73,8 @@ impl Row {
             Row::Huge => [(1_150.0, Some(28.0)), (400.0, Some(16.0)), (300.0, None)],
             Row::Small => [(0.09, None), (0.05, None), (0.02, None)],
             Row::Seeds => [(690.0, None), (560.0, None), (300.0, None)],
+            // The first release could only play the whole cluster.
+            Row::Placement => [(274.0, Some(1.1)), (6.0, None), (6.0, None)],
         };
         figures.map(|(cpu_seconds, gigabytes)| Figure { cpu_seconds, gigabytes })
     }

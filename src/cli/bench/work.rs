@@ -10,11 +10,12 @@ use super::measure;
 use crate::base::Duration;
 use crate::base::random::Seed;
 use crate::engine::Options;
-use crate::engine::plan::Plan;
+use crate::engine::plan::{Initial, Plan};
 use crate::host::sim;
 use crate::operator::{Action, Step};
 use crate::report::Report;
 use crate::scenario::{self, InputError};
+use crate::scheduler::study::timed::FixedDelays;
 
 /// The pods of each Deployment of `bench-cluster`, which has one Deployment per node.
 const PODS_PER_NODE: u64 = 30;
@@ -32,6 +33,8 @@ pub struct Work {
     seeds: Option<u64>,
     /// Also computes the summary.
     summarises: bool,
+    /// Replaces the control plane and the kubelets by fixed delays.
+    scheduler_alone: bool,
     pub exact: bool,
 }
 
@@ -58,6 +61,7 @@ impl Work {
             arrivals: 0,
             seeds: None,
             summarises: false,
+            scheduler_alone: false,
             exact: false,
         }
     }
@@ -73,6 +77,10 @@ impl Work {
 
     pub fn with_summary(self) -> Work {
         Work { summarises: true, ..self }
+    }
+
+    pub fn with_scheduler_alone(self) -> Work {
+        Work { scheduler_alone: true, ..self }
     }
 
     /// A running cluster with 30 pods per node that loses a node.
@@ -146,6 +154,9 @@ impl Work {
         let mut plan = scenario::load(&source, &self.sets)?.plan;
         if self.arrivals > 0 {
             spread_arrivals(&mut plan, self.arrivals);
+        }
+        if self.scheduler_alone {
+            (plan.scheduler_alone, plan.initial) = (Some(FixedDelays::default()), Initial::Empty);
         }
         let options = Options { check_full: self.seeds.is_some(), exact: self.exact, ..Options::default() };
         let record = sim::run(plan, options, &mut |_| {});

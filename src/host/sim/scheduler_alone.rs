@@ -11,6 +11,7 @@ use crate::engine::Actors;
 use crate::engine::plan::{Action, Plan};
 use crate::engine::record::Record;
 use crate::kubelet;
+use crate::models::workload::names;
 use crate::objects::{Condition, Object, Phase, Stored};
 use crate::scheduler::study::timed::{FixedDelays, Happening, Timed, TimedPod};
 use crate::wire::Outbox;
@@ -69,7 +70,8 @@ fn take_pods(plan: &mut Plan) -> Vec<TimedPod> {
         for object in objects {
             let mut object = creator.create(&object).expect("the pods of a trace were validated");
             object.meta_mut().creation_timestamp = Some(step.at.truncate_to_second());
-            let lasts = behaviours.get(&object.meta().name).and_then(|it| it.exits_after.as_ref());
+            let behaviour = names(&object.meta().name).find_map(|name| behaviours.get(name));
+            let lasts = behaviour.and_then(|it| it.exits_after.as_ref());
             pods.push(TimedPod {
                 object: Arc::new(object),
                 arrives: step.at,

@@ -370,7 +370,8 @@ kinds! {
     horizontal_pod_autoscaler::HorizontalPodAutoscaler in Box, as_horizontal_pod_autoscaler;
 }
 
-const _: () = assert!(size_of::<Object>() == size_of::<Pod>(), "a kind that is larger than a pod needs `in Box`");
+// With its reference counts, each version of a pod takes an allocation of 384 bytes.
+const _: () = assert!(size_of::<Object>() <= 368, "a kind that makes every object larger needs `in Box`");
 
 /// The prefix of the etcd keys of all objects.
 pub(super) const REGISTRY: &str = "/registry/";

@@ -119,7 +119,7 @@ impl Lowering<'_> {
         let group = Name::new(POOL_LABELS.into_iter().find_map(label).unwrap_or("imported"));
         let is_own = |taint: &&Taint| !STATE_TAINTS.contains(&taint.key.as_str());
         let taints = node.spec.taints.iter().filter(is_own).cloned().collect();
-        let size = (&node.status.capacity, &node.status.allocatable);
+        let size = (&*node.status.capacity, &*node.status.allocatable);
         if !self.add_node(name, &spot, size, &BTreeMap::new(), taints, &group, &parts.disk, parts.bandwidth) {
             self.error("cluster.nodes", format!("an imported node has the name \"{name}\""), |error| {
                 error.expecting("another prefix")

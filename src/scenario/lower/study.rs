@@ -47,11 +47,12 @@ impl Lowering<'_> {
                 error.expecting("only the pods of the trace and conditions about \"pods\", or no \"schedulerAlone\"")
             });
         }
-        let delay = |span: Option<Span>, millis| span.map_or(Duration::from_millis(millis), |span| span.0);
+        let delay = |span: Option<Span>, default: Duration| span.map_or(default, |span| span.0);
+        let default = FixedDelays::default();
         Some(FixedDelays {
-            bind: delay(written.bind, 10),
-            start: delay(written.start, 1000),
-            stop: delay(written.stop, 1000),
+            bind: delay(written.bind, default.bind),
+            start: delay(written.start, default.start),
+            stop: delay(written.stop, default.stop),
         })
     }
 

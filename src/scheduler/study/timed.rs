@@ -24,6 +24,12 @@ pub struct FixedDelays {
     pub stop: Duration,
 }
 
+impl Default for FixedDelays {
+    fn default() -> FixedDelays {
+        FixedDelays { bind: Duration::from_millis(10), start: Duration::from_secs(1), stop: Duration::from_secs(1) }
+    }
+}
+
 /// A pod of the trace.
 pub struct TimedPod {
     pub object: Arc<Object>,

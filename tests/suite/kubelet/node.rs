@@ -54,7 +54,7 @@ fn a_pod_that_fills_the_disk_is_evicted_at_its_limit_or_when_a_tenth_is_left() {
         list.insert("ephemeral-storage".into(), Quantity::from_bytes(gigabytes << 30));
     };
     let mut shape = shape();
-    disk(&mut shape.capacity, 100);
+    shape.capacity.update(|list| disk(list, 100));
     let evicted = |limit: Option<i64>| {
         let mut world = World::with(writes(), Config::default(), shape.clone());
         world.put(web(|spec| {
