@@ -26,6 +26,8 @@ pub fn of(now: Time, observer: &Observer, facts: &[Entry], events: &[EventObject
         rollouts: rollouts.collect(),
         waiting: Reasons { now, observer, events, failed_pulls: failed_pulls(facts), pod_events: None }.all(),
         missed_runs: missed_runs.collect(),
+        // Only the host knows them.
+        overloads: Vec::new(),
     }
 }
 

@@ -76,6 +76,22 @@ pub struct Ending {
     /// Pods that were not available, grouped by workload and reason.
     pub waiting: Vec<WaitingPods>,
     pub missed_runs: Vec<MissedRuns>,
+    /// In the order of the Services.
+    pub overloads: Vec<Overload>,
+}
+
+/// The attempts of clients that failed because the pods of a Service had too many requests. A
+/// request that is repeated counts once for each such attempt.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Overload {
+    pub service: Key,
+    /// When the first and the last of them failed.
+    pub first: Time,
+    pub last: Time,
+    /// Refused by a pod whose queue was full.
+    pub refused: u64,
+    /// Timed out at a pod that would have answered in time without other requests.
+    pub timed_out: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -9,6 +9,8 @@ use super::origin::Origin;
 use super::picture::{count, grouped};
 use super::text::{Line, tenths};
 use crate::base::{Duration, Time};
+use crate::engine::record::Record;
+use crate::objects::Key;
 use crate::wire::Address;
 use crate::wire::fact::{Subject, What};
 
@@ -41,7 +43,7 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
                 text.push_str(&format!(", {} {what}", grouped(number)));
             }
         }
-        let retries = retries(model, service);
+        let (_, retries) = attempts(model.record, traffic.service, Time::ZERO, Time::NEVER);
         if retries > 0 {
             text.push_str(&format!(", {} retries", grouped(retries)));
         }
@@ -60,20 +62,47 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
             let text = format!("  ... {} in disruptions.csv", count(more, "more cause"));
             lines.push(Line { at: None, text, grave: false });
         }
+        if let Some(text) = overload(model.record, traffic.service) {
+            lines.push(Line { at: None, text: format!("  {text}"), grave: false });
+        }
     }
 }
 
-/// How often the clients of a Service repeated requests.
-fn retries(model: &Model, service: usize) -> u64 {
-    let record = model.record;
-    let repeated = record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
-        (Subject::Actor(Address::Traffic(client)), What::ResponseTimes { retries, .. }) => {
-            let is_client = record.scenario.traffic.get(*client as usize) == Some(model.traffic[service].service);
-            is_client.then_some(u64::from(*retries))
+/// `its pods were overloaded from 61.0 s to 240.0 s: 120 attempts refused by full queues; retries
+/// multiplied the load by 3.5`. `None` if they never were.
+pub(super) fn overload(record: &Record, service: &Key) -> Option<String> {
+    let found = record.ending.overloads.iter().find(|overload| overload.service == *service)?;
+    let [first, last] = [found.first, found.last].map(|at| tenths(at.since(record.scenario.start)));
+    let when = if first == last { format!("at {first} s") } else { format!("from {first} s to {last} s") };
+    let (sent, repeated) = attempts(record, service, found.first, found.last + Duration::from_secs(1));
+    let noun = if repeated > 0 { "attempt" } else { "request" };
+    let counts = [(found.refused, "refused by full queues"), (found.timed_out, "timed out waiting for a busy pod")];
+    let words = |(number, what): (u64, &str)| format!("{} {what}", count(number as usize, noun));
+    let parts: Vec<String> = counts.into_iter().filter(|(number, _)| *number > 0).map(words).collect();
+    let mut text = format!("its pods were overloaded {when}: {}", parts.join(", "));
+    // In tenths.
+    let factor = (sent + repeated) * 10 / sent.max(1);
+    if factor > 10 {
+        text.push_str(&format!("; retries multiplied the load by {}.{}", factor / 10, factor % 10));
+    }
+    Some(text)
+}
+
+/// (requests, retries) of the clients of a Service, in the seconds that end from `first` to `last`.
+fn attempts(record: &Record, service: &Key, first: Time, last: Time) -> (u64, u64) {
+    let counts = |client: u32, until: Time| {
+        record.scenario.traffic.get(client as usize) == Some(service) && (first..=last).contains(&until)
+    };
+    let seconds = record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
+        (Subject::Actor(Address::Traffic(client)), What::Traffic { until, sent, .. }) => {
+            counts(*client, *until).then_some((u64::from(*sent), 0))
+        }
+        (Subject::Actor(Address::Traffic(client)), What::ResponseTimes { until, retries, .. }) => {
+            counts(*client, *until).then_some((0, u64::from(*retries)))
         }
         _ => None,
     });
-    repeated.sum()
+    seconds.fold((0, 0), |sum, second| (sum.0 + second.0, sum.1 + second.1))
 }
 
 /// `88 failed because of power loss of worker-3, from 121 s to 162 s, up to 9 in one second`.

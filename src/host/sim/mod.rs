@@ -34,6 +34,7 @@ use crate::base::random::Seed;
 use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
 use crate::engine::event::{Event, HostEvent, Leg, Life, Pending, push};
 use crate::engine::plan::{Fault, Plan};
+use crate::engine::record::Overload;
 use crate::engine::{Host, Queue};
 use crate::host::faults::{Change, effect, partition};
 use crate::models::container_engine::{Answer, ContainerEngine};
@@ -47,7 +48,9 @@ use crate::objects::Key;
 use crate::objects::pod::PodIp;
 use crate::proxy::{EndpointLog, NodeTable};
 use crate::wire::usage::Resource;
-use crate::wire::{Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, Provision, Server};
+use crate::wire::{
+    Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, NetOp, Provision, Server,
+};
 
 use connections::{Connections, EndState};
 use holds::{Hold, Holds};
@@ -114,6 +117,10 @@ pub struct SimHost {
     endpoints: NodeTable,
     /// For each service with clients: the most pods that it has had, and why it has fewer.
     shortages: BTreeMap<Key, (usize, Cause)>,
+    /// The unanswered requests at pods with a capacity, and when an idle pod would answer each.
+    due_if_idle: Map<Conn, Time>,
+    /// The attempts that failed because of too many requests, by service.
+    overloads: BTreeMap<Key, Overload>,
     stream: Stream,
     /// Random stream for the service times of pods.
     served: Stream,
@@ -199,6 +206,8 @@ impl SimHost {
             tables: Map::default(),
             endpoints: NodeTable::default(),
             shortages: BTreeMap::new(),
+            due_if_idle: Map::default(),
+            overloads: BTreeMap::new(),
             stream: seed.stream("host"),
             served: seed.stream("requests served"),
             full_disks: BTreeMap::new(),
@@ -389,7 +398,12 @@ impl Host for SimHost {
 
     fn perform(&mut self, now: Time, from: Address, cause: Cause, effect: Effect, queue: &mut Queue) {
         match effect {
-            Effect::Net(op) => self.net(now, from, cause, op, queue),
+            Effect::Net(op) => {
+                if let (Address::Traffic(_), NetOp::Close(conn)) = (from, &op) {
+                    self.abandoned(now, *conn);
+                }
+                self.net(now, from, cause, op, queue);
+            }
             Effect::Disk(DiskOp::Write(record)) => {
                 let machine = self.processes[&from].machine;
                 if self.machine(machine).disk.filled_by().is_empty() || self.weighs_nothing(cause) {

@@ -124,7 +124,8 @@ impl Run {
         let mut failed_steps = steps::failed(&plan, engine.recorder.facts());
         failed_steps.extend(failed_pushes(&images));
         let events = engine.recorder.event_objects.all();
-        let ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
+        let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
+        ending.overloads = engine.host.overloads.values().cloned().collect();
         let whereabouts = engine.whereabouts();
         let mut record = Record {
             scenario: ScenarioInfo {

@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::SimHost;
-use crate::base::{Cause, Name, Time};
+use super::connections::EndState;
+use crate::base::{Cause, Duration, Name, Time};
 use crate::engine::Queue;
 use crate::engine::event::HostEvent;
 use crate::engine::plan::Traffic;
+use crate::engine::record::Overload;
 use crate::models::server::{Capacity, Request};
 use crate::objects::Key;
 use crate::objects::pod::PodIp;
@@ -36,11 +38,46 @@ impl SimHost {
         let servers = &mut self.machines[id.0 as usize].servers;
         let result = servers.request(now, ip, capacity, Request { conn, cause, takes }, &mut answered);
         self.answer(now, answered, queue);
-        if result.is_err() {
+        if result.is_ok() {
+            let alone = time_alone(takes, capacity, self.machine(id).speed_milli());
+            self.due_if_idle.insert(conn, now + alone);
+        } else {
+            if let Some(overload) = self.overload(now, conn) {
+                overload.refused += 1;
+            }
             let cause = self.cause_of_load(ip).or(cause);
             self.served(now, conn, HttpResponse::Unavailable, cause, queue);
         }
         self.arm_servers(id, queue);
+    }
+
+    /// A client closes a connection. If its request is still at the pod, it has timed out.
+    pub(super) fn abandoned(&mut self, now: Time, conn: Conn) {
+        if self.due_if_idle.remove(&conn).is_some_and(|due| due < now)
+            && self.connections.silence_of(conn).is_none()
+            && let Some(overload) = self.overload(now, conn)
+        {
+            overload.timed_out += 1;
+        }
+    }
+
+    /// The counts for the service of a request that fails now. `None` if the client has given up
+    /// earlier, or if the pod's machine is frozen or without power.
+    fn overload(&mut self, now: Time, conn: Conn) -> Option<&mut Overload> {
+        let [client, pod] = &self.connections.get(conn)?.ends;
+        let Address::Traffic(number) = client.address else { return None };
+        let machine = &self.machines[pod.machine.0 as usize];
+        if client.state != EndState::Open || machine.frozen.is_some() || !machine.powered {
+            return None;
+        }
+        // Each source has one client on each of its machines.
+        let sources = self.plan.traffic.iter();
+        let mut services = sources.flat_map(|source| std::iter::repeat_n(&source.service, source.from.len()));
+        let service = services.nth(number as usize)?;
+        let new = || Overload { service: service.clone(), first: now, last: now, refused: 0, timed_out: 0 };
+        let overload = self.overloads.entry(service.clone()).or_insert_with(new);
+        overload.last = now;
+        Some(overload)
     }
 
     /// Responses of pods on this machine may be finished.
@@ -77,6 +114,7 @@ impl SimHost {
 
     fn answer(&mut self, now: Time, answered: Vec<Request>, queue: &mut Queue) {
         for Request { conn, cause, .. } in answered {
+            self.due_if_idle.remove(&conn);
             self.served(now, conn, HttpResponse::Ok, cause, queue);
         }
     }
@@ -146,6 +184,13 @@ impl SimHost {
     }
 }
 
+/// How long a pod needs for a request with the service time `takes` if there is no other one.
+fn time_alone(takes: Duration, capacity: Capacity, speed_milli: u64) -> Duration {
+    let needs = capacity.serving.cpu_share_milli.max(1);
+    let gets = capacity.cpu_milli.map_or(needs, |limit| limit.clamp(1, needs));
+    takes.scale(needs * 1000, gets * speed_milli.max(1))
+}
+
 /// The highest load of a service's pods.
 #[derive(Debug, PartialEq)]
 struct Growth {
@@ -195,7 +240,6 @@ fn decimal(milli: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Duration;
     use crate::objects::Kind;
 
     #[test]
