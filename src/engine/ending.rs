@@ -142,8 +142,8 @@ impl<'r> Reasons<'r> {
             Some(reason) if reason.why.is_empty() => Reason { why: events.warning(key), ..reason },
             Some(reason) => reason,
             None => {
-                let is_running = |status: &ContainerStatus| matches!(status.state, ContainerState::Running { .. });
-                let state = if statuses().all(is_running) { "not Ready" } else { "ContainerCreating" };
+                let waits = |status: &ContainerStatus| matches!(status.state, ContainerState::Waiting { .. });
+                let state = if statuses().any(waits) { "ContainerCreating" } else { "not Ready" };
                 Reason::new(state, events.warning(key))
             }
         }
@@ -187,11 +187,22 @@ pub fn refusals(observer: &Observer, events: &[EventObject]) -> BTreeMap<Key, Na
     let refusals = failed.filter_map(|event| {
         let creator = observer.get(&event.about.key)?;
         let owner = creator.object.meta().controller().and_then(|owner| owner.key(event.about.key.namespace()));
-        // Error creating: pods "web-7d4b9c8d5f-x2x4f" is forbidden: exceeded quota: ...
-        let (_, why) = event.versions().last()?.message.split_once(" is forbidden: ")?;
+        let why = why_refused(&event.versions().last()?.message)?;
         Some((owner.unwrap_or_else(|| event.about.key.clone()), Name::new(why)))
     });
     refusals.collect()
+}
+
+/// The reason in `Error creating: pods "web-7d4b9c8d5f-x2x4f" is forbidden: exceeded quota: ...`. A
+/// pod "is invalid" instead if the default limit of a LimitRange is below its request.
+pub fn why_refused(message: &str) -> Option<&str> {
+    let (_, why) = message.split_once(" is forbidden: ").or_else(|| message.split_once(" is invalid: "))?;
+    Some(why)
+}
+
+/// Whether this is the kubelet's warning that it has waited for volumes, which gives no reason.
+pub fn is_volume_timeout(event: &EventObject) -> bool {
+    event.created.message.starts_with("Unable to attach or mount volumes")
 }
 
 /// How a container ended when it ended last. `None` if it never did.
@@ -211,7 +222,7 @@ const EXIT_CODE: &str = "exit code ";
 
 /// What Event objects say about pods.
 struct PodEvents<'r> {
-    /// The latest warning about each pod.
+    /// The latest warning about each pod. A timeout does not replace the reason for it.
     warnings: Map<&'r Key, &'r EventObject>,
     /// The latest container that was restarted since a probe failed:
     /// `Container main failed liveness probe`.
@@ -221,12 +232,19 @@ struct PodEvents<'r> {
 impl<'r> PodEvents<'r> {
     fn new(events: &'r [EventObject]) -> PodEvents<'r> {
         let about_pods = || events.iter().filter(|event| event.about.key.kind() == Kind::Pod);
-        let warnings = about_pods().filter(|event| event.warning).map(|event| (&event.about.key, event));
+        let mut warnings: Map<&'r Key, &'r EventObject> = Map::default();
+        for event in about_pods().filter(|event| event.warning) {
+            let latest = warnings.entry(&event.about.key).or_insert(event);
+            let hides_reason = is_volume_timeout(event) && latest.reason == *"FailedAttachVolume";
+            if !hides_reason {
+                *latest = event;
+            }
+        }
         let failed = about_pods().filter(|event| event.reason == *"Killing").filter_map(|event| {
             let why = event.created.message.strip_suffix(" probe, will be restarted")?;
             Some((&event.about.key, &event.created.message[..why.len() + " probe".len()]))
         });
-        PodEvents { warnings: warnings.collect(), failed_probes: failed.collect() }
+        PodEvents { warnings, failed_probes: failed.collect() }
     }
 
     /// Empty if there is none.

@@ -164,11 +164,24 @@ impl PodWorker {
         } else {
             pending_volumes.retry_at = env.now + pending_volumes.backoff;
             pending_volumes.backoff = (pending_volumes.backoff * 2).min(BACKOFF_MAX);
-            if pending_volumes.report_at <= env.now {
+            let key = pending_volumes.next_key();
+            if missing && key.kind() != Kind::PersistentVolumeClaim && matches!(pending_volumes.step, Step::Claim) {
+                self.report_missing(&key, env);
+            } else if pending_volumes.report_at <= env.now {
                 pending_volumes.report_at = env.now + SYNC_TIMEOUT;
                 self.report_unmounted(env);
             }
         }
+    }
+
+    /// Reports that the ConfigMap or Secret of a volume does not exist.
+    fn report_missing(&self, key: &Key, env: &mut Env) {
+        let mut volumes = self.pod().spec.volumes.iter().enumerate();
+        let found = volumes.find(|(number, _)| self.references(&format!("volumes[{number}]")).contains(key));
+        let Some((_, volume)) = found else { return };
+        let (volume, kind, name) = (&volume.name, key.kind().name().to_lowercase(), key.name());
+        let message = format!("MountVolume.SetUp failed for volume \"{volume}\" : {kind} \"{name}\" not found");
+        env.event(ObjectEvent::warning(&self.stored, "FailedMount", message));
     }
 
     /// Reports the volumes that the pod is still waiting for.

@@ -1,5 +1,6 @@
 # The new pod of a roll-out needs the volume that the old one uses on another node.
 # explain deployment/shop: Multi-Attach error
+# summary Multi-Attach error
 version: 1
 name: multi-attach
 duration: 5m

@@ -6,6 +6,7 @@ use super::scheduling::plain;
 use super::world::{Container, Pod, World};
 use super::{capital, fault_behind};
 use crate::base::Duration;
+use crate::engine::ending::is_volume_timeout;
 use crate::engine::record::Entry;
 use crate::objects::{Key, Kind, Object, Phase, PodDisruptionBudget};
 use crate::report::story::words::{object, tenths};
@@ -83,7 +84,7 @@ pub fn of(world: &World, pod: &Pod) -> Option<Trouble> {
         && let Some((event, version)) = world.warning(pod.key, &NOT_STARTED)
     {
         // The kubelet only reports that it waits for a volume. The controller reports why.
-        let attach = world.warning(pod.key, &["FailedAttachVolume"]).filter(|_| event.reason == *"FailedMount");
+        let attach = world.warning(pod.key, &["FailedAttachVolume"]).filter(|_| is_volume_timeout(event));
         let (event, version) = attach.unwrap_or((event, version));
         return Some(Trouble::new("not started", format!("{}: {}", event.reason, version.message.trim())));
     }
@@ -121,7 +122,10 @@ fn outlived(world: &World, pod: &Pod) -> Option<String> {
 fn pending(world: &World, pod: &Pod) -> String {
     match pod.unschedulable.map(|entry| &entry.fact.what) {
         Some(What::Unschedulable { message }) => {
-            let why = plain(message);
+            let mut why = plain(message);
+            if message.contains("preemptionPolicy=Never") {
+                why.push_str(", and its preemptionPolicy is Never");
+            }
             match selector(world, pod).filter(|_| why.contains("nodeSelector")) {
                 Some(labels) => format!("{why} ({labels})"),
                 None => why,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
 use super::{capital, count, others, reason, shortage, since};
+use crate::engine::ending::why_refused;
 use crate::engine::record::Entry;
 use crate::objects::kinds::deployment::StrategyKind;
 use crate::objects::{Key, Kind, Object};
@@ -150,7 +151,7 @@ fn refused(world: &World, key: &Key) -> (Option<String>, Option<String>) {
     let events = creators.filter_map(|creator| world.warning(creator, &REFUSED));
     let Some((event, version)) = events.max_by_key(|(_, version)| version.last) else { return (None, None) };
     let message = version.message.as_str();
-    let why = message.split_once(" is forbidden: ").map_or(message, |(_, why)| why).trim();
+    let why = why_refused(message).unwrap_or(message).trim();
     let why = quota(why).unwrap_or_else(|| format!("the API server refuses new pods: {why}"));
     let top = world.owner(key).unwrap_or(key);
     if world.pods.values().all(|pod| pod.owner != Some(top) || pod.created.at <= version.last) {
