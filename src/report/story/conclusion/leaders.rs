@@ -20,6 +20,8 @@ struct Group<'r> {
     /// How often the leader changed, without the first election.
     changes: usize,
     down: BTreeSet<Address>,
+    /// The members that ask for votes, and when each began to.
+    candidates: BTreeMap<Address, &'r Entry>,
 }
 
 fn group<'r>(world: &World<'r>, belongs: fn(&Address) -> bool) -> Group<'r> {
@@ -51,6 +53,11 @@ fn group<'r>(world: &World<'r>, belongs: fn(&Address) -> bool) -> Group<'r> {
                 | What::BecameCandidate { .. }
                 | What::LeftCluster
         );
+        if matches!(entry.fact.what, What::BecameCandidate { .. }) {
+            group.candidates.entry(*address).or_insert(entry);
+        } else if ends || matches!(entry.fact.what, What::BecameLeader { .. }) {
+            group.candidates.remove(address);
+        }
         if leads && ends {
             (group.leader, group.lost) = (None, Some((*address, entry)));
         }
@@ -94,6 +101,11 @@ pub fn etcd(world: &World) -> Vec<String> {
         let change = if group.changes > 0 { before(world, entry) } else { String::new() };
         let mut lines =
             vec![format!("{leader} has led since {}{change}{}", since(world.record, entry.at), changes(group.changes))];
+        // A leader that is paused can't notice that it has lost its followers.
+        lines.extend(group.candidates.iter().filter(|(_, began)| began.id > entry.id).map(|(member, began)| {
+            let (at, why) = (since(world.record, began.at), reason(world, began));
+            format!("{member} no longer hears from {leader} and has asked for votes since {at}{why}")
+        }));
         lines.extend(full(world).map(|text| capital(&text)));
         return lines;
     }
