@@ -80,7 +80,8 @@ fn words<'r>(model: &Model, key: &&'r Key, it: &Autoscaler) -> Option<(bool, &'r
     if !it.has_metrics {
         let about = model.record.events.iter().filter(|event| event.warning && event.about.key == **key);
         let why = about.max_by_key(|event| event.versions().last().map(|version| version.last));
-        let why = why.and_then(|event| event.versions().last()).map_or("it has no metrics", |it| &it.message);
+        let otherwise = if it.sizes.1 == 0 { "its target is scaled to 0 replicas" } else { "it has no metrics" };
+        let why = why.and_then(|event| event.versions().last()).map_or(otherwise, |it| &it.message);
         return Some((true, *key, format!("autoscaler {name} cannot act: {}", cause(why))));
     }
     let (least, most) = it.sizes;
