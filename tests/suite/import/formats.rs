@@ -181,7 +181,9 @@ fn the_quick_parser_agrees_with_the_general_one() {
     let check = |text: &str| {
         let general = manifest::parse("a", text.as_bytes(), Syntax::Yaml).ok();
         let general = general.map(|documents| documents.first().map_or(Value::Null, manifest::Node::to_json));
-        assert_eq!(manifest::parse_quickly(text), general, "{text:?}");
+        // Only the general parser adds missing spaces. The import falls back to it.
+        let is_strict = saphyr_parser::Parser::new_from_str(text).all(|event| event.is_ok());
+        assert_eq!(manifest::parse_quickly(text), general.filter(|_| is_strict), "{text:?}");
     };
     let lines = [
         "",
