@@ -137,6 +137,18 @@ impl<T> Near<T> {
                 u32::try_from(self.slots.len() - 1).expect("at most 2^32 events can be pending")
             }
         };
+        // Most items are due before the timers that fill the array. Moving the few earlier entries
+        // into the room that pops have left is then less work than moving the later ones.
+        if self.head > 0 && self.keys.get(self.head + self.len() / 2).is_some_and(|(middle, _)| key < *middle) {
+            self.head -= 1;
+            let mut place = self.head;
+            while self.keys[place + 1].0 <= key {
+                self.keys[place] = self.keys[place + 1];
+                place += 1;
+            }
+            self.keys[place] = (key, slot);
+            return;
+        }
         if self.head >= NEAR_MAX && self.head * 2 >= self.keys.len() {
             self.keys.drain(..self.head);
             self.head = 0;

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+use super::slots_by_key::SlotsByKey;
 use crate::base::{Cause, LazyOrder, Map, Name, Revision, Set};
 use crate::objects::service::SERVICE_NAME_LABEL;
 use crate::objects::{
@@ -51,7 +52,7 @@ type Slots = Vec<u32>;
 pub struct Cache {
     slots: Vec<Option<Stored>>,
     free: Vec<u32>,
-    by_key: Map<Key, u32>,
+    by_key: SlotsByKey,
     /// All kinds but pods, which are many and rarely listed.
     by_kind: PerKind<BTreeMap<Key, u32>>,
     pods: LazyOrder<Key, u32>,
@@ -83,7 +84,7 @@ impl Terms {
 
 impl Cache {
     pub fn get(&self, key: &Key) -> Option<&Stored> {
-        self.by_key.get(key).map(|&slot| self.stored(slot))
+        self.by_key.get(key, &self.slots).map(|slot| self.stored(slot))
     }
 
     pub fn pod(&self, key: &Key) -> Option<&Pod> {
@@ -119,7 +120,7 @@ impl Cache {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.by_key.is_empty()
+        self.len() == 0
     }
 
     /// The number of objects of a kind.
@@ -185,7 +186,7 @@ impl Cache {
     /// or a newer one.
     pub fn apply(&mut self, key: &Key, new: Option<Stored>, at: Revision) -> Option<Change> {
         debug_assert!(new.as_ref().is_none_or(|stored| stored.key == *key));
-        let slot = self.by_key.get(key).copied();
+        let slot = self.by_key.get(key, &self.slots);
         let seen = slot.map(|slot| self.stored(slot).revision);
         match seen {
             None if new.is_none() => return None,
@@ -264,7 +265,8 @@ impl Cache {
             debug_assert!(stored.object.key() == key && key.kind() == kind, "{key} in a list of {kind}");
             let slot = self.free_slot();
             self.slots[slot as usize] = Some(stored.clone());
-            assert!(self.by_key.insert(key.clone(), slot).is_none(), "a list has {key} twice");
+            assert!(self.get(&key).is_none(), "a list has {key} twice");
+            self.by_key.insert(&key, slot);
             self.reindex_terms(slot, None, Some(&stored.object));
             order.extend((kind != Kind::Pod).then(|| (key.clone(), slot)));
             changed(Change { key, old: None, new: Some(stored), cause });
@@ -290,9 +292,9 @@ impl Cache {
         let (old, new) = (old.map(|stored| &*stored.object), new.map(|stored| &*stored.object));
         if old.is_some() != new.is_some() {
             if new.is_some() {
-                self.by_key.insert(key.clone(), slot);
+                self.by_key.insert(key, slot);
             } else {
-                self.by_key.remove(key);
+                self.by_key.remove(key, slot);
             }
             if key.kind() == Kind::Pod {
                 self.pods.set(key, new.map(|_| &slot));
@@ -334,7 +336,7 @@ impl Cache {
         assert!(self.pod_count == rebuilt.pod_count && self.sorted(Kind::Pod) == rebuilt.sorted(Kind::Pod), "pods");
         assert_eq!(self.slots.iter().flatten().count(), rebuilt.by_key.len(), "every object has a key");
         assert_eq!(self.free.len() + self.by_key.len(), self.slots.len(), "every slot is free or filled");
-        assert!(self.by_key == rebuilt.by_key, "by key");
+        assert!(self.filled().all(|(stored, slot)| self.by_key.get(&stored.key, &self.slots) == Some(slot)), "by key");
         // A kind without behaviour may have an empty index or none.
         let has_objects = |(_, keys): &(Kind, &BTreeMap<Key, u32>)| !keys.is_empty();
         assert!(self.by_kind.iter().filter(has_objects).eq(rebuilt.by_kind.iter().filter(has_objects)), "by kind");

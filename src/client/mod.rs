@@ -16,6 +16,7 @@ pub mod leader;
 pub mod limiter;
 mod reflector;
 pub mod session;
+mod slots_by_key;
 pub mod work_queue;
 
 pub use backoff::Backoff;

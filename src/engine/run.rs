@@ -615,8 +615,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 }
             }
         }
-        for (component, event) in self.out.drain_events() {
-            self.recorder.event_objects.report(self.now, address, component, event);
+        if self.out.has_events() {
+            for (component, event) in self.out.drain_events() {
+                self.recorder.event_objects.report(self.now, address, component, event);
+            }
         }
         if let Some(revision) = rewound {
             self.out.rewind_applied(revision);

@@ -10,13 +10,15 @@ use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hashbrown::HashTable;
+
 use super::classes::{ClassId, ClassKey, Classes, Terms};
 use super::nodes::{NodeTable, Slot};
 use super::pods::{PodInfo, Shapes};
 use super::profile::Profile;
 use super::tables::Tables;
 use super::volumes::{PodVolumes, Volumes};
-use crate::base::{Map, Name};
+use crate::base::{Map, Name, stable_hash};
 use crate::objects::selector::Operator;
 use crate::objects::{Key, Kind, LabelSelector, Labels, Object, PodDisruptionBudget, Requirement, Shared};
 
@@ -41,7 +43,8 @@ struct Placed {
 #[derive(Default)]
 pub struct Snapshot {
     nodes: NodeTable,
-    pods: Map<Key, Placed>,
+    /// By the hash of the pod's key.
+    pods: HashTable<Placed>,
     classes: Classes,
     shapes: Shapes,
     namespaces: Map<Name, Shared<Labels>>,
@@ -100,7 +103,8 @@ impl Snapshot {
 
     /// The node on which a pod counts.
     pub fn node_of(&self, pod: &Key) -> Option<&Name> {
-        self.pods.get(pod).map(|placed| &self.nodes.info(placed.slot).name)
+        let placed = self.pods.find(stable_hash(pod), |placed| placed.info.key == *pod)?;
+        Some(&self.nodes.info(placed.slot).name)
     }
 
     /// Computes the properties of a pod. Adds columns for the topology keys that it uses.
@@ -240,7 +244,8 @@ impl Snapshot {
     /// Counts a bound or assumed pod on `node`.
     pub fn place(&mut self, info: PodInfo, node: &Name) {
         self.withdraw(&info.key);
-        if let Some(placed) = self.pods.get_mut(&info.key) {
+        let hash = stable_hash(&info.key);
+        if let Some(placed) = self.pods.find_mut(hash, |placed| placed.info.key == info.key) {
             let same_shape = Arc::ptr_eq(&placed.info.shape, &info.shape);
             let class = |info: &PodInfo| ClassKey::of(info.pod(), info.shape.has_pod_affinity);
             if same_shape && self.nodes.info(placed.slot).name == *node && class(&placed.info) == class(&info) {
@@ -257,7 +262,7 @@ impl Snapshot {
         let slot = self.nodes.add_pod(node, &info);
         let class = self.classes.add(info.pod(), info.shape.has_pod_affinity, slot);
         self.volumes.count(&info, true);
-        self.pods.insert(info.key.clone(), Placed { slot, class, info });
+        self.pods.insert_unique(hash, Placed { slot, class, info }, |placed| stable_hash(&placed.info.key));
     }
 
     /// Reserves the volumes and claims that the pod needs on the chosen node (upstream Reserve).
@@ -281,7 +286,8 @@ impl Snapshot {
 
     /// Removes a pod from its node. Returns false if it did not count on any.
     pub fn remove_pod(&mut self, key: &Key) -> bool {
-        let Some(placed) = self.pods.remove(key) else { return false };
+        let Ok(entry) = self.pods.find_entry(stable_hash(key), |placed| placed.info.key == *key) else { return false };
+        let (placed, _) = entry.remove();
         let priority = placed.info.shape.priority;
         let others = self.priorities.get_mut(&priority).expect("the priority of a counted pod is counted");
         *others -= 1;

@@ -468,6 +468,10 @@ impl Outbox {
         self.events.drain(..)
     }
 
+    pub fn has_events(&self) -> bool {
+        !self.events.is_empty()
+    }
+
     /// Whether there are neither effects nor applied revisions.
     pub fn is_empty(&self) -> bool {
         self.effects.is_empty() && self.applied.is_empty()
