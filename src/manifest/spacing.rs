@@ -5,12 +5,11 @@ use saphyr_parser::Parser;
 
 use super::{Errors, InputError};
 
-/// The file is parsed again after each repair, so its size and the number of repairs are limited.
-const MAX_BYTES: usize = 1 << 18;
-const MAX_REPAIRS: usize = 500;
+/// The text is parsed again after each repair. This limits the sum of the parsed bytes.
+const MAX_WORK: usize = 1 << 23;
 
-/// Parses a text, if necessary with added spaces. If they don't make it valid, the error is that of
-/// the original text. Line numbers stay the same.
+/// Parses a text, if necessary with added spaces. Line numbers stay the same, but the columns of
+/// a repaired line grow.
 pub fn parse<T>(
     text: &str,
     errors: &mut Errors,
@@ -18,7 +17,7 @@ pub fn parse<T>(
 ) -> Result<T, InputError> {
     let before = errors.clone();
     let error = match strictly(text, errors) {
-        Err(error) if text.len() <= MAX_BYTES => error,
+        Err(error) if text.len() <= MAX_WORK / 8 => error,
         result => return result,
     };
     let text = repaired(text).ok_or(error)?;
@@ -26,13 +25,16 @@ pub fn parse<T>(
     strictly(&text, errors)
 }
 
-/// The text with spaces at the places that the parser rejects. `None` if it has another error.
+/// The text with spaces at the places that the parser rejects. `None` if spaces don't help.
 fn repaired(text: &str) -> Option<String> {
     let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
     let depth = lines.iter().map(|line| line.len() - line.trim_start_matches([' ', '-']).len()).max()?;
     let margin = " ".repeat(depth + 2);
-    for _ in 0..MAX_REPAIRS {
+    let (mut work, mut has_repaired_quote) = (0, false);
+    while work < MAX_WORK {
         let whole = lines.concat();
+        // Short texts count more, which limits the number of repairs.
+        work += whole.len().max(MAX_WORK / 512);
         let failure = Parser::new_from_str(&whole).find_map(Result::err);
         let Some(error) = failure else { return Some(whole) };
         let (index, column) = (error.marker().line().checked_sub(1)?, error.marker().col());
@@ -42,6 +44,7 @@ fn repaired(text: &str) -> Option<String> {
             }
             // The error points to the opening quote. Indentation is not part of a quoted text.
             "invalid indentation in quoted scalar" => {
+                has_repaired_quote = true;
                 lines
                     .iter_mut()
                     .skip(index + 1)
@@ -53,6 +56,14 @@ fn repaired(text: &str) -> Option<String> {
                 let line = lines.get_mut(index)?;
                 let (at, _) = line.char_indices().nth(column)?;
                 line.insert(at, ' ');
+            }
+            // These errors occur only outside brackets, so they are not those of a missing `]`.
+            "mapping values are not allowed in this context"
+            | "while parsing a block mapping, did not find expected key"
+            | "while parsing a block collection, did not find expected '-' indicator"
+                if !has_repaired_quote =>
+            {
+                return Some(whole);
             }
             _ => return None,
         }
@@ -83,6 +94,12 @@ mod tests {
             let manifests = manifest::parse("pod.yaml", text.as_bytes(), Syntax::Yaml).unwrap();
             assert_eq!(manifests[0].to_json(), json!({"a": {"b": expected}}), "{text}");
         }
+    }
+
+    #[test]
+    fn an_error_after_a_loose_bracket_has_its_own_line() {
+        let error = manifest::parse("pod.yaml", b"a:\n  b: [\n    x\n  ]\n  c: d: e\n", Syntax::Yaml).unwrap_err();
+        assert_eq!(error.place.map(|place| place.line), Some(5));
     }
 
     #[test]

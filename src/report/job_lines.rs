@@ -89,7 +89,9 @@ fn add_missed(report: &Report, missed: &MissedRuns, lines: &mut Vec<Line>) {
         }
         let mut text = format!("{name} missed {}, due at {}", count(lost as usize, "run"), times.join(", "));
         if was_forbidden(report.model.record, &missed.cron_job, Time::NEVER) {
-            text.push_str(&format!(" ({FORBIDDEN})"));
+            // The other runs may have been missed for another reason.
+            let some = if missed.runs > 1 { "at least once, " } else { "" };
+            text.push_str(&format!(" ({some}{FORBIDDEN})"));
         }
         lines.push(Line::about_the_end(text));
     }

@@ -68,12 +68,12 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
     }
 }
 
-/// `its pods were overloaded from 61.0 s to 240.0 s: 120 attempts refused by full queues; retries
-/// multiplied the load by 3.5`. `None` if they never were.
+/// `its pods were overloaded between 61.0 s and 240.0 s: 120 attempts refused by full queues;
+/// retries multiplied the load by 3.5`. `None` if they never were.
 pub(super) fn overload(record: &Record, service: &Key) -> Option<String> {
     let found = record.ending.overloads.iter().find(|overload| overload.service == *service)?;
     let [first, last] = [found.first, found.last].map(|at| tenths(at.since(record.scenario.start)));
-    let when = if first == last { format!("at {first} s") } else { format!("from {first} s to {last} s") };
+    let when = if first == last { format!("at {first} s") } else { format!("between {first} s and {last} s") };
     let (sent, repeated) = attempts(record, service, found.first, found.last + Duration::from_secs(1));
     let noun = if repeated > 0 { "attempt" } else { "request" };
     let counts = [(found.refused, "refused by full queues"), (found.timed_out, "timed out waiting for a busy pod")];

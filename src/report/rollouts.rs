@@ -50,7 +50,7 @@ pub(super) fn held(object: &Object) -> Option<String> {
     const ON_DELETE: &str = "with the strategy OnDelete, only deleted pods are replaced";
     let (why, updated, all) = if let Some(deployment) = object.as_deployment() {
         let why = deployment.spec.paused.then_some("the Deployment is paused")?;
-        (why.to_owned(), deployment.status.updated_replicas, deployment.spec.replicas.unwrap_or(1))
+        (why.to_owned(), deployment.status.updated_replicas, deployment.status.replicas)
     } else if let Some(set) = object.as_stateful_set() {
         let (strategy, status) = (&set.spec.update_strategy, &set.status);
         let partition = strategy.rolling_update.as_ref().and_then(|rolling| rolling.partition).unwrap_or(0);

@@ -1,5 +1,5 @@
 # Two pods answer 20 requests per second and get 30.
-# summary its pods were overloaded from 6
+# summary its pods were overloaded between 6
 # explain svc/shop: requests refused by full queues
 version: 1
 name: full-queues

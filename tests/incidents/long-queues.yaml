@@ -1,6 +1,6 @@
 # Requests time out in queues that are never full, and their retries add to the load.
 # summary attempts timed out waiting for a busy pod; retries multiplied the load by 2.
-# explain svc/shop: Its pods were overloaded from 6
+# explain svc/shop: Its pods were overloaded between 6
 version: 1
 name: long-queues
 duration: 2m

@@ -1,7 +1,7 @@
 //! Small incidents, each with the words that `sim explain` must open with. The comments at the
 //! beginning of `tests/incidents/NAME.yaml` have them: `explain OBJECT: WORDS` for the conclusions
-//! about an object, `warning WORDS` for what `sim check` must warn about, and `summary WORDS` for
-//! what the summary of the run must say.
+//! about an object, `warning WORDS` for what `sim check` must warn about, `summary WORDS` for what
+//! the summary of the run must say, and `silence WORDS` for what it must not say.
 
 use std::path::PathBuf;
 
@@ -44,6 +44,9 @@ fn the_conclusion_of_a_story_names_the_cause_of_an_incident() {
                 }
                 Some(("warning", words)) => (warned.clone(), words),
                 Some(("summary", words)) => (told.clone(), words),
+                Some(("silence", words)) => {
+                    return told.contains(words).then(|| format!("{name}: unexpected: {words}\nfound:\n{told}\n"));
+                }
                 _ => return None,
             };
             (!found.contains(words)).then(|| format!("{name}: expected: {comment}\nfound:\n{found}\n"))

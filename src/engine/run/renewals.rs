@@ -4,7 +4,7 @@
 //! twenty events happen at that instant, and their effect is known: `engine/cluster/renewals.rs`
 //! applies it directly. If the control plane is busy, the renewal queues behind other messages, so
 //! it is played from the API server on. Both ways between kubelet and API server always take their
-//! drawn time.
+//! drawn time, but the answer needs no event if the kubelet has nothing else to do until then.
 //!
 //! A counted renewal leaves no log entry and no new version of the Lease. Only a control plane that
 //! recovers from a failure would read them. Counting therefore begins after the last planned

@@ -95,6 +95,9 @@ impl SimHost {
 
     /// Adjusts the pods of a machine to its speed. A frozen machine has none.
     pub(in crate::host) fn update_servers(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+        // These times were computed for the old speed.
+        let connections = &mut self.connections;
+        self.due_if_idle.retain(|conn, _| connections.get(*conn).is_some_and(|it| it.ends[1].machine != id));
         let mut answered = Vec::new();
         let machine = self.machine(id);
         let speed = if machine.frozen.is_some() { 0 } else { machine.speed_milli() };
