@@ -2,7 +2,7 @@
 # summary 2 timed out
 # silence overloaded
 version: 1
-name: slow-not-overloaded
+name: slow-machine-alone
 duration: 2m
 cluster:
   nodes: [{ count: 2, capacity: { cpu: 4, memory: 8Gi } }]
