@@ -1,5 +1,5 @@
 # Requests of a single client time out because the machine is slow.
-# summary 2 timed out
+# summary failed because of slow machine
 # silence overloaded
 version: 1
 name: slow-machine-alone

@@ -1,7 +1,7 @@
 use super::{Change, Effect, RealEffect};
 use crate::base::Duration;
 use crate::engine::plan::SlowMachine;
-use crate::host::sim::SimHost;
+use crate::host::sim::{SimHost, Slowdown};
 use crate::models::distribution::Distribution;
 use crate::wire::MachineId;
 
@@ -12,7 +12,9 @@ const MESSAGE_BYTES: u64 = 1_500;
 impl Effect for SlowMachine {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {
         for machine in &self.on {
-            host.machine(*machine).slowed.push((change.fault, self.cpu_milli, self.network_milli));
+            let (cpu_milli, network_milli) = (self.cpu_milli, self.network_milli);
+            let slowdown = Slowdown { fault: change.fault, cause: change.cause, cpu_milli, network_milli };
+            host.machine(*machine).slowed.push(slowdown);
             host.update_speeds(change.now, *machine, change.queue);
         }
         if self.network_milli < 1000 {
@@ -23,7 +25,7 @@ impl Effect for SlowMachine {
     fn end(&self, host: &mut SimHost, change: Change<'_>) {
         host.links.end(change.fault);
         for machine in &self.on {
-            host.machine(*machine).slowed.retain(|(fault, ..)| *fault != change.fault);
+            host.machine(*machine).slowed.retain(|slowdown| slowdown.fault != change.fault);
             host.update_speeds(change.now, *machine, change.queue);
         }
     }

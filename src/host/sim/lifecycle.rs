@@ -175,7 +175,7 @@ impl SimHost {
     pub(in crate::host) fn update_speeds(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
         let machine = self.machine(id);
         let cpu = machine.speed_milli();
-        let network = machine.slowed.iter().map(|(.., network)| *network).min().unwrap_or(1000);
+        let network = machine.slowed.iter().map(|slowdown| slowdown.network_milli).min().unwrap_or(1000);
         let network = if machine.runtime_pauses.is_empty() { network } else { 0 };
         machine.cores.set_speed_milli(cpu);
         if let Some(runtime) = self.runtimes.get_mut(&id) {

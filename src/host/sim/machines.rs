@@ -25,9 +25,7 @@ pub struct Machine {
     pub cores: Cores,
     /// The numbers and causes of syncs that wait for a stalled disk, in order.
     pub waiting: Vec<(u64, Cause)>,
-    /// The faults that slow the machine down, as (fault number, remaining speed of the cores,
-    /// remaining bandwidth of the network interface). The last two are in thousandths.
-    pub slowed: Vec<(u32, u64, u64)>,
+    pub slowed: Vec<Slowdown>,
     /// The faults that pause the daemon of the machine's container runtime.
     pub runtime_pauses: Vec<(u32, Cause)>,
     /// The kubelet, if the machine is a worker node.
@@ -73,8 +71,25 @@ impl Machine {
 
     /// The speed of the cores in thousandths: the lowest value of the active faults.
     pub fn speed_milli(&self) -> u64 {
-        self.slowed.iter().map(|(_, cpu, _)| *cpu).min().unwrap_or(1000)
+        self.slowed.iter().map(|slowdown| slowdown.cpu_milli).min().unwrap_or(1000)
     }
+
+    /// The fault that slows the cores down most, if any does.
+    pub fn slowed_by(&self) -> Cause {
+        let of_cores = self.slowed.iter().filter(|slowdown| slowdown.cpu_milli < 1000);
+        of_cores.min_by_key(|slowdown| slowdown.cpu_milli).map_or(Cause::NONE, |slowdown| slowdown.cause)
+    }
+}
+
+/// An active fault that slows a machine down.
+pub struct Slowdown {
+    /// The fault's number in the plan.
+    pub fault: u32,
+    pub cause: Cause,
+    /// The remaining speed of the cores, in thousandths.
+    pub cpu_milli: u64,
+    /// The remaining bandwidth of the network interface, in thousandths.
+    pub network_milli: u64,
 }
 
 /// Stands for the number of a fault while the machine of a node does not exist yet, or any more.

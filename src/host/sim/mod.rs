@@ -55,6 +55,7 @@ use crate::wire::{
 use connections::{Connections, EndState};
 use holds::{Hold, Holds};
 use machines::Machine;
+pub(super) use machines::Slowdown;
 use processes::Processes;
 use storage::Storage;
 

@@ -45,7 +45,7 @@ impl SimHost {
             if let Some(overload) = self.overload(now, conn) {
                 overload.refused += 1;
             }
-            let cause = self.cause_of_load(ip).or(cause);
+            let cause = self.overload_before(conn).or(cause);
             self.served(now, conn, HttpResponse::Unavailable, cause, queue);
         }
         self.arm_servers(id, queue);
@@ -131,13 +131,12 @@ impl SimHost {
         }
     }
 
-    /// Why a request waits in the queue of a pod, if it does.
+    /// Why a pod takes long for a request: its machine is slow, or it has more load than earlier.
     pub(super) fn overload_before(&mut self, request: Conn) -> Cause {
-        let pod = self.connections.get(request).map(|connection| connection.ends[1].address);
-        match pod {
-            Some(Address::Pod(ip)) if self.workloads.has_limits() => self.cause_of_load(ip),
-            _ => Cause::NONE,
-        }
+        let Some(pod) = self.connections.get(request).map(|connection| &connection.ends[1]) else { return Cause::NONE };
+        let (id, Address::Pod(ip)) = (pod.machine, pod.address) else { return Cause::NONE };
+        let load = if self.workloads.has_limits() { self.cause_of_load(ip) } else { Cause::NONE };
+        self.machine(id).slowed_by().or(load)
     }
 
     /// Why this pod shares the requests to its service with fewer pods than earlier.
