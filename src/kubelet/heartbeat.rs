@@ -81,6 +81,8 @@ struct LeaseLoop {
     renewed: bool,
     /// The size of the Lease, if the last request wrote it, and the next one can do the same.
     written_size: Option<u32>,
+    /// Whether `latest` was read during the current renewal.
+    was_read: bool,
     tries: u32,
     backoff: Duration,
     /// A quarter of the Lease duration. Each renewal adds up to 4 % to it.
@@ -144,6 +146,7 @@ impl Heartbeat {
                 sent: now,
                 renewed: false,
                 written_size: None,
+                was_read: false,
                 tries: 0,
                 backoff: LEASE_BACKOFF,
                 interval: config.node_lease_duration.scale(1, 4),
@@ -567,6 +570,7 @@ impl Heartbeat {
         match (call, result) {
             (LeaseCall::Get, Ok(Some(stored))) => {
                 self.lease.latest = Some(stored);
+                self.lease.was_read = true;
                 self.lease.next = env.now;
             }
             (LeaseCall::Get, Err(error)) if error.reason == Reason::NotFound => self.create_lease(env),
@@ -574,6 +578,7 @@ impl Heartbeat {
                 let lasting = stored.as_ref().filter(|stored| !stored.object.meta().is_deleting());
                 self.lease.written_size = lasting.map(|stored| stored.object.size() as u32);
                 self.lease.latest = stored;
+                self.lease.was_read = false;
                 self.lease.tries = 0;
                 self.lease.backoff = LEASE_BACKOFF;
                 self.plan_renewal(env.now);
@@ -584,6 +589,13 @@ impl Heartbeat {
                 let is_repeated = self.lease.tries > 1 && !is_outdated;
                 if !is_outdated {
                     self.ask_for_node(env);
+                }
+                if self.lease.tries >= LEASE_RETRIES && self.lease.was_read && !is_outdated {
+                    // Reads succeed and writes don't, as when etcd is full. The renewal is given up
+                    // until the next interval (`controller.go`, sync).
+                    (self.lease.tries, self.lease.was_read, self.lease.sent) = (0, false, env.now);
+                    self.plan_renewal(env.now);
+                    return is_repeated;
                 }
                 if self.lease.tries >= LEASE_RETRIES || is_outdated {
                     // Start again with Get, then Create if the Lease is missing.

@@ -38,3 +38,17 @@ fn heavy_heartbeats_delay_other_requests() {
     assert_eq!(heavy, facts(1, &["cluster.heartbeats=heavy"]));
     assert_ne!(heavy, facts(1, &[]));
 }
+
+/// A full etcd answers reads and refuses writes at once. Without a wait, a kubelet would repeat its
+/// renewal hundreds of times per second.
+#[test]
+fn kubelets_wait_between_renewals_that_a_full_etcd_refuses() {
+    let counts = |quota: u64| {
+        let quota = format!("cluster.timings.etcd.quotaBackendBytes={quota}");
+        let sets = ["cluster.nodes[0].count=3", "workload=[]", "faults=[]", "expectations=[]", "duration=4m", &quota];
+        play("bench-cluster", 1, &sets, Options::default()).counts
+    };
+    let (full, roomy) = (counts(60_000), counts(1 << 30));
+    assert!(full.revisions * 2 < roomy.revisions, "{} of {} revisions", full.revisions, roomy.revisions);
+    assert!(full.messages < 5 * roomy.messages, "{} and {} messages", full.messages, roomy.messages);
+}

@@ -26,6 +26,8 @@ impl Start {
             return Vec::new();
         }
         let mut sets = vec!["initial=empty".to_owned(), "duration=15m".to_owned()];
+        // The history of 300,000 new pods exceeds the default quota of 2 GiB.
+        sets.push(format!("cluster.timings.etcd.quotaBackendBytes={}", 64u64 << 30));
         for client in ["controllerManager", "scheduler", "kubelet"] {
             sets.extend(["clientQps", "clientBurst"].map(|limit| format!("cluster.timings.{client}.{limit}=500")));
         }
