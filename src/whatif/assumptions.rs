@@ -8,6 +8,7 @@ use super::{Comparison, span, state};
 use crate::base::Duration;
 use crate::engine::plan::Action;
 use crate::objects::imported::{REDACTED, UNHEALTHY};
+use crate::objects::kinds::stateful_set::SetStrategyKind;
 use crate::objects::{Key, Kind, Object};
 use crate::report::model::path_name;
 use crate::report::text::listed;
@@ -91,7 +92,9 @@ impl Comparison<'_> {
         let limits = changed().filter(|key| [Kind::ResourceQuota, Kind::LimitRange].contains(&key.kind()));
         let waits_for_deletions = |key: &&Key| {
             with.old(key).zip(state::get(self.end, key)).is_some_and(|(old, new)| {
-                !state::same_template(old, new) && new.to_json()["spec"]["updateStrategy"]["type"] == "OnDelete"
+                let of_stateful_set = new.as_stateful_set().map(|set| &set.spec.update_strategy.kind);
+                let strategy = of_stateful_set.or(new.as_daemon_set().map(|set| &set.spec.update_strategy.kind));
+                strategy == Some(&SetStrategyKind::OnDelete) && !state::same_template(old, new)
             })
         };
         [
