@@ -74,7 +74,8 @@ struct Start<'a> {
     /// Each with the index of its owner in this list. Owners come first.
     workloads: Vec<(Stored, Option<usize>)>,
     /// Each with the index of its owner in `workloads`.
-    pods: Vec<(Pod, Option<usize>)>,
+    /// A pod is large, so it is changed in the allocation that the store will keep.
+    pods: Vec<(Stored, Option<usize>)>,
     /// The claims of workloads. They are created together with the other objects of volumes.
     claims: Vec<Object>,
     /// Other objects that controllers create for workloads, such as ControllerRevisions.
@@ -196,7 +197,7 @@ impl Start<'_> {
     }
 
     fn pod(&mut self, object: &Object, owner: Option<usize>) {
-        let Object::Pod(pod) = self.create(object) else { unreachable!("a Pod was created") };
+        let pod = stored(self.create(object));
         self.pods.push((pod, owner));
     }
 
@@ -220,7 +221,7 @@ impl Start<'_> {
             self.put(created);
         }
         let of_pods: Vec<Object> =
-            self.pods.iter().flat_map(|(pod, _)| volumes::ephemeral_claims(pod)).map(Object::from).collect();
+            self.pods.iter().flat_map(|(pod, _)| volumes::ephemeral_claims(pod_of(pod))).map(Object::from).collect();
         for claim in of_pods {
             let created = self.create(&claim);
             self.put(created);
@@ -254,8 +255,9 @@ impl Start<'_> {
             self.put(Arc::unwrap_or_clone(object));
         }
         self.finish_volumes();
-        let attached: Vec<Object> =
-            volumes::attachments(self.pods.iter().map(|(pod, _)| pod), &self.volumes).map(Object::from).collect();
+        let attached: Vec<Object> = volumes::attachments(self.pods.iter().map(|(pod, _)| pod_of(pod)), &self.volumes)
+            .map(Object::from)
+            .collect();
         for attachment in attached {
             let mut created = self.create(&attachment);
             if let Object::VolumeAttachment(attachment) = &mut created {
@@ -268,7 +270,7 @@ impl Start<'_> {
     /// Binds the pods and puts them on their machines.
     fn place(&mut self, host: &mut SimHost) {
         let nodes: Vec<Arc<Object>> = self.nodes.iter().map(|node| Arc::new(node.clone().into())).collect();
-        let pods: Vec<Arc<Object>> = self.pods.iter().map(|(pod, _)| Arc::new(pod.clone().into())).collect();
+        let pods: Vec<Arc<Object>> = self.pods.iter().map(|(pod, _)| pod.object.clone()).collect();
         let others = self.namespaces.iter().chain(&self.services).map(|object| Arc::new(object.clone()));
         let workloads = self.workloads.iter().map(|(workload, _)| workload.object.clone());
         let stored = VOLUME_KINDS.iter().flat_map(|kind| self.volumes.list(*kind));
@@ -286,8 +288,9 @@ impl Start<'_> {
                 && let Some(planned) = nodes.get(&node)
             {
                 run(pod, planned, self.at, host);
-                pod.status.conditions.share_with(&last);
-                last.clone_from(&pod.status.conditions);
+                let conditions = &mut pod_mut(pod).status.conditions;
+                conditions.share_with(&last);
+                last.clone_from(conditions);
             }
         }
         self.bind_volumes(reserved);
@@ -299,11 +302,10 @@ impl Start<'_> {
 
     /// Sets what controllers report about their workloads.
     fn finish_workloads(&mut self) {
-        let keys: Vec<Key> = self.pods.iter().map(|(pod, _)| Key::pod(&pod.meta.namespace, &pod.meta.name)).collect();
         let mut pods_of: Vec<Vec<(&Key, &Pod)>> = vec![Vec::new(); self.workloads.len()];
-        for ((pod, owner), key) in self.pods.iter().zip(&keys) {
+        for (pod, owner) in &self.pods {
             if let Some(owner) = owner {
-                pods_of[*owner].push((key, pod));
+                pods_of[*owner].push((&pod.key, pod_of(pod)));
             }
         }
         let mut workloads_of: Vec<Vec<Stored>> = vec![Vec::new(); self.workloads.len()];
@@ -328,7 +330,7 @@ impl Start<'_> {
             if workloads.is_empty() {
                 self.workloads.iter().for_each(|(workload, _)| _ = workloads.put(workload.clone()));
             }
-            *budget = disruption::finished(budget, self.pods.iter().map(|(pod, _)| pod), &workloads, self.at);
+            *budget = disruption::finished(budget, self.pods.iter().map(|(pod, _)| pod_of(pod)), &workloads, self.at);
         }
     }
 
@@ -336,7 +338,7 @@ impl Start<'_> {
         let nodes: BTreeMap<&Name, &Node> = self.nodes.iter().map(|node| (&node.meta.name, node)).collect();
         let mut in_namespace: BTreeMap<&Name, Vec<&Pod>> = BTreeMap::new();
         if !self.services.is_empty() {
-            for (pod, _) in &self.pods {
+            for pod in self.pods.iter().map(|(pod, _)| pod_of(pod)) {
                 in_namespace.entry(&pod.meta.namespace).or_default().push(pod);
             }
         }
@@ -374,9 +376,8 @@ impl Start<'_> {
             .chain(slices)
             .chain(workloads.into_iter().map(|(workload, _)| Arc::unwrap_or_clone(workload.object)))
             .chain(dependents)
-            .chain(of_volumes)
-            .chain(pods.into_iter().map(|(pod, _)| pod.into()));
-        store(plan, objects.map(Arc::new), count, host)
+            .chain(of_volumes);
+        store_with_keys(plan, objects.map(stored).chain(pods.into_iter().map(|(pod, _)| pod)), count, host)
     }
 }
 
@@ -384,6 +385,16 @@ impl Start<'_> {
 pub(super) fn store(
     plan: &Plan,
     objects: impl Iterator<Item = Arc<Object>>,
+    count: usize,
+    host: &mut SimHost,
+) -> Vec<Stored> {
+    store_with_keys(plan, objects.map(|object| Stored::new(Revision::ZERO, Cause::NONE, object)), count, host)
+}
+
+/// Like [`store`], for objects that have their keys. Their revisions are ignored.
+fn store_with_keys(
+    plan: &Plan,
+    objects: impl Iterator<Item = Stored>,
     count: usize,
     host: &mut SimHost,
 ) -> Vec<Stored> {
@@ -400,9 +411,8 @@ pub(super) fn store(
         lease: LeaseId::default(),
         cause: Cause::NONE,
     };
-    for object in objects {
+    for Stored { key, object, .. } in objects {
         revision.0 += 1;
-        let key = object.key();
         if let Some(address) = Creator::address_key(&object) {
             kvs.push(pair(address.as_str().into(), Value::bytes(key.path().as_bytes()), revision));
         }
@@ -419,15 +429,29 @@ pub(super) fn store(
 }
 
 /// Binds a pod to a node and starts it there.
-fn run(pod: &mut Pod, node: &NodePlan, at: Time, host: &mut SimHost) {
-    pod.node = Some(node.shape.name.clone());
-    pod.status.conditions.set(Condition::new("PodScheduled", true, "", at));
-    let seen = kubelet::run(stored(pod.clone().into()), at);
+fn run(pod: &mut Stored, node: &NodePlan, at: Time, host: &mut SimHost) {
+    let bound = pod_mut(pod);
+    bound.node = Some(node.shape.name.clone());
+    bound.status.conditions.set(Condition::new("PodScheduled", true, "", at));
+    let seen = kubelet::run(pod.clone(), at);
     let (engine, workloads) = host.place(node.machine);
     let containers = seen.containers(&node.shape);
-    if let Some(ip) = engine.place(at, &pod.meta.uid, &seen.identity(), &containers, None, workloads) {
-        pod.status = seen.status(ip, at);
+    if let Some(ip) = engine.place(at, &pod.object.meta().uid, &seen.identity(), &containers, None, workloads) {
+        // This drops the kubelet's reference first, so that the pod is not copied.
+        let status = seen.status(ip, at);
+        pod_mut(pod).status = status;
     }
+}
+
+fn pod_of(stored: &Stored) -> &Pod {
+    stored.object.as_pod().expect("the list of pods contains only Pods")
+}
+
+fn pod_mut(stored: &mut Stored) -> &mut Pod {
+    let Object::Pod(pod) = Arc::make_mut(&mut stored.object) else {
+        unreachable!("the list of pods contains only Pods")
+    };
+    pod
 }
 
 /// Adds a key for functions that need one. The revision is not known yet.
