@@ -120,7 +120,7 @@ impl<'a> Filters<'a> {
                 cycle.snapshot.nominated_to(&node.name).iter().filter(|pod| has_precedence(pod, cycle.pod)).collect();
             let mut with_them = node.clone();
             for pod in &pods {
-                with_them.add_pod(pod);
+                with_them.add_pod(PodInfo::clone(pod));
                 self.change(pod, &with_them, 1);
             }
             let rejection = self.first(&with_them);

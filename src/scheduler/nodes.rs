@@ -15,7 +15,7 @@ use super::tables::Changes;
 use crate::base::{Map, Name};
 use crate::objects::node::labels::{HOSTNAME, ZONE};
 use crate::objects::pod::HostPort;
-use crate::objects::{Labels, Node, Object, Taint};
+use crate::objects::{Key, Labels, Node, Object, Taint};
 
 /// Index of a node in one table. It is reused after the node and its pods are gone.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -85,23 +85,32 @@ impl NodeInfo {
         &self.node().spec.taints
     }
 
-    pub fn add_pod(&mut self, pod: &PodInfo) {
+    pub fn add_pod(&mut self, pod: PodInfo) {
         self.account(&pod.shape, 1);
         self.ports.extend(pod.shape.ports.iter().cloned());
         self.gpus.add(&pod.key, &pod.shape.requests);
-        self.pods.push(pod.clone());
+        self.pods.push(pod);
+    }
+
+    /// The index of a pod in [`NodeInfo::pods`]. `hash` is its [`PodInfo::hash`].
+    pub fn position(&self, key: &Key, hash: u64) -> Option<usize> {
+        // Most updates concern a pod that was added recently.
+        self.pods.iter().rposition(|pod| pod.hash == hash && pod.key == *key)
     }
 
     /// Removes a pod. Returns false if it is not on the node.
     pub fn remove_pod(&mut self, pod: &PodInfo) -> bool {
-        let Some(at) = self.pods.iter().position(|present| present.key == pod.key) else { return false };
+        self.position(&pod.key, pod.hash).map(|at| self.take_pod(at)).is_some()
+    }
+
+    fn take_pod(&mut self, at: usize) -> PodInfo {
         let gone = self.pods.remove(at);
         self.gpus.remove(&gone.key);
         self.account(&gone.shape, -1);
         for port in &gone.shape.ports {
             self.ports.remove(port);
         }
-        true
+        gone
     }
 
     fn account(&mut self, shape: &Shape, times: i64) {
@@ -294,25 +303,24 @@ impl NodeTable {
     }
 
     /// Adds a pod to a node. The Node does not have to exist.
-    pub fn add_pod(&mut self, node: &Name, pod: &PodInfo) -> Slot {
+    pub fn add_pod(&mut self, node: &Name, pod: PodInfo) -> Slot {
         let slot = self.slot_for(node);
         self.infos[slot.index()].add_pod(pod);
         self.refresh(slot);
         slot
     }
 
-    /// Replaces a pod by a version with the same requests.
-    pub fn renew_pod(&mut self, slot: Slot, old: &PodInfo, new: &PodInfo) {
-        let known = self.infos[slot.index()].pods.iter_mut().rfind(|known| known.key == old.key);
-        known.expect("a counted pod is on its node").clone_from(new);
+    /// Replaces the pod at this [`NodeInfo::position`] by a version with the same requests.
+    pub fn renew_pod(&mut self, slot: Slot, at: usize, new: PodInfo) {
+        self.infos[slot.index()].pods[at] = new;
     }
 
-    /// Removes a pod that was added with [`NodeTable::add_pod`].
-    pub fn remove_pod(&mut self, slot: Slot, pod: &PodInfo) {
-        let was_there = self.infos[slot.index()].remove_pod(pod);
-        assert!(was_there, "{} is not on node {}", pod.key, self.infos[slot.index()].name);
+    /// Removes and returns the pod at this [`NodeInfo::position`].
+    pub fn take_pod(&mut self, slot: Slot, at: usize) -> PodInfo {
+        let gone = self.infos[slot.index()].take_pod(at);
         self.refresh(slot);
         self.free_if_unused(slot);
+        gone
     }
 
     fn slot_for(&mut self, name: &Name) -> Slot {

@@ -221,6 +221,9 @@ impl Shapes {
 #[derive(Clone, Debug)]
 pub struct PodInfo {
     pub key: Key,
+    /// The hash of `key`. Searches compare it first, because the text of a key is rarely in the
+    /// CPU's cache.
+    pub hash: u64,
     pub object: Arc<Object>,
     pub shape: Arc<Shape>,
 }

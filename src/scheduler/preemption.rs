@@ -239,7 +239,7 @@ fn remove_pod(filters: &mut Filters<'_>, node: &mut NodeInfo, pod: &PodInfo) {
 }
 
 fn add_pod(filters: &mut Filters<'_>, node: &mut NodeInfo, pod: &PodInfo) {
-    node.add_pod(pod);
+    node.add_pod(pod.clone());
     filters.change(pod, node, 1);
 }
 

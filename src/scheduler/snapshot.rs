@@ -32,11 +32,13 @@ pub(super) fn is_spread_by_default(kind: Kind) -> bool {
     SPREAD_BY_DEFAULT.contains(&(kind.api_version(), kind.name()))
 }
 
-/// A pod that counts on a node.
+/// Where a pod counts. The pod itself is stored only in its node, which keeps this index small.
+#[derive(Clone, Copy, PartialEq)]
 struct Placed {
+    /// [`PodInfo::hash`]
+    hash: u64,
     slot: Slot,
     class: ClassId,
-    info: PodInfo,
 }
 
 /// The state of the cluster on which scheduling decisions are based.
@@ -103,8 +105,14 @@ impl Snapshot {
 
     /// The node on which a pod counts.
     pub fn node_of(&self, pod: &Key) -> Option<&Name> {
-        let placed = self.pods.find(stable_hash(pod), |placed| placed.info.key == *pod)?;
+        let (placed, _) = self.find(pod, stable_hash(pod))?;
         Some(&self.nodes.info(placed.slot).name)
+    }
+
+    /// The entry of a counted pod, and its position among the pods of its node.
+    fn find(&self, pod: &Key, hash: u64) -> Option<(Placed, usize)> {
+        let mut candidates = self.pods.iter_hash(hash).filter(|placed| placed.hash == hash);
+        candidates.find_map(|placed| Some((*placed, self.nodes.info(placed.slot).position(pod, hash)?)))
     }
 
     /// Computes the properties of a pod. Adds columns for the topology keys that it uses.
@@ -124,7 +132,7 @@ impl Snapshot {
                 self.nodes.keep_topology(key);
             }
         }
-        PodInfo { key, object: object.clone(), shape }
+        PodInfo { hash: stable_hash(&key), key, object: object.clone(), shape }
     }
 
     /// Adds or updates an object. A pod counts while it is bound and has not terminated. A change
@@ -244,25 +252,25 @@ impl Snapshot {
     /// Counts a bound or assumed pod on `node`.
     pub fn place(&mut self, info: PodInfo, node: &Name) {
         self.withdraw(&info.key);
-        let hash = stable_hash(&info.key);
-        if let Some(placed) = self.pods.find_mut(hash, |placed| placed.info.key == info.key) {
-            let same_shape = Arc::ptr_eq(&placed.info.shape, &info.shape);
+        let hash = info.hash;
+        if let Some((placed, at)) = self.find(&info.key, hash) {
+            let present = self.nodes.info(placed.slot);
+            let known = &present.pods[at];
             let class = |info: &PodInfo| ClassKey::of(info.pod(), info.shape.has_pod_affinity);
-            if same_shape && self.nodes.info(placed.slot).name == *node && class(&placed.info) == class(&info) {
-                if !super::preemption::ranks_the_same(placed.info.pod(), info.pod()) {
-                    self.nodes.renew_pod(placed.slot, &placed.info, &info);
-                    placed.info = info;
+            if Arc::ptr_eq(&known.shape, &info.shape) && present.name == *node && class(known) == class(&info) {
+                if !super::preemption::ranks_the_same(known.pod(), info.pod()) {
+                    self.nodes.renew_pod(placed.slot, at, info);
                 }
                 return;
             }
-            let key = info.key.clone();
-            self.remove_pod(&key);
+            self.remove_placed(placed, at);
         }
         *self.priorities.entry(info.shape.priority).or_insert(0) += 1;
-        let slot = self.nodes.add_pod(node, &info);
-        let class = self.classes.add(info.pod(), info.shape.has_pod_affinity, slot);
         self.volumes.count(&info, true);
-        self.pods.insert_unique(hash, Placed { slot, class, info }, |placed| stable_hash(&placed.info.key));
+        let slot = self.nodes.add_pod(node, info);
+        let info = self.nodes.info(slot).pods.last().expect("a pod was just added to the node");
+        let class = self.classes.add(info.pod(), info.shape.has_pod_affinity, slot);
+        self.pods.insert_unique(hash, Placed { hash, slot, class }, |placed| placed.hash);
     }
 
     /// Reserves the volumes and claims that the pod needs on the chosen node (upstream Reserve).
@@ -286,18 +294,25 @@ impl Snapshot {
 
     /// Removes a pod from its node. Returns false if it did not count on any.
     pub fn remove_pod(&mut self, key: &Key) -> bool {
-        let Ok(entry) = self.pods.find_entry(stable_hash(key), |placed| placed.info.key == *key) else { return false };
-        let (placed, _) = entry.remove();
-        let priority = placed.info.shape.priority;
+        let Some((placed, at)) = self.find(key, stable_hash(key)) else { return false };
+        self.remove_placed(placed, at);
+        true
+    }
+
+    /// Removes a pod that [`Snapshot::find`] returned.
+    fn remove_placed(&mut self, placed: Placed, at: usize) {
+        if let Ok(entry) = self.pods.find_entry(placed.hash, |other| *other == placed) {
+            entry.remove();
+        }
+        let info = self.nodes.take_pod(placed.slot, at);
+        let priority = info.shape.priority;
         let others = self.priorities.get_mut(&priority).expect("the priority of a counted pod is counted");
         *others -= 1;
         if *others == 0 {
             self.priorities.remove(&priority);
         }
         self.classes.remove(placed.class, placed.slot);
-        self.volumes.count(&placed.info, false);
-        self.nodes.remove_pod(placed.slot, &placed.info);
-        true
+        self.volumes.count(&info, false);
     }
 
     /// The selector for spreading a pod without its own constraints. It combines the selectors of
