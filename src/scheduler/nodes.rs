@@ -113,7 +113,8 @@ impl NodeInfo {
         gone
     }
 
-    fn account(&mut self, shape: &Shape, times: i64) {
+    /// Adds the requests of `times` pods, without listing the pods. Use -1 to subtract.
+    pub(super) fn account(&mut self, shape: &Shape, times: i64) {
         self.requested.add(&shape.requests, times);
         self.nonzero.0 += times * shape.nonzero.0;
         self.nonzero.1 += times * shape.nonzero.1;
@@ -190,6 +191,11 @@ impl NodeTable {
 
     pub fn info(&self, slot: Slot) -> &NodeInfo {
         &self.infos[slot.index()]
+    }
+
+    /// All entries, by slot.
+    pub(super) fn infos(&self) -> &[NodeInfo] {
+        &self.infos
     }
 
     /// The slot of a node, if the Node exists.

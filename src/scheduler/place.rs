@@ -16,18 +16,19 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+use std::collections::binary_heap::PeekMut;
 use std::sync::Arc;
 
 use super::Config;
 use super::decide::{Decision, Sampling, decide};
-use super::nodes::Slot;
+use super::nodes::{NodeInfo, Slot};
 use super::plugins::{Cycle, Filter, PluginId, PreFilter};
 use super::pods::PodInfo;
 use super::profile::{Profile, ProfileConfig, Profiles};
 use super::snapshot::Snapshot;
 use super::volumes::PodVolumes;
-use crate::base::{Name, Stream};
-use crate::objects::Object;
+use crate::base::{Name, Set, Stream, stable_hash};
+use crate::objects::{Object, Pod};
 
 /// Returns the node of each pod, or `None` if it stays pending.
 ///
@@ -51,7 +52,7 @@ pub fn place_all(
         .order()
         .iter()
         .enumerate()
-        .map(|(order, slot)| Candidate::of(*slot, order, &snapshot))
+        .map(|(order, slot)| Candidate::of(snapshot.nodes().info(*slot), order))
         .collect();
     // No pods are evicted, because the result is the initial state of a running cluster.
     let configs: Vec<ProfileConfig> =
@@ -61,9 +62,20 @@ pub fn place_all(
     let profiles = Profiles::new(&configs).with_policy(config.policy.as_deref());
     let mut sampling = Sampling { percentage: 0, next: 0 };
     let mut placements = Vec::with_capacity(pods.len());
-    for object in pods {
-        let pod = object.as_pod().expect("the argument `pods` contains only Pods");
-        if pod.node.is_some() || pod.status.phase.is_terminal() || !pod.spec.scheduling_gates.is_empty() {
+    // Plain pods affect each other only through their requests. If no other pod follows them, they
+    // need no entries in the snapshot. A pod with the name of an earlier one replaces it there.
+    let mut plain: Vec<(PodInfo, &Profile, usize)> = Vec::new();
+    for alike in pods[end_of_repeated_names(pods)..].chunk_by(|one, other| are_alike(pod_of(one), pod_of(other))).rev()
+    {
+        let info = snapshot.pod_info(&alike[0]);
+        let profile = profiles.of(info.spec()).filter(|profile| by_default[profile.number() as usize]);
+        let Some(profile) = profile.filter(|_| is_plain(&info)) else { break };
+        plain.push((info, profile, alike.len()));
+    }
+    let plain_count: usize = plain.iter().map(|(.., count)| count).sum();
+    for object in &pods[..pods.len() - plain_count] {
+        let pod = pod_of(object);
+        if !needs_node(pod) {
             placements.push(pod.node.clone());
             continue;
         }
@@ -79,7 +91,7 @@ pub fn place_all(
                 Decision::Unschedulable(_) => None,
             }
         } else {
-            least_allocated(profile, &info, &snapshot, &mut heap)
+            least_allocated(&filters(profile, &info, &snapshot), snapshot.nodes().infos(), &mut heap)
         };
         let node = chosen.map(|slot| snapshot.nodes().info(slot).name.clone());
         if let (Some(name), Some(slot)) = (&node, chosen) {
@@ -90,7 +102,51 @@ pub fn place_all(
         }
         placements.push(node);
     }
+    let mut infos = snapshot.nodes().infos().to_vec();
+    for (info, profile, count) in plain.iter().rev() {
+        let filters = filters(profile, info, &snapshot);
+        for _ in 0..*count {
+            let chosen = least_allocated(&filters, &infos, &mut heap);
+            if let Some(slot) = chosen {
+                infos[slot.index()].account(&info.shape, 1);
+            }
+            placements.push(chosen.map(|slot| infos[slot.index()].name.clone()));
+        }
+    }
     placements
+}
+
+fn pod_of(object: &Object) -> &Pod {
+    object.as_pod().expect("the argument `pods` contains only Pods")
+}
+
+fn needs_node(pod: &Pod) -> bool {
+    pod.node.is_none() && !pod.status.phase.is_terminal() && pod.spec.scheduling_gates.is_empty()
+}
+
+/// The index after the last pod that may have the namespace and name of an earlier pod.
+fn end_of_repeated_names(pods: &[Arc<Object>]) -> usize {
+    let mut seen: Set<u64> = Set::with_capacity_and_hasher(pods.len(), Default::default());
+    let mut end = 0;
+    for (at, meta) in pods.iter().map(|pod| pod.meta()).enumerate() {
+        if !seen.insert(stable_hash(&(&meta.namespace, &meta.name))) {
+            end = at + 1;
+        }
+    }
+    end
+}
+
+/// Whether two pods are equal for [`is_plain`] and for the filters of plain pods.
+fn are_alike(one: &Pod, other: &Pod) -> bool {
+    one.spec == other.spec
+        && one.meta.labels == other.meta.labels
+        && one.meta.namespace == other.meta.namespace
+        && needs_node(one) == needs_node(other)
+}
+
+/// Whether a pod needs a node and has neither constraints nor volumes.
+fn is_plain(info: &PodInfo) -> bool {
+    needs_node(info.pod()) && !is_constrained(info) && info.spec().volumes.is_empty()
 }
 
 fn is_constrained(info: &PodInfo) -> bool {
@@ -112,56 +168,56 @@ type Candidate = (Reverse<Load>, Slot);
 type Load = (i64, i64, usize);
 
 trait Loaded {
-    fn of(slot: Slot, order: usize, snapshot: &Snapshot) -> Candidate;
+    fn of(info: &NodeInfo, order: usize) -> Candidate;
 }
 
 impl Loaded for Candidate {
-    fn of(slot: Slot, order: usize, snapshot: &Snapshot) -> Candidate {
-        let info = snapshot.nodes().info(slot);
+    fn of(info: &NodeInfo, order: usize) -> Candidate {
         let share = |used: i64, allocatable: i64| match allocatable {
             0 => 1_000_000,
             _ => (i128::from(used) * 1_000_000 / i128::from(allocatable)) as i64,
         };
         let mean = (share(info.nonzero.0, info.allocatable.cpu) + share(info.nonzero.1, info.allocatable.memory)) / 2;
-        (Reverse((mean, info.pod_count, order)), slot)
+        (Reverse((mean, info.pod_count, order)), info.slot)
     }
 }
 
-/// The least loaded node in the heap that accepts the pod.
-fn least_allocated(
-    profile: &Profile,
-    info: &PodInfo,
-    snapshot: &Snapshot,
-    heap: &mut BinaryHeap<Candidate>,
-) -> Option<Slot> {
-    let cycle = Cycle { pod: info, snapshot };
-    // A pod without constraints can still be rejected by these filters, for example because of the
-    // required anti-affinity of existing pods.
-    let filters: Vec<Box<dyn Filter>> = profile
+/// The filters that can reject a pod without constraints, for example because of the required
+/// anti-affinity of existing pods.
+fn filters<'a>(profile: &Profile, pod: &'a PodInfo, snapshot: &'a Snapshot) -> Vec<Box<dyn Filter + 'a>> {
+    profile
         .filters()
         .iter()
         .filter(|plugin| plugin.id() != PluginId::PodTopologySpread)
-        .filter_map(|plugin| match plugin.pre_filter(cycle) {
+        .filter_map(|plugin| match plugin.pre_filter(Cycle { pod, snapshot }) {
             PreFilter::Run(filter) => Some(filter),
             _ => None,
         })
-        .collect();
+        .collect()
+}
+
+/// The least loaded node in the heap that passes the filters. `infos` are the nodes by slot.
+fn least_allocated(
+    filters: &[Box<dyn Filter + '_>],
+    infos: &[NodeInfo],
+    heap: &mut BinaryHeap<Candidate>,
+) -> Option<Slot> {
     let mut too_full = Vec::new();
     let mut chosen = None;
-    while let Some((Reverse(load), slot)) = heap.pop() {
-        let present = Candidate::of(slot, load.2, snapshot);
-        if present.0.0 != load {
-            heap.push(present);
-            continue;
-        }
-        too_full.push(present);
-        if filters.iter().all(|filter| filter.fits(snapshot.nodes().info(slot))) {
+    while let Some(mut best) = heap.peek_mut() {
+        let (Reverse((.., order)), slot) = *best;
+        let node = &infos[slot.index()];
+        let present = Candidate::of(node, order);
+        if present != *best {
+            *best = present;
+        } else if filters.iter().all(|filter| filter.fits(node)) {
+            // The node stays in the heap. The next search will find that its load is outdated.
             chosen = Some(slot);
             break;
+        } else {
+            too_full.push(PeekMut::pop(best));
         }
     }
-    // The chosen node goes back into the heap, too. The next search will find that its load is
-    // outdated.
     heap.extend(too_full);
     chosen
 }
