@@ -8,6 +8,8 @@ use crate::objects::{Labels, Taint};
 /// The node properties that the most frequent filters and scores read.
 #[derive(Default)]
 pub struct Columns {
+    /// Whether the slot has a Node object.
+    pub exists: Vec<bool>,
     pub cpu: Vec<Resource>,
     pub memory: Vec<Resource>,
     /// How many more pods the node allows.
@@ -32,6 +34,7 @@ impl Columns {
         if self.taint_sets.is_empty() {
             self.taint_sets.push(Vec::new());
         }
+        self.exists.resize(slots, false);
         self.cpu.resize(slots, Resource::default());
         self.memory.resize(slots, Resource::default());
         self.free_pods.resize(slots, 0);
@@ -48,6 +51,7 @@ impl Columns {
     pub(super) fn set(&mut self, info: &NodeInfo) {
         let at = info.slot.index();
         let (allocatable, requested) = (&info.allocatable, &info.requested);
+        self.exists[at] = info.object.is_some();
         self.cpu[at] = Resource { allocatable: allocatable.cpu, requested: requested.cpu, nonzero: info.nonzero.0 };
         self.memory[at] =
             Resource { allocatable: allocatable.memory, requested: requested.memory, nonzero: info.nonzero.1 };

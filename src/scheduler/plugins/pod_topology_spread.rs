@@ -5,6 +5,7 @@
 //! one match per pod.
 
 use std::borrow::Cow;
+use std::rc::Rc;
 
 use super::node_affinity::is_constrained;
 use super::{Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Score, Verdict};
@@ -30,7 +31,8 @@ pub struct PodTopologySpread {
 struct Constraint<'a> {
     max_skew: i64,
     min_domains: i64,
-    selector: Option<LabelSelector>,
+    /// The default constraints of a pod share one selector.
+    selector: Option<Rc<LabelSelector>>,
     topology: Cow<'a, Topology>,
     inclusion: Inclusion<'a>,
 }
@@ -59,10 +61,10 @@ impl Inclusion<'_> {
     }
 }
 
-fn topology<'a>(snapshot: &'a Snapshot, key: &Name) -> Cow<'a, Topology> {
+fn topology<'a>(snapshot: &'a Snapshot, key: &str) -> Cow<'a, Topology> {
     match snapshot.nodes().topology(key) {
         Some(topology) => Cow::Borrowed(topology),
-        None => Cow::Owned(snapshot.nodes().build_topology(key)),
+        None => Cow::Owned(snapshot.nodes().build_topology(&Name::new(key))),
     }
 }
 
@@ -87,7 +89,7 @@ impl PodTopologySpread {
             None => Vec::new(),
             Some(defaults) => match cycle.snapshot.default_selector(cycle.pod) {
                 None => Vec::new(),
-                Some(selector) => constraints(cycle, defaults, when, Some(&selector)),
+                Some(selector) => constraints(cycle, defaults, when, Some(&Rc::new(selector))),
             },
         }
     }
@@ -97,7 +99,7 @@ fn constraints<'a>(
     cycle: Cycle<'a>,
     list: &[TopologySpreadConstraint],
     when: WhenUnsatisfiable,
-    selector: Option<&LabelSelector>,
+    selector: Option<&Rc<LabelSelector>>,
 ) -> Vec<Constraint<'a>> {
     let spec = cycle.pod.spec();
     list.iter()
@@ -105,7 +107,7 @@ fn constraints<'a>(
         .map(|constraint| Constraint {
             max_skew: constraint.max_skew,
             min_domains: constraint.min_domains.unwrap_or(1),
-            selector: selector.cloned().or_else(|| selector_of(constraint, cycle.pod)),
+            selector: selector.cloned().or_else(|| selector_of(constraint, cycle.pod).map(Rc::new)),
             topology: topology(cycle.snapshot, &constraint.topology_key),
             inclusion: Inclusion {
                 spec,
@@ -121,14 +123,14 @@ fn constraints<'a>(
 const SYSTEM_DEFAULTS: [(&str, i64); 2] = [(HOSTNAME, 3), (ZONE, 5)];
 
 fn system_defaults(cycle: Cycle<'_>) -> Vec<Constraint<'_>> {
-    let Some(selector) = cycle.snapshot.default_selector(cycle.pod) else { return Vec::new() };
+    let Some(selector) = cycle.snapshot.default_selector(cycle.pod).map(Rc::new) else { return Vec::new() };
     SYSTEM_DEFAULTS
         .into_iter()
         .map(|(key, max_skew)| Constraint {
             max_skew,
             min_domains: 1,
             selector: Some(selector.clone()),
-            topology: topology(cycle.snapshot, &Name::new(key)),
+            topology: topology(cycle.snapshot, key),
             inclusion: Inclusion { spec: cycle.pod.spec(), affinity: true, taints: false },
         })
         .collect()
@@ -139,11 +141,12 @@ impl Constraint<'_> {
     /// matches none.
     fn counted(&self, cycle: Cycle<'_>, mut found: impl FnMut(Slot, i64)) {
         let Some(selector) = self.selector.as_ref().filter(|selector| !selector.is_empty()) else { return };
+        let exists = &cycle.snapshot.nodes().columns().exists;
         for class in cycle.snapshot.classes().candidates(cycle.pod.namespace(), selector) {
             if !class.key.terminating && selector.matches(&class.key.labels) {
                 for (slot, count) in &class.nodes {
                     // Pods may be bound to a node that no longer exists.
-                    if cycle.snapshot.nodes().info(*slot).object.is_some() {
+                    if exists[slot.index()] {
                         found(*slot, i64::from(*count));
                     }
                 }
@@ -274,9 +277,65 @@ struct Soft<'a> {
 struct SoftConstraint<'a> {
     constraint: Constraint<'a>,
     weight: f64,
-    /// Number of matching pods: by slot for the hostname, otherwise by value of the topology key.
-    counts: Vec<i64>,
-    by_node: bool,
+    counts: Counts,
+}
+
+/// The number of matching pods.
+enum Counts {
+    /// For the hostname.
+    ByNode(Rc<PodsByNode>),
+    /// By value of the topology key.
+    ByValue(Vec<i64>),
+}
+
+/// The number of matching pods on each node. Most nodes of a large cluster have none, so a cycle
+/// clears only one bit per node.
+struct PodsByNode {
+    /// One bit per slot, set if the node has matching pods.
+    occupied: Vec<u64>,
+    /// Sorted. A node has one entry per class.
+    counts: Vec<(Slot, i64)>,
+}
+
+impl PodsByNode {
+    fn of(constraint: &Constraint<'_>, cycle: Cycle<'_>) -> PodsByNode {
+        let mut occupied = vec![0; cycle.snapshot.nodes().slots().div_ceil(64)];
+        // This capacity is enough for most workloads.
+        let mut counts = Vec::with_capacity(32);
+        constraint.counted(cycle, |slot, count| {
+            occupied[slot.index() / 64] |= 1 << (slot.index() % 64);
+            counts.push((slot, count));
+        });
+        counts.sort_unstable();
+        PodsByNode { occupied, counts }
+    }
+
+    fn has_any(&self, slot: Slot) -> bool {
+        self.occupied[slot.index() / 64] & (1 << (slot.index() % 64)) != 0
+    }
+
+    fn count(&self, slot: Slot) -> i64 {
+        if !self.has_any(slot) {
+            return 0;
+        }
+        let first = self.counts.partition_point(|(other, _)| *other < slot);
+        self.counts[first..].iter().take_while(|(other, _)| *other == slot).map(|(_, count)| count).sum()
+    }
+}
+
+/// Which values of a topology key the nodes have, and how many different ones. Nodes without the
+/// key form a domain of their own. This only increases the number of domains.
+fn domains(topology: &Topology, nodes: &[Slot], table: &NodeTable) -> (Vec<bool>, usize) {
+    let possible = topology.len() - usize::from(topology.labelled() == table.len());
+    let (mut is_domain, mut size) = (vec![false; topology.len()], 0);
+    for slot in nodes {
+        size += usize::from(!std::mem::replace(&mut is_domain[topology.value(*slot)], true));
+        // The first few nodes usually cover all zones.
+        if size == possible {
+            break;
+        }
+    }
+    (is_domain, size)
 }
 
 impl<'a> Soft<'a> {
@@ -288,37 +347,30 @@ impl<'a> Soft<'a> {
         } else {
             Cow::Borrowed(feasible)
         };
-        let prepared: Vec<(Vec<i64>, f64, bool)> = constraints
-            .iter()
-            .map(|constraint| {
-                let topology = &constraint.topology;
+        let mut prepared: Vec<(Counts, f64)> = Vec::with_capacity(constraints.len());
+        // The constraints of a pod usually have the same selector, so the pods are counted once.
+        for alike in constraints.chunk_by(|one, other| one.selector == other.selector) {
+            let pods = Rc::new(PodsByNode::of(&alike[0], cycle));
+            for Constraint { topology, inclusion, .. } in alike {
                 if *topology.key() == *HOSTNAME {
-                    let mut counts = vec![0; nodes.slots()];
-                    constraint.counted(cycle, |slot, count| counts[slot.index()] += count);
-                    return (counts, maths::ln((scored.len() + 2) as f64), true);
+                    prepared.push((Counts::ByNode(pods.clone()), maths::ln((scored.len() + 2) as f64)));
+                    continue;
                 }
-                // If not `strict`, nodes without the key form a domain of their own. This only
-                // increases the number of domains.
-                let mut is_domain = vec![false; topology.len()];
-                for slot in scored.iter() {
-                    is_domain[topology.value(*slot)] = true;
-                }
+                let (is_domain, size) = domains(topology, &scored, nodes);
+                let included = |slot: Slot| {
+                    (!strict || has_all_keys(slot)) && (inclusion.of_all() || inclusion.includes(nodes.info(slot)))
+                };
                 let mut counts = vec![0; topology.len()];
-                constraint.counted(cycle, |slot, count| {
+                for &(slot, count) in &pods.counts {
                     let value = topology.value(slot);
-                    let included = || {
-                        (!strict || has_all_keys(slot))
-                            && (constraint.inclusion.of_all() || constraint.inclusion.includes(nodes.info(slot)))
-                    };
-                    if value != 0 && is_domain[value] && included() {
+                    if value != 0 && is_domain[value] && included(slot) {
                         counts[value] += count;
                     }
-                });
-                let size = is_domain.iter().filter(|is_domain| **is_domain).count();
-                (counts, maths::ln((size + 2) as f64), false)
-            })
-            .collect();
-        let combine = |(constraint, (counts, weight, by_node))| SoftConstraint { constraint, weight, counts, by_node };
+                }
+                prepared.push((Counts::ByValue(counts), maths::ln((size + 2) as f64)));
+            }
+        }
+        let combine = |(constraint, (counts, weight))| SoftConstraint { constraint, weight, counts };
         Soft { constraints: constraints.into_iter().zip(prepared).map(combine).collect(), strict }
     }
 
@@ -334,7 +386,10 @@ impl<'a> Soft<'a> {
         for soft in &self.constraints {
             let value = soft.constraint.topology.value(slot);
             if value != 0 {
-                let count = soft.counts[if soft.by_node { slot.index() } else { value }];
+                let count = match &soft.counts {
+                    Counts::ByNode(pods) => pods.count(slot),
+                    Counts::ByValue(counts) => counts[value],
+                };
                 sum += count as f64 * soft.weight + (soft.constraint.max_skew - 1) as f64;
             }
         }
@@ -452,14 +507,16 @@ impl Score for Soft<'_> {
         // The usual constraints: by node and by zone. All nodes of a zone without a matching pod
         // have the same score.
         if let [by_node, by_zone] = &self.constraints[..]
-            && (by_node.by_node && !by_zone.by_node)
+            && let (Counts::ByNode(pods), Counts::ByValue(_)) = (&by_node.counts, &by_zone.counts)
             && by_node.constraint.topology.labelled() == table.len()
         {
-            let (zones, mut of_zone) = (&*by_zone.constraint.topology, vec![None; by_zone.counts.len()]);
+            let zones = &*by_zone.constraint.topology;
+            let mut of_zone = vec![None; zones.len()];
             for (slot, score) in nodes.iter().zip(scores) {
-                *score = match by_node.counts[slot.index()] {
-                    0 => *of_zone[zones.value(*slot)].get_or_insert_with(|| self.raw(*slot)),
-                    _ => self.raw(*slot),
+                *score = if pods.has_any(*slot) {
+                    self.raw(*slot)
+                } else {
+                    *of_zone[zones.value(*slot)].get_or_insert_with(|| self.raw(*slot))
                 };
             }
             return;
@@ -475,16 +532,20 @@ impl Score for Soft<'_> {
 
     /// A lower raw score is better. Nodes without a topology key get 0.
     fn normalize(&self, nodes: &[Slot], scores: &mut [i64]) {
-        let counted =
-            || nodes.iter().zip(&*scores).filter(|(slot, _)| !self.is_ignored(**slot)).map(|(_, score)| *score);
-        let (smallest, largest) = (counted().min().unwrap_or(0), counted().max().unwrap_or(0).max(0));
+        let (mut smallest, mut largest) = (i64::MAX, 0);
+        for (_, score) in nodes.iter().zip(&*scores).filter(|(slot, _)| !self.is_ignored(**slot)) {
+            (smallest, largest) = (smallest.min(*score), largest.max(*score));
+        }
+        let normalized =
+            |raw: i64| if largest == 0 { MAX_SCORE } else { MAX_SCORE * (largest + smallest - raw) / largest };
+        // A division is slow, and the raw scores of many nodes usually lie in a small range.
+        let is_small_range = largest.saturating_sub(smallest) < scores.len() as i64;
+        let known: Vec<i64> = if is_small_range { (smallest..=largest).map(normalized).collect() } else { Vec::new() };
         for (slot, score) in nodes.iter().zip(scores) {
             *score = if self.is_ignored(*slot) {
                 0
-            } else if largest == 0 {
-                MAX_SCORE
             } else {
-                MAX_SCORE * (largest + smallest - *score) / largest
+                known.get((*score - smallest) as usize).copied().unwrap_or_else(|| normalized(*score))
             };
         }
     }
