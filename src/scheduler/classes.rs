@@ -174,6 +174,11 @@ impl Classes {
         self.with_terms.iter().map(|id| &self.classes[*id as usize])
     }
 
+    /// Whether any pod has affinity or anti-affinity to other pods.
+    pub fn has_terms(&self) -> bool {
+        !self.with_terms.is_empty()
+    }
+
     pub fn add(&mut self, pod: &Pod, has_pod_affinity: bool, slot: Slot) -> ClassId {
         let key = ClassKey::of(pod, has_pod_affinity);
         let id = match self.by_key.get(&key) {

@@ -162,6 +162,12 @@ fn find_feasible(
         fit.clear();
         fit.resize(piece, true);
         filters.filter_all(nodes, known, &mut fit);
+        // Usually all nodes fit, and one copy is much faster than a branch per node.
+        if feasible.len() + piece <= enough && fit.iter().all(|fit| *fit) {
+            feasible.extend_from_slice(nodes);
+            looked_at += piece;
+            continue;
+        }
         for (slot, fit) in nodes.iter().zip(&fit) {
             looked_at += 1;
             if *fit {
@@ -189,7 +195,7 @@ fn totals(
         None => vec![0; feasible.len()],
         Some(known) => feasible.iter().map(|slot| known.sum(*slot)).collect(),
     };
-    let mut scores = vec![0; feasible.len()];
+    let mut scores = Vec::new();
     for (plugin, weight) in profile.scores() {
         let raw = match known.filter(|_| plugin.is_of_node()) {
             None => None,
@@ -200,6 +206,7 @@ fn totals(
             },
         };
         let Some(score) = plugin.pre_score(cycle, feasible) else { continue };
+        scores.resize(feasible.len(), 0);
         match raw {
             None => score.score_all(feasible, table, &mut scores),
             Some(raw) => feasible.iter().zip(&mut scores).for_each(|(slot, score)| *score = raw.scores[slot.index()]),

@@ -98,6 +98,11 @@ fn namespace_labels(cycle: Cycle<'_>) -> Shared<Labels> {
     cycle.snapshot.namespaces().get(cycle.pod.namespace()).cloned().unwrap_or_default()
 }
 
+/// Whether the pod to be placed or any existing pod may have terms. Most clusters have none.
+fn has_terms(cycle: Cycle<'_>) -> bool {
+    cycle.pod.shape.has_pod_affinity || cycle.snapshot.classes().has_terms()
+}
+
 fn terms_of(pod: &PodInfo) -> Terms {
     if pod.shape.has_pod_affinity { Terms::of(pod.spec().affinity.as_ref(), pod.namespace()) } else { Terms::default() }
 }
@@ -116,6 +121,9 @@ struct Required<'a> {
 
 impl<'a> Required<'a> {
     fn of(cycle: Cycle<'a>) -> Option<Required<'a>> {
+        if !has_terms(cycle) {
+            return None;
+        }
         let (snapshot, pod) = (cycle.snapshot, cycle.pod);
         let terms = terms_of(pod);
         let own_namespace = namespace_labels(cycle);
@@ -230,6 +238,9 @@ struct Preferred<'a>(Sums<'a>);
 
 impl<'a> Preferred<'a> {
     fn of(plugin: &InterPodAffinity, cycle: Cycle<'a>) -> Option<Preferred<'a>> {
+        if !has_terms(cycle) {
+            return None;
+        }
         let (snapshot, pod) = (cycle.snapshot, cycle.pod);
         let terms = terms_of(pod);
         if terms.preferred.is_empty() && plugin.ignore_preferred_of_existing {
