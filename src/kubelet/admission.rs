@@ -40,7 +40,7 @@ pub(super) const REJECTED: &str = "Pod was rejected: ";
 const OUT_OF: &str = "OutOf";
 
 /// Why the kubelet failed a pod: `status.reason` and `status.message`.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Hash)]
 pub(super) struct PodFailure {
     pub reason: String,
     pub message: String,

@@ -404,14 +404,18 @@ impl PodWorker {
 
     /// A watch has reported a new version of the Pod.
     pub fn updated(&mut self, stored: Stored, shared: &mut Shared, env: &mut Env) {
-        let was = self.stored.clone();
-        self.adopt_version(stored, shared, env);
-        // An own report is in progress, or will be sent soon anyway.
-        if self.reporting || self.report_at != Time::NEVER || pod_of(&was.object).status == self.pod().status {
+        // The answer to a status patch usually brings a version before the watch does.
+        if stored.revision <= self.stored.revision {
             return;
         }
-        let status = self.status(env.now);
-        self.correction = (status != self.pod().status).then(|| (next_status_pass(env), hash_of(&status)));
+        let was = Arc::clone(&self.stored.object);
+        self.adopt_version(stored, shared, env);
+        // An own report is in progress, or will be sent soon anyway.
+        if self.reporting || self.report_at != Time::NEVER || pod_of(&was).status == self.pod().status {
+            return;
+        }
+        self.correction =
+            self.changed_status(env.now).map(|status| Box::new((next_status_pass(env), hash_of(&status))));
     }
 
     fn adopt_version(&mut self, stored: Stored, shared: &mut Shared, env: &mut Env) {
@@ -551,26 +555,27 @@ impl PodWorker {
         if self.removed || self.reporting || self.report_at != Time::NEVER {
             return;
         }
-        let pod = self.pod();
-        let status = self.status(env.now);
-        if self.correction.is_some_and(|(at, own)| env.now < at && status != pod.status && own == hash_of(&status)) {
+        let changed = self.changed_status(env.now);
+        if let (Some(status), Some(&(at, own))) = (&changed, self.correction.as_deref())
+            && env.now < at
+            && own == hash_of(status)
+        {
             return;
         }
-        let key = pod_key(&self.stored);
-        let uid = self.uid().clone();
         self.correction = None;
-        let pod = self.pod();
-        if status != pod.status {
+        if let Some(status) = changed {
+            let (pod, key, uid) = (self.pod(), pod_key(&self.stored), self.uid().clone());
             let object = Pod { meta: pod.meta.clone(), spec: pod.spec.clone(), node: pod.node.clone(), status };
             let patch = Patch::Status { object: Arc::new(object.into()), uid: uid.clone() };
             self.reporting = true;
             self.reported_revision = self.stored.revision;
             env.send(0, Verb::Patch { key, patch, part: Part::Status }, Token::PodStatus(uid));
         } else if self.stage == Stage::Terminated
-            && pod.meta.is_deleting()
+            && self.pod().meta.is_deleting()
             && self.final_relist_at <= env.now
             && !env.runtime.is_unresponsive()
         {
+            let (key, uid) = (pod_key(&self.stored), self.uid().clone());
             let options =
                 DeleteOptions { grace_period_seconds: Some(0), uid: Some(uid.clone()), ..DeleteOptions::default() };
             self.reporting = true;

@@ -4,7 +4,7 @@
 use smallvec::SmallVec;
 
 use super::pod_worker::{ContainerRecord, LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
-use crate::base::{Name, Time};
+use crate::base::{Name, Time, stable_hash};
 use crate::objects::pod::RestartPolicy;
 use crate::objects::{Condition, Conditions, ContainerState, ContainerStatus, Phase, PodStatus};
 use crate::wire::container::Exit;
@@ -115,6 +115,33 @@ impl PodWorker {
         let phase = phase(self.pod().spec.restart_policy(), &self.shown(), self.stage == Stage::Terminated);
         // The pod can't continue after its worker has terminated.
         if self.stage == Stage::Terminated && !phase.is_terminal() { Phase::Failed } else { phase }
+    }
+
+    /// The status to report, if it differs from the one in the API.
+    ///
+    /// Most syncs change nothing that a status shows. If two statuses were equal, they stay equal
+    /// while the inputs do, because the time only enters what has changed.
+    pub(super) fn changed_status(&mut self, now: Time) -> Option<PodStatus> {
+        let inputs = self.status_inputs();
+        if inputs == self.agreed_inputs {
+            debug_assert_eq!(self.status(now), self.pod().status, "`status_inputs` lacks an input of the status");
+            return None;
+        }
+        let status = self.status(now);
+        if status == self.pod().status {
+            self.agreed_inputs = inputs;
+            return None;
+        }
+        Some(status)
+    }
+
+    /// A hash of everything that [`PodWorker::status`] reads and that can change.
+    pub(super) fn status_inputs(&self) -> u64 {
+        let pod = stable_hash(&(self.stored.revision, self.stage, self.admitted, &self.failure, self.sandbox));
+        self.containers.iter().fold(pod, |hash, record| {
+            let ContainerRecord { attempt, observed, started_at, exit, last, waiting, started, ready, .. } = record;
+            stable_hash(&(hash, attempt, observed, started_at, exit, last, waiting, started, ready))
+        })
     }
 
     /// The status to report.

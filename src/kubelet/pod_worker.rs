@@ -58,13 +58,15 @@ pub(super) struct PodWorker {
     pub report_at: Time,
     /// Others have changed the Pod's status in the API. It is corrected at this time, or earlier if
     /// this kubelet's own status differs from the one with this hash.
-    pub correction: Option<(Time, u64)>,
+    pub correction: Option<Box<(Time, u64)>>,
+    /// The last [`PodWorker::status_inputs`] for which the status was equal to the one in `stored`.
+    pub agreed_inputs: u64,
     /// The time under which this pod is in the pod manager's timers.
     pub wake_at: Time,
 }
 
 /// The stage of a pod worker.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Stage {
     Sync,
     Terminating,
@@ -72,7 +74,7 @@ pub(super) enum Stage {
 }
 
 /// The sandbox of a pod: its network namespace and address.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Sandbox {
     None,
     Running(PodIp),
@@ -129,7 +131,7 @@ pub(super) enum State {
 }
 
 /// The container's state at the last relist.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Observed {
     Waiting,
     Running,
@@ -140,7 +142,7 @@ pub(super) enum Observed {
 }
 
 /// Why a container is waiting, as reported in its status.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Waiting {
     Creating,
     ErrImagePull,
@@ -302,6 +304,7 @@ impl PodWorker {
             reported_revision: Revision::ZERO,
             report_at: Time::NEVER,
             correction: None,
+            agreed_inputs: 0,
             wake_at: Time::NEVER,
             stored,
         }
@@ -413,7 +416,7 @@ impl PodWorker {
             .min(self.retry_at)
             .min(self.relist_at)
             .min(self.report_at)
-            .min(self.correction.map_or(Time::NEVER, |(at, _)| at))
+            .min(self.correction.as_deref().map_or(Time::NEVER, |(at, _)| *at))
             .min(settled)
             .min(active)
     }

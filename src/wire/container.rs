@@ -287,7 +287,7 @@ impl ContainerEvent {
 }
 
 /// How and when a container's process ended.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Exit {
     pub code: i32,
     pub oom_killed: bool,
