@@ -6,12 +6,13 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::admission::PodFailure;
 use super::backoff::sync_retry;
 use super::images::Ensure;
 use super::pod_manager::Shared;
-use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, Stop, Waiting, pod_of};
-use super::probes::timeout;
+use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, Stop, Waiting, active_until, pod_of};
 use super::{Env, Token, pod_key};
 use crate::base::{Duration, KubernetesVersion, Name, Time, stable_hash};
 use crate::objects::pod::PodIp;
@@ -32,7 +33,11 @@ impl PodWorker {
     /// Starts the pod's next operation if it has one, then reports its status if it has changed.
     pub fn sync(&mut self, shared: &mut Shared, env: &mut Env) {
         // A blocked sync loop starts nothing. It resumes with `catch_up`.
-        if self.stage == Stage::Sync && !env.runtime.sync_loop_blocked(env.now) && !self.is_left_unhealthy() {
+        if self.stage == Stage::Sync
+            && !self.is_steady()
+            && !env.runtime.sync_loop_blocked(env.now)
+            && !self.is_left_unhealthy()
+        {
             if self.phase().is_terminal() {
                 self.finish(shared, env);
             } else {
@@ -44,6 +49,18 @@ impl PodWorker {
             self.continue_termination(shared, env);
         }
         self.report(env);
+    }
+
+    /// Whether everything runs and a relist has observed it, so that there is nothing to start or
+    /// to finish. This is the usual case, and it is decided without reading the pod's spec.
+    fn is_steady(&self) -> bool {
+        matches!(self.sandbox, Sandbox::Running(_))
+            && !self.has_started
+            && self
+                .containers
+                .iter()
+                .all(|record| record.state == State::Running && record.observed == Observed::Running)
+            && !self.is_api_terminal()
     }
 
     /// All containers have ended by themselves. The sync that finds this out is followed by another
@@ -83,9 +100,7 @@ impl PodWorker {
         if self.report_at <= env.now {
             self.report_at = Time::NEVER;
         }
-        let active =
-            self.pod().spec.active_deadline_seconds.map(|seconds| self.started_at + Duration::from_secs(seconds));
-        if self.stage == Stage::Sync && !blocked && active.is_some_and(|until| until <= env.now) {
+        if self.stage == Stage::Sync && !blocked && self.active_until <= env.now {
             let message = "Pod was active on the node longer than the specified deadline";
             env.event(ObjectEvent::normal(&self.stored, "DeadlineExceeded", message));
             self.failure = Some(Arc::new(PodFailure::new("DeadlineExceeded", message)));
@@ -93,19 +108,19 @@ impl PodWorker {
         }
         let request_timeout = env.runtime.is_unresponsive().then_some(env.config.runtime_request_timeout);
         for index in self.indexes() {
-            let id = self.id(index);
-            let grace = self.grace_until.since(env.now).max(GRACE_MIN);
-            let record = &mut self.containers[usize::from(index)];
+            let record = self.record(index);
             if matches!(record.stop, Stop::Hook(until) if until <= env.now) {
                 record.stop = Stop::Sent;
                 if record.state == State::Running {
-                    env.out.container(ContainerOp::Stop { container: id.clone(), grace });
+                    let grace = self.grace_until.since(env.now).max(GRACE_MIN);
+                    env.out.container(ContainerOp::Stop { container: self.id(index), grace });
                 }
             }
+            let record = self.record(index);
             if record.state == State::Running && record.stop == Stop::No {
-                let due: Vec<ProbeKind> =
+                let due: SmallVec<[ProbeKind; 3]> =
                     record.probes.iter().filter(|probe| probe.next <= env.now).map(|probe| probe.kind).collect();
-                let timed_out: Vec<ProbeKind> =
+                let timed_out: SmallVec<[ProbeKind; 3]> =
                     record.probes.iter().filter(|probe| probe.times_out <= env.now).map(|probe| probe.kind).collect();
                 for kind in due {
                     if self
@@ -118,14 +133,15 @@ impl PodWorker {
                     }
                 }
                 for kind in timed_out {
+                    let id = self.id(index);
                     self.probed(&id, kind, false, Time::ZERO, shared, env);
                 }
             }
         }
     }
 
-    fn send_probe(&self, index: u16, kind: ProbeKind, env: &mut Env) {
-        let timeout = timeout(self.probe_spec(index, kind).expect("a probe worker belongs to a probe of the spec"));
+    fn send_probe(&mut self, index: u16, kind: ProbeKind, env: &mut Env) {
+        let timeout = self.record(index).probe(kind).expect("a probe that is sent has a worker").timeout;
         env.out.container(ContainerOp::Probe { container: self.id(index), probe: kind, timeout });
     }
 
@@ -423,6 +439,7 @@ impl PodWorker {
             return;
         }
         self.stored = stored;
+        self.active_until = active_until(self.pod(), self.started_at);
         // While the sync loop is blocked, a deletion waits for `catch_up`, even if the answer to a
         // status patch has already shown it.
         if self.pod().meta.is_deleting() && !env.runtime.sync_loop_blocked(env.now) {

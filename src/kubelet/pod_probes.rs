@@ -39,9 +39,11 @@ impl PodWorker {
             return;
         }
         let was_ready = adopted && first_start;
-        let mut probes = Vec::new();
+        let kinds = [ProbeKind::Startup, ProbeKind::Liveness, ProbeKind::Readiness];
+        // The list stays for the life of the container, so it gets no spare capacity.
+        let mut probes = Vec::with_capacity(kinds.iter().filter_map(|kind| self.probe_spec(index, *kind)).count());
         let mut without_port = Vec::new();
-        for kind in [ProbeKind::Startup, ProbeKind::Liveness, ProbeKind::Readiness] {
+        for kind in kinds {
             if let Some(probe) = self.probe_spec(index, kind) {
                 // Probe workers are created with the pod's first sync and tick from there. After a
                 // restart of the kubelet, each one starts at a random time in its period.
@@ -52,8 +54,6 @@ impl PodWorker {
                 without_port.extend(probe.unknown_port(container).map(|port| (kind, port.to_owned())));
             }
         }
-        // The list stays for the life of the container.
-        probes.shrink_to_fit();
         // This explains the pod's state, but causes nothing.
         let cause = self.cause;
         for (kind, port) in without_port {

@@ -32,6 +32,8 @@ pub(super) struct PodWorker {
     pub failure: Option<Arc<PodFailure>>,
     /// `status.startTime`, or the creation of this worker if the Pod has none.
     pub started_at: Time,
+    /// When `spec.activeDeadlineSeconds` is exceeded. `NEVER` if it is not set.
+    pub active_until: Time,
     pub sandbox: Sandbox,
     /// Volumes that are not yet available on this node. `None` if there are none.
     pub pending_volumes: Option<Box<PendingVolumes>>,
@@ -284,13 +286,15 @@ impl PodWorker {
             }
         });
         let containers = containers.collect();
+        let started_at = pod.status.start_time.unwrap_or(now);
         PodWorker {
             removed: false,
             admitted: false,
             cause: stored.because(),
             stage: Stage::Sync,
             failure: None,
-            started_at: pod.status.start_time.unwrap_or(now),
+            started_at,
+            active_until: active_until(pod, started_at),
             sandbox: Sandbox::None,
             pending_volumes: PendingVolumes::for_pod(pod).map(Box::new),
             containers,
@@ -401,10 +405,7 @@ impl PodWorker {
             Stage::Terminated => Time::NEVER,
             _ => self.containers.iter().map(|record| record.deadline(now)).min().unwrap_or(Time::NEVER),
         };
-        let active = match (self.stage, self.pod().spec.active_deadline_seconds) {
-            (Stage::Sync, Some(seconds)) if !blocked => self.started_at + Duration::from_secs(seconds),
-            _ => Time::NEVER,
-        };
+        let active = if self.stage == Stage::Sync && !blocked { self.active_until } else { Time::NEVER };
         let settled = if self.final_relist_at > now { self.final_relist_at } else { Time::NEVER };
         let pending_volumes = self
             .pending_volumes
@@ -433,6 +434,11 @@ impl PodWorker {
         let workload = manifest.map_or_else(|| identity.pod.clone(), Name::new);
         PodIdentity { workload, ..identity }
     }
+}
+
+/// When a pod that started at this time exceeds its active deadline.
+pub(super) fn active_until(pod: &Pod, started_at: Time) -> Time {
+    pod.spec.active_deadline_seconds.map_or(Time::NEVER, |seconds| started_at + Duration::from_secs(seconds))
 }
 
 pub(super) fn pod_of(object: &Object) -> &Pod {

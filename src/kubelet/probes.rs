@@ -24,7 +24,7 @@ pub(super) struct ProbeWorker {
     period: Duration,
     /// Time limit for an answer. A probe that is sent before a promise ends may be answered after
     /// it.
-    timeout: Duration,
+    pub timeout: Duration,
     /// An `exec` probe, which the container runtime runs.
     exec: bool,
     /// The container has no port with the name that the probe gives. Upstream tries at each tick
@@ -178,7 +178,7 @@ impl ProbeWorker {
 }
 
 /// Time limit of one probe. Default 1 s.
-pub(super) fn timeout(probe: &Probe) -> Duration {
+fn timeout(probe: &Probe) -> Duration {
     Duration::from_secs(probe.timeout_seconds.unwrap_or(1).max(1))
 }
 
