@@ -280,26 +280,23 @@ impl PodManager {
             }
             return;
         }
-        let known = self.by_key.get(&change.key).cloned();
-        match change.new {
-            Some(stored) => {
-                let uid = &stored.object.meta().uid;
-                if let Some(known) = known.filter(|known| known != uid) {
-                    self.object_deleted(&known, change.cause, env);
-                }
-                match self.workers.get_mut(uid) {
-                    None => self.add(stored, None, &[], env),
-                    Some(worker) => {
-                        let uid = uid.clone();
-                        worker.updated(stored, &mut self.shared, env);
-                        self.sync(&uid, env);
-                    }
-                }
+        let Some(stored) = change.new else {
+            if let Some(known) = self.by_key.get(&change.key).cloned() {
+                self.object_deleted(&known, change.cause, env);
             }
-            None => {
-                if let Some(known) = known {
-                    self.object_deleted(&known, change.cause, env);
-                }
+            return;
+        };
+        let uid = stored.object.meta().uid.clone();
+        // A pod that still has its key cannot have replaced another one.
+        let has_key = self.workers.get(&uid).is_some_and(|worker| !worker.removed && worker.stored.key == change.key);
+        if !has_key && let Some(replaced) = self.by_key.get(&change.key).filter(|known| **known != uid).cloned() {
+            self.object_deleted(&replaced, change.cause, env);
+        }
+        match self.workers.get_mut(&uid) {
+            None => self.add(stored, None, &[], env),
+            Some(worker) => {
+                worker.updated(stored, &mut self.shared, env);
+                self.sync(&uid, env);
             }
         }
     }
