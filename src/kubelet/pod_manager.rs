@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::admission::{Admitted, Place, REJECTED};
 use super::images::{Images, PULL_QPS_EXCEEDED, PullRequest};
 use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, pod_of};
@@ -172,12 +174,24 @@ impl PodManager {
         self.start_at = Time::NEVER;
         let (sandboxes, containers) = self.listed.take().expect("the containers have been listed");
         let mut pods: Vec<Stored> = env.session.cache().list(Kind::Pod).map(|(_, stored)| stored.clone()).collect();
-        pods.sort_by_key(|stored| (stored.object.meta().creation_timestamp, stored.key.clone()));
+        let created = |stored: &Stored| stored.object.meta().creation_timestamp;
+        pods.sort_by(|one, other| (created(one), &one.key).cmp(&(created(other), &other.key)));
+        let mut by_pod: Map<Uid, (&SandboxInfo, SmallVec<[&ContainerInfo; 2]>)> = Map::default();
+        by_pod.reserve(sandboxes.len());
+        for sandbox in &sandboxes {
+            by_pod.entry(sandbox.pod.clone()).or_insert_with(|| (sandbox, SmallVec::new()));
+        }
+        // Containers without a sandbox are not adopted.
+        for info in &containers {
+            if let Some((_, own)) = by_pod.get_mut(&info.container.pod) {
+                own.push(info);
+            }
+        }
         for stored in pods.into_iter().filter(|stored| !is_mirror(pod_of(&stored.object))) {
-            let uid = stored.object.meta().uid.clone();
-            let sandbox = sandboxes.iter().find(|sandbox| sandbox.pod == uid);
-            let own: Vec<&ContainerInfo> = containers.iter().filter(|info| info.container.pod == uid).collect();
-            self.add(stored, sandbox, &own, env);
+            match by_pod.get(&stored.object.meta().uid) {
+                Some((sandbox, own)) => self.add(stored, Some(*sandbox), own, env),
+                None => self.add(stored, None, &[], env),
+            }
         }
         for sandbox in &sandboxes {
             if self.workers.contains_key(&sandbox.pod) {
