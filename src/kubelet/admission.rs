@@ -190,8 +190,11 @@ impl Admitted {
         let others = requests.keys().map(Name::as_str).filter(|name| !first.contains(name));
         for resource in first.into_iter().chain(others) {
             let wanted = requests.get(resource).map_or(0, |quantity| amount(resource, quantity));
+            if wanted <= 0 {
+                continue;
+            }
             let used = self.requested.get(resource).copied().unwrap_or(0);
-            if let Some(most) = room(resource).filter(|most| wanted > 0 && used + wanted > *most) {
+            if let Some(most) = room(resource).filter(|most| used + wanted > *most) {
                 return Err(out_of(resource, wanted, used, most));
             }
         }

@@ -23,6 +23,14 @@ pub fn limit(limits: &ResourceList, resource: Resource) -> Option<u64> {
     u64::try_from(limit.value()).ok().filter(|limit| *limit > 0)
 }
 
+/// The limit of a whole pod's local storage.
+pub fn pod_storage_limit(pod: &Pod) -> Option<u64> {
+    // Adding up all limits is expensive, and this one can only come from containers.
+    let mut containers = pod.spec.containers.iter().chain(&pod.spec.init_containers);
+    let is_limited = containers.any(|container| container.resources.limits.contains_key(Resource::Storage.name()));
+    if is_limited { limit(&pod.spec.limits(), Resource::Storage) } else { None }
+}
+
 /// The `oom_score_adj` of a container: -1000 to 1000. The kernel first kills what has the highest
 /// score: the share of the memory that it uses, in thousandths, plus this value.
 ///

@@ -50,6 +50,8 @@ pub(super) struct PodManager {
     pub(super) shared: Shared,
     pub(super) workers: PrefixMap<Uid, PodWorker>,
     by_key: Map<Key, Uid>,
+    /// The key of this kubelet's Node, from the first admission on.
+    node_key: Option<Key>,
     /// Running containers of sandboxes whose Pod is not in the API. They are being stopped.
     orphans: BTreeMap<Uid, BTreeSet<ContainerId>>,
     pub(super) static_pods: StaticPods,
@@ -95,6 +97,7 @@ impl PodManager {
             },
             workers: PrefixMap::default(),
             by_key: Map::default(),
+            node_key: None,
             orphans: BTreeMap::new(),
             static_pods: StaticPods::default(),
             preemptions: Vec::new(),
@@ -230,7 +233,8 @@ impl PodManager {
             self.shared.admitted.add(worker.pod());
             worker.admitted = true;
         } else {
-            let node = env.session.cache().node(&env.shape.name);
+            let node_key = self.node_key.get_or_insert_with(|| Key::node(&env.shape.name));
+            let node = env.session.cache().get(node_key).and_then(|node| node.object.as_node());
             let is_shutting_down = env.runtime.is_shutting_down;
             let place = Place { shape: env.shape, node, pressure: env.pressure, is_shutting_down };
             match self.shared.admitted.admit(worker.pod(), place) {

@@ -390,8 +390,8 @@ impl PodWorker {
         let (spec, init) = (self.spec(index).0, self.is_regular_init(index));
         let memory = oom::memory_rules(self.pod(), spec, shape);
         // Without a limit of its own, a container may still use no more than the pod.
-        let storage_limit = oom::limit(&spec.resources.limits, Resource::Storage)
-            .or_else(|| oom::limit(&self.pod().spec.limits(), Resource::Storage));
+        let storage_limit =
+            oom::limit(&spec.resources.limits, Resource::Storage).or_else(|| oom::pod_storage_limit(self.pod()));
         let cpu = spec.resources.limits.get("cpu").filter(|limit| !limit.is_zero());
         let cpu_milli = cpu.map(|limit| limit.milli_value().unsigned_abs());
         let (image, name) = (spec.image.clone(), spec.name.clone());
