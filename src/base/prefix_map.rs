@@ -1,5 +1,7 @@
 //! A small sorted map for keys that differ in their first bytes, such as the UIDs of a node's pods.
 
+use std::ops::Range;
+
 use super::Name;
 
 /// A key whose order is mostly decided by a number.
@@ -10,26 +12,38 @@ pub trait Prefixed: Ord {
 
 impl Prefixed for Name {
     fn prefix(&self) -> u32 {
-        u32::from_be_bytes(std::array::from_fn(|at| self.as_bytes().get(at).copied().unwrap_or(0)))
+        let bytes = self.as_bytes();
+        u32::from_be_bytes(std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0)))
     }
 }
 
 /// A map in key order. A search reads the prefixes and one entry, whereas a tree would read the
-/// texts of many keys, each from another place in memory. Insertions take linear time.
+/// texts of many keys, each from another place in memory. All operations take linear time.
 pub struct PrefixMap<K, V> {
-    entries: Vec<(u32, Box<(K, V)>)>,
+    /// The prefix of each entry. They are kept apart so that they fill few cache lines.
+    prefixes: Vec<u32>,
+    entries: Vec<Box<(K, V)>>,
 }
 
 impl<K, V> Default for PrefixMap<K, V> {
     fn default() -> PrefixMap<K, V> {
-        PrefixMap { entries: Vec::new() }
+        PrefixMap { prefixes: Vec::new(), entries: Vec::new() }
     }
 }
 
 impl<K: Prefixed, V> PrefixMap<K, V> {
-    fn search(&self, key: &K) -> Result<usize, usize> {
+    /// The places of the entries that have the prefix of this key.
+    fn alike(&self, key: &K) -> Range<usize> {
         let prefix = key.prefix();
-        self.entries.binary_search_by(|(other, entry)| other.cmp(&prefix).then_with(|| entry.0.cmp(key)))
+        // A scan loads its cache lines in parallel. A binary search would wait for each in turn.
+        let start = self.prefixes.iter().filter(|other| **other < prefix).count();
+        start..start + self.prefixes[start..].iter().take_while(|other| **other == prefix).count()
+    }
+
+    fn search(&self, key: &K) -> Result<usize, usize> {
+        let Range { start, end } = self.alike(key);
+        let found = self.entries[start..end].binary_search_by(|entry| entry.0.cmp(key));
+        found.map(|at| start + at).map_err(|at| start + at)
     }
 
     pub fn contains_key(&self, key: &K) -> bool {
@@ -37,36 +51,42 @@ impl<K: Prefixed, V> PrefixMap<K, V> {
     }
 
     pub fn get(&self, key: &K) -> Option<&V> {
-        self.search(key).ok().map(|at| &self.entries[at].1.1)
+        self.search(key).ok().map(|at| &self.entries[at].1)
     }
 
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        self.search(key).ok().map(|at| &mut self.entries[at].1.1)
+        self.search(key).ok().map(|at| &mut self.entries[at].1)
     }
 
     pub fn insert(&mut self, key: K, value: V) {
         match self.search(&key) {
-            Ok(at) => self.entries[at].1.1 = value,
-            Err(at) => self.entries.insert(at, (key.prefix(), Box::new((key, value)))),
+            Ok(at) => self.entries[at].1 = value,
+            Err(at) => {
+                self.prefixes.insert(at, key.prefix());
+                self.entries.insert(at, Box::new((key, value)));
+            }
         }
     }
 
     pub fn remove(&mut self, key: &K) -> Option<V> {
-        self.search(key).ok().map(|at| self.entries.remove(at).1.1)
+        let at = self.search(key).ok()?;
+        self.prefixes.remove(at);
+        Some(self.entries.remove(at).1)
     }
 
     pub fn clear(&mut self) {
+        self.prefixes.clear();
         self.entries.clear();
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
-        self.entries.iter().map(|(_, entry)| (&entry.0, &entry.1))
+        self.entries.iter().map(|entry| (&entry.0, &entry.1))
     }
 
     /// The entries from `first` on that have its prefix.
     pub fn alike_from(&self, first: K) -> impl Iterator<Item = (&K, &V)> {
-        let (prefix, Ok(at) | Err(at)) = (first.prefix(), self.search(&first));
-        self.entries[at..].iter().take_while(move |(other, _)| *other == prefix).map(|(_, entry)| (&entry.0, &entry.1))
+        let alike = &self.entries[self.alike(&first)];
+        alike[alike.partition_point(|entry| entry.0 < first)..].iter().map(|entry| (&entry.0, &entry.1))
     }
 
     pub fn keys(&self) -> impl Iterator<Item = &K> {
@@ -78,7 +98,7 @@ impl<K: Prefixed, V> PrefixMap<K, V> {
     }
 
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
-        self.entries.iter_mut().map(|(_, entry)| &mut entry.1)
+        self.entries.iter_mut().map(|entry| &mut entry.1)
     }
 }
 
