@@ -157,7 +157,7 @@ struct Process {
     /// event. The number identifies events that a newer plan has replaced.
     end: Option<(Time, i32, u64)>,
     /// Set if the process was asked to stop and takes longer than its grace period.
-    kill: Option<Kill>,
+    kill: Option<Box<Kill>>,
 }
 
 #[derive(Clone, Copy)]
@@ -167,12 +167,13 @@ struct Kill {
     itself: (Time, i32),
 }
 
+/// Large parts are boxed, because each insertion into the queue moves its neighbours.
 enum Pending {
     List(Requester),
     /// An answer about images that is already known.
     Reply(Requester, Box<ContainerEvent>),
-    RunSandbox(Requester, Uid, PodIdentity),
-    Create(Requester, ContainerId, NewContainer),
+    RunSandbox(Requester, Uid, Box<PodIdentity>),
+    Create(Requester, ContainerId, Box<NewContainer>),
     Start(Requester, ContainerId),
     Remove(Requester, ContainerId),
     StopSandbox(Requester, Uid),
@@ -272,10 +273,10 @@ impl ContainerEngine {
                 self.remove_images(now, requester, policy, &in_use, registry)
             }
             ContainerOp::RunSandbox { pod, identity } => {
-                self.queue(now, Verb::Sandbox, Pending::RunSandbox(requester, pod, identity));
+                self.queue(now, Verb::Sandbox, Pending::RunSandbox(requester, pod, Box::new(identity)));
             }
             ContainerOp::Create { container, from } => {
-                self.queue(now, Verb::Create, Pending::Create(requester, container, from));
+                self.queue(now, Verb::Create, Pending::Create(requester, container, Box::new(from)));
             }
             ContainerOp::Start { container } => {
                 self.queue(now, Verb::Start, Pending::Start(requester, container));
@@ -414,7 +415,7 @@ impl ContainerEngine {
                 *at += frozen_for;
             }
             if let Some(kill) = &mut process.kill {
-                *kill = Kill { due: kill.due + frozen_for, itself: (kill.itself.0 + frozen_for, kill.itself.1) };
+                **kill = Kill { due: kill.due + frozen_for, itself: (kill.itself.0 + frozen_for, kill.itself.1) };
             }
         }
     }
@@ -572,8 +573,9 @@ impl ContainerEngine {
         let by_request = (now + process.stops_after, process.stop_code);
         let itself = process
             .kill
+            .as_ref()
             .map_or_else(|| planned.map_or(by_request, |planned| planned.min(by_request)), |kill| kill.itself);
-        process.kill = Some(Kill { due: now + grace, itself });
+        process.kill = Some(Box::new(Kill { due: now + grace, itself }));
         self.end_at(&id, now + grace, KILLED);
     }
 
@@ -638,7 +640,7 @@ impl ContainerEngine {
                 let fresh = || has_space.then(|| self.addresses.take(&self.by_ip)).flatten();
                 let result = present.or_else(fresh).ok_or(RuntimeError::Engine);
                 if let (None, Ok(ip)) = (present, result) {
-                    self.add_sandbox(pod.clone(), identity, ip);
+                    self.add_sandbox(pod.clone(), *identity, ip);
                 }
                 answers.push(requester.answer(ContainerEvent::SandboxRunning { pod, result }));
             }

@@ -99,7 +99,7 @@ impl ContainerEngine {
     /// Returns the events that it held back, which come before the results of all these.
     pub fn resume(&mut self, now: Time, asks: Option<Incarnation>, registry: &mut Registry) -> Vec<Answer> {
         let due = self.containers.iter().filter(|(_, container)| container.runs());
-        let due = due.filter_map(|(id, container)| Some((id.clone(), container.process.as_ref()?.kill?.due)));
+        let due = due.filter_map(|(id, container)| Some((id.clone(), container.process.as_ref()?.kill.as_ref()?.due)));
         for (id, due) in due.collect::<Vec<_>>() {
             self.end_at(&id, due.max(now), KILLED);
         }
