@@ -127,9 +127,16 @@ pub struct Workloads {
     /// By namespace and name. These take precedence.
     in_namespace: BTreeMap<Name, BTreeMap<Name, Behaviour>>,
     default: Behaviour,
-    numbers: Map<(Name, Name), Map<Name, u64>>,
+    numbers: Map<(Name, Name), Numbers>,
     /// Whether the capacity of any container is limited.
     has_limits: bool,
+}
+
+/// The numbers of a workload's pods. A pod without a controller is a workload of its own, so the
+/// first pod needs no table.
+struct Numbers {
+    first: Name,
+    others: Map<Name, u64>,
 }
 
 impl Workloads {
@@ -153,9 +160,13 @@ impl Workloads {
     /// first call, so call this for each pod in the order of creation. A pod without a number gets
     /// one when its sandbox is created.
     pub fn number(&mut self, identity: &PodIdentity) -> u64 {
-        let pods = self.numbers.entry((identity.namespace.clone(), identity.workload.clone())).or_default();
-        let next = pods.len() as u64;
-        *pods.entry(identity.pod.clone()).or_insert(next)
+        let workload = self.numbers.entry((identity.namespace.clone(), identity.workload.clone()));
+        let pods = workload.or_insert_with(|| Numbers { first: identity.pod.clone(), others: Map::default() });
+        if pods.first == identity.pod {
+            return 0;
+        }
+        let next = pods.others.len() as u64 + 1;
+        *pods.others.entry(identity.pod.clone()).or_insert(next)
     }
 
     /// The behaviour of a workload. The first of its [`names`] that has a behaviour counts.
