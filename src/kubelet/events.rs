@@ -78,8 +78,8 @@ impl PodWorker {
         let image = &self.spec(index).0.image;
         match result {
             Ensure::Present => {
-                let message =
-                    format!("Container image \"{image}\" already present on machine and can be accessed by the pod");
+                let present = "\" already present on machine and can be accessed by the pod";
+                let message = ["Container image \"", image.as_str(), present].concat();
                 self.container_event(index, false, "Pulled", message, env);
             }
             Ensure::Queued => {
@@ -129,8 +129,9 @@ impl PodWorker {
     pub fn runtime_answered(&self, index: u16, done: &str, result: Result<(), RuntimeError>, env: &mut Env) {
         match result {
             Ok(()) => {
-                let reason = if done == "created" { "Created" } else { "Started" };
-                self.container_event(index, false, reason, format!("Container {done}"), env);
+                let (reason, message) =
+                    if done == "created" { ("Created", "Container created") } else { ("Started", "Container started") };
+                self.container_event(index, false, reason, message, env);
             }
             Err(_) => self.container_event(index, true, "Failed", "Error: the container runtime failed", env),
         }

@@ -76,12 +76,12 @@ impl InvolvedObject {
 
     /// A container of this pod.
     pub fn container(self, name: &str) -> InvolvedObject {
-        InvolvedObject { field_path: format!("spec.containers{{{name}}}").into(), ..self }
+        InvolvedObject { field_path: ["spec.containers{", name, "}"].concat().into(), ..self }
     }
 
     /// An init container of this pod.
     pub fn init_container(self, name: &str) -> InvolvedObject {
-        InvolvedObject { field_path: format!("spec.initContainers{{{name}}}").into(), ..self }
+        InvolvedObject { field_path: ["spec.initContainers{", name, "}"].concat().into(), ..self }
     }
 }
 
