@@ -13,6 +13,8 @@ use crate::wire::ObjectEvent;
 
 /// Entries of each cache. The oldest one is forgotten first (`maxLruCacheEntries`).
 const CACHE_MAX: usize = 4096;
+/// With more notes than this, a search takes longer than the caches do. Our choice.
+const NOTES_MAX: usize = 512;
 /// Events about one object from one component that may follow each other at once
 /// (`defaultSpamBurst`).
 const SPAM_BURST: u64 = 25;
@@ -44,8 +46,47 @@ pub struct EventWrite {
 }
 
 /// Counts, combines and limits the events of one component.
+///
+/// A kubelet usually reports each reason once for each pod. Such events are neither counted nor
+/// combined, so they are only noted. The caches are built from the notes when first needed.
 #[derive(Default)]
 pub struct Correlator {
+    /// All events so far, while there are no caches.
+    notes: Vec<Report>,
+    /// The [`Report::tag`] of each note. A search reads only these.
+    tags: Vec<(u16, u16)>,
+    caches: Option<Box<Caches>>,
+}
+
+/// What the caches need to know about an event.
+struct Report {
+    at: Time,
+    id: Time,
+    /// The hash of the object.
+    object: u64,
+    /// The hash of the object, the type and the reason.
+    group: u64,
+    message: u64,
+    /// The hash of everything that equal events have in common.
+    key: u64,
+}
+
+impl Report {
+    fn new(at: Time, id: Time, event: &ObjectEvent) -> Report {
+        let object = stable_hash(&(&event.about.key, &event.about.uid));
+        let group = stable_hash(&(object, event.warning, &event.reason));
+        let message = stable_hash(&event.message);
+        Report { at, id, object, group, message, key: stable_hash(&(group, &event.about.field_path, message)) }
+    }
+
+    /// Short hashes of the object and the group. A collision only builds the caches early.
+    fn tag(&self) -> (u16, u16) {
+        (self.object as u16, self.group as u16)
+    }
+}
+
+#[derive(Default)]
+struct Caches {
     /// For each object: when the component may again write a full burst of events.
     full_bursts: Latest<Time>,
     similar: Latest<Similar>,
@@ -71,29 +112,60 @@ impl Correlator {
     /// Handles an event that was reported at `now`. `id` must be new. `None` if the event is not
     /// written because there have been too many about its object.
     pub fn report(&mut self, now: Time, id: Time, event: &ObjectEvent) -> Option<EventWrite> {
-        let object = stable_hash(&(&event.about.key, &event.about.uid));
-        let group = stable_hash(&(object, event.warning, &event.reason));
-        let message = stable_hash(&event.message);
-        let combined = self.similar.get(group).add(now, message);
-        let key = if combined { group } else { stable_hash(&(group, &event.about.field_path, message)) };
-        let counted = self.counted.get(key);
-        if counted.count == 0 {
-            counted.id = id;
+        let report = Report::new(now, id, event);
+        if self.caches.is_none() && self.is_surely_new(&report) {
+            self.tags.push(report.tag());
+            self.notes.push(report);
+            return Some(EventWrite { id, at: now, last: now, count: 1, message: event.message.clone() });
         }
-        counted.count += 1;
-        let Counted { id, count } = *counted;
-        // The count includes events that are not written.
-        let full = self.full_bursts.get(object);
-        let next = (*full).max(now) + SPAM_INTERVAL;
-        if next > now + SPAM_INTERVAL * SPAM_BURST {
-            return None;
-        }
-        *full = next;
+        let (Counted { id, count }, combined) = self.caches().add(&report)?;
         let message = match combined {
             true => format!("(combined from similar events): {}", event.message).into(),
             false => event.message.clone(),
         };
         Some(EventWrite { id, at: now, last: now, count, message })
+    }
+
+    /// Whether the notes show that this is the first event of its group, and within the burst of
+    /// its object.
+    fn is_surely_new(&self, report: &Report) -> bool {
+        let tag = report.tag();
+        self.tags.len() < NOTES_MAX
+            && !self.tags.contains(&tag)
+            && self.tags.iter().filter(|(object, _)| *object == tag.0).count() < SPAM_BURST as usize
+    }
+
+    fn caches(&mut self) -> &mut Caches {
+        self.caches.get_or_insert_with(|| {
+            let mut caches = Box::<Caches>::default();
+            self.tags = Vec::new();
+            for report in std::mem::take(&mut self.notes) {
+                caches.add(&report);
+            }
+            caches
+        })
+    }
+}
+
+impl Caches {
+    /// Returns the Event object that counts the event, and whether it combines similar events.
+    /// `None` if the event is not written.
+    fn add(&mut self, report: &Report) -> Option<(Counted, bool)> {
+        let now = report.at;
+        let combined = self.similar.get(report.group).add(now, report.message);
+        let counted = self.counted.get(if combined { report.group } else { report.key });
+        if counted.count == 0 {
+            counted.id = report.id;
+        }
+        // The count includes events that are not written.
+        counted.count += 1;
+        let full = self.full_bursts.get(report.object);
+        let next = (*full).max(now) + SPAM_INTERVAL;
+        if next > now + SPAM_INTERVAL * SPAM_BURST {
+            return None;
+        }
+        *full = next;
+        Some((*counted, combined))
     }
 }
 
@@ -243,6 +315,20 @@ mod tests {
     fn equal_events_are_counted_in_one_object() {
         let events = ["a", "b", "a", "a"].iter().map(|message| event("web-0", message));
         assert_eq!(counts(events), [Some((0, 1)), Some((1, 1)), Some((0, 2)), Some((0, 3))]);
+    }
+
+    #[test]
+    fn notes_give_the_same_writes_as_caches() {
+        let mut stream = crate::base::random::Seed(1).stream("events");
+        for (pods, reasons) in [(1, 3), (1, 100_000), (30, 30), (100_000, 3)] {
+            let (mut noting, mut caching) = (Correlator::default(), Correlator::default());
+            caching.caches();
+            for now in (0..1000).map(Time::from_secs) {
+                let reason = stream.below(reasons).to_string().into();
+                let event = ObjectEvent { reason, ..event(&stream.below(pods).to_string(), "message") };
+                assert_eq!(noting.report(now, now, &event), caching.report(now, now, &event));
+            }
+        }
     }
 
     #[test]
