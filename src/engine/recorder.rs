@@ -20,12 +20,47 @@ use crate::wire::raft::Configuration;
 /// When there are more checkpoints, every second one is dropped.
 const CHECKPOINTS_MAX: usize = 65_536;
 
+/// A map for revisions that are added in ascending order and read soon afterwards. In a hash table,
+/// each of these accesses would miss the processor's cache.
+#[derive(Default)]
+struct FactsByRevision {
+    ascending: Vec<(Revision, FactId)>,
+    /// The revisions that were added out of order: initial objects, and writes after a restore.
+    others: Map<Revision, FactId>,
+}
+
+impl FactsByRevision {
+    fn insert(&mut self, revision: Revision, fact: FactId) {
+        if self.ascending.last().is_none_or(|(last, _)| *last < revision) {
+            self.ascending.push((revision, fact));
+        } else if let Some(at) = self.position(revision) {
+            self.ascending[at].1 = fact;
+        } else {
+            self.others.insert(revision, fact);
+        }
+    }
+
+    fn get(&self, revision: Revision) -> Option<FactId> {
+        self.position(revision).map(|at| self.ascending[at].1).or_else(|| self.others.get(&revision).copied())
+    }
+
+    /// Searches backwards from the end, in steps that double.
+    fn position(&self, revision: Revision) -> Option<usize> {
+        let (mut start, mut end) = (self.ascending.len().checked_sub(1)?, self.ascending.len());
+        while start > 0 && self.ascending[start].0 > revision {
+            (start, end) = (start.saturating_sub(2 * (end - start)), start);
+        }
+        let found = self.ascending[start..end].binary_search_by_key(&revision, |(revision, _)| *revision);
+        Some(start + found.ok()?)
+    }
+}
+
 /// The record of a run in progress.
 #[derive(Default)]
 pub struct Recorder {
     facts: Vec<Entry>,
     /// The fact that each revision resolves to.
-    of_revision: Map<Revision, FactId>,
+    of_revision: FactsByRevision,
     /// The process that each subject name of a [`What::Silent`] fact refers to.
     parties: Map<Name, Address>,
     /// Processes that gave up leadership and have not led since, with the fact that reports it.
@@ -68,6 +103,7 @@ impl Recorder {
     /// list that grows needs its size twice.
     pub fn reserve(&mut self, running_pods: usize, new_pods: usize) {
         _ = self.facts.try_reserve(5 * running_pods + 14 * new_pods);
+        _ = self.of_revision.ascending.try_reserve(2 * running_pods + 8 * new_pods);
         self.event_objects.reserve(6 * new_pods);
     }
 
@@ -151,7 +187,7 @@ impl Recorder {
 
     /// Resolves a cause to the id of a fact.
     pub fn resolve(&self, cause: Cause) -> Option<FactId> {
-        cause.as_fact().or_else(|| self.of_revision.get(&cause.as_revision()?).copied())
+        cause.as_fact().or_else(|| self.of_revision.get(cause.as_revision()?))
     }
 
     /// Stores unresolved revisions in place of fact ids ([`Cause::to_unresolved`]), so that another
@@ -231,5 +267,23 @@ impl Recorder {
         record.samples = self.samples;
         record.checkpoints = self.checkpoints;
         record.scenario.faults = self.faults;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn revisions_resolve_to_their_newest_fact_in_any_order_of_insertion() {
+        let (mut facts, mut expected) = (FactsByRevision::default(), Map::default());
+        let revisions = (5..200).step_by(3).chain(1..50).chain(20..30).chain(190..210);
+        for (revision, fact) in revisions.map(Revision).zip((1..).map(FactId)) {
+            facts.insert(revision, fact);
+            expected.insert(revision, fact);
+            for revision in (0..220).map(Revision) {
+                assert_eq!(facts.get(revision), expected.get(&revision).copied(), "revision {revision}");
+            }
+        }
     }
 }
