@@ -14,8 +14,8 @@ use std::sync::Arc;
 use super::job_runs::{JobRuns, Runs};
 use super::record::FinalObject;
 use super::recorder::Recorder;
-use crate::base::{Cause, Map, Name, Revision, Time};
-use crate::objects::{Key, Kind, Object, ObjectsByKey, Pod, Stored, Transition};
+use crate::base::{Cause, LazyOrder, Map, Name, Revision, Time};
+use crate::objects::{Key, Kind, List, Meta, Object, ObjectsByKey, OwnerReference, Pod, Stored, Transition};
 use crate::wire::Outbox;
 use crate::wire::etcd::{Applied, WatchEvent};
 use crate::wire::fact::{Fact, Subject, What};
@@ -35,18 +35,57 @@ pub struct Tally {
 /// Maximum length of a chain of owners. Real chains are shorter.
 const MAX_OWNERS: usize = 8;
 
+/// The pods of a top-level workload and their numbers.
+struct WorkloadPods {
+    key: Key,
+    /// In no particular order, so that a change compares no keys.
+    pods: Vec<Key>,
+    order: LazyOrder<Key, ()>,
+    active: u64,
+    ready: u64,
+    /// The numbers in the workload's last [`What::Replicas`].
+    recorded: Option<Tally>,
+}
+
+/// The position of a pod in [`Observer::workloads`] and in [`WorkloadPods::pods`].
+#[derive(Clone, Copy)]
+struct Place {
+    workload: u32,
+    index: u32,
+}
+
+/// The result of a search for the workload of a pod.
+struct Ancestry {
+    namespace: Name,
+    owners: List<OwnerReference>,
+    workload: Option<u32>,
+}
+
+/// A write: its time, the revision that it created, and its cause.
+#[derive(Clone, Copy)]
+struct Commit {
+    at: Time,
+    revision: Revision,
+    cause: Cause,
+}
+
 /// Tracks the committed state of all objects and records facts about its changes.
 #[derive(Default)]
 pub struct Observer {
     truth: ObjectsByKey,
-    /// The pods of each top-level workload.
-    pods_of: Map<Key, BTreeMap<Key, ()>>,
+    workloads: Vec<WorkloadPods>,
+    /// The position of each top-level workload in `workloads`.
+    numbers: Map<Key, u32>,
     /// The workload that each pod counts towards. This does not change if the pod's owners are
     /// deleted before the pod.
-    workload_of_pod: Map<Key, Key>,
-    tallies: Map<Key, Tally>,
-    /// (active, ready) pods of each workload, updated with each change of a pod.
-    active: Map<Key, (u64, u64)>,
+    places: Map<Key, Place>,
+    /// The pods of a workload are created in batches, so the last search usually fits the next pod.
+    /// It is valid until an object other than a pod changes.
+    last_ancestry: Option<Ancestry>,
+    /// The number of pods without a controller.
+    bare_pods: usize,
+    /// Empty between changes. It is kept to reuse its allocation.
+    transitions: Vec<Transition>,
     runs: JobRuns,
     /// The restarts of containers since the start, by workload or pod without a controller.
     restarts: Map<Key, u64>,
@@ -67,16 +106,14 @@ impl Observer {
     /// except for Leases, which produce no facts.
     pub fn preload(&mut self, at: Time, objects: &[Stored], recorder: &mut Recorder, out: &mut Outbox) {
         self.truth.reserve(objects.len());
-        for stored in objects {
-            let key = stored.key.clone();
-            if key.kind() == Kind::Lease {
-                continue;
-            }
+        self.places.reserve(objects.iter().filter(|stored| stored.key.kind() == Kind::Pod).count());
+        for stored in objects.iter().filter(|stored| stored.key.kind() != Kind::Lease) {
             self.revision = self.revision.max(stored.revision);
-            self.change(at, &key, None, Some(stored), stored.revision, Cause::NONE, recorder, out);
+            let commit = Commit { at, revision: stored.revision, cause: Cause::NONE };
+            self.change(commit, &stored.key, Some(stored.clone()), recorder, out);
         }
-        let workloads: Vec<Key> = self.pods_of.keys().cloned().chain(self.workload_keys()).collect();
-        let mut workloads = workloads;
+        let with_pods = self.workloads.iter().map(|workload| workload.key.clone());
+        let mut workloads: Vec<Key> = with_pods.chain(self.workload_keys()).collect();
         workloads.sort();
         workloads.dedup();
         self.retally(at, &workloads, Cause::NONE, self.revision, recorder, out);
@@ -86,7 +123,7 @@ impl Observer {
     fn workload_keys(&self) -> Vec<Key> {
         let is_top = |stored: &Stored| {
             let key = &stored.key;
-            key.kind().template_path().is_some() && self.workload_of(key, Some(stored)).as_ref() == Some(key)
+            key.kind().template_path().is_some() && self.workload_of(key, stored.object.meta()).as_ref() == Some(key)
         };
         self.truth.select(is_top).into_iter().map(|stored| stored.key.clone()).collect()
     }
@@ -100,10 +137,8 @@ impl Observer {
             if key.kind() == Kind::Lease {
                 continue;
             }
-            let new = stored(&key, event);
-            let old = self.truth.get(&key).cloned();
-            let (old, new) = (old.as_ref(), new.as_ref());
-            let changed = self.change(at, &key, old, new, applied.revision, applied.cause, recorder, out);
+            let commit = Commit { at, revision: applied.revision, cause: applied.cause };
+            let changed = self.change(commit, &key, stored(&key, event), recorder, out);
             touched.extend(changed.into_iter().flatten());
         }
         touched.sort();
@@ -121,8 +156,8 @@ impl Observer {
     /// Handles a new version of a node or bare pod in a run without etcd.
     pub fn stored(&mut self, at: Time, new: &Stored, recorder: &mut Recorder, out: &mut Outbox) {
         self.revision = new.revision;
-        let old = self.truth.get(&new.key).cloned();
-        self.change(at, &new.key, old.as_ref(), Some(new), new.revision, new.cause, recorder, out);
+        let commit = Commit { at, revision: new.revision, cause: new.cause };
+        self.change(commit, &new.key, Some(new.clone()), recorder, out);
     }
 
     pub fn revision(&self) -> Revision {
@@ -135,12 +170,16 @@ impl Observer {
 
     pub fn tally(&self, workload: &Key) -> Tally {
         match self.bare_pod(workload) {
-            None => self.tallies.get(workload).copied().unwrap_or_default(),
+            None => self.pods_of(workload).and_then(|pods| pods.recorded).unwrap_or_default(),
             Some(pod) => {
                 let (current, ready) = (u64::from(pod.is_active()), u64::from(pod.is_active() && pod.is_ready()));
                 Tally { wanted: 0, current, ready, available: ready }
             }
         }
+    }
+
+    fn pods_of(&self, workload: &Key) -> Option<&WorkloadPods> {
+        self.numbers.get(workload).map(|&number| &self.workloads[number as usize])
     }
 
     /// A pod without a controller. An expectation may name it like a workload.
@@ -160,7 +199,8 @@ impl Observer {
     /// The pods of a top-level workload, in key order. For a pod without a controller, that is the
     /// pod itself.
     pub fn pods<'a>(&'a self, workload: &Key) -> impl Iterator<Item = &'a Pod> {
-        let keys = self.pods_of.get(workload).into_iter().flat_map(|keys| keys.keys());
+        let sorted = self.pods_of(workload).map(|of| of.order.get(of.pods.iter().map(|key| (key.clone(), ()))));
+        let keys = sorted.into_iter().flat_map(BTreeMap::keys);
         keys.filter_map(|key| self.truth.get(key)?.object.as_pod()).chain(self.bare_pod(workload))
     }
 
@@ -176,7 +216,7 @@ impl Observer {
 
     /// The top-level workload of a pod. `None` if it has no controller.
     pub fn workload_of_pod(&self, pod: &Key) -> Option<&Key> {
-        self.workload_of_pod.get(pod)
+        self.places.get(pod).map(|place| &self.workloads[place.workload as usize].key)
     }
 
     /// All objects in key order. Large runs are faster if they use only [`Observer::truth`].
@@ -193,109 +233,164 @@ impl Observer {
     /// controller, unless they are too many, as in the replay of a trace.
     pub fn settings(&self) -> Vec<FinalObject> {
         const MOST_PODS: usize = 1000;
-        let unowned = self.truth.select(|stored| stored.object.meta().controller().is_none());
-        let made_by_users = || unowned.iter().map(|stored| &stored.object);
-        let pods = made_by_users().filter(|object| object.as_pod().is_some()).take(MOST_PODS + 1).count();
-        let decides = |object: &&Arc<Object>| {
+        let with_pods = (1..=MOST_PODS).contains(&self.bare_pods);
+        let decides = |object: &Object| {
             object.workload().is_some()
                 || object.as_service().is_some()
                 || object.as_pod_disruption_budget().is_some()
                 || object.as_horizontal_pod_autoscaler().is_some()
                 || object.as_resource_quota().is_some()
-                || object.as_pod().is_some() && pods <= MOST_PODS
         };
-        made_by_users().filter(decides).map(|object| FinalObject(Arc::clone(object))).collect()
+        let is_setting = |stored: &Stored| {
+            let is_wanted = if stored.key.kind() == Kind::Pod { with_pods } else { decides(&stored.object) };
+            is_wanted && stored.object.meta().controller().is_none()
+        };
+        self.truth.select(is_setting).into_iter().map(|stored| FinalObject(Arc::clone(&stored.object))).collect()
     }
 
-    /// Handles the change of one object: records facts, then updates the indexes and the truth.
+    /// Handles the change of one object: records facts, and updates the indexes and the truth.
     /// Returns the affected workloads. There are two if the pod's owner has changed.
-    #[expect(clippy::too_many_arguments, reason = "one call in two places; a struct would only rename them")]
     fn change(
         &mut self,
-        at: Time,
+        commit: Commit,
         key: &Key,
-        old: Option<&Stored>,
-        new: Option<&Stored>,
-        revision: Revision,
-        cause: Cause,
+        new: Option<Stored>,
         recorder: &mut Recorder,
         out: &mut Outbox,
     ) -> [Option<Key>; 2] {
-        let owner = |stored: &Stored| stored.object.meta().controller().map(|owner| owner.uid.clone());
-        let before = self.workload_of_pod.get(key).cloned();
-        let workload = match (&before, old, new) {
-            (Some(before), Some(old), new) if new.is_none_or(|new| owner(old) == owner(new)) => Some(before.clone()),
-            _ => self.workload_of(key, new.or(old)),
-        };
-        let facts = describe(old.map(|old| &*old.object), new.map(|new| &*new.object), revision, workload.as_ref());
-        let subject = Subject::Object(key.clone());
-        for (number, what) in facts.into_iter().enumerate() {
-            let id = out.next_fact_id();
-            recorder.record(at, id, cause, Fact { subject: subject.clone(), what });
-            if number == 0 {
-                recorder.resolve_revision_to(revision, id);
-            }
+        if key.kind() == Kind::Pod {
+            return self.change_pod(commit, key, new, recorder, out);
         }
-        // A write without facts of its own resolves to the cause of the write.
-        if recorder.resolve(Cause::revision(revision)).is_none()
-            && let Some(behind) = recorder.resolve(cause)
-        {
-            recorder.resolve_revision_to(revision, behind);
-        }
+        self.last_ancestry = None;
+        let old = self.truth.get(key).map(|stored| &*stored.object);
+        let object = new.as_ref().map(|stored| &*stored.object);
+        let workload = object.or(old).and_then(|object| self.workload_of(key, object.meta()));
+        record(
+            commit,
+            key,
+            describe(old, object, commit.revision, workload.as_ref(), &mut self.transitions),
+            recorder,
+            out,
+        );
         if matches!(key.kind(), Kind::Job | Kind::CronJob) {
             let top = workload.as_ref().unwrap_or(key);
             let cron_job = self.truth.get(top).and_then(|stored| stored.object.as_cron_job());
-            self.runs.change(at, top, old.map(|old| &*old.object), new.map(|new| &*new.object), cron_job);
+            self.runs.change(commit.at, top, old, object, cron_job);
         }
-        if key.kind() == Kind::Pod {
-            self.check_bound_once(key, old, new, revision);
-            let restarts = |version: Option<&Stored>| Some(version?.object.as_pod()?.restarts());
-            if let Some((before, now)) = restarts(old).zip(restarts(new)).filter(|(before, now)| now > before) {
-                *self.restarts.entry(workload.as_ref().unwrap_or(key).clone()).or_default() += now - before;
-            }
-            let [was, is] = [old, new].map(|version| version.and_then(|stored| stored.object.as_pod()));
-            if !was.zip(is).is_some_and(|(was, is)| was.occupies_the_same_as(is)) {
-                was.into_iter().for_each(|pod| self.count(pod, -1));
-                is.into_iter().for_each(|pod| self.count(pod, 1));
-            }
-            let counted = |version: Option<&Stored>| {
-                let pod = version.and_then(|stored| stored.object.as_pod()).filter(|pod| pod.is_active());
-                pod.map_or((0, 0), |pod| (1, u64::from(pod.is_ready())))
-            };
-            if let Some(before) = &before {
-                let (active, ready) = counted(old);
-                let counts = self.active.entry(before.clone()).or_default();
-                *counts = (counts.0 - active, counts.1 - ready);
-            }
-            let after = workload.as_ref().filter(|_| new.is_some());
-            if let Some(after) = after {
-                let (active, ready) = counted(new);
-                let counts = self.active.entry(after.clone()).or_default();
-                *counts = (counts.0 + active, counts.1 + ready);
-            }
-            if before.as_ref() != after {
-                if let Some(pods) = before.as_ref().and_then(|before| self.pods_of.get_mut(before)) {
-                    pods.remove(key);
-                    self.workload_of_pod.remove(key);
-                }
-                if let Some(after) = after {
-                    self.pods_of.entry(after.clone()).or_default().insert(key.clone(), ());
-                    self.workload_of_pod.insert(key.clone(), after.clone());
-                }
+        self.truth.set(key, new);
+        [workload, None]
+    }
+
+    fn change_pod(
+        &mut self,
+        commit: Commit,
+        key: &Key,
+        new: Option<Stored>,
+        recorder: &mut Recorder,
+        out: &mut Outbox,
+    ) -> [Option<Key>; 2] {
+        let object = new.as_ref().map(|stored| Arc::clone(&stored.object));
+        // A pod is never the workload of another object, so the truth may be updated first.
+        let replaced = self.truth.set(key, new);
+        let (old, new) = (replaced.as_ref().map(|stored| &*stored.object), object.as_deref());
+        let [was, is] = [old, new].map(|version| version.and_then(Object::as_pod));
+        let [old_owner, new_owner] = [was, is].map(|pod| pod.and_then(|pod| pod.meta.controller()).map(|it| &it.uid));
+        self.bare_pods += usize::from(is.is_some() && new_owner.is_none());
+        self.bare_pods -= usize::from(was.is_some() && old_owner.is_none());
+
+        let place = old_owner.and_then(|_| self.places.get(key).copied());
+        let before = place.map(|place| place.workload);
+        let number = match before {
+            Some(_) if is.is_none() || old_owner == new_owner => before,
+            _ => is.or(was).and_then(|pod| self.find_workload(key, &pod.meta)),
+        };
+        let workload = number.map(|number| self.workloads[number as usize].key.clone());
+        record(
+            commit,
+            key,
+            describe(old, new, commit.revision, workload.as_ref(), &mut self.transitions),
+            recorder,
+            out,
+        );
+
+        if let Some((was, is)) = was.zip(is) {
+            self.check_bound_once(key, was, is, commit.revision);
+            // Most pods never restart, and then the old statuses needn't be read.
+            let restarts =
+                Some(is.restarts()).filter(|&now| now > 0).map_or(0, |now| now.saturating_sub(was.restarts()));
+            if restarts > 0 {
+                *self.restarts.entry(workload.as_ref().unwrap_or(key).clone()).or_default() += restarts;
             }
         }
-        self.truth.set(key, new.cloned());
-        [workload, before]
+        if !was.zip(is).is_some_and(|(was, is)| was.occupies_the_same_as(is)) {
+            was.into_iter().for_each(|pod| self.count(pod, -1));
+            is.into_iter().for_each(|pod| self.count(pod, 1));
+        }
+        let after = number.filter(|_| is.is_some());
+        if let Some((before, pod)) = before.zip(was.filter(|pod| pod.is_active())) {
+            let counts = &mut self.workloads[before as usize];
+            counts.active -= 1;
+            counts.ready -= u64::from(pod.is_ready());
+        }
+        if let Some((after, pod)) = after.zip(is.filter(|pod| pod.is_active())) {
+            let counts = &mut self.workloads[after as usize];
+            counts.active += 1;
+            counts.ready += u64::from(pod.is_ready());
+        }
+        if before != after {
+            self.move_pod(key, place, after);
+        }
+        let former = before.filter(|_| before != number).map(|before| self.workloads[before as usize].key.clone());
+        [workload, former]
+    }
+
+    /// Removes a pod from the pods of one workload, and adds it to those of another.
+    fn move_pod(&mut self, key: &Key, from: Option<Place>, to: Option<u32>) {
+        if let Some(place) = from {
+            let workload = &mut self.workloads[place.workload as usize];
+            workload.pods.swap_remove(place.index as usize);
+            workload.order.set(key, None);
+            self.places.remove(key);
+            if let Some(moved) = workload.pods.get(place.index as usize) {
+                *self.places.get_mut(moved).expect("each pod of a workload has a place") = place;
+            }
+        }
+        if let Some(number) = to {
+            let workload = &mut self.workloads[number as usize];
+            self.places.insert(key.clone(), Place { workload: number, index: workload.pods.len() as u32 });
+            workload.pods.push(key.clone());
+            workload.order.set(key, Some(&()));
+        }
+    }
+
+    /// The number of a pod's top-level workload, according to the current owners.
+    fn find_workload(&mut self, key: &Key, pod: &Meta) -> Option<u32> {
+        pod.controller()?;
+        let fits = |last: &&Ancestry| last.owners == pod.owner_references && last.namespace == *key.namespace();
+        if let Some(last) = self.last_ancestry.as_ref().filter(fits) {
+            return last.workload;
+        }
+        let workload = self.workload_of(key, pod).map(|workload| self.number_of(&workload));
+        let (namespace, owners) = (Name::new(key.namespace()), pod.owner_references.clone());
+        self.last_ancestry = Some(Ancestry { namespace, owners, workload });
+        workload
+    }
+
+    /// The position of a workload in `workloads`. Adds the workload if it is new.
+    fn number_of(&mut self, workload: &Key) -> u32 {
+        if let Some(&number) = self.numbers.get(workload) {
+            return number;
+        }
+        let number = u32::try_from(self.workloads.len()).expect("a run has fewer than 2^32 workloads");
+        self.numbers.insert(workload.clone(), number);
+        let (key, order) = (workload.clone(), LazyOrder::default());
+        self.workloads.push(WorkloadPods { key, pods: Vec::new(), order, active: 0, ready: 0, recorded: None });
+        number
     }
 
     /// Checks the invariant that a pod is bound only once.
-    fn check_bound_once(&mut self, key: &Key, old: Option<&Stored>, new: Option<&Stored>, revision: Revision) {
-        if let (Some(old), Some(new)) =
-            (old.and_then(|old| old.object.as_pod()), new.and_then(|new| new.object.as_pod()))
-            && old.meta.uid == new.meta.uid
-            && old.node.is_some()
-            && old.node != new.node
-        {
+    fn check_bound_once(&mut self, key: &Key, old: &Pod, new: &Pod, revision: Revision) {
+        if old.node.is_some() && old.node != new.node && old.meta.uid == new.meta.uid {
             self.violations
                 .push(format!("{key} was bound to {:?} and at revision {revision} to {:?}", old.node, new.node));
         }
@@ -319,21 +414,21 @@ impl Observer {
 
     /// The top-level workload of an object: the last one in its chain of controllers. `None` if the
     /// object is not a workload and does not belong to one.
-    fn workload_of(&self, key: &Key, stored: Option<&Stored>) -> Option<Key> {
+    fn workload_of(&self, key: &Key, meta: &Meta) -> Option<Key> {
         if key.kind().template_path().is_none() && key.kind() != Kind::Pod {
             return None;
         }
-        let owner_of = |stored: &Stored| {
-            let owner = stored.object.meta().controller()?.key(key.namespace())?;
+        let owner_of = |meta: &Meta| {
+            let owner = meta.controller()?.key(key.namespace())?;
             owner.kind().template_path().is_some().then_some(owner)
         };
         let mut top = key.clone();
-        let mut above = owner_of(stored?);
+        let mut above = owner_of(meta);
         // Chains have two or three links. The limit also ends a cycle of references.
         for _ in 0..MAX_OWNERS {
             let Some(owner) = above else { break };
             let stored = self.truth.get(&owner);
-            above = stored.and_then(owner_of);
+            above = stored.and_then(|stored| owner_of(stored.object.meta()));
             // The pods of a workload share the text of its key.
             top = stored.map_or(owner, |stored| stored.key.clone());
         }
@@ -351,11 +446,11 @@ impl Observer {
         out: &mut Outbox,
     ) {
         for workload in workloads {
-            let tally = self.count_workload(workload);
-            if self.tallies.get(workload) == Some(&tally) {
+            let number = self.number_of(workload) as usize;
+            let tally = self.count_workload(&self.workloads[number]);
+            if self.workloads[number].recorded.replace(tally) == Some(tally) {
                 continue;
             }
-            self.tallies.insert(workload.clone(), tally);
             let Tally { wanted, current, ready, available } = tally;
             let id = out.next_fact_id();
             let what = What::Replicas { revision, wanted, current, ready, available };
@@ -363,12 +458,11 @@ impl Observer {
         }
     }
 
-    fn count_workload(&self, workload: &Key) -> Tally {
-        let parts = self.truth.get(workload).and_then(|stored| stored.object.workload());
+    fn count_workload(&self, workload: &WorkloadPods) -> Tally {
+        let parts = self.truth.get(&workload.key).and_then(|stored| stored.object.workload());
         let (wanted, min_ready, status_available) =
             parts.map_or((0, 0, 0), |parts| (parts.replicas, parts.min_ready_seconds, parts.available));
-        let (current, ready) = self.active.get(workload).copied().unwrap_or_default();
-        let mut tally = Tally { wanted, current, ready, available: 0 };
+        let mut tally = Tally { wanted, current: workload.active, ready: workload.ready, available: 0 };
         tally.available = if min_ready == 0 { tally.ready } else { status_available.min(tally.ready) };
         tally
     }
@@ -384,25 +478,49 @@ fn stored(key: &Key, event: &WatchEvent) -> Option<Stored> {
     })
 }
 
-/// The facts about a change of an object, beginning with the most important one.
-fn describe(old: Option<&Object>, new: Option<&Object>, revision: Revision, workload: Option<&Key>) -> Vec<What> {
-    let Some(new) = new else { return vec![What::Removed { revision }] };
-    let mut facts = Vec::new();
-    match old {
-        None => {
-            let owner = workload.filter(|workload| workload.kind() != new.kind() || **workload != new.key()).cloned();
-            facts.push(What::Created { revision, uid: new.meta().uid.clone(), owner });
+/// Records the facts about a change of an object. The revision resolves to the first one.
+fn record(commit: Commit, key: &Key, facts: impl Iterator<Item = What>, recorder: &mut Recorder, out: &mut Outbox) {
+    let Commit { at, revision, cause } = commit;
+    for (number, what) in facts.enumerate() {
+        let id = out.next_fact_id();
+        recorder.record(at, id, cause, Fact { subject: Subject::Object(key.clone()), what });
+        if number == 0 {
+            recorder.resolve_revision_to(revision, id);
         }
-        Some(old) if new.meta().is_deleting() && !old.meta().is_deleting() => {
-            let grace_seconds = new.meta().deletion_grace_period_seconds.unwrap_or(0);
-            facts.push(What::DeletionMarked { revision, grace_seconds });
-        }
-        Some(_) => {}
     }
-    let mut transitions = Vec::new();
-    new.transitions(old, &mut transitions);
-    facts.extend(transitions.into_iter().map(|transition| fact_of(transition, revision)));
-    facts
+    // A write without facts of its own resolves to the cause of the write.
+    if recorder.resolve(Cause::revision(revision)).is_none()
+        && let Some(behind) = recorder.resolve(cause)
+    {
+        recorder.resolve_revision_to(revision, behind);
+    }
+}
+
+/// The facts about a change of an object, beginning with the most important one. `transitions` is
+/// an empty buffer.
+fn describe(
+    old: Option<&Object>,
+    new: Option<&Object>,
+    revision: Revision,
+    workload: Option<&Key>,
+    transitions: &mut Vec<Transition>,
+) -> impl Iterator<Item = What> {
+    let first = match (old, new) {
+        (_, None) => Some(What::Removed { revision }),
+        (None, Some(new)) => {
+            let owner = workload.filter(|workload| workload.kind() != new.kind() || **workload != new.key()).cloned();
+            Some(What::Created { revision, uid: new.meta().uid.clone(), owner })
+        }
+        (Some(old), Some(new)) if new.meta().is_deleting() && !old.meta().is_deleting() => {
+            let grace_seconds = new.meta().deletion_grace_period_seconds.unwrap_or(0);
+            Some(What::DeletionMarked { revision, grace_seconds })
+        }
+        (Some(_), Some(_)) => None,
+    };
+    if let Some(new) = new {
+        new.transitions(old, transitions);
+    }
+    first.into_iter().chain(transitions.drain(..).map(move |transition| fact_of(transition, revision)))
 }
 
 fn fact_of(transition: Transition, revision: Revision) -> What {
