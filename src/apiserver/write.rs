@@ -11,7 +11,7 @@ use super::admission::{self, Priority, Specs};
 use super::{Config, patch};
 use crate::base::{Duration, Name, Time};
 use crate::objects::validation::{self, Violation};
-use crate::objects::{Condition, Conditions, Key, Kind, Meta, Object, Stored, Uid};
+use crate::objects::{Condition, Conditions, Key, Kind, Meta, Object, Pod, Stored, Uid};
 use crate::wire::ApiError;
 use crate::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Verb};
 
@@ -80,7 +80,7 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
             }
             match part {
                 Part::Main => update(specs, current, object.clone()),
-                Part::Status => update_status(&current.object, object),
+                Part::Status => update_status(current, object),
                 Part::Scale => update_scale(specs, current, object),
                 Part::Finalize => finalize(&current.object, object),
             }
@@ -109,9 +109,8 @@ pub fn renews_only(old: &Object, new: &Object) -> bool {
 
 /// Replaces everything but the status and the fields that only the server sets.
 fn update(specs: &mut Specs, current: &Stored, mut object: Arc<Object>) -> Result<Outcome, ApiError> {
-    let old = &*current.object;
-    let key = old.key();
-    same_uid(&key, old.meta(), &object.meta().uid)?;
+    let (key, old) = (&current.key, &*current.object);
+    same_uid(key, old.meta(), &object.meta().uid)?;
     if object.as_lease().is_some() && object.meta() == old.meta() {
         // The renewal of a Lease needs no defaults, no validation and no copy.
         return Ok(if *object == *old { Outcome::Unchanged } else { Outcome::Put(object) });
@@ -132,10 +131,11 @@ fn update(specs: &mut Specs, current: &Stored, mut object: Arc<Object>) -> Resul
 }
 
 /// An update of `/status`.
-fn update_status(old: &Arc<Object>, object: &Object) -> Result<Outcome, ApiError> {
-    same_uid(&old.key(), old.meta(), &object.meta().uid)?;
-    let mut new = (**old).clone();
-    if new.update_status(object) { Ok(put_if_changed(old, new)) } else { Err(no_status(&old.key())) }
+fn update_status(current: &Stored, object: &Object) -> Result<Outcome, ApiError> {
+    let (key, old) = (&current.key, &*current.object);
+    same_uid(key, old.meta(), &object.meta().uid)?;
+    let mut new = old.clone();
+    if new.update_status(object) { Ok(put_if_changed(old, new)) } else { Err(no_status(key)) }
 }
 
 /// An update of `/scale`. Only the number of pods counts.
@@ -208,7 +208,7 @@ fn apply_patch(
     }
     match part {
         Part::Main => update(specs, current, Arc::new(object)),
-        Part::Status => update_status(old, &object),
+        Part::Status => update_status(current, &object),
         Part::Scale => update_scale(specs, current, &object),
         Part::Finalize => finalize(old, &object),
     }
@@ -217,6 +217,15 @@ fn apply_patch(
 /// A patch of `/status`, as kubelets and controllers send it.
 fn patch_status(key: &Key, old: &Arc<Object>, object: &Object, uid: &Uid) -> Result<Outcome, ApiError> {
     same_uid(key, old.meta(), uid)?;
+    if let (Some(pod), Some(sent)) = (old.as_pod(), object.as_pod()) {
+        // This is the most frequent write. It neither copies the old status nor compares the rest.
+        let status = pod.status.patched(&sent.status);
+        if status == pod.status {
+            return Ok(Outcome::Unchanged);
+        }
+        let new = Pod { meta: pod.meta.clone(), spec: pod.spec.clone(), node: pod.node.clone(), status };
+        return Ok(Outcome::Put(Arc::new(new.into())));
+    }
     let mut new = (**old).clone();
     if new.patch_status(object) { Ok(put_if_changed(old, new)) } else { Err(no_status(key)) }
 }
@@ -294,9 +303,11 @@ pub fn delete(now: Time, key: &Key, options: &DeleteOptions, current: &Stored) -
 }
 
 fn preconditions(key: &Key, options: &DeleteOptions, current: &Stored) -> Result<(), ApiError> {
-    let subject = format!("Operation cannot be fulfilled on {} \"{}\": the", key.kind().qualified_name(), key.name());
+    let subject =
+        || format!("Operation cannot be fulfilled on {} \"{}\": the", key.kind().qualified_name(), key.name());
     let uid = &current.object.meta().uid;
     if let Some(wanted) = options.uid.as_ref().filter(|wanted| *wanted != uid) {
+        let subject = subject();
         let why = format!("{subject} UID in the precondition ({wanted}) does not match the UID in record ({uid}).");
         return Err(ApiError::new(
             Reason::Conflict,
@@ -304,6 +315,7 @@ fn preconditions(key: &Key, options: &DeleteOptions, current: &Stored) -> Result
         ));
     }
     if let Some(wanted) = options.revision.filter(|wanted| *wanted != current.revision) {
+        let subject = subject();
         let why = format!(
             "{subject} ResourceVersion in the precondition ({wanted}) does not match the ResourceVersion in record"
         );

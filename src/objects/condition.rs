@@ -101,6 +101,9 @@ impl Conditions for List<Condition> {
 /// merge patch requires). If the old order were kept, a kubelet that lists its conditions in
 /// another order would send patches forever.
 pub fn keep_unsent(sent: &mut List<Condition>, old: &[Condition]) {
+    if sent.len() == old.len() && sent.iter().zip(old).all(|(sent, old)| sent.kind == old.kind) {
+        return;
+    }
     let unsent = |condition: &&Condition| sent.iter().all(|other| other.kind != condition.kind);
     let kept: Vec<Condition> = old.iter().filter(unsent).cloned().collect();
     if !kept.is_empty() {

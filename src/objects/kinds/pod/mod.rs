@@ -32,7 +32,7 @@ use serde_json::{Map, Value, json};
 
 use super::Kind;
 use crate::base::{Duration, Name, Time};
-use crate::objects::condition::{Condition, Conditions, keep_unsent};
+use crate::objects::condition::{Condition, Conditions};
 use crate::objects::key::Key;
 use crate::objects::meta::Meta;
 use crate::objects::object::fill;
@@ -123,17 +123,8 @@ impl Resource for Pod {
         true
     }
 
-    /// Keeps the QoS class and the nominated node, because a kubelet doesn't send fields that other
-    /// components set.
     fn patch_status(&mut self, sent: &Pod) -> bool {
-        let old = std::mem::replace(&mut self.status, sent.status.clone());
-        keep_unsent(&mut self.status.conditions, &old.conditions);
-        if self.status.qos_class.is_empty() {
-            self.status.qos_class = old.qos_class;
-        }
-        if self.status.nominated_node_name.is_empty() {
-            self.status.nominated_node_name = old.nominated_node_name;
-        }
+        self.status = self.status.patched(&sent.status);
         true
     }
 

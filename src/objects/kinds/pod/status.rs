@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
 use crate::base::{Name, Time};
-use crate::objects::condition::Condition;
+use crate::objects::condition::{Condition, keep_unsent};
 use crate::objects::shared::{List, Rest};
 use crate::objects::text::Text;
 
@@ -62,6 +62,20 @@ pub struct PodStatus {
 }
 
 impl PodStatus {
+    /// The status after a patch. Keeps the QoS class and the nominated node, because a kubelet
+    /// doesn't send fields that other components set.
+    pub fn patched(&self, sent: &PodStatus) -> PodStatus {
+        let mut new = sent.clone();
+        keep_unsent(&mut new.conditions, &self.conditions);
+        if new.qos_class.is_empty() {
+            new.qos_class = self.qos_class.clone();
+        }
+        if new.nominated_node_name.is_empty() {
+            new.nominated_node_name = self.nominated_node_name.clone();
+        }
+        new
+    }
+
     /// A copy without the statuses of the app containers. It needs no allocation.
     pub fn without_container_statuses(&self) -> PodStatus {
         PodStatus {
