@@ -1,5 +1,7 @@
 //! Conditions of pods, nodes and workloads.
 
+use std::hash::{Hash, Hasher};
+
 use serde::{Deserialize, Serialize};
 
 use super::shared::List;
@@ -20,7 +22,7 @@ impl From<bool> for ConditionStatus {
 }
 
 /// A condition. Its timestamps have a precision of one second.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
     #[serde(rename = "type")]
@@ -38,6 +40,21 @@ pub struct Condition {
     /// Only for Deployments: when the condition was last updated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_update_time: Option<Time>,
+}
+
+/// Every write hashes all conditions, and most of their fields are empty. One word therefore states
+/// which fields have a value, and only those follow.
+impl Hash for Condition {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Condition { kind, status, reason, message, last_transition_time, last_heartbeat_time, last_update_time } =
+            self;
+        let texts = [kind, reason, message];
+        let times = [last_transition_time, last_heartbeat_time, last_update_time];
+        let lengths = texts.iter().fold(*status as u64, |word, text| (word << 16) ^ text.len() as u64);
+        state.write_u64(times.iter().fold(lengths, |word, time| (word << 1) | u64::from(time.is_some())));
+        texts.iter().filter(|text| !text.is_empty()).for_each(|text| state.write(text.as_bytes()));
+        times.into_iter().flatten().for_each(|time| time.hash(state));
+    }
 }
 
 impl Condition {
