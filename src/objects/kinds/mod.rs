@@ -95,6 +95,15 @@ macro_rules! kinds {
                 }
             }
 
+            /// The kind with behaviour that has this plural. Comparisons with constants are several
+            /// times as fast as a search in `ABOUT`, and each parsed key needs one.
+            fn with_plural(plural: &str) -> Option<Kind> {
+                $(if plural == <$kind as Resource>::NAMES.plural {
+                    return Some(Kind::$kind);
+                })*
+                None
+            }
+
             /// [`Resource::check_manifest`]
             pub fn check_manifest(self, checker: &mut impl ManifestChecker) -> bool {
                 match self {
@@ -454,12 +463,15 @@ impl Kind {
     /// slash. `None` if it is not the key of an object.
     pub fn of_key(key: &str) -> Option<(Kind, usize)> {
         let rest = key.strip_prefix(REGISTRY)?;
-        let (first, after) = rest.split_once('/')?;
-        let (kind, after) = if first.contains('.') {
+        let slash = rest.bytes().position(|byte| byte == b'/')?;
+        let (first, after) = (&rest[..slash], &rest[slash + 1..]);
+        let (kind, after) = if let Some(kind) = Kind::with_plural(first) {
+            (kind, after)
+        } else if first.contains('.') {
             let (names, after) = after.split_once('/')?;
             (DataKind::from_path(first, names).map(Kind::Data)?, after)
         } else {
-            (Kind::built_in().find(|kind| kind.resource() == first)?, after)
+            (DataKind::built_in().map(Kind::Data).find(|kind| kind.resource() == first)?, after)
         };
         Some((kind, key.len() - after.len()))
     }
