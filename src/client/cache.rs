@@ -41,7 +41,7 @@ impl Change {
 }
 
 /// Slots of objects, in the order of the objects' keys. An index entry contains few of them, for
-/// example the pods of a node or of a ReplicaSet.
+/// example the pods of a ReplicaSet.
 type Slots = Vec<u32>;
 
 /// Objects by key, with indexes. Iteration is in key order.
@@ -66,7 +66,9 @@ pub struct Cache {
 /// The indexes by node, controller and service.
 #[derive(Default, PartialEq)]
 struct Terms {
-    pods_by_node: Map<Name, Slots>,
+    /// Sorted by slot. These entries are rarely read, and to keep them in key order, each binding
+    /// would have to read the keys of several old pods.
+    pods_by_node: Map<Name, Vec<u32>>,
     /// Objects by the UID of their managing controller.
     by_controller: Map<Uid, Slots>,
     /// EndpointSlices by the key of their service.
@@ -76,9 +78,26 @@ struct Terms {
 impl Terms {
     fn update(&mut self, objects: &[Option<Stored>], slot: u32, old: Option<&Object>, new: Option<&Object>) {
         update(objects, &mut self.by_controller, slot, old.and_then(controller), new.and_then(controller));
-        update(objects, &mut self.pods_by_node, slot, old.and_then(node), new.and_then(node));
+        self.update_node(slot, old.and_then(node), new.and_then(node));
         let (old, new) = (old.and_then(service), new.and_then(service));
         update(objects, &mut self.slices_by_service, slot, old.as_ref(), new.as_ref());
+    }
+
+    fn update_node(&mut self, slot: u32, old: Option<&Name>, new: Option<&Name>) {
+        if old == new {
+            return;
+        }
+        if let Some(node) = old {
+            let slots = self.pods_by_node.get_mut(node).expect("the node of a bound pod has an index entry");
+            slots.remove(slots.binary_search(&slot).expect("a bound pod is in the index entry of its node"));
+            if slots.is_empty() {
+                self.pods_by_node.remove(node);
+            }
+        }
+        if let Some(node) = new {
+            let slots = self.pods_by_node.entry(node.clone()).or_default();
+            slots.insert(slots.partition_point(|&other| other < slot), slot);
+        }
     }
 }
 
@@ -156,7 +175,9 @@ impl Cache {
 
     /// Pods bound to a node, in key order.
     pub fn pods_on<'a>(&'a self, node: &str) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
-        self.resolve(self.terms().pods_by_node.get(node).into_iter().flatten())
+        let mut pods: Vec<_> = self.resolve(self.terms().pods_by_node.get(node).into_iter().flatten()).collect();
+        pods.sort_unstable_by_key(|(key, _)| *key);
+        pods.into_iter()
     }
 
     /// Objects of `kind` whose managing controller has this uid, in key order.
