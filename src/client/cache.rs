@@ -151,6 +151,10 @@ impl Cache {
         if kind != Kind::Pod {
             return self.by_kind.get(kind);
         }
+        // A kubelet lists its pods once, usually before it has any. An index would outlive that.
+        if self.pod_count == 0 {
+            return None;
+        }
         let pods = self.filled().filter(|(stored, _)| stored.key.kind() == Kind::Pod);
         Some(self.pods.get(pods.map(|(stored, slot)| (stored.key.clone(), slot))))
     }
@@ -206,8 +210,14 @@ impl Cache {
     /// revision of the change. Returns the change, or `None` if the cache already has this revision
     /// or a newer one.
     pub fn apply(&mut self, key: &Key, new: Option<Stored>, at: Revision) -> Option<Change> {
-        debug_assert!(new.as_ref().is_none_or(|stored| stored.key == *key));
-        let slot = self.by_key.get(key, &self.slots);
+        self.store(key.clone(), new, at)
+    }
+
+    /// Like [`Cache::apply`], but the key moves into the change. That saves two updates of its
+    /// reference count.
+    fn store(&mut self, key: Key, new: Option<Stored>, at: Revision) -> Option<Change> {
+        debug_assert!(new.as_ref().is_none_or(|stored| stored.key == key));
+        let slot = self.by_key.get(&key, &self.slots);
         let seen = slot.map(|slot| self.stored(slot).revision);
         match seen {
             None if new.is_none() => return None,
@@ -221,19 +231,19 @@ impl Cache {
             // The object is removed from its slot below, because the indexes still need its key.
             None => place.clone(),
         };
-        self.reindex(key, slot, old.as_ref(), new.as_ref());
+        self.reindex(&key, slot, old.as_ref(), new.as_ref());
         if new.is_none() {
             self.slots[slot as usize] = None;
             self.free.push(slot);
         }
         self.check_sometimes();
-        Some(Change { key: key.clone(), old, new, cause: Cause::revision(at) })
+        Some(Change { key, old, new, cause: Cause::revision(at) })
     }
 
     /// Stores a version that was received from the server.
     pub fn put(&mut self, stored: Stored) -> Option<Change> {
         let (key, at) = (stored.key.clone(), stored.revision);
-        self.apply(&key, Some(stored), at)
+        self.store(key, Some(stored), at)
     }
 
     /// Removes an object. `last` is its last version, with the revision of the deletion.
