@@ -106,12 +106,18 @@ impl Cache {
         self.by_key.get(key, &self.slots).map(|slot| self.stored(slot))
     }
 
+    /// Like [`Cache::get`], but without the allocation of a key.
+    pub fn find(&self, kind: Kind, namespace: &str, name: &str) -> Option<&Stored> {
+        let slot = Key::with_path(kind, namespace, name, |path| self.by_key.get_by_path(path, &self.slots))?;
+        Some(self.stored(slot))
+    }
+
     pub fn pod(&self, key: &Key) -> Option<&Pod> {
         self.get(key)?.object.as_pod()
     }
 
     pub fn node(&self, name: &str) -> Option<&Node> {
-        self.get(&Key::node(name))?.object.as_node()
+        self.find(Kind::Node, "", name)?.object.as_node()
     }
 
     pub fn deployment(&self, key: &Key) -> Option<&Deployment> {

@@ -41,6 +41,13 @@ impl SlotsByKey {
         self.0.find(spread(tag), |entry| entry.tag == tag && has_key(entry.slot)).map(|entry| entry.slot)
     }
 
+    /// Like [`SlotsByKey::get`], for the text of a key. A key has the hash of its text.
+    pub fn get_by_path(&self, path: &str, slots: &[Option<Stored>]) -> Option<u32> {
+        let tag = stable_hash(path) as u32;
+        let has_path = |slot: u32| slots[slot as usize].as_ref().is_some_and(|stored| **stored.key.path() == *path);
+        self.0.find(spread(tag), |entry| entry.tag == tag && has_path(entry.slot)).map(|entry| entry.slot)
+    }
+
     /// The key must not be in the index yet.
     pub fn insert(&mut self, key: &Key, slot: u32) {
         let tag = tag_of(key);

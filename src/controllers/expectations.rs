@@ -61,16 +61,16 @@ impl Expectations {
 
     /// Lowers the expectations of the pod's owner, if it is of this kind, after a change of a pod.
     pub fn observe(&mut self, kind: Kind, change: &Change) {
-        let Some((owner, _)) = owner_of(change.object().meta(), kind) else { return };
         let is_deleting = |stored: &Stored| stored.object.meta().is_deleting();
         let was_deleting = change.old.as_ref().is_some_and(is_deleting);
         let deleting = change.new.as_ref().is_none_or(is_deleting);
-        if change.old.is_none() && !deleting {
-            self.lower_creations(&owner, 1);
+        let is_creation = change.old.is_none() && !deleting;
+        let is_deletion = deleting && !(was_deleting && change.new.is_some());
+        if self.owners.is_empty() || !(is_creation || is_deletion) {
+            return;
         }
-        if deleting && !(was_deleting && change.new.is_some()) {
-            self.lower_deletions(&owner, &change.key);
-        }
+        let Some((owner, _)) = owner_of(change.object().meta(), kind) else { return };
+        if is_creation { self.lower_creations(&owner, 1) } else { self.lower_deletions(&owner, &change.key) }
     }
 
     pub fn forget(&mut self, owner: &Key) {

@@ -19,8 +19,12 @@ pub fn owner_of(meta: &Meta, kind: Kind) -> Option<(Key, &Uid)> {
 /// The key of the object's controller, if it is of this kind and exists in the cache with the same
 /// UID.
 pub fn living_owner(meta: &Meta, kind: Kind, cache: &Cache) -> Option<Key> {
-    let (key, uid) = owner_of(meta, kind)?;
-    (cache.get(&key)?.object.meta().uid == *uid).then_some(key)
+    stored_owner(meta, kind, cache).map(|owner| owner.key.clone())
+}
+
+fn stored_owner<'a>(meta: &Meta, kind: Kind, cache: &'a Cache) -> Option<&'a Stored> {
+    let owner = meta.controller().filter(|owner| owner.kind == *kind.name())?;
+    cache.find(kind, &meta.namespace, &owner.name).filter(|stored| stored.object.meta().uid == owner.uid)
 }
 
 /// The objects that have no controller. There are few, so looking them up here is faster than
@@ -53,10 +57,10 @@ impl Orphans {
 /// Queues the workloads of `kind` that a change of a pod affects: its owner and its former owner.
 /// For a pod without an owner, these are the workloads that may adopt it.
 pub fn queue_owners(kind: Kind, change: &Change, cache: &Cache, items: &mut Items<Key>) {
-    let version = |stored: &Option<Stored>| stored.as_ref().map(|stored| stored.object.clone());
-    let (old, new) = (version(&change.old), version(&change.new));
+    let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().map(|stored| &*stored.object));
     let meta = change.object().meta();
-    if let Some(old) = &old
+    if let Some(old) = old
+        && old.meta().owner_references != meta.owner_references
         && old.meta().controller() != meta.controller()
         && let Some(owner) = living_owner(old.meta(), kind, cache)
     {
@@ -64,7 +68,7 @@ pub fn queue_owners(kind: Kind, change: &Change, cache: &Cache, items: &mut Item
     }
     if meta.controller().is_none() {
         let relevant = new.is_some()
-            && old.as_ref().is_none_or(|old| old.meta().labels != meta.labels || old.meta().controller().is_some());
+            && old.is_none_or(|old| old.meta().labels != meta.labels || old.meta().controller().is_some());
         if relevant && cache.count(kind) > 0 {
             for (key, stored) in cache.list_in(kind, &meta.namespace) {
                 let selector = stored.object.workload().and_then(|workload| workload.selector);
@@ -75,17 +79,15 @@ pub fn queue_owners(kind: Kind, change: &Change, cache: &Cache, items: &mut Item
         }
         return;
     }
-    let Some(owner) = living_owner(meta, kind, cache) else { return };
-    let workload = cache.get(&owner).and_then(|stored| stored.object.workload());
-    let min_ready = workload.map_or(0, |workload| workload.min_ready_seconds);
-    let ready =
-        |object: &Option<Arc<Object>>| object.as_ref().and_then(|object| object.as_pod()).is_some_and(Pod::is_ready);
-    if min_ready > 0 && !ready(&old) && ready(&new) {
+    let Some(owner) = stored_owner(meta, kind, cache) else { return };
+    let min_ready = owner.object.workload().map_or(0, |workload| workload.min_ready_seconds);
+    let ready = |object: Option<&Object>| object.and_then(Object::as_pod).is_some_and(Pod::is_ready);
+    if min_ready > 0 && !ready(old) && ready(new) {
         // One second more, because the timestamp of the condition has a precision of 1 s
         // (`enqueueRSAfter`).
-        items.add_after(owner.clone(), Duration::from_secs(min_ready + 1));
+        items.add_after(owner.key.clone(), Duration::from_secs(min_ready + 1));
     }
-    items.add(owner);
+    items.add(owner.key.clone());
 }
 
 /// The pods of a workload, and the pods that it must adopt or release.

@@ -24,12 +24,17 @@ pub struct Key {
 impl Key {
     /// `namespace` is ignored for kinds that have none.
     pub fn new(kind: Kind, namespace: &str, name: &str) -> Key {
-        let mut bytes = SmallVec::<[u8; 128]>::new();
-        Key::parts(kind, namespace, name).iter().for_each(|part| bytes.extend_from_slice(part.as_bytes()));
-        let path = str::from_utf8(&bytes).expect("joined strings are valid UTF-8");
+        let path = Key::with_path(kind, namespace, name, |path| Arc::<str>::from(path));
         let namespace_at = REGISTRY.len() + kind.path().len() + 1;
         let name_at = if kind.namespaced() { namespace_at + namespace.len() + 1 } else { namespace_at };
-        Key { path: path.into(), kind, namespace_at: namespace_at as u16, name_at: name_at as u16 }
+        Key { path, kind, namespace_at: namespace_at as u16, name_at: name_at as u16 }
+    }
+
+    /// Calls `read` with the text of a key. Unlike [`Key::new`], this usually doesn't allocate.
+    pub fn with_path<T>(kind: Kind, namespace: &str, name: &str, read: impl FnOnce(&str) -> T) -> T {
+        let mut bytes = SmallVec::<[u8; 128]>::new();
+        Key::parts(kind, namespace, name).iter().for_each(|part| bytes.extend_from_slice(part.as_bytes()));
+        read(str::from_utf8(&bytes).expect("joined strings are valid UTF-8"))
     }
 
     fn parts<'a>(kind: Kind, namespace: &'a str, name: &'a str) -> [&'a str; 6] {
