@@ -1,11 +1,10 @@
 //! Controller references: finds the controller of an object, and adopts objects that have none (k/k
 //! `pkg/controller/controller_ref_manager.go`).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Answers, Items, Requests, SyncResult};
-use crate::base::{Duration, Name};
+use crate::base::{Duration, LazyOrder, Name, Set};
 use crate::client::{Cache, Change};
 use crate::objects::{Key, Kind, LabelSelector, Meta, Object, OwnerReference, Pod, Stored, Uid};
 use crate::wire::api::{Part, Verb};
@@ -27,11 +26,13 @@ fn stored_owner<'a>(meta: &Meta, kind: Kind, cache: &'a Cache) -> Option<&'a Sto
     cache.find(kind, &meta.namespace, &owner.name).filter(|stored| stored.object.meta().uid == owner.uid)
 }
 
-/// The objects that have no controller. There are few, so looking them up here is faster than
-/// scanning a namespace.
+/// The objects that have no controller. There are usually few, so looking them up here is faster
+/// than scanning a namespace.
 #[derive(Default)]
 pub struct Orphans {
-    keys: BTreeSet<Key>,
+    keys: Set<Key>,
+    /// The replay of a trace has many pods without a controller, and no workload that reads them.
+    order: LazyOrder<Key, ()>,
 }
 
 impl Orphans {
@@ -40,16 +41,24 @@ impl Orphans {
         let is_orphan =
             |version: &Option<Stored>| version.as_ref().is_some_and(|it| it.object.meta().controller().is_none());
         match (is_orphan(&change.old), is_orphan(&change.new)) {
-            (false, true) => _ = self.keys.insert(change.key.clone()),
-            (true, false) => _ = self.keys.remove(&change.key),
+            (false, true) => {
+                self.keys.insert(change.key.clone());
+                self.order.set(&change.key, Some(&()));
+            }
+            (true, false) => {
+                self.keys.remove(&change.key);
+                self.order.set(&change.key, None);
+            }
             (true, true) | (false, false) => {}
         }
     }
 
     /// The objects of this kind in this namespace that have no controller.
     pub fn in_namespace<'a>(&'a self, kind: Kind, namespace: &'a str) -> impl Iterator<Item = &'a Key> {
-        self.keys
+        self.order
+            .get(self.keys.iter().map(|key| (key.clone(), ())))
             .range(Key::new(kind, namespace, "")..)
+            .map(|(key, ())| key)
             .take_while(move |key| key.namespace() == namespace && key.kind() == kind)
     }
 }
