@@ -169,6 +169,11 @@ impl Cache {
         self.slots.iter().zip(0..).filter_map(|(stored, slot)| Some((stored.as_ref()?, slot)))
     }
 
+    /// All objects in an order that must not reach an output.
+    pub fn unordered(&self) -> impl Iterator<Item = &Stored> {
+        self.slots.iter().flatten()
+    }
+
     /// All objects of a kind, in key order.
     pub fn list(&self, kind: Kind) -> impl Iterator<Item = (&Key, &Stored)> {
         self.resolve(self.sorted(kind).into_iter().flat_map(BTreeMap::values))

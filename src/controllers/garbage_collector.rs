@@ -223,20 +223,31 @@ impl Controller for GarbageCollector {
 
     fn start(&mut self, _now: Time, cache: &Cache, items: &mut Items<Key>) {
         self.started = true;
-        for (_, stored) in self.kinds.iter().flat_map(|kind| cache.list(*kind)) {
+        // The dependents of an owner are usually neighbours, and then one lookup serves them all.
+        let mut last_kept: Option<&Meta> = None;
+        let mut due: Vec<&Stored> = Vec::new();
+        for stored in cache.unordered().filter(|stored| self.kinds.contains(&stored.key.kind())) {
             let meta = stored.object.meta();
-            if waits_for_this_controller(&stored.object)
-                || meta.owner_references.iter().any(|owner| !self.is_solid(cache, owner, meta))
+            let is_sibling =
+                |last: &Meta| last.owner_references == meta.owner_references && last.namespace == meta.namespace;
+            let is_solid = |owner: &OwnerReference| self.is_solid(cache, owner, meta);
+            if !waits_for_this_controller(&stored.object)
+                && (last_kept.is_some_and(is_sibling) || meta.owner_references.iter().all(is_solid))
             {
-                items.add_because(stored.key.clone(), crate::base::Duration::ZERO, stored.because());
+                last_kept = Some(meta);
+            } else {
+                due.push(stored);
             }
+        }
+        due.sort_unstable_by(|one, other| (one.key.kind(), &one.key).cmp(&(other.key.kind(), &other.key)));
+        for stored in due {
+            items.add_because(stored.key.clone(), crate::base::Duration::ZERO, stored.because());
         }
     }
 
     fn items_for(&mut self, _now: Time, change: &Change, cache: &Cache, items: &mut Items<Key>) {
-        let references = |stored: &Option<Stored>| stored.as_ref().map(|stored| stored.object.clone());
-        let (old, new) = (references(&change.old), references(&change.new));
-        let same = match (&old, &new) {
+        let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().map(|stored| &*stored.object));
+        let same = match (old, new) {
             (Some(old), Some(new)) => old.meta().owner_references == new.meta().owner_references,
             _ => false,
         };
@@ -253,14 +264,14 @@ impl Controller for GarbageCollector {
         }
         // An owner that waits for its dependents must be checked again when there is one less, or
         // one that no longer blocks it (`addUnblockedOwnersToDeleteQueue`).
-        if let Some(old) = old.as_ref().map(|old| old.meta()).filter(|_| !same) {
+        if let Some(old) = old.map(Object::meta).filter(|_| !same) {
             for owner in old.owner_references.iter().filter_map(|owner| self.kinds.owner(owner, &old.namespace)) {
                 if cache.get(&owner).is_some_and(|stored| waits_for_this_controller(&stored.object)) {
                     items.add(owner);
                 }
             }
         }
-        match &new {
+        match new {
             None => {
                 let gone = change.object().meta();
                 items
