@@ -75,20 +75,30 @@ impl PodGarbageCollector {
         }
     }
 
-    /// Adds a version of a pod to the counts and sets, or removes it.
-    fn count(&mut self, key: &Key, pod: &Pod, present: bool) {
-        if pod.status.phase.is_terminal() {
-            let terminal = TerminalPod {
-                not_evicted: pod.status.reason != "Evicted",
-                created: pod.meta.creation_timestamp,
-                key: key.clone(),
-            };
-            include(&mut self.terminal, terminal, present);
+    /// Updates the counts and sets after a change of a pod.
+    fn pod_changed(&mut self, key: &Key, old: Option<&Pod>, new: Option<&Pod>) {
+        let [was, is] = [old, new].map(|version| {
+            let pod = version.filter(|pod| pod.status.phase.is_terminal())?;
+            Some((pod.status.reason != "Evicted", pod.meta.creation_timestamp))
+        });
+        for (rank, present) in [(was, false), (is, true)] {
+            if let Some((not_evicted, created)) = rank.filter(|_| was != is) {
+                include(&mut self.terminal, TerminalPod { not_evicted, created, key: key.clone() }, present);
+            }
         }
-        if pod.meta.is_deleting() {
-            include(&mut self.deleting, key.clone(), present);
+        let [was, is] = [old, new].map(|version| version.is_some_and(|pod| pod.meta.is_deleting()));
+        if was != is {
+            include(&mut self.deleting, key.clone(), is);
         }
-        let Some(node) = &pod.node else { return };
+        let [was, is] = [old, new].map(|version| version.and_then(|pod| pod.node.as_ref()));
+        if was != is {
+            was.into_iter().for_each(|node| self.count(node, false));
+            is.into_iter().for_each(|node| self.count(node, true));
+        }
+    }
+
+    /// Adds a pod to the count of its node, or removes it.
+    fn count(&mut self, node: &Name, present: bool) {
         if present {
             let count = self.bound.entry(node.clone()).or_default();
             *count += 1;
@@ -230,14 +240,7 @@ impl Controller for PodGarbageCollector {
             return;
         }
         let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().and_then(|it| it.object.as_pod()));
-        if old.zip(new).is_some_and(|(old, new)| old.is_active() && new.is_active() && old.node == new.node) {
-            return;
-        }
-        for (version, present) in [(old, false), (new, true)] {
-            if let Some(pod) = version {
-                self.count(&change.key, pod, present);
-            }
-        }
+        self.pod_changed(&change.key, old, new);
     }
 
     fn reconcile(&mut self, now: Time, _item: &Pass, cache: &Cache, out: &mut Requests<Pass>) -> SyncResult<Progress> {
