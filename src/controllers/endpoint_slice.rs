@@ -95,9 +95,10 @@ impl EndpointSliceController {
     }
 
     fn pod_changed(&mut self, change: &Change, items: &mut Items<Key>) {
-        let pod = |stored: &Option<Stored>| stored.as_ref().map(|stored| stored.object.clone());
-        let (old, new) = (pod(&change.old), pod(&change.new));
-        let (old, new) = (old.as_ref().and_then(|old| old.as_pod()), new.as_ref().and_then(|new| new.as_pod()));
+        if self.by_pair.is_empty() {
+            return;
+        }
+        let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().and_then(|it| it.object.as_pod()));
         let relabelled = match (old, new) {
             (Some(old), Some(new)) => old.meta.labels != new.meta.labels,
             _ => true,

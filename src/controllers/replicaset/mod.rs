@@ -360,13 +360,18 @@ fn decide<'a>(
 fn count(set: &ReplicaSet, active: &[(&Key, &Pod)], now: Time) -> ReplicaSetStatus {
     let template = &set.spec.template.meta.labels;
     let number = |test: &dyn Fn(&Pod) -> bool| active.iter().filter(|(_, pod)| test(pod)).count() as u64;
+    let (ready_replicas, min_ready) = (number(&Pod::is_ready), set.spec.min_ready_seconds);
     ReplicaSetStatus {
         replicas: active.len() as u64,
         fully_labeled_replicas: number(&|pod| {
             pod.meta.labels.ptr_eq(template) || template.iter().all(|(key, value)| pod.meta.label(key) == Some(value))
         }),
-        ready_replicas: number(&Pod::is_ready),
-        available_replicas: number(&|pod| pod.is_available(set.spec.min_ready_seconds, now)),
+        ready_replicas,
+        available_replicas: if min_ready == 0 {
+            ready_replicas
+        } else {
+            number(&|pod| pod.is_available(min_ready, now))
+        },
         // Only counted with the feature gate DeploymentReplicaSetTerminatingReplicas, which is off
         // in v1.34.
         terminating_replicas: 0,
@@ -382,6 +387,8 @@ fn set_failure(conditions: &mut List<Condition>, failure: Option<(&'static str, 
             let condition = Condition::new("ReplicaFailure", true, reason, now);
             conditions.set(Condition { message: message.into(), ..condition });
         }
+        // Writing would allocate a list.
+        None if conditions.is_empty() => {}
         None => conditions.retain(|condition| condition.kind != "ReplicaFailure"),
     }
 }
