@@ -72,6 +72,8 @@ pub struct ApiServer {
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
     /// The timers of bookmarks, sorted. They are most timers, and are armed almost in this order.
     bookmarks: VecDeque<(Time, Timer)>,
+    /// See [`ApiServer::with_bookmarks_in`].
+    bookmark_spans: Arc<[std::ops::Range<Time>]>,
     outputs: Vec<EtcdOutput<Token>>,
     concerned: Vec<WatcherId>,
 }
@@ -167,6 +169,7 @@ impl ApiServer {
             compaction: Compaction::default(),
             timers: BinaryHeap::new(),
             bookmarks: VecDeque::new(),
+            bookmark_spans: Arc::new([Time::ZERO..Time::NEVER]),
             outputs: Vec::new(),
             concerned: Vec::new(),
         }
@@ -184,14 +187,30 @@ impl ApiServer {
         self.watchers.count_unindexed(Kind::Lease).filter(|_| is_idle)
     }
 
-    /// Accounts for a renewal of a node's Lease that is not played. `is_receiver` is true for the
-    /// server to which the kubelet is connected.
-    pub fn count_renewal(&mut self, revision: Revision, is_receiver: bool) {
-        if is_receiver {
-            self.etcd.count_heartbeat();
-        }
+    /// Accounts for renewals of node Leases up to `revision` that are not played. This server has
+    /// received so many of them from kubelets.
+    pub fn count_renewals(&mut self, revision: Revision, received: usize) {
+        self.etcd.count_heartbeats(received);
         self.kinds.get_mut(Kind::Lease).cache.advance(revision);
         self.watchers.count_event(Kind::Lease, revision);
+    }
+
+    /// Whether this is the newest version of an object in the cache.
+    pub fn has_version(&self, stored: &Stored) -> bool {
+        self.cached(&stored.key).is_some_and(|cached| cached.revision == stored.revision)
+    }
+
+    /// Accounts for a node status that is not played. `is_receiver` is true for the server to which
+    /// the kubelet is connected.
+    pub fn count_status(&mut self, now: Time, node: &Key, revision: Revision, is_receiver: bool) {
+        self.etcd.count_heartbeats(usize::from(is_receiver));
+        self.kinds.get_mut(Kind::Node).cache.count_event(now, node, revision);
+    }
+
+    /// Leaves out the periodic bookmarks, except in these times, which must be in order. A client
+    /// needs them only if it loses its connection.
+    pub fn with_bookmarks_in(self, bookmark_spans: Arc<[std::ops::Range<Time>]>) -> ApiServer {
+        ApiServer { bookmark_spans, ..self }
     }
 }
 
@@ -400,7 +419,7 @@ impl ApiServer {
                 }
                 if let Some(seen) = seen_by(event, &watcher.scope) {
                     watcher.sent = event.revision;
-                    out.because(if event.cause.is_heartbeat() { event.cause } else { Cause::revision(event.revision) });
+                    out.because(event.because());
                     out.write(watcher.conn, response(watcher.id, Body::Watch(seen)));
                 }
             }
@@ -612,7 +631,7 @@ impl ApiServer {
         } else if let Some(events) = cache.since(from) {
             for event in events {
                 if let Some(seen) = seen_by(event, &scope) {
-                    out.because(Cause::revision(event.revision));
+                    out.because(event.because());
                     write(out, seen);
                     sent = event.revision;
                 }
@@ -628,9 +647,19 @@ impl ApiServer {
             timeout
         };
         let until = now + timeout;
-        let id = self.watchers.add(Watcher { conn: client.conn, id: client.id, kind, scope, from, sent });
+        let id = self.watchers.add(Watcher { conn: client.conn, id: client.id, kind, scope, from, sent, until });
         self.arm(until, Timer::WatchEnds(id));
-        self.arm(now + self.config.bookmark_period, Timer::Bookmark(id));
+        self.arm_bookmark(now, id, until);
+    }
+
+    /// Plans the next periodic bookmark of a watch that ends at `until`.
+    fn arm_bookmark(&mut self, now: Time, id: WatcherId, until: Time) {
+        let (period, spans) = (self.config.bookmark_period, &self.bookmark_spans);
+        let Some(span) = spans.get(spans.partition_point(|span| span.end <= now + period)) else { return };
+        let at = span.start.next_tick(now + period, period);
+        if at < until {
+            self.arm(at, Timer::Bookmark(id));
+        }
     }
 
     /// Sends a bookmark with the cache's revision if the client hasn't seen that revision yet.
@@ -640,16 +669,18 @@ impl ApiServer {
         let blocked = self.clients.get(&watcher.conn).is_none_or(|client| client.blocked_since.is_some());
         if revision > watcher.sent && !blocked {
             watcher.sent = revision;
+            // Whether there is a new revision to report depends on heartbeats, too.
+            let cause = out.cause();
+            out.because(Cause::HEARTBEAT);
             out.write(watcher.conn, response(watcher.id, Body::Watch(WatchEvent::Bookmark(revision))));
+            out.because(cause);
         }
     }
 
     fn bookmark(&mut self, now: Time, id: WatcherId, out: &mut Outbox) {
-        if self.watchers.get(id).is_some() {
-            // Whether there is a new revision to tell depends on heartbeats, too.
-            out.because(Cause::HEARTBEAT);
+        if let Some(until) = self.watchers.get(id).map(|watcher| watcher.until) {
             self.send_bookmark(id, out);
-            self.arm(now + self.config.bookmark_period, Timer::Bookmark(id));
+            self.arm_bookmark(now, id, until);
         }
     }
 

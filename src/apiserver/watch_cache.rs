@@ -36,6 +36,13 @@ pub struct CacheEvent {
     pub cause: Cause,
 }
 
+impl CacheEvent {
+    /// The cause of the messages about the change.
+    pub fn because(&self) -> Cause {
+        if self.cause.is_heartbeat() { self.cause } else { Cause::revision(self.revision) }
+    }
+}
+
 /// The cache of one kind.
 pub struct KindCache {
     objects: ObjectsByKey,
@@ -129,6 +136,15 @@ impl KindCache {
         self.make_room(now);
         self.ring.push_back(CacheEvent { key, revision, at: now, new, old, cause: event.kv.cause });
         self.ring.back()
+    }
+
+    /// Accounts for a heartbeat that is not played. It takes a place in the ring, but has neither
+    /// version, so that no watch receives it.
+    pub fn count_event(&mut self, now: Time, key: &Key, revision: Revision) {
+        self.revision = revision;
+        self.make_room(now);
+        let (key, cause) = (key.clone(), Cause::HEARTBEAT);
+        self.ring.push_back(CacheEvent { key, revision, at: now, new: None, old: None, cause });
     }
 
     /// Makes room for an event in the ring (`resizeCacheLocked`). A full ring grows if its oldest

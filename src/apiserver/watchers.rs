@@ -2,7 +2,7 @@
 //! that an event is only checked against the watches that may need it (upstream
 //! `storage/cacher/cacher.go`, indexed triggers).
 
-use crate::base::{Map, Name, Revision};
+use crate::base::{Map, Name, Revision, Time};
 use crate::objects::{Kind, Stored};
 use crate::wire::Conn;
 use crate::wire::api::{Scope, WatchEvent};
@@ -21,6 +21,8 @@ pub struct Watcher {
     pub from: Revision,
     /// The newest revision that the client has received.
     pub sent: Revision,
+    /// When the server ends the watch.
+    pub until: Time,
 }
 
 /// The slot of a watcher and its unique number. The number shows whether the watcher still exists,
@@ -184,7 +186,15 @@ mod tests {
     }
 
     fn watcher(conn: u64, id: u64, scope: Scope) -> Watcher {
-        Watcher { conn: Conn(conn), id, kind: Kind::Pod, scope, from: Revision::ZERO, sent: Revision::ZERO }
+        Watcher {
+            conn: Conn(conn),
+            id,
+            kind: Kind::Pod,
+            scope,
+            from: Revision::ZERO,
+            sent: Revision::ZERO,
+            until: Time::NEVER,
+        }
     }
 
     #[test]

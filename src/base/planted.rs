@@ -95,12 +95,14 @@ pub enum Bug {
     BudgetIgnored,
     /// The controllers of a manager that has lost the lead go on.
     LostLeadIgnored,
-    /// A Lease renewal is counted although it would have waited behind another message.
+    /// Heartbeats are counted although they would have waited behind another message.
     RenewalOvertakes,
     /// The controller manager does not learn of counted renewals.
     RenewalUnseen,
     /// A compaction does not free the space of counted renewals.
     RenewalNotCompacted,
+    /// Node statuses are counted around a fault, too.
+    StatusCountedInFault,
 }
 
 /// The bug that is planted in a run, if any.

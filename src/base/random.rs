@@ -8,7 +8,7 @@
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::digest::Digester;
+use super::digest::{Digester, stable_hash};
 use super::maths;
 use super::time::{Duration, Time};
 
@@ -27,6 +27,14 @@ impl Seed {
         key[..16].copy_from_slice(&digest);
         key[16..].copy_from_slice(&digest);
         Stream(ChaCha8Rng::from_seed(key))
+    }
+
+    /// Like [`Stream::jitter`], but a function of the seed and the time. It needs no state, so that
+    /// the waits of a loop can be computed without its owner.
+    pub fn jitter_at(self, at: Time, base: Duration, factor_per_mille: u64) -> Duration {
+        let width = base.nanos() / 1000 * factor_per_mille;
+        let draw = stable_hash(&(self.0, at.nanos()));
+        base + Duration::from_nanos(((u128::from(draw) * u128::from(width)) >> 64) as u64)
     }
 }
 

@@ -430,9 +430,9 @@ impl<T> EtcdClient<T> {
             && self.endpoints.iter().all(|endpoint| matches!(endpoint.link, Link::Open(_)))
     }
 
-    /// Accounts for a heartbeat that is not sent: the next one goes to the next member.
-    pub fn count_heartbeat(&mut self) {
-        self.pick(Cause::HEARTBEAT);
+    /// Accounts for heartbeats that an idle client does not send: each takes a member's turn.
+    pub fn count_heartbeats(&mut self, count: usize) {
+        self.heartbeat_turn = (self.heartbeat_turn + count) % self.endpoints.len().max(1);
     }
 
     /// Chooses the next open connection in turn.

@@ -6,7 +6,7 @@
 //! waits for answers. So two workers never process the same item (client-go
 //! `util/workqueue/queue.go`).
 
-use super::{Answers, Ask, Controller, Items, Requests, SteadyState, SyncResult};
+use super::{Answers, Ask, Controller, CountedRenewal, Items, Requests, SteadyState, SyncResult};
 use crate::base::planted::Planted;
 use crate::base::{Cause, Name, Stream, Time};
 use crate::client::{Cache, Change, Reply, WorkQueue};
@@ -62,8 +62,8 @@ pub(super) trait ErasedController {
     /// there were any.
     fn observe(&mut self, now: Time, change: &Change, cache: &Cache) -> bool;
 
-    /// See [`Controller::lease_renewed`].
-    fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause);
+    /// See [`Controller::leases_renewed`].
+    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause);
 
     /// Continues the syncs whose requests have been answered, and gives queued items to idle
     /// workers.
@@ -242,8 +242,8 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         has_items
     }
 
-    fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause) {
-        self.controller.lease_renewed(node, renewed, cause);
+    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause) {
+        self.controller.leases_renewed(renewals, cause);
     }
 
     fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>) {

@@ -41,6 +41,20 @@ pub struct Manager {
     process: Option<Process>,
 }
 
+/// A renewal of a node's Lease that is counted and not played.
+pub struct CountedRenewal {
+    pub node: Name,
+    pub sent: Time,
+    /// Where the node lifecycle controller has found the node last. That saves it a search.
+    pub(super) place: u32,
+}
+
+impl CountedRenewal {
+    pub fn new(node: Name, sent: Time) -> CountedRenewal {
+        CountedRenewal { node, sent, place: 0 }
+    }
+}
+
 /// The state of one process. It is dropped when the lead is lost.
 struct Process {
     elector: LeaderElector,
@@ -119,12 +133,13 @@ impl Manager {
         leading.is_some_and(|leading| leading.synced && leading.session.watches(Kind::Lease))
     }
 
-    /// Passes a renewal of a node's Lease that is not played to the controllers, if they run.
-    pub fn count_renewal(&mut self, node: &str, renewed: Time, revision: Revision) {
+    /// Passes renewals up to `revision` that are not played to the controllers, if they run.
+    pub fn count_renewals(&mut self, renewals: &mut [impl AsMut<CountedRenewal>], revision: Revision) {
         let Some(leading) = self.process.as_mut().and_then(|process| process.leading.as_mut()) else { return };
         leading.session.advance(Kind::Lease, revision);
         for at in leading.watchers.get(Kind::Lease).into_iter().flatten() {
-            leading.controllers[*at].controller.lease_renewed(node, renewed, Cause::revision(revision));
+            let mut renewals = renewals.iter_mut().map(AsMut::as_mut);
+            leading.controllers[*at].controller.leases_renewed(&mut renewals, Cause::revision(revision));
         }
     }
 
@@ -248,6 +263,7 @@ impl Actor for Manager {
 
     fn step(&mut self, now: Time, input: Input<ClientMessage>, out: &mut Outbox) {
         let (mut votes, mut outputs) = (Vec::new(), Vec::new());
+        let is_heartbeat = out.cause().is_heartbeat();
         if let Input::Boot(boot) = input {
             self.incarnation = boot.incarnation;
             self.become_candidate(now, out);
@@ -268,7 +284,7 @@ impl Actor for Manager {
             process.election.wake(now, out, &mut votes);
             if let Some(leading) = &mut process.leading {
                 leading.session.wake(now, out, &mut outputs);
-                leading.step(now, outputs, out);
+                leading.step(now, outputs, is_heartbeat, out);
             }
         }
         self.elect(now, votes, out);
@@ -346,11 +362,14 @@ impl Leading {
         }
     }
 
-    fn step(&mut self, now: Time, outputs: Vec<SessionOutput<Token>>, out: &mut Outbox) {
+    /// Changes that are heartbeats of nodes only concern the controllers that watch Leases. The
+    /// others would find nothing to do, and counted heartbeats don't reach them either.
+    fn step(&mut self, now: Time, outputs: Vec<SessionOutput<Token>>, is_heartbeat: bool, out: &mut Outbox) {
         for output in outputs {
             match output {
                 SessionOutput::Change(change) => {
-                    for at in self.watchers.get(change.kind()).into_iter().flatten() {
+                    let kind = if is_heartbeat && change.kind() == Kind::Node { Kind::Lease } else { change.kind() };
+                    for at in self.watchers.get(kind).into_iter().flatten() {
                         let running = &mut self.controllers[*at];
                         if running.controller.observe(now, &change, self.session.cache()) {
                             running.due = now;

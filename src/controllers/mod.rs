@@ -40,7 +40,7 @@ pub mod volumes;
 #[cfg(test)]
 mod testing;
 
-pub use manager::Manager;
+pub use manager::{CountedRenewal, Manager};
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -249,9 +249,9 @@ pub trait Controller {
     /// change. In the first list, every object arrives as a change without an old version.
     fn items_for(&mut self, now: Time, change: &Change, cache: &Cache, items: &mut Items<Self::Item>);
 
-    /// Takes the place of `items_for` for a renewal of a node's Lease that is counted and not
+    /// Takes the place of `items_for` for renewals of node Leases that are counted and not
     /// played. The cache keeps the old `renewTime`.
-    fn lease_renewed(&mut self, _node: &str, _renewed: Time, _cause: Cause) {}
+    fn leases_renewed(&mut self, _renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, _cause: Cause) {}
 
     /// Processes an item from the beginning.
     fn reconcile(

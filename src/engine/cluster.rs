@@ -4,9 +4,10 @@
 //! expectations and the invariant checks, because they read what the etcd members applied and
 //! compare members with each other.
 
-mod renewals;
+mod heartbeats;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::checks::history::History;
@@ -86,6 +87,8 @@ pub struct Cluster {
     /// record stays small.
     sample_every: Duration,
     next_sample: Time,
+    /// The times in which API servers send periodic bookmarks.
+    pub eventful: Arc<[Range<Time>]>,
 }
 
 /// Maximum number of node samples in a record. Longer or larger runs are sampled less often.
@@ -159,6 +162,7 @@ impl Cluster {
             checks,
             sample_every: Duration::from_secs(every),
             next_sample: plan.start,
+            eventful: Arc::new([Time::ZERO..Time::NEVER]),
             plan,
         }
     }
@@ -358,7 +362,7 @@ impl Actors for Cluster {
             Address::Api(number) => {
                 let actor =
                     ApiServer::new(timings.apiserver.clone(), number, self.plan.first_members(), stream("server"));
-                *slot(&mut self.servers, number.0) = Some(Box::new(actor));
+                *slot(&mut self.servers, number.0) = Some(Box::new(actor.with_bookmarks_in(self.eventful.clone())));
             }
             Address::Manager(replica) => {
                 let mut config = timings.controllers.clone();
@@ -468,7 +472,7 @@ impl Actors for Cluster {
                 self.etcd_clients[client as usize].as_mut().expect(RUNNING).step(now, input, out)
             }
             Event::Etcdctl(input) => self.etcdctl.as_mut().expect(RUNNING).step(now, input, out),
-            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Renewal(..) | Event::Second => {
+            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Heartbeats(_) | Event::Second => {
                 unreachable!("{event:?} is not addressed to an actor")
             }
         }

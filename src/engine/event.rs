@@ -2,6 +2,7 @@
 //! type of its input. [`Event::data`] checks this when it queues a message, so an actor never
 //! receives a misrouted one.
 
+use super::run::gate::TurnId;
 use crate::base::{Cause, Incarnation, Time};
 use crate::wire::{
     Address, ClientMessage, Conn, EtcdMessage, HttpResponse, Input, MachineId, Member, Message, NodeId, Replica,
@@ -30,21 +31,14 @@ pub enum Event {
         fault: u32,
         begins: bool,
     },
-    /// A renewal of this node's Lease that travels without a message arrives.
-    Renewal(NodeId, Leg),
+    /// Heartbeats of nodes have their turn.
+    Heartbeats(TurnId),
     /// A second of virtual time has passed.
     Second,
 }
 
 const _: () = assert!(size_of::<Event>() <= 32);
 const _: () = assert!(size_of::<Option<Pending>>() <= 48);
-
-/// One of the two ways between a kubelet and an API server.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Leg {
-    Request,
-    Answer,
-}
 
 /// A change of a process's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -181,7 +175,9 @@ impl Event {
             Event::Traffic(client, _) => Address::Traffic(*client),
             Event::EtcdClient(client, _) => Address::EtcdClient(*client),
             Event::Etcdctl(_) => Address::Etcdctl,
-            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Renewal(..) | Event::Second => return None,
+            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Heartbeats(_) | Event::Second => {
+                return None;
+            }
         })
     }
 
@@ -197,7 +193,7 @@ impl Event {
             Event::Host(_) => Shape { tag: 30, number: 0 },
             Event::Fault { fault, begins } => Shape { tag: 31 + u8::from(*begins), number: u64::from(*fault) },
             Event::Second => Shape { tag: 33, number: 0 },
-            Event::Renewal(node, _) => Shape { tag: 34, number: u64::from(node.0) },
+            Event::Heartbeats(turn) => Shape { tag: 34, number: turn.0 },
         }
     }
 

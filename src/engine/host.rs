@@ -1,6 +1,6 @@
 //! The interface between the engine and the hosts that run the actors.
 
-use super::event::{HostEvent, Leg, Queue};
+use super::event::{HostEvent, Queue};
 use super::plan::Fault;
 use crate::base::{Cause, Incarnation, Time};
 use crate::wire::{Address, Boot, Conn, Effect, Server};
@@ -41,20 +41,14 @@ pub trait Host {
     /// closes the connection.
     fn delivers(&mut self, to: Address, conn: Conn, closes: bool) -> bool;
 
-    /// The API server at the other end of a kubelet's connection for heartbeats, if nothing
-    /// disturbs the connection in either direction.
+    /// The API server at the other end of a kubelet's connection for heartbeats, if these are
+    /// light and nothing disturbs the connection. A heartbeat then takes no time on it.
     fn heartbeat_peer(&mut self, _conn: Conn) -> Option<Server> {
         None
     }
 
-    /// Occupies an undisturbed connection for heartbeats as a message would. Returns the time of
-    /// the arrival.
-    fn carry_renewal(&mut self, now: Time, _conn: Conn, _leg: Leg) -> Time {
-        now
-    }
-
-    /// When the last message so far arrives that a renewal could queue behind: one to or from an
-    /// etcd member, or to a controller manager.
+    /// When the last thing so far ends that a heartbeat could queue behind: a message to or from an
+    /// etcd member or to a controller manager, or a disk sync.
     fn control_plane_busy_until(&self) -> Time {
         Time::NEVER
     }

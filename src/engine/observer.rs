@@ -147,9 +147,9 @@ impl Observer {
         touched
     }
 
-    /// Accounts for a revision that only renews a Lease, and returns it.
-    pub fn count_revision(&mut self) -> Revision {
-        self.revision = self.revision.next();
+    /// Accounts for revisions of heartbeats that are not played. Returns the last one.
+    pub fn count_revisions(&mut self, count: u64) -> Revision {
+        self.revision = Revision(self.revision.0 + count);
         self.revision
     }
 

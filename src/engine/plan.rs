@@ -106,9 +106,9 @@ pub struct Machine {
 /// and node statuses in which only the times are new.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Heartbeats {
-    /// Nothing ever waits for a heartbeat. Between a node and an API server, its delays are drawn
-    /// from random streams of its own; behind the API server, messages and disk syncs that carry
-    /// nothing else take no time. Another Lease duration therefore changes nothing in a run but
+    /// Nothing ever waits for a heartbeat. It leaves its node at the next turn
+    /// (`engine/run/gate.rs`), and messages and disk syncs that carry nothing else take no time,
+    /// except on a slow link. Another Lease duration therefore changes nothing in a run but
     /// revisions.
     #[default]
     Light,

@@ -6,9 +6,12 @@
 //! which is checked against `deadline()` when it is due. A deadline that was moved later therefore
 //! costs one extra check.
 
-mod renewals;
+mod counting;
+pub(super) mod gate;
+mod heartbeats;
 
-pub use renewals::Renewals;
+pub use counting::Counting;
+pub use gate::Gate;
 
 use super::audit::Audit;
 use super::checks::history::History;
@@ -42,7 +45,7 @@ pub trait Actors {
     /// about objects.
     fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox);
 
-    /// The actors as a whole cluster, whose [`Renewals`] can be counted.
+    /// The actors as a whole cluster, whose heartbeats can be counted.
     fn cluster(&mut self) -> Option<&mut super::Cluster> {
         None
     }
@@ -112,7 +115,7 @@ pub struct Options {
     pub shuffle_ties: Option<u64>,
     /// Also run the expensive checks, which compare caches with the store.
     pub check_full: bool,
-    /// Play every renewal of a node's Lease, including those whose effect is known. `check_full`
+    /// Play every heartbeat of a node and every bookmark, even if its effect is known. `check_full`
     /// and `shuffle_ties` imply this.
     pub exact: bool,
 }
@@ -244,7 +247,8 @@ pub struct Engine<A, H> {
     /// Set it to collect the writes to the API.
     pub audit: Option<Audit>,
     pub(crate) queue: Queue,
-    pub renewals: Renewals,
+    pub gate: Gate,
+    pub counting: Counting,
     out: Outbox,
     /// Empty between steps. Kept to reuse its allocation.
     applied: Vec<Applied>,
@@ -294,7 +298,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
             host,
             recorder: Recorder::new(start),
             audit: None,
-            renewals: Renewals::played(),
+            gate: Gate::new(start, &crate::kubelet::Config::default()),
+            counting: Counting::none(),
             queue: Queue::new(),
             out: Outbox::new(),
             applied: Vec::new(),
@@ -390,7 +395,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     pub fn run_until(&mut self, until: Time) {
         let mut ties = Vec::new();
         while self.recorder.violations.is_empty()
-            && !self.renewals.is_void()
+            && !self.counting.is_void()
             && let Some(next) = self.queue.next_time().filter(|next| *next <= until)
         {
             let reached = self.host.advance(next, &mut self.queue);
@@ -466,7 +471,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 Event::Life(address, life) => self.life(address, life, cause),
                 Event::Host(host_event) => self.host.wake(self.now, host_event, cause, &mut self.queue),
                 Event::Fault { fault, begins } => self.fault(fault as usize, begins),
-                Event::Renewal(node, leg) => self.renewal_arrived(node, leg, incarnation),
+                Event::Heartbeats(turn) => self.take_turn(turn),
                 _ => self.second(),
             }
             return;
@@ -498,7 +503,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 return;
             }
             if let Address::Kubelet(node) = address
-                && self.send_renewal(index, node).is_some()
+                && self.withhold_heartbeat(index, node).is_some()
             {
                 return;
             }
@@ -515,7 +520,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         if let Some(conn) = shape.conn().filter(|_| shape.closes()) {
             self.streams.closed(conn);
-            self.renewals.connection_lost(address);
+            self.counting.connection_lost(address);
         }
         self.step(index, now, event, shape, cause);
     }
@@ -531,6 +536,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.out.begin(cause);
         self.actors.step(now, event, &mut self.out);
         self.perform(address);
+        if let Address::Kubelet(node) = address {
+            self.kubelet_stepped(node);
+        }
         self.arm(index);
     }
 
@@ -569,7 +577,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 }
                 Effect::Net(NetOp::Write(conn, message)) => {
                     self.messages += 1;
-                    self.renewals.message_sent(address, &message);
+                    self.counting.message_sent(self.now, address, &message);
                     let (history, violations) = (self.history.as_ref(), &mut self.recorder.violations);
                     #[cfg(test)]
                     let (message, bug) = {
@@ -595,13 +603,16 @@ impl<A: Actors, H: Host> Engine<A, H> {
                         continue;
                     }
                     let message = if self.options.codec { through_codec(&message) } else { message };
-                    self.host.perform(
-                        self.now,
-                        address,
-                        cause,
-                        Effect::Net(NetOp::Write(conn, message)),
-                        &mut self.queue,
-                    );
+                    if let (Address::Kubelet(node), true) = (address, cause.is_heartbeat())
+                        && let Some(beat) = heartbeats::beat_of(&message)
+                        && self.host.heartbeat_peer(conn).is_some()
+                    {
+                        let turn = self.gate.join(self.now, beat, heartbeats::turns_in(&mut self.queue));
+                        turn.requests.push((node, conn, message));
+                        continue;
+                    }
+                    let write = Effect::Net(NetOp::Write(conn, message));
+                    self.host.perform(self.now, address, cause, write, &mut self.queue);
                 }
                 effect => {
                     match &effect {
@@ -648,7 +659,10 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     fn life(&mut self, address: Address, life: Life, cause: Cause) {
-        self.renewals.life_changed(address);
+        self.counting.life_changed(address);
+        if let Address::Kubelet(node) = address {
+            self.kubelet_life_changes(node, life);
+        }
         let index = self.directory.index(address);
         let process = &mut self.processes[index];
         match life {

@@ -88,6 +88,8 @@ struct Running {
     /// The last applied entry. `revision_entries` holds the entry that created each revision since
     /// the last compaction.
     applied: Index,
+    /// Whether that entry is a heartbeat of a node.
+    applied_heartbeat: bool,
     /// The log has been truncated up to this entry.
     released: Index,
     revision_entries: VecDeque<Index>,
@@ -284,6 +286,7 @@ impl Running {
             ready: None,
             notices: Vec::new(),
             applied: Index::ZERO,
+            applied_heartbeat: false,
             released: Index::ZERO,
             revision_entries: VecDeque::new(),
             clients: Set::default(),

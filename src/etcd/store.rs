@@ -27,6 +27,7 @@ use crate::base::{Cause, LazyOrder, Revision, stable_hash};
 use crate::wire::Member;
 use crate::wire::etcd::{Alarm, EtcdError, KeyRange, KeyValue, LeaseId, StoreKey, Value, WatchEvent};
 use counted::CountedRevisions;
+pub use counted::Rewrites;
 use keys::{KeyIndex, Slot, Version, Versions};
 use leases::Leases;
 
@@ -55,7 +56,7 @@ pub struct Store {
     /// The size of the database file. The file never shrinks without a defragmentation, so this is
     /// the maximum that was ever in use.
     bytes_allocated: u64,
-    /// The revisions of [`Store::count_rewrite`] since the last compaction.
+    /// The revisions of [`Store::count_rewrites`] since the last compaction.
     counted: CountedRevisions,
     /// The empty value, shared by all deletions.
     empty_value: Value,
@@ -157,13 +158,12 @@ impl Store {
         self.alarms.clear();
     }
 
-    /// Accounts for a put that replaces a value of `size` bytes by one of the same size: it takes a
-    /// revision, and space until that is compacted. The key keeps its old version.
-    pub fn count_rewrite(&mut self, key: &str, size: u32) -> Revision {
-        let bytes = pair_bytes(key, size);
-        self.revision = self.revision.next();
-        self.counted.add(self.revision, bytes);
-        self.use_bytes(bytes);
+    /// Accounts for puts that are not played: they take revisions, and space until these are
+    /// compacted. The keys keep their old versions. Returns the last revision.
+    pub fn count_rewrites(&mut self, rewrites: Rewrites) -> Revision {
+        self.revision = Revision(self.revision.0 + rewrites.count);
+        self.counted.add(self.revision, rewrites.stored_bytes());
+        self.use_bytes(rewrites.stored_bytes());
         self.revision
     }
 
@@ -368,9 +368,5 @@ impl Store {
 }
 
 fn version_bytes(key: &str, version: &Version) -> u64 {
-    pair_bytes(key, version.value.size())
-}
-
-fn pair_bytes(key: &str, value_size: u32) -> u64 {
-    key.len() as u64 + u64::from(value_size) + VERSION_OVERHEAD
+    key.len() as u64 + u64::from(version.value.size()) + VERSION_OVERHEAD
 }

@@ -44,8 +44,8 @@ pub struct Watchers {
     blocked: BTreeSet<Conn>,
     /// Synced watchers with events that the next `flush` will send.
     dirty: Vec<WatcherId>,
-    /// A key of [`Watchers::count_event`] since the last progress notifications.
-    counted: Option<StoreKey>,
+    /// The prefixes of [`Watchers::count_events`] since the last progress notifications.
+    counted: Vec<StoreKey>,
 }
 
 struct Watcher {
@@ -195,10 +195,12 @@ impl Watchers {
         self.lagging.is_empty() && self.blocked.is_empty()
     }
 
-    /// Accounts for an event that is not sent: its watchers need no progress notification. All
-    /// counted keys must have the same watchers.
-    pub fn count_event(&mut self, key: &StoreKey) {
-        self.counted.get_or_insert_with(|| key.clone());
+    /// Accounts for events that are not sent: their watchers need no progress notification. All
+    /// keys with this prefix must have the same watchers.
+    pub fn count_events(&mut self, prefix: &str) {
+        if !self.counted.iter().any(|known| **known == *prefix) {
+            self.counted.push(prefix.into());
+        }
     }
 
     /// Whether there is a lagging watcher that the next pass can serve.
@@ -290,10 +292,10 @@ impl Watchers {
     /// Creates progress notifications for the watchers that requested them and have received
     /// nothing since the last ones.
     pub fn progress(&mut self, notices: &mut Vec<Notice>) {
-        let counted = self.counted.take();
+        let counted = std::mem::take(&mut self.counted);
         for (&id, watcher) in &mut self.watchers {
             let notified = std::mem::replace(&mut watcher.notified, false)
-                || counted.as_ref().is_some_and(|key| watcher.watch.keys.contains(key));
+                || counted.iter().any(|key| watcher.watch.keys.contains(key));
             if watcher.watch.progress_notify && !notified && !self.lagging.contains(&id) {
                 notices.push(Notice { to: id, answer: Answer::WatchProgress, cause: Cause::NONE });
             }

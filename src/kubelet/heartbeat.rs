@@ -19,20 +19,20 @@
 
 use std::sync::Arc;
 
+use super::counted::Beat;
 use super::events::starting;
 use super::eviction::Pressure;
-use super::renewal::Renewal;
 use super::runtime_health::DOWN_AFTER;
 use super::{Config, Env, Token};
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Name, Stream, Time};
+use crate::base::{Cause, Duration, Name, Revision, Stream, Time};
 use crate::objects::kinds::lease::NODE_LEASES;
 use crate::objects::node::NodeImage;
 use crate::objects::{
     Condition, Conditions, Key, Kind, Lease, LeaseSpec, List, Meta, Node, NodeStatus, Object, OwnerReference, Stored,
 };
+use crate::wire::ApiError;
 use crate::wire::api::{Part, Patch, Reason, Verb};
-use crate::wire::{ApiError, Conn};
 
 const REGISTER_BACKOFF: Duration = Duration::from_millis(100);
 const LEASE_BACKOFF: Duration = Duration::from_millis(200);
@@ -73,22 +73,41 @@ struct Retry {
 /// Renews the Lease.
 struct LeaseLoop {
     latest: Option<Stored>,
-    /// Time of the next request. `NEVER` while one is in progress; its timeout if it is withheld.
+    /// Time of the next request. `NEVER` while one is in progress, or the engine has the renewals.
     next: Time,
     /// When the last renewal was sent. The next one counts from there.
     sent: Time,
-    /// Whether this kubelet has renewed the Lease.
-    renewed: bool,
+    /// The wait after the first renewal, if the loop was running before the run.
+    first_wait: Option<Duration>,
     /// The size of the Lease, if the last request wrote it, and the next one can do the same.
     written_size: Option<u32>,
     /// Whether `latest` was read during the current renewal.
     was_read: bool,
     tries: u32,
     backoff: Duration,
-    /// A quarter of the Lease duration. Each renewal adds up to 4 % to it.
+    rhythm: Rhythm,
+}
+
+/// The times at which a kubelet renews its Lease, if all renewals succeed.
+#[derive(Clone, Copy)]
+pub struct Rhythm {
+    seed: Seed,
     interval: Duration,
-    /// For the jitter of renewals.
-    stream: Stream,
+}
+
+impl Rhythm {
+    /// Each renewal adds up to 4 % to the interval.
+    const JITTER_PER_MILLE: u64 = 40;
+
+    /// The time of the renewal that follows the one at `sent`.
+    pub fn after(self, sent: Time) -> Time {
+        sent + self.seed.jitter_at(sent, self.interval, Rhythm::JITTER_PER_MILLE)
+    }
+
+    /// The longest time between two renewals.
+    pub fn longest(config: &Config) -> Duration {
+        config.lease_interval().scale(1000 + Rhythm::JITTER_PER_MILLE, 1000)
+    }
 }
 
 /// Reports the node status.
@@ -117,6 +136,10 @@ struct StatusLoop {
     stream: Stream,
     /// A pass is waiting for the container runtime's version. It stops waiting at `next`.
     waits_for_runtime: bool,
+    /// A version of the Node that shows what this kubelet reported last.
+    agrees_with: Revision,
+    /// The Node as it was when the current pass began, if the pass has sent no request so far.
+    withheld: Option<Stored>,
 }
 
 /// The request about the Lease that was answered.
@@ -130,7 +153,7 @@ pub(super) enum LeaseCall {
 impl Heartbeat {
     /// `first_start`: this is the first kubelet of its node.
     pub fn new(node: &Name, now: Time, first_start: bool, seed: Seed, config: &Config) -> Heartbeat {
-        let mut stream = seed.stream("node status");
+        let (mut stream, interval) = (seed.stream("node status"), config.lease_interval());
         let origin = if first_start { stream.instant(now, config.node_status_update_frequency) } else { now };
         Heartbeat {
             key: Key::node(node),
@@ -144,13 +167,12 @@ impl Heartbeat {
                 latest: None,
                 next: Time::NEVER,
                 sent: now,
-                renewed: false,
+                first_wait: first_start.then(|| seed.stream("lease").duration_between(Duration::ZERO, interval)),
                 written_size: None,
                 was_read: false,
                 tries: 0,
                 backoff: LEASE_BACKOFF,
-                interval: config.node_lease_duration.scale(1, 4),
-                stream: seed.stream("lease"),
+                rhythm: Rhythm { seed, interval },
             },
             status: StatusLoop {
                 next: Time::NEVER,
@@ -163,6 +185,8 @@ impl Heartbeat {
                 asks: false,
                 stale: false,
                 waits_for_runtime: false,
+                agrees_with: Revision::ZERO,
+                withheld: None,
                 stream,
             },
             runtime_ready: false,
@@ -176,6 +200,10 @@ impl Heartbeat {
         if !self.first_start {
             self.status.origin = now;
         }
+    }
+
+    pub fn name(&self) -> &Name {
+        &self.name
     }
 
     pub fn is_registered(&self) -> bool {
@@ -393,6 +421,9 @@ impl Heartbeat {
         env.node_changed(known, &node);
         let changes = differs(&node, known);
         if !changes && env.now < self.status.report_at {
+            if node.status.rest == known.status.rest {
+                self.status.agrees_with = stored.revision;
+            }
             self.end_pass(self.is_early(env));
             self.status.changed = false;
             self.status.next = self.later_pass(env);
@@ -403,13 +434,16 @@ impl Heartbeat {
         } else if node.is_ready() != known.is_ready() {
             env.out.because(env.runtime.cause(env.now));
         }
-        let uid = known.meta.uid.clone();
-        let patch = Patch::Status { object: Arc::new(node.into()), uid };
         self.status.report_after =
             if changes { self.after_change(env) } else { env.config.node_status_report_frequency };
         self.status.next = Time::NEVER;
         self.status.changed = false;
-        env.send_heartbeat(Verb::Patch { key: self.key.clone(), patch, part: Part::Status }, Token::NodeStatus);
+        env.send_heartbeat(self.status_patch(node), Token::NodeStatus);
+    }
+
+    fn status_patch(&self, node: Node) -> Verb {
+        let patch = Patch::Status { uid: node.meta.uid.clone(), object: Arc::new(node.into()) };
+        Verb::Patch { key: self.key.clone(), patch, part: Part::Status }
     }
 
     /// Handles the answer to a status patch. Returns whether heartbeats fail repeatedly.
@@ -418,6 +452,7 @@ impl Heartbeat {
         let was_early = self.is_early(env);
         self.status.tries = 0;
         self.status.report_at = self.status.began + self.status.report_after;
+        self.status.agrees_with = stored.as_ref().map_or(Revision::ZERO, |stored| stored.revision);
         self.adopt(stored);
         self.end_pass(was_early);
         self.status.next = if self.status.changed { self.next_pass(env) } else { self.later_pass(env) };
@@ -503,46 +538,78 @@ impl Heartbeat {
         env.send_heartbeat(verb, Token::Lease(call));
     }
 
-    /// Whether nothing is due but the repetition of a successful renewal.
-    pub fn only_renews(&self, now: Time) -> bool {
-        self.lease.next == now
-            && self.lease.written_size.is_some()
-            && self.registration.next.min(self.status.next) > now
+    /// The heartbeat that is due, if it only repeats a successful one and nothing else is due.
+    pub fn only_due(&self, now: Time) -> Option<Beat> {
+        let (lease, status) = (&self.lease, &self.status);
+        if self.registration.next <= now {
+            None
+        } else if lease.next == now && status.next > now {
+            lease.written_size.map(|_| Beat::Renewal)
+        } else {
+            let known = self.node.as_ref()?;
+            let repeats = !(status.changed || status.asks || status.stale || status.waits_for_runtime)
+                && status.agrees_with == known.revision
+                // Otherwise the times of the conditions might be the same, too.
+                && now >= status.report_at.max(status.began + Duration::from_secs(1));
+            let is_due = status.next == now && lease.next > now;
+            (is_due && repeats && self.runtime_ready && self.reported_ready()).then_some(Beat::Status)
+        }
     }
 
-    /// Begins a renewal without a request.
-    pub fn withhold(&mut self, now: Time, timeout: Duration) {
-        (self.lease.sent, self.lease.next) = (now, now + timeout);
-    }
-
-    pub fn withheld(&self, conn: Conn) -> Option<Renewal<'_>> {
-        let LeaseLoop { sent, next, written_size, .. } = self.lease;
-        Some(Renewal {
-            conn,
-            key: &self.lease_key,
-            node: &self.name,
-            size: written_size?,
-            renew_time: sent.truncate_to_micro(),
-            timeout: next,
-        })
-    }
-
-    /// Returns when the withheld renewal began, and its request, which the caller must send.
-    pub fn release(&mut self) -> Option<(Time, Verb)> {
+    /// Stops renewing. Returns the rhythm, and the size of the Lease with its key.
+    pub fn leave_renewals(&mut self) -> (Rhythm, u32) {
         self.lease.next = Time::NEVER;
-        Some((self.lease.sent, renewal(self.lease.latest.as_ref()?, self.lease.sent)))
+        let size = self.lease.written_size.expect("only the repetition of a renewal is left to the engine");
+        (self.lease.rhythm, self.lease_key.path().len() as u32 + size)
+    }
+
+    pub fn resume_renewals(&mut self, next: Time) {
+        self.lease.next = next;
+    }
+
+    /// Resumes with a renewal that began at `sent`. Returns its request, which the caller must send.
+    pub fn renewal_at(&mut self, sent: Time) -> Verb {
+        self.lease.sent = sent;
+        renewal(self.lease.latest.as_ref().expect("a renewal that was left repeats a successful one"), sent)
+    }
+
+    /// Begins a pass that sends an unchanged status, without a request. `report_after` is the time
+    /// until the next one.
+    pub fn withhold_status(&mut self, now: Time, report_after: Duration) {
+        let status = &mut self.status;
+        (status.began, status.next, status.report_after) = (now, Time::NEVER, report_after);
+        status.withheld.clone_from(&self.node);
+    }
+
+    /// The Node of the withheld status, if nothing has changed since the pass began.
+    pub fn withheld_status(&self) -> Option<&Stored> {
+        let revision = self.node.as_ref().filter(|_| !self.status.changed && !self.status.asks)?.revision;
+        self.status.withheld.as_ref().filter(|withheld| withheld.revision == revision)
+    }
+
+    /// Does what [`Heartbeat::status_answered`] does for a healthy node. `period` is that of passes.
+    pub fn status_counted(&mut self, period: Duration) {
+        let status = &mut self.status;
+        (status.withheld, status.tries, status.origin) = (None, 0, status.began);
+        status.report_at = status.began + status.report_after;
+        status.next = status.report_at.max(status.began + period).next_tick(status.origin, period);
+    }
+
+    /// Returns when the withheld status was computed, and its request, which the caller must send.
+    pub fn release_status(&mut self) -> (Time, Verb) {
+        let stored = self.status.withheld.take().expect("only a withheld status is released");
+        let (mut node, began) = (node_of(&stored).clone(), self.status.began);
+        let has = |kind| node.status.conditions.is_true(kind);
+        let pressure = Pressure { memory: has("MemoryPressure"), disk: has("DiskPressure"), pid: has("PIDPressure") };
+        set_conditions(&mut node.status.conditions, None, pressure, began);
+        (began, self.status_patch(node))
     }
 
     /// Plans the renewal after a successful one.
-    pub fn plan_renewal(&mut self, now: Time) {
-        let interval = self.lease.interval;
-        let is_running = self.first_start && !std::mem::replace(&mut self.lease.renewed, true);
-        let wait = if is_running {
-            self.lease.stream.duration_between(Duration::ZERO, interval)
-        } else {
-            self.lease.stream.jitter(interval, 40)
-        };
-        self.lease.next = (self.lease.sent + wait).max(now);
+    fn plan_renewal(&mut self, now: Time) {
+        let lease = &mut self.lease;
+        let first = lease.first_wait.take().map(|wait| lease.sent + wait);
+        lease.next = first.unwrap_or_else(|| lease.rhythm.after(lease.sent)).max(now);
     }
 
     fn create_lease(&mut self, env: &mut Env) {

@@ -14,7 +14,7 @@
 //! - `runtime_health`: how the kubelet reacts to a container runtime that does not respond.
 //!
 //! Polling loops (PLEG, sync, housekeeping, probes) don't run on a ticker. The kubelet computes the
-//! next tick at which a loop has something to do. An idle node only costs its Lease renewals.
+//! next tick at which a loop has something to do. An idle node only costs its heartbeats.
 //! A container's exit still appears in the status up to 1 s late, because a status shows the result
 //! of the last relist, as upstream. Before Kubernetes 1.36, so does its start.
 //!
@@ -37,6 +37,7 @@
 
 mod admission;
 mod backoff;
+mod counted;
 mod ending;
 mod events;
 pub mod eviction;
@@ -53,7 +54,6 @@ mod pod_worker;
 mod preemption;
 mod probes;
 mod references;
-mod renewal;
 mod runtime_health;
 pub mod shutdown;
 mod static_pods;
@@ -69,6 +69,8 @@ use crate::objects::{Key, Kind, Labels, Pod, Quantity, Shared, Stored, Taint, Ui
 use crate::wire::api::{Scope, Verb};
 use crate::wire::container::{ContainerEvent, ImageGc};
 use crate::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
+pub use counted::Beat;
+pub use heartbeat::Rhythm;
 use heartbeat::{Heartbeat, LeaseCall};
 pub use initial_state::{RunningPod, listed_images, node_lease, ready_node, run};
 use pod_lifecycle::STATUS_PASS;
@@ -134,6 +136,13 @@ pub struct Config {
     /// The nodes of an imported cluster, with the pressure that each reported. It lasts, because
     /// its cause is unknown.
     pub imported_nodes: Arc<BTreeMap<Name, eviction::Pressure>>,
+}
+
+impl Config {
+    /// The time between two renewals of the Lease, without jitter.
+    pub fn lease_interval(&self) -> Duration {
+        self.node_lease_duration.scale(1, 4)
+    }
 }
 
 impl Default for Config {
@@ -265,7 +274,7 @@ struct Active {
     /// container runtime has answered the first list request.
     connected: bool,
     /// The state of everything but `heartbeat` after the last step.
-    rest: renewal::Rest,
+    rest: counted::Rest,
 }
 
 impl Kubelet {
@@ -330,7 +339,7 @@ impl Kubelet {
             evictions,
             shutdown: None,
             connected,
-            rest: renewal::Rest::default(),
+            rest: counted::Rest::default(),
         }));
         self.summarise();
     }

@@ -48,6 +48,15 @@ impl Default for Network {
     }
 }
 
+impl Network {
+    /// Whether at most 1 % of the segments are lost and no mean latency exceeds 50 ms (our choice).
+    /// A heartbeat then practically never comes near its timeout.
+    fn is_good(&self) -> bool {
+        let all = [&self.same_machine, &self.same_rack, &self.same_zone, &self.between_zones, &self.between_regions];
+        self.loss <= 0.01 && all.iter().all(|latency| latency.mean() <= Duration::from_millis(50))
+    }
+}
+
 /// The location of a machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
@@ -123,6 +132,8 @@ struct UnreliableLink {
 /// The links between all machines, with their current disturbances.
 pub struct Links {
     network: Network,
+    /// See [`Network::is_good`].
+    is_good: bool,
     /// The region, zone and rack of each machine, as numbers.
     places: Vec<[u32; 3]>,
     /// The streams are boxed, so that the table of a large cluster fits the processor's cache.
@@ -151,6 +162,7 @@ impl Links {
             .map(|place| [number(0, &place.region), number(1, &place.zone), number(2, &place.rack)])
             .collect();
         Links {
+            is_good: network.is_good(),
             network,
             places,
             streams: Map::default(),
@@ -213,9 +225,11 @@ impl Links {
         self.cuts.iter().find(|cut| crosses(&cut.from, &cut.to, cut.one_way, from, to)).map(|cut| cut.cause)
     }
 
-    /// Whether the link between two machines is neither cut nor slowed down, in either direction.
-    pub fn is_undisturbed(&self, one: MachineId, other: MachineId) -> bool {
-        self.cut(one, other).or(self.cut(other, one)).is_none()
+    /// Whether the latency between two machines is negligible for the heartbeats of nodes: the
+    /// network is good, and the link is neither cut nor slowed down, in either direction.
+    pub fn is_prompt(&self, one: MachineId, other: MachineId) -> bool {
+        self.is_good
+            && self.cut(one, other).or(self.cut(other, one)).is_none()
             && !self.slows.iter().any(|slow| crosses(&slow.from, &slow.to, false, one, other))
     }
 

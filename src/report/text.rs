@@ -83,7 +83,7 @@ pub fn summary(report: &Report, colours: bool) -> String {
     if report.has_cluster() {
         let counted = match record.counts.counted_renewals {
             0 => String::new(),
-            renewals => format!(" ({} of them Lease renewals that were only counted)", grouped(renewals)),
+            renewals => format!(" ({} of them heartbeats of nodes that were only counted)", grouped(renewals)),
         };
         text.push_str(&format!(
             "{} events, {} messages, {} revisions{counted}\n",

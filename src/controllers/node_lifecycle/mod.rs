@@ -37,7 +37,7 @@ use std::sync::Arc;
 
 use indexmap::IndexMap;
 
-use super::{Answers, Config, Controller, Items, Requests, SyncResult};
+use super::{Answers, Config, Controller, CountedRenewal, Items, Requests, SyncResult};
 use crate::base::digest::BuildStable;
 use crate::base::{Cause, Duration, Name, Stream, Time};
 use crate::client::{Cache, Change};
@@ -255,8 +255,15 @@ impl Controller for NodeLifecycleController {
         }
     }
 
-    fn lease_renewed(&mut self, node: &str, renewed: Time, cause: Cause) {
-        self.update(node, |node| node.lease = Some((renewed, cause)));
+    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause) {
+        for CountedRenewal { node, sent, place } in renewals {
+            if self.nodes.get_index(*place as usize).is_none_or(|(name, _)| name != node) {
+                let entry = self.nodes.entry(node.clone());
+                *place = entry.index() as u32;
+                entry.or_default();
+            }
+            self.nodes[*place as usize].lease = Some((sent.truncate_to_micro(), cause));
+        }
     }
 
     fn reconcile(&mut self, now: Time, item: &Item, cache: &Cache, out: &mut Requests<Item>) -> SyncResult<Progress> {

@@ -41,6 +41,8 @@ pub mod members;
 pub mod planted;
 pub mod streams;
 
+use std::ops::RangeInclusive;
+
 use crate::base::{Index, Revision, Term, Time};
 use crate::etcd::EtcdMember;
 use crate::etcd::raft::Role;
@@ -121,16 +123,17 @@ impl Checks {
         true
     }
 
-    /// All members have counted this revision without applying an entry. They had applied all
+    /// All members have counted these revisions without applying entries. They had applied all
     /// earlier ones.
-    pub fn counted(&mut self, revision: Revision, violations: &mut Vec<String>) {
+    pub fn counted(&mut self, revisions: RangeInclusive<Revision>, violations: &mut Vec<String>) {
+        let (first, last) = revisions.into_inner();
         let next = self.base + self.firsts.len() as u64;
-        if revision.0 != next {
-            violations.push(format!("revision {revision} was counted, but the next one is {next}"));
+        if first.0 != next {
+            violations.push(format!("revision {first} was counted, but the next one is {next}"));
         }
         self.firsts.clear();
-        self.base = revision.next().0;
-        self.last.fill(revision);
+        self.base = last.next().0;
+        self.last.fill(last);
     }
 
     /// A member has started. It may apply entries again that are above the commit index it had

@@ -56,7 +56,8 @@ impl Running {
                 self.prefetch(&entries[number..entries.len().min(number + PREFETCH)]);
             }
             // The latency of a heartbeat says nothing about that of other writes.
-            if !entry.is_heartbeat() {
+            self.applied_heartbeat = entry.is_heartbeat();
+            if !self.applied_heartbeat {
                 self.measure(entry.index);
             }
             let before = self.store.revision();
@@ -194,16 +195,16 @@ impl Running {
         self.store.is_raised(Alarm::NoSpace) && !self.config.planted.has(Bug::NoSpaceIgnored)
     }
 
-    /// Whether any request fits into the member's quota.
-    pub(super) fn is_far_from_quota(&self) -> bool {
-        self.store.db_bytes() + 2 * (self.config.max_request_bytes as u64) < self.config.quota_backend_bytes
+    /// Whether any request fits into the member's quota, also after `more` bytes.
+    pub(super) fn is_far_from_quota(&self, more: u64) -> bool {
+        self.store.db_bytes() + more + 2 * (self.config.max_request_bytes as u64) < self.config.quota_backend_bytes
     }
 
     /// Whether this many bytes fit into the member's quota. If not, proposes an alarm.
     fn has_space(&mut self, bytes: impl FnOnce() -> u64) -> bool {
         let (used, quota) = (self.store.db_bytes(), self.config.quota_backend_bytes);
         // Skip the computation for databases that are far from full.
-        if self.is_far_from_quota() {
+        if self.is_far_from_quota(0) {
             return true;
         }
         let bytes = bytes();

@@ -77,9 +77,10 @@ impl Running {
     }
 
     /// Truncates the log after every `snapshot_count` applied entries. The database contains all
-    /// removed entries.
+    /// removed entries. A heartbeat of a node leaves this to the next entry, since it takes time.
     pub(super) fn release_log(&mut self) {
-        if self.keeps_database && self.applied.0 >= self.released.0 + self.config.snapshot_count {
+        let is_due = self.applied.0 >= self.released.0 + self.config.snapshot_count;
+        if is_due && self.keeps_database && !self.applied_heartbeat {
             self.released = self.applied;
             self.raft.release(self.applied, self.config.snapshot_catchup_entries);
         }

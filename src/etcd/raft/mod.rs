@@ -354,11 +354,11 @@ impl Raft {
             && (self.role != Role::Leader || self.peers.iter().all(is_level))
     }
 
-    /// Moves an idle member on by one entry that all members have applied and then removed from
-    /// their logs, together with all earlier ones. Returns its index.
-    pub fn skip_entry(&mut self, now: Time) -> Index {
+    /// Moves an idle member on by entries that all members have applied and then removed from
+    /// their logs, together with all earlier ones. Returns the last index.
+    pub fn skip_entries(&mut self, now: Time, count: u64) -> Index {
         self.begin(now, Cause::HEARTBEAT);
-        let index = self.log.skip_entry(self.term);
+        let index = self.log.skip_entries(self.term, count);
         self.delivered = index;
         if self.role == Role::Leader {
             for peer in &mut self.peers {

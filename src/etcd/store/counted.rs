@@ -1,40 +1,40 @@
-//! The space of revisions that were counted instead of played (`engine/run/renewals.rs`).
+//! The space of revisions that were counted instead of played (`engine/run/heartbeats.rs`).
 
 use std::collections::VecDeque;
 
+use super::VERSION_OVERHEAD;
 use crate::base::Revision;
 
-/// The counted revisions that have not been compacted. In a quiet cluster, hundreds of them follow
-/// each other and have the same size, so they are stored as spans.
-#[derive(Default)]
-pub(super) struct CountedRevisions(VecDeque<Span>);
-
-/// The revisions from `first` to before `end`, which each take `bytes`.
-struct Span {
-    first: Revision,
-    end: Revision,
-    bytes: u64,
+/// Puts at one instant that each replace a value by one of the same size.
+#[derive(Clone, Copy)]
+pub struct Rewrites {
+    pub count: u64,
+    /// The size of all their keys and values.
+    pub bytes: u64,
 }
 
+impl Rewrites {
+    /// The space that they take in the database.
+    pub fn stored_bytes(self) -> u64 {
+        self.bytes + self.count * VERSION_OVERHEAD
+    }
+}
+
+/// The last revision and the space of all [`Rewrites`] that have not been compacted. No client sees
+/// their other revisions, so a compaction never divides them.
+#[derive(Default)]
+pub(super) struct CountedRevisions(VecDeque<(Revision, u64)>);
+
 impl CountedRevisions {
-    /// `revision` must be newer than all that were added before.
-    pub fn add(&mut self, revision: Revision, bytes: u64) {
-        match self.0.back_mut() {
-            Some(last) if last.end == revision && last.bytes == bytes => last.end = revision.next(),
-            _ => self.0.push_back(Span { first: revision, end: revision.next(), bytes }),
-        }
+    /// `last` must be newer than all revisions that were added before.
+    pub fn add(&mut self, last: Revision, bytes: u64) {
+        self.0.push_back((last, bytes));
     }
 
     /// Removes the revisions up to and including `revision`. Returns their bytes.
     pub fn compact(&mut self, revision: Revision) -> u64 {
-        let mut freed = 0;
-        while let Some(span) = self.0.front_mut().filter(|span| span.first <= revision) {
-            let end = span.end.min(revision.next());
-            freed += (end.0 - span.first.0) * span.bytes;
-            span.first = end;
-            self.0.pop_front_if(|span| span.first == span.end);
-        }
-        freed
+        let gone = self.0.partition_point(|(last, _)| *last <= revision);
+        self.0.drain(..gone).map(|(_, bytes)| bytes).sum()
     }
 }
 
@@ -43,11 +43,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_compaction_frees_each_revision_once_also_within_a_span() {
+    fn a_compaction_frees_each_revision_once() {
         let mut counted = CountedRevisions::default();
-        for (revision, bytes) in [(3, 10), (4, 10), (5, 10), (7, 10), (8, 200), (9, 200)] {
+        for (revision, bytes) in [(4, 20), (7, 10), (9, 400)] {
             counted.add(Revision(revision), bytes);
         }
-        assert_eq!([2, 4, 4, 8, 20].map(|revision| counted.compact(Revision(revision))), [0, 20, 0, 220, 200]);
+        assert_eq!([2, 4, 4, 20].map(|revision| counted.compact(Revision(revision))), [0, 20, 0, 410]);
     }
 }

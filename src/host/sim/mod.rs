@@ -32,7 +32,7 @@ use std::collections::BTreeMap;
 
 use crate::base::random::Seed;
 use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
-use crate::engine::event::{Event, HostEvent, Leg, Life, Pending, push};
+use crate::engine::event::{Event, HostEvent, Life, Pending, push};
 use crate::engine::plan::{Fault, Plan};
 use crate::engine::record::Overload;
 use crate::engine::{Host, Queue};
@@ -425,6 +425,7 @@ impl Host for SimHost {
                     machine.waiting.push((number, cause));
                 } else {
                     let done = machine.disk.sync(now);
+                    self.busy_until = self.busy_until.max(done);
                     SimHost::push_host(queue, done, HostEvent::Synced(number), cause);
                 }
             }
@@ -546,18 +547,12 @@ impl Host for SimHost {
         let (here, there, Address::Api(number)) = (kubelet.machine, server.machine, server.address) else {
             return None;
         };
-        let is_clear = kubelet.is_undisturbed()
+        let is_clear = kubelet.for_heartbeats
+            && kubelet.is_undisturbed()
             && server.is_undisturbed()
             && self.flaps.is_empty()
-            && self.links.is_undisturbed(here, there);
+            && self.links.is_prompt(here, there);
         is_clear.then_some(number)
-    }
-
-    fn carry_renewal(&mut self, now: Time, conn: Conn, leg: Leg) -> Time {
-        let ends = &mut self.connections.get(conn).expect("an undisturbed connection exists").ends;
-        let to = usize::from(leg == Leg::Request);
-        let delay = self.links.heartbeat_delay(ends[1 - to].machine, ends[to].machine);
-        ends[to].arrival(now + delay)
     }
 
     fn control_plane_busy_until(&self) -> Time {

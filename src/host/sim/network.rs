@@ -266,8 +266,9 @@ impl SimHost {
 
     /// Sends a message to the end at `peer`. It arrives after all earlier messages to this end.
     ///
-    /// A heartbeat of a node has random draws of its own on the connection that its kubelet dialled
-    /// for heartbeats. On all others it takes no time, and later messages don't wait for it.
+    /// A light heartbeat of a node takes no time, and later messages don't wait for it. On the
+    /// connection that its kubelet dialled for heartbeats, it doesn't wait for earlier ones either.
+    /// If that link is slow, it has delays there, from random draws of its own.
     pub(super) fn send(
         &mut self,
         now: Time,
@@ -281,8 +282,14 @@ impl SimHost {
         let connection = self.connections.get(conn).expect("the connection exists");
         let (here, there, to) =
             (connection.ends[1 - peer].machine, connection.ends[peer].machine, connection.ends[peer].address);
-        if light && !connection.ends[0].for_heartbeats {
-            let at = connection.ends[peer].last_arrival.max(now);
+        let is_own = connection.ends[0].for_heartbeats;
+        if light && (!is_own || self.links.is_prompt(here, there)) {
+            let end = &mut connection.ends[peer];
+            let at = if is_own { now } else { end.last_arrival.max(now) };
+            if is_own {
+                // Keep-alives count from the last message.
+                end.arrival(now);
+            }
             let incarnation = self.processes[&to].incarnation;
             return push(queue, at, Event::data(to, conn, message), incarnation, cause);
         }

@@ -7,7 +7,7 @@ use crate::base::{Duration, Time};
 use crate::engine::audit::Audit;
 use crate::engine::plan::{Initial, Plan};
 use crate::engine::record::{Counts, ImageLog, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
-use crate::engine::run::Renewals;
+use crate::engine::run::{Counting, Gate};
 use crate::engine::{self, Cluster, Engine, Options, ending, steps};
 use crate::host::prepare;
 
@@ -36,9 +36,10 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     }
     if !(options.exact || options.check_full || options.shuffle_ties.is_some() || plan.nodes.is_empty()) {
         let mut run = Run::new(plan.clone(), options);
-        run.engine.renewals = Renewals::counted_in(&run.plan);
+        run.engine.counting = Counting::of(&run.plan);
+        run.engine.actors.eventful = run.engine.counting.eventful();
         run.play(progress);
-        if !run.engine.renewals.is_void() {
+        if !run.engine.counting.is_void() {
             return run.finish();
         }
     }
@@ -47,7 +48,7 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     run.finish()
 }
 
-/// A run that can be paused and inspected at any instant. It plays every renewal of a Lease.
+/// A run that can be paused and inspected at any instant. It plays every heartbeat.
 pub struct Run {
     pub plan: Arc<Plan>,
     pub engine: Engine<Cluster, SimHost>,
@@ -69,6 +70,7 @@ impl Run {
         let starts: Vec<_> = places.iter().map(|(address, _)| (*address, plan.begins(*address))).collect();
         let faults = plan.faults.clone();
         let mut engine = Engine::new(cluster, host, &starts, plan.start, plan.seed, faults, options);
+        engine.gate = Gate::new(plan.start, &plan.timings.kubelet);
         engine.actors.introduce(&mut engine.recorder);
         let pods = plan.workload.iter().map(|object| object.pods()).sum::<u64>() as usize;
         engine.recorder.reserve(preloaded.len(), pods.saturating_sub(preloaded.len()) + plan.steps.len());
@@ -101,7 +103,7 @@ impl Run {
     /// Runs to the end, to a broken invariant, or until the run is void.
     fn play(&mut self, progress: &mut dyn FnMut(Progress)) {
         let (mut at, end) = (self.plan.start, self.end());
-        while at < end && self.engine.recorder.violations.is_empty() && !self.engine.renewals.is_void() {
+        while at < end && self.engine.recorder.violations.is_empty() && !self.engine.counting.is_void() {
             at = (at + Duration::from_secs(1)).min(end);
             self.engine.run_until(at);
             progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
@@ -150,7 +152,7 @@ impl Run {
                 events: engine.events(),
                 messages: engine.messages(),
                 revisions: engine.actors.revision().0,
-                counted_renewals: engine.renewals.counted(),
+                counted_renewals: engine.counting.counted(),
             },
             trace_digest: engine.trace_digest(),
             violations: violations.into_iter().map(|what| format!("{what} ({whereabouts})").into()).collect(),

@@ -1,0 +1,104 @@
+//! The effect of heartbeats of nodes on an idle control plane. `engine/run/heartbeats.rs` decides
+//! when it is applied.
+
+use super::Cluster;
+use crate::base::planted::Bug;
+use crate::base::{Revision, Time};
+use crate::engine::recorder::Recorder;
+use crate::engine::run::gate::Renewal;
+use crate::etcd::raft::Role;
+use crate::etcd::store::Rewrites;
+use crate::kubelet::Kubelet;
+use crate::objects::{Kind, Stored};
+use crate::wire::{NodeId, Server};
+
+impl Cluster {
+    /// The kubelet of a node, if it runs.
+    pub(in crate::engine) fn kubelet(&mut self, node: NodeId) -> Option<&mut Kubelet> {
+        self.kubelets[node.0 as usize].as_mut()
+    }
+
+    /// Whether these writes would reach all members, all API servers and the leading manager
+    /// without waiting, provided that no message is under way between them.
+    fn is_idle(&self, rewrites: Rewrites) -> bool {
+        let mut members = self.etcd.iter().map(|member| member.as_ref()?.idle_at(rewrites));
+        let Some(Some((position, role))) = members.next() else { return false };
+        let mut leaders = usize::from(role == Role::Leader);
+        for member in members {
+            let Some((_, role)) = member.filter(|(other, _)| *other == position) else { return false };
+            leaders += usize::from(role == Role::Leader);
+        }
+        let watches: Option<usize> = self.servers.iter().map(|server| server.as_ref()?.idle_lease_watches()).sum();
+        let mut leading = self.managers.iter().flatten().filter(|manager| manager.is_leading());
+        leaders == 1
+            && watches == Some(1)
+            && leading.next().is_some_and(|manager| manager.watches_leases())
+            && leading.next().is_none()
+    }
+
+    /// Applies renewals of Leases. Returns false, and changes nothing, if a component is not idle.
+    pub(in crate::engine) fn count_renewals(
+        &mut self,
+        now: Time,
+        renewals: &mut [Renewal],
+        recorder: &mut Recorder,
+    ) -> bool {
+        let bytes = renewals.iter().map(|renewal| u64::from(renewal.bytes)).sum();
+        let rewrites = Rewrites { count: renewals.len() as u64, bytes };
+        if !self.is_idle(rewrites) {
+            return false;
+        }
+        let revision = self.count_in_etcd(now, Kind::Lease, rewrites, recorder);
+        for (server, number) in self.servers.iter_mut().flatten().zip(1..) {
+            let received = renewals.iter().filter(|renewal| renewal.server == Server(number)).count();
+            server.count_renewals(revision, received);
+        }
+        if !self.plan.timings.etcd.planted.has(Bug::RenewalUnseen) {
+            for manager in self.managers.iter_mut().flatten() {
+                manager.count_renewals(renewals, revision);
+            }
+        }
+        true
+    }
+
+    /// Applies statuses in which only the times are new. Each has the server that receives it, and
+    /// the Node as its kubelet knows it. Returns false, and changes nothing, if a component is not
+    /// idle or a Node has changed.
+    pub(in crate::engine) fn count_statuses(
+        &mut self,
+        now: Time,
+        statuses: &[(Server, Stored)],
+        recorder: &mut Recorder,
+    ) -> bool {
+        let bytes = statuses.iter().map(|(_, node)| (node.key.path().len() + node.object.size()) as u64).sum();
+        let rewrites = Rewrites { count: statuses.len() as u64, bytes };
+        let is_newest = |(server, node): &(Server, Stored)| {
+            self.servers[usize::from(server.0) - 1].as_ref().is_some_and(|server| server.has_version(node))
+        };
+        if !self.is_idle(rewrites) || !statuses.iter().all(is_newest) {
+            return false;
+        }
+        let first = self.observer.revision().next();
+        self.count_in_etcd(now, Kind::Node, rewrites, recorder);
+        for (server, number) in self.servers.iter_mut().flatten().zip(1..) {
+            for ((receiver, node), revision) in statuses.iter().zip(first.0..) {
+                server.count_status(now, &node.key, Revision(revision), *receiver == Server(number));
+            }
+        }
+        true
+    }
+
+    /// Returns the last revision.
+    fn count_in_etcd(&mut self, now: Time, kind: Kind, rewrites: Rewrites, recorder: &mut Recorder) -> Revision {
+        let first = self.observer.revision().next();
+        let last = self.observer.count_revisions(rewrites.count);
+        self.checks.counted(first..=last, &mut recorder.violations);
+        let prefix = kind.prefix();
+        for member in self.etcd.iter_mut().flatten() {
+            let applied = member.count_rewrites(now, &prefix, rewrites);
+            assert_eq!(applied, last, "an idle member has applied every revision");
+        }
+        self.expectations.advance(now, &self.observer, recorder);
+        last
+    }
+}

@@ -1,0 +1,245 @@
+//! Decides when heartbeats of nodes may be counted instead of played, and notices if that was wrong.
+//!
+//! A counted heartbeat leaves no log entry and no new version of its Lease or Node. Only a control
+//! plane that recovers from a failure would read the log. Counting therefore begins after the last
+//! planned disturbance of the control plane. If something unplanned needs what was left out, the
+//! run is *void*, and the caller must repeat it without counting.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::base::planted::{Bug, Planted};
+use crate::base::{Duration, Name, Set, Time};
+use crate::engine::faults::Ends;
+use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan};
+use crate::objects::kinds::lease::NODE_LEASES;
+use crate::objects::{Key, Kind};
+use crate::wire::api::{Body, Patch, Reason, Verb, WatchEvent};
+use crate::wire::etcd::Operation;
+use crate::wire::{Address, Message, raft};
+
+/// How long after a fault there may still be dead connections. The slowest keep-alive gives up
+/// after 150 s, and TCP retransmits at least every 120 s.
+const SETTLING: Duration = Duration::from_secs(300);
+
+/// When heartbeats may be counted, and whether the run is still valid.
+pub struct Counting {
+    /// The time from which heartbeats are counted.
+    from: Time,
+    /// The future instants at which faults begin or end, latest first.
+    fault_edges: Vec<Time>,
+    /// The times around faults, in order. In these, node statuses and bookmarks are played.
+    eventful: Arc<[Range<Time>]>,
+    /// Nodes whose Lease another client has read or written. Their renewals are played.
+    shared_leases: Set<Name>,
+    /// Nodes that another client has written with a precondition. Their statuses are played.
+    shared_nodes: Set<Name>,
+    /// Nodes whose latest status was counted.
+    outdated_nodes: Set<Name>,
+    pub(super) planted: Planted,
+    counted: u64,
+    is_void: bool,
+}
+
+impl Counting {
+    /// Plays all heartbeats.
+    pub fn none() -> Counting {
+        Counting {
+            from: Time::NEVER,
+            fault_edges: Vec::new(),
+            eventful: Arc::new([Time::ZERO..Time::NEVER]),
+            shared_leases: Set::default(),
+            shared_nodes: Set::default(),
+            outdated_nodes: Set::default(),
+            planted: Planted::default(),
+            counted: 0,
+            is_void: false,
+        }
+    }
+
+    /// Counts heartbeats as far as the plan allows it.
+    pub fn of(plan: &Plan) -> Counting {
+        if plan.heartbeats == Heartbeats::Heavy || !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty() {
+            return Counting::none();
+        }
+        let settled = |fault: &FaultPlan| match fault.ends() {
+            // A clock that has drifted stays wrong.
+            Some(end) if !matches!(fault.fault, Fault::ClockDrift(_)) => end + SETTLING,
+            _ => Time::NEVER,
+        };
+        let disturbances = plan.faults.iter().filter(|fault| fault.may_hit_control_plane(plan));
+        let from = disturbances.map(settled).max().unwrap_or(plan.start);
+        let edges = plan.faults.iter().flat_map(|fault| [Some(fault.at), fault.ends()]);
+        let mut fault_edges: Vec<Time> = edges.flatten().collect();
+        fault_edges.sort_unstable_by(|one, other| other.cmp(one));
+        let (eventful, planted) = (eventful(plan, from).into(), plan.timings.etcd.planted);
+        Counting { from, fault_edges, eventful, planted, ..Counting::none() }
+    }
+
+    /// The number of heartbeats that were counted so far.
+    pub fn counted(&self) -> u64 {
+        self.counted
+    }
+
+    /// Whether something has happened that needs what was not played. The results of a void run
+    /// must not be used.
+    pub fn is_void(&self) -> bool {
+        self.is_void
+    }
+
+    /// The times in which clients may lose connections, and therefore need bookmarks.
+    pub fn eventful(&self) -> Arc<[Range<Time>]> {
+        self.eventful.clone()
+    }
+
+    fn is_eventful(&self, now: Time, until: Time) -> bool {
+        let next = self.eventful.partition_point(|span| span.end <= now);
+        self.eventful.get(next).is_some_and(|span| span.start <= until)
+    }
+
+    /// When the next fault begins or ends.
+    pub(super) fn next_fault_edge(&mut self, now: Time) -> Time {
+        while self.fault_edges.pop_if(|edge| *edge < now).is_some() {}
+        self.fault_edges.last().copied().unwrap_or(Time::NEVER)
+    }
+
+    /// Whether a renewal may be counted. The next one would be over at `until`.
+    pub(super) fn allows_renewal(&mut self, node: &str, now: Time, until: Time) -> bool {
+        now >= self.from && until < self.next_fault_edge(now) && !self.shares_lease(node)
+    }
+
+    /// Whether a status that is sent now and over at `until` may be counted.
+    pub(super) fn allows_status(&self, node: &str, now: Time, until: Time) -> bool {
+        (!self.is_eventful(now, until) || self.planted.has(Bug::StatusCountedInFault) && now >= self.from)
+            && !self.shares_node(node)
+    }
+
+    pub(super) fn shares_lease(&self, node: &str) -> bool {
+        !self.shared_leases.is_empty() && self.shared_leases.contains(node)
+    }
+
+    pub(super) fn shares_node(&self, node: &str) -> bool {
+        !self.shared_nodes.is_empty() && self.shared_nodes.contains(node)
+    }
+
+    pub(super) fn renewals_counted(&mut self, count: usize) {
+        self.counted += count as u64;
+    }
+
+    pub(super) fn status_counted(&mut self, node: &Name) {
+        self.counted += 1;
+        if !self.planted.has(Bug::StatusCountedInFault) {
+            self.outdated_nodes.insert(node.clone());
+        }
+    }
+
+    pub(super) fn void(&mut self) {
+        self.is_void = true;
+    }
+
+    fn void_if_counted(&mut self) {
+        self.is_void |= self.counted > 0;
+    }
+
+    /// A process starts, stops, freezes or thaws.
+    pub(super) fn life_changed(&mut self, address: Address) {
+        if matches!(address, Address::Etcd(_) | Address::Api(_) | Address::Manager(_)) {
+            self.void_if_counted();
+        }
+    }
+
+    /// A process has lost a connection. API servers lose those of nodes all the time.
+    pub(super) fn connection_lost(&mut self, address: Address) {
+        if matches!(address, Address::Etcd(_) | Address::Manager(_)) {
+            self.void_if_counted();
+        }
+    }
+
+    /// Looks for messages that depend on the log, the history, a bookmark, or the newest version of
+    /// a Node or its Lease.
+    pub(super) fn message_sent(&mut self, now: Time, from: Address, message: &Message) {
+        if self.from == Time::NEVER {
+            return;
+        }
+        let reads_skipped_data = match message {
+            Message::Raft(message) => matches!(message.body, raft::Body::Vote { .. }),
+            Message::EtcdRequest(request) => matches!(request.operation, Operation::Watch(_)),
+            Message::ApiRequest(request) if matches!(from, Address::Kubelet(_)) => {
+                if let Verb::Patch { key, .. } = &request.verb
+                    && key.kind() == Kind::Node
+                {
+                    self.outdated_nodes.remove(key.name());
+                }
+                false
+            }
+            Message::ApiRequest(request) => self.needs_lease(&request.verb) || self.needs_node(&request.verb),
+            Message::ApiResponse(response) => {
+                let has_expired = matches!(&response.body, Body::Watch(WatchEvent::End(Some(error))) if error.reason == Reason::Expired);
+                self.is_void |= has_expired && !self.is_eventful(now, now);
+                false
+            }
+            Message::EtcdResponse(_) | Message::EtcdPeer(_) | Message::HttpRequest | Message::HttpResponse(_) => false,
+        };
+        if reads_skipped_data {
+            self.void_if_counted();
+        }
+    }
+
+    /// Whether a request depends on the newest version of a node's Lease. The garbage collector
+    /// does not: it reads a Lease, and deletes it unless it was renewed in between.
+    fn needs_lease(&mut self, verb: &Verb) -> bool {
+        let is_of_node = |key: &Key| key.kind() == Kind::Lease && key.namespace() == NODE_LEASES;
+        let mut share = |key: &Key| is_of_node(key) && self.shared_leases.insert(Name::new(key.name()));
+        match verb {
+            Verb::List { kind, scope, .. } => {
+                *kind == Kind::Lease && scope.namespace.as_deref().is_none_or(|namespace| namespace == NODE_LEASES)
+            }
+            Verb::Get { key, .. } => {
+                share(key);
+                false
+            }
+            Verb::Delete { key, options } => share(key) && options.revision.is_some(),
+            Verb::Patch { key, .. } => share(key) || is_of_node(key),
+            Verb::Create { object } | Verb::Update { object, .. } => {
+                object.kind() == Kind::Lease && (share(&object.key()) || object.meta().namespace == NODE_LEASES)
+            }
+            Verb::Watch { .. } | Verb::CancelWatch { .. } | Verb::Bind { .. } | Verb::Evict { .. } => false,
+        }
+    }
+
+    /// Whether a request may have met a conflict with a counted status, or writes an outdated one.
+    fn needs_node(&mut self, verb: &Verb) -> bool {
+        let name = match verb {
+            Verb::Update { object, .. } if object.kind() == Kind::Node => object.meta().name.as_str(),
+            Verb::Delete { key, options } if key.kind() == Kind::Node && options.revision.is_some() => key.name(),
+            Verb::Patch { key, patch: Patch::Status { .. }, .. } if key.kind() == Kind::Node => key.name(),
+            _ => return false,
+        };
+        self.shared_nodes.insert(Name::new(name));
+        self.outdated_nodes.contains(name)
+    }
+}
+
+/// The times in which node statuses and bookmarks are played: before `from`, and around each fault.
+fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
+    // Each node has sent its status, and each watch has had a bookmark, when a fault begins.
+    let kubelet = &plan.timings.kubelet;
+    let lead = kubelet.node_status_report_frequency + kubelet.node_status_update_frequency * 2;
+    let lead = lead.max(plan.timings.apiserver.bookmark_period * 2);
+    let around = |fault: &FaultPlan| {
+        let is_final = matches!(fault.fault, Fault::Kill(_) | Fault::PowerLoss(_) | Fault::KubeletDown(_))
+            || matches!(fault.fault.ends(), Ends::AtOnce);
+        let end = fault.ends().or(is_final.then_some(fault.at)).map_or(Time::NEVER, |end| end + SETTLING);
+        Time::from_nanos(fault.at.nanos().saturating_sub(lead.nanos()))..end
+    };
+    let mut spans: Vec<_> = plan.faults.iter().map(around).chain([Time::ZERO..from]).collect();
+    spans.sort_unstable_by_key(|span| span.start);
+    spans.dedup_by(|later, earlier| {
+        let overlaps = later.start <= earlier.end;
+        if overlaps {
+            earlier.end = earlier.end.max(later.end);
+        }
+        overlaps
+    });
+    spans
+}
