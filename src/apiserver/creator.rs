@@ -26,6 +26,8 @@ pub struct Creator {
     next_address: u32,
     uids: u64,
     names: Stream,
+    /// The hashes of the generated names with their namespaces.
+    generated: Set<u64>,
 }
 
 impl Creator {
@@ -43,6 +45,7 @@ impl Creator {
             next_address: 1,
             uids: 0,
             names,
+            generated: Set::default(),
         }
     }
 
@@ -60,8 +63,7 @@ impl Creator {
     pub fn create(&mut self, object: &Object) -> Result<Object, ApiError> {
         let meta = object.meta();
         let name = if meta.name.is_empty() && !meta.generate_name.is_empty() {
-            let base: String = meta.generate_name.chars().take(GENERATED_BASE_MAX).collect();
-            Name::from(base + &self.names.name_suffix(5))
+            self.generate_name(meta)
         } else {
             meta.name.clone()
         };
@@ -112,6 +114,17 @@ impl Creator {
         Ok(created)
     }
 
+    /// A name that has not been generated before. A controller would have repeated its request.
+    fn generate_name(&mut self, meta: &Meta) -> Name {
+        loop {
+            let base: String = meta.generate_name.chars().take(GENERATED_BASE_MAX).collect();
+            let name = base + &self.names.name_suffix(5);
+            if self.generated.insert(stable_hash(&(&meta.namespace, &name))) {
+                return name.into();
+            }
+        }
+    }
+
     /// The etcd key that reserves a service's cluster IP, if the service has one.
     pub fn address_key(object: &Object) -> Option<String> {
         address_key(object)
@@ -127,5 +140,20 @@ impl Creator {
                 return address;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::random::Seed;
+
+    /// Among so many suffixes, about 30 are drawn twice.
+    #[test]
+    fn generated_names_are_unique() {
+        let mut creator = Creator::new(Config::default(), Time::ZERO, Seed(1).stream("names"));
+        let meta = Meta { generate_name: "web-".into(), ..Meta::named("default", "") };
+        let names: Set<Name> = (0..30_000).map(|_| creator.generate_name(&meta)).collect();
+        assert_eq!(names.len(), 30_000);
     }
 }

@@ -27,7 +27,7 @@ use super::pods::PodInfo;
 use super::profile::{Profile, ProfileConfig, Profiles};
 use super::snapshot::Snapshot;
 use super::volumes::PodVolumes;
-use crate::base::{Name, Set, Stream, stable_hash};
+use crate::base::{Name, Stream};
 use crate::objects::{Object, Pod};
 
 /// Returns the node of each pod, or `None` if it stays pending.
@@ -63,10 +63,9 @@ pub fn place_all(
     let mut sampling = Sampling { percentage: 0, next: 0 };
     let mut placements = Vec::with_capacity(pods.len());
     // Plain pods affect each other only through their requests. If no other pod follows them, they
-    // need no entries in the snapshot. A pod with the name of an earlier one replaces it there.
+    // need no entries in the snapshot.
     let mut plain: Vec<(PodInfo, &Profile, usize)> = Vec::new();
-    for alike in pods[end_of_repeated_names(pods)..].chunk_by(|one, other| are_alike(pod_of(one), pod_of(other))).rev()
-    {
+    for alike in pods.chunk_by(|one, other| are_alike(pod_of(one), pod_of(other))).rev() {
         let info = snapshot.pod_info(&alike[0]);
         let profile = profiles.of(info.spec()).filter(|profile| by_default[profile.number() as usize]);
         let Some(profile) = profile.filter(|_| is_plain(&info)) else { break };
@@ -122,18 +121,6 @@ fn pod_of(object: &Object) -> &Pod {
 
 fn needs_node(pod: &Pod) -> bool {
     pod.node.is_none() && !pod.status.phase.is_terminal() && pod.spec.scheduling_gates.is_empty()
-}
-
-/// The index after the last pod that may have the namespace and name of an earlier pod.
-fn end_of_repeated_names(pods: &[Arc<Object>]) -> usize {
-    let mut seen: Set<u64> = Set::with_capacity_and_hasher(pods.len(), Default::default());
-    let mut end = 0;
-    for (at, meta) in pods.iter().map(|pod| pod.meta()).enumerate() {
-        if !seen.insert(stable_hash(&(&meta.namespace, &meta.name))) {
-            end = at + 1;
-        }
-    }
-    end
 }
 
 /// Whether two pods are equal for [`is_plain`] and for the filters of plain pods.
