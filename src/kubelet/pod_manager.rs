@@ -385,7 +385,8 @@ impl PodManager {
                 return true;
             }
             ContainerEvent::Pulled { image, result } => {
-                let new = result.is_ok() && !self.shared.images.is_present(&image);
+                let images = &self.shared.images;
+                let new = result.is_ok_and(|size| !images.is_present(&image) || images.size(&image) != size);
                 for request in self.shared.images.pulled(&image, result.ok()) {
                     env.out.because(cause);
                     self.pull_ended(&request, result.err().map(RuntimeError::words), env);
