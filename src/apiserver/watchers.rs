@@ -2,6 +2,8 @@
 //! that an event is only checked against the watches that may need it (upstream
 //! `storage/cacher/cacher.go`, indexed triggers).
 
+use smallvec::SmallVec;
+
 use crate::base::{Map, Name, Revision, Time};
 use crate::objects::{Kind, Stored};
 use crate::wire::Conn;
@@ -33,13 +35,16 @@ pub struct WatcherId {
     number: u64,
 }
 
+/// A node, a name or a connection mostly has one or two watchers.
+type Ids = SmallVec<[WatcherId; 2]>;
+
 /// The watchers of one kind. Each watcher is in exactly one of the lists, which are in order of
 /// arrival.
 #[derive(Default)]
 struct Interest {
-    by_node: Map<Name, Vec<WatcherId>>,
-    by_name: Map<Name, Vec<WatcherId>>,
-    others: Vec<WatcherId>,
+    by_node: Map<Name, Ids>,
+    by_name: Map<Name, Ids>,
+    others: Ids,
 }
 
 /// All watchers of a server.
@@ -49,12 +54,11 @@ pub struct Watchers {
     free: Vec<usize>,
     next_number: u64,
     interests: Map<Kind, Interest>,
-    by_request: Map<(Conn, u64), WatcherId>,
-    by_conn: Map<Conn, Vec<WatcherId>>,
+    by_conn: Map<Conn, Ids>,
 }
 
 impl Interest {
-    fn list(&mut self, scope: &Scope) -> &mut Vec<WatcherId> {
+    fn list(&mut self, scope: &Scope) -> &mut Ids {
         match (&scope.node, &scope.name) {
             (Some(node), _) => self.by_node.entry(node.clone()).or_default(),
             (None, Some(name)) => self.by_name.entry(name.clone()).or_default(),
@@ -72,7 +76,6 @@ impl Watchers {
         });
         let id = WatcherId { slot, number: self.next_number };
         self.interests.entry(watcher.kind).or_default().list(&watcher.scope).push(id);
-        self.by_request.insert((watcher.conn, watcher.id), id);
         self.by_conn.entry(watcher.conn).or_default().push(id);
         self.slots[slot] = Some((id.number, watcher));
         id
@@ -87,14 +90,13 @@ impl Watchers {
     }
 
     pub fn find(&self, conn: Conn, request: u64) -> Option<WatcherId> {
-        self.by_request.get(&(conn, request)).copied()
+        self.by_conn.get(&conn)?.iter().copied().find(|id| self.get(*id).is_some_and(|watcher| watcher.id == request))
     }
 
     pub fn remove(&mut self, id: WatcherId) -> Option<Watcher> {
         self.get(id)?;
         let (_, watcher) = self.slots[id.slot].take().expect("the slot of an existing watcher is filled");
         self.free.push(id.slot);
-        self.by_request.remove(&(watcher.conn, watcher.id));
         if let Some(ids) = self.by_conn.get_mut(&watcher.conn) {
             ids.retain(|other| *other != id);
         }

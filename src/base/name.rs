@@ -28,24 +28,42 @@ impl Name {
     }
 }
 
+/// Compares texts, if possible without a call of `memcmp`. Long ones are often shared. Short ones
+/// are stored in place, and two overlapping words cover them.
+#[inline]
+pub fn same_text(one: &str, other: &str) -> bool {
+    #[inline]
+    fn same_ends<const N: usize>(one: &[u8], other: &[u8]) -> bool {
+        one.first_chunk::<N>() == other.first_chunk::<N>() && one.last_chunk::<N>() == other.last_chunk::<N>()
+    }
+    let (one, other) = (one.as_bytes(), other.as_bytes());
+    one.len() == other.len()
+        && match one.len() {
+            0 => true,
+            4..8 => same_ends::<4>(one, other),
+            8..=16 => same_ends::<8>(one, other),
+            _ => one.as_ptr() == other.as_ptr() || one == other,
+        }
+}
+
 impl PartialEq for Name {
     #[inline]
     fn eq(&self, other: &Name) -> bool {
-        std::ptr::eq(self.as_str(), other.as_str()) || self.0 == other.0
+        same_text(self, other)
     }
 }
 
 impl PartialEq<str> for Name {
     #[inline]
     fn eq(&self, other: &str) -> bool {
-        &*self.0 == other
+        same_text(self, other)
     }
 }
 
 impl PartialEq<&str> for Name {
     #[inline]
     fn eq(&self, other: &&str) -> bool {
-        &*self.0 == *other
+        same_text(self, other)
     }
 }
 

@@ -10,6 +10,8 @@ mod counting;
 pub(super) mod gate;
 mod heartbeats;
 
+use std::hash::{Hash, Hasher};
+
 pub use counting::Counting;
 pub use gate::Gate;
 
@@ -21,7 +23,7 @@ use super::checks::streams::Streams;
 use super::event::{Event, Life, Pending, Queue, Shape, push};
 use super::host::Host;
 use super::recorder::Recorder;
-use crate::base::digest::Digester;
+use crate::base::digest::{Digester, StableHasher};
 use crate::base::random::Seed;
 use crate::base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Stream, Time};
 use crate::engine::plan::{Fault, FaultPlan};
@@ -259,7 +261,9 @@ pub struct Engine<A, H> {
     played: Vec<Option<FaultPlan>>,
     options: Options,
     shuffle: Option<Stream>,
+    /// Covers the events up to the last whole second, and those since then.
     trace: Digester,
+    recent_trace: StableHasher,
     streams: Streams,
     /// Only with [`Options::check_full`].
     history: Option<History>,
@@ -310,6 +314,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             options,
             shuffle: options.shuffle_ties.map(|ties| Seed(ties).stream("shuffle ties")),
             trace: Digester::default(),
+            recent_trace: StableHasher::default(),
             streams: Streams::new(options.check_full),
             history: options.check_full.then(History::default),
             #[cfg(test)]
@@ -361,7 +366,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     pub fn trace_digest(&self) -> Digest {
-        self.trace.digest()
+        let mut trace = self.trace.clone();
+        trace.number(self.recent_trace.finish());
+        trace.digest()
     }
 
     pub fn is_up(&self, address: Address) -> bool {
@@ -528,8 +535,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     fn step(&mut self, index: usize, now: Time, event: Event, shape: Shape, cause: Cause) {
         let address = self.processes[index].address;
         self.events += 1;
-        self.trace
-            .bytes(bytes_of(&[self.now.nanos(), index as u64 | u64::from(shape.tag) << 32, shape.number]).as_slice());
+        (self.now, index as u64 | u64::from(shape.tag) << 32, shape.number).hash(&mut self.recent_trace);
         if let (Some(audit), Event::Api(server, input)) = (&mut self.audit, &event) {
             audit.received(self.now, *server, input);
         }
@@ -751,6 +757,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if let Some(history) = history {
             actors.check_full(history, recorder);
         }
+        self.trace.number(std::mem::take(&mut self.recent_trace).finish());
         self.recorder.checkpoint(self.now, self.trace.digest());
         self.queue.push(self.now + Duration::from_secs(1), Pending::any(Event::Second, Cause::NONE));
     }
@@ -759,14 +766,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
     pub fn whereabouts(&self) -> Name {
         format!("seed {}, {} after {} events", self.seed, self.now, self.events).into()
     }
-}
-
-fn bytes_of(words: &[u64; 3]) -> [u8; 24] {
-    let mut bytes = [0; 24];
-    for (chunk, word) in bytes.chunks_exact_mut(8).zip(words) {
-        chunk.copy_from_slice(&word.to_le_bytes());
-    }
-    bytes
 }
 
 fn through_codec(message: &Message) -> Message {

@@ -26,23 +26,7 @@ impl PartialEq<str> for Text {
     /// dangling address under a mask, which takes some processors hundreds of cycles.
     #[inline]
     fn eq(&self, other: &str) -> bool {
-        let own = self.as_str();
-        own.len() == other.len() && (own.is_empty() || same_bytes(own.as_bytes(), other.as_bytes()))
-    }
-}
-
-/// Compares slices of equal length. Short texts are stored in place, so their addresses differ even
-/// if they come from one constant. Two overlapping words cover them.
-#[inline]
-fn same_bytes(one: &[u8], other: &[u8]) -> bool {
-    #[inline]
-    fn same_ends<const N: usize>(one: &[u8], other: &[u8]) -> bool {
-        one.first_chunk::<N>() == other.first_chunk::<N>() && one.last_chunk::<N>() == other.last_chunk::<N>()
-    }
-    match one.len() {
-        4..8 => same_ends::<4>(one, other),
-        8..=16 => same_ends::<8>(one, other),
-        _ => one.as_ptr() == other.as_ptr() || one == other,
+        crate::base::name::same_text(self.as_str(), other)
     }
 }
 

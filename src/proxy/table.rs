@@ -72,6 +72,8 @@ pub struct NodeTable {
     causes: Map<Key, Cause>,
     /// Why there is no longer a service with this address.
     gone: BTreeMap<PodIp, Cause>,
+    /// The pods and the cause of each address that had a connection since the last change.
+    rules: Map<PodIp, (Vec<PodIp>, Cause)>,
 }
 
 /// The result of a connection to a service.
@@ -117,6 +119,7 @@ impl NodeTable {
     }
 
     fn apply(&mut self, logged: &Logged) {
+        self.rules.clear();
         match &logged.change {
             EndpointChange::Service { key, cluster_ip } => {
                 if let Some(old) = self.ips.insert(key.clone(), *cluster_ip) {
@@ -150,16 +153,16 @@ impl NodeTable {
     /// endpoints, or, if none is ready, among those that serve while terminating
     /// (kubernetes/kubernetes, `pkg/proxy/topology.go`). Also returns the cause of the rules that
     /// decided.
-    pub fn choose(&self, cluster_ip: PodIp, stream: &mut Stream) -> (Choice, Cause) {
-        let Some(service) = self.by_ip.get(&cluster_ip) else {
-            return (Choice::Refused, self.gone.get(&cluster_ip).copied().unwrap_or_default());
-        };
-        let cause = self.causes.get(service).copied().unwrap_or_default();
-        let pods = self.usable(service);
-        if pods.is_empty() {
-            return (Choice::Refused, cause);
+    pub fn choose(&mut self, cluster_ip: PodIp, stream: &mut Stream) -> (Choice, Cause) {
+        if !self.rules.contains_key(&cluster_ip) {
+            let rule = match self.by_ip.get(&cluster_ip) {
+                Some(service) => (self.usable(service), self.causes.get(service).copied().unwrap_or_default()),
+                None => (Vec::new(), self.gone.get(&cluster_ip).copied().unwrap_or_default()),
+            };
+            self.rules.insert(cluster_ip, rule);
         }
-        (Choice::Pod(pods[stream.index(pods.len())]), cause)
+        let (pods, cause) = &self.rules[&cluster_ip];
+        (if pods.is_empty() { Choice::Refused } else { Choice::Pod(pods[stream.index(pods.len())]) }, *cause)
     }
 
     /// The pods that share the connections to a service.

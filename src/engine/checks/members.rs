@@ -22,7 +22,7 @@ const REMEMBERED: usize = 100_000;
 /// terms across members.
 #[derive(Default)]
 pub struct Members {
-    seen: BTreeMap<Member, Box<MemberState>>,
+    seen: Map<Member, Box<MemberState>>,
     /// Every entry that has been in a log, with the term of the entry before it.
     entries: BTreeMap<(Index, Term), (Option<Term>, Entry)>,
     committed: BTreeMap<Index, Term>,
@@ -152,7 +152,7 @@ impl Members {
         self.check_entries(me, raft, from, &mut seen, violations);
         seen.stable = status.stable;
         // Invariant 9. This comes before the commit check, which needs the new configuration.
-        let configuration_before = seen.configuration.clone();
+        let configuration_before = (seen.configuration != *raft.configuration()).then(|| seen.configuration.clone());
         self.check_configuration(me, raft, status.applied, &mut seen, violations);
         // Invariants 5, 8 and 10: members commit the same entries, and only those that are durable
         // on a quorum.
@@ -167,7 +167,7 @@ impl Members {
                 None => {
                     self.committed.insert(index, of);
                     let enough = |configuration: &Configuration| self.has_quorum(configuration, me, &seen, index, of);
-                    if !enough(&configuration_before) && !enough(&seen.configuration) {
+                    if !enough(&seen.configuration) && !configuration_before.as_ref().is_some_and(enough) {
                         violations
                             .push(format!("{me} committed index {index} of term {of}, which is durable on no quorum"));
                     }
@@ -352,7 +352,9 @@ impl Members {
                 violations.push(format!("{me} went from voters {:?} to {:?} in one step", old.voters, new.voters));
             }
         }
-        seen.configuration.clone_from(new);
+        if seen.configuration != *new {
+            seen.configuration.clone_from(new);
+        }
     }
 
     /// Invariants 8 and 10: whether a quorum of this configuration holds the entry durably.

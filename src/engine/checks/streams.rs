@@ -12,6 +12,8 @@
 
 use std::collections::BTreeMap;
 
+use smallvec::SmallVec;
+
 use super::history::History;
 use crate::base::{Map, Revision};
 use crate::objects::{Key, Kind, Stored};
@@ -22,8 +24,8 @@ use crate::wire::{Address, Conn, Message};
 /// The open watch streams of a run.
 #[derive(Default)]
 pub struct Streams {
-    /// A connection has at most about a dozen streams.
-    streams: Map<Conn, Vec<Stream>>,
+    /// A connection has at most about a dozen streams. That of a kubelet has two.
+    streams: Map<Conn, SmallVec<[Stream; 2]>>,
     /// Whether to keep what each stream requested. It is only needed to compare streams with a
     /// history.
     full: bool,
@@ -34,7 +36,7 @@ struct Stream {
     /// Every event up to this revision has been sent.
     newest: Revision,
     /// The requested objects or keys; `None` without a history.
-    requested: Option<Requested>,
+    requested: Option<Box<Requested>>,
 }
 
 enum Requested {
@@ -136,7 +138,7 @@ impl Streams {
     }
 
     fn opened(&mut self, conn: Conn, id: u64, newest: Revision, requested: Option<Requested>) {
-        self.streams.entry(conn).or_default().push(Stream { id, newest, requested });
+        self.streams.entry(conn).or_default().push(Stream { id, newest, requested: requested.map(Box::new) });
     }
 
     fn ended(&mut self, conn: Conn, id: u64) {
@@ -173,7 +175,8 @@ impl MessageCheck<'_> {
         }
         self.initial_state_complete(stream, Revision(stored.revision.0 - 1));
         self.in_order(stream, stored.revision);
-        if let (Some(history), Some(Requested::Objects { kind, scope, .. })) = (self.history, &stream.requested)
+        if let (Some(history), Some(Requested::Objects { kind, scope, .. })) =
+            (self.history, stream.requested.as_deref())
             && let Some(changes) = history.changes(*kind, stream.newest, stored.revision)
         {
             let sent = match event {
@@ -206,7 +209,9 @@ impl MessageCheck<'_> {
 
     /// Whether an event belongs to the initial state of a stream from revision 0.
     fn is_initial(&mut self, stream: &mut Stream, event: &WatchEvent, stored: &Stored, step: u64) -> bool {
-        let Some(Requested::Objects { initial: Some(initial), .. }) = &mut stream.requested else { return false };
+        let Some(Requested::Objects { initial: Some(initial), .. }) = stream.requested.as_deref_mut() else {
+            return false;
+        };
         if !matches!(event, WatchEvent::Added(_)) || *initial.step.get_or_insert(step) != step {
             return false;
         }
@@ -216,7 +221,7 @@ impl MessageCheck<'_> {
     /// The initial state of a stream from revision 0 is complete. It must equal the store's state
     /// at revision `at`.
     fn initial_state_complete(&mut self, stream: &mut Stream, at: Revision) {
-        let Some(Requested::Objects { kind, scope, initial }) = &mut stream.requested else { return };
+        let Some(Requested::Objects { kind, scope, initial }) = stream.requested.as_deref_mut() else { return };
         let (Some(initial), Some(history)) = (initial.take(), self.history) else { return };
         let Some(state) = history.state(*kind, scope, at) else { return };
         let same = state.len() == initial.objects.len()
@@ -238,7 +243,8 @@ impl MessageCheck<'_> {
     fn revision(&mut self, stream: &mut Stream, events: &[StoreEvent]) {
         let revision = events[0].kv.mod_revision;
         self.in_order(stream, revision);
-        if let (Some(history), Some(Requested::Keys { keys, puts, deletes })) = (self.history, &stream.requested)
+        if let (Some(history), Some(Requested::Keys { keys, puts, deletes })) =
+            (self.history, stream.requested.as_deref())
             && let Some(changes) = history.revisions(stream.newest, revision)
         {
             let asked = |key: &str, deleted: bool| keys.contains(key) && if deleted { *deletes } else { *puts };
@@ -264,7 +270,7 @@ impl MessageCheck<'_> {
     fn complete(&mut self, stream: &mut Stream, revision: Revision) {
         self.initial_state_complete(stream, revision);
         let mut wrong = Vec::new();
-        match (self.history, &stream.requested) {
+        match (self.history, stream.requested.as_deref()) {
             (Some(history), Some(Requested::Objects { kind, scope, .. })) => {
                 let changes = history.changes(*kind, stream.newest, revision).into_iter().flatten();
                 let passed = changes.filter(|change| change.seen_by(scope).is_some());

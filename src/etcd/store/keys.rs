@@ -317,15 +317,20 @@ impl KeyIndex {
 
     /// Adds a key, which must not be in the table yet.
     pub fn insert(&mut self, hash: u64, slot: u32) {
-        if (self.len + 1) * 4 > self.places.len() * 3 {
-            let grown = (self.places.len() * 2).max(16);
+        self.reserve(1);
+        self.insert_entry(hash, slot + 1);
+        self.len += 1;
+    }
+
+    /// Makes room for so many more keys.
+    pub fn reserve(&mut self, more: usize) {
+        if (self.len + more) * 4 > self.places.len() * 3 {
+            let grown = ((self.len + more) * 4).div_ceil(3).next_power_of_two().max(16);
             let old = std::mem::replace(&mut self.places, vec![(0, 0); grown]);
             for (tag, slot) in old.into_iter().filter(|(_, slot)| *slot > 0) {
                 self.insert_entry(u64::from(tag), slot);
             }
         }
-        self.insert_entry(hash, slot + 1);
-        self.len += 1;
     }
 
     fn insert_entry(&mut self, hash: u64, slot: u32) {

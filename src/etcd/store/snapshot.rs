@@ -21,6 +21,7 @@ impl Store {
         };
         store.hash = snapshot.hash;
         store.versions.reserve(snapshot.kvs.len());
+        store.by_key.reserve(snapshot.kvs.len());
         store.alarms = snapshot.alarms.iter().copied().collect();
         snapshot.leases.iter().for_each(|lease| store.leases.restore(lease));
         for kv in &snapshot.kvs {
