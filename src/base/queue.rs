@@ -70,12 +70,14 @@ impl<T> Queue<T> {
     }
 
     /// Returns the time of the earliest item.
+    #[inline]
     pub fn next_time(&mut self) -> Option<Time> {
         self.refill();
         self.near.first().map(Time::from_nanos)
     }
 
     /// Removes and returns the earliest item.
+    #[inline]
     pub fn pop(&mut self) -> Option<(Time, T)> {
         self.refill();
         let (at, item) = self.near.pop()?;
@@ -85,6 +87,7 @@ impl<T> Queue<T> {
     }
 
     /// Moves the earliest items into the sorted array if it is empty.
+    #[inline]
     fn refill(&mut self) {
         if self.near.len() == 0 && self.length > 0 {
             self.far.refill(&mut self.near, self.length);
@@ -194,6 +197,7 @@ impl<T> Near<T> {
     }
 
     /// Shrinks the covered span and moves the items beyond it into finer buckets.
+    #[cold]
     fn split(&mut self, far: &mut Far<T>) {
         let first = self.keys[self.head].0;
         let mut kept = self.len();
@@ -261,6 +265,7 @@ impl<T> Far<T> {
 
     /// Moves the earliest items into the sorted array, or all items if they are few. There must be
     /// at least one item, and the sorted array must be empty.
+    #[inline(never)]
     fn refill(&mut self, near: &mut Near<T>, length: usize) {
         if length <= NEAR_START {
             let mut items = Vec::with_capacity(length);

@@ -121,6 +121,7 @@ impl Event {
     }
 
     /// Creates an event for a message. Panics if the actor cannot receive messages of this type.
+    #[inline]
     pub fn data(to: Address, conn: Conn, message: Message) -> Event {
         match (to, message) {
             (Address::Etcd(member), Message::Raft(message)) => {
@@ -163,6 +164,7 @@ impl Event {
     }
 
     /// The actor that receives this event; `None` for events of the engine and the host.
+    #[inline]
     pub fn target(&self) -> Option<Address> {
         Some(match self {
             Event::Etcd(member, _) => Address::Etcd(*member),
@@ -182,6 +184,7 @@ impl Event {
     }
 
     /// The kind of the input and the number in it, without the payload.
+    #[inline]
     pub fn shape(&self) -> Shape {
         match self {
             Event::Etcd(_, input) => Shape::of(input),

@@ -3,7 +3,7 @@
 use super::event::{HostEvent, Queue};
 use super::plan::Fault;
 use crate::base::{Cause, Incarnation, Time};
-use crate::wire::{Address, Boot, Conn, Effect, Server};
+use crate::wire::{Address, Boot, Conn, Effect, Message, NetOp, Server};
 
 /// A host performs the effects of actors. `host::sim` jumps through virtual time, and `host::real`
 /// waits in real time; the same engine drives both.
@@ -14,6 +14,11 @@ pub trait Host {
 
     /// Performs an effect of an actor. Answers are added to `queue`.
     fn perform(&mut self, now: Time, from: Address, cause: Cause, effect: Effect, queue: &mut Queue);
+
+    /// Performs the most common effect: sends a message.
+    fn write(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
+        self.perform(now, from, cause, Effect::Net(NetOp::Write(conn, message)), queue);
+    }
 
     /// Begins a fault. A host has no failures except for these. `number` is the fault's number in
     /// the plan, and `cause` is the fact that reports it. The host reports processes that start or

@@ -561,93 +561,106 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// Performs the actor's effects in order. Applied revisions come last, so that facts are
     /// numbered in order.
     fn perform(&mut self, address: Address) {
-        let mut applied = std::mem::take(&mut self.applied);
-        self.out.take_applied(&mut applied);
-        if let Some(history) = &mut self.history {
-            applied.iter().for_each(|applied| history.applied(applied));
+        let has_applied = self.out.has_applied();
+        if has_applied {
+            self.out.take_applied(&mut self.applied);
+            if let Some(history) = &mut self.history {
+                self.applied.iter().for_each(|applied| history.applied(applied));
+            }
         }
-        let mut rewound = None;
-        for (cause, effect) in self.out.drain() {
-            match effect {
-                Effect::Record(id, fact) => {
-                    let cause = match &fact.what {
-                        What::Silent { of, .. } => self.recorder.cause_of_silence(of, self.now, &self.host).or(cause),
-                        _ => cause,
-                    };
-                    self.recorder.record(self.now, id, cause, *fact);
-                }
-                Effect::History(event) => {
-                    self.recorder.history(self.now, *event);
-                    self.actors.history_added(&mut self.recorder);
-                    self.recorder.drop_delivered();
-                }
-                Effect::Net(NetOp::Write(conn, message)) => {
-                    self.messages += 1;
-                    self.counting.message_sent(self.now, address, &message);
-                    let (history, violations) = (self.history.as_ref(), &mut self.recorder.violations);
-                    #[cfg(test)]
-                    let (message, bug) = {
-                        let mut message = message;
-                        let bug = self.planted.bug(&mut message);
-                        (message, bug)
-                    };
-                    #[cfg(test)]
-                    match bug {
-                        Bug::Lost => continue,
-                        Bug::Twice => self.streams.written(address, conn, &message, self.events, history, violations),
-                        Bug::LostOnTheWay | Bug::None => {}
-                    }
-                    self.streams.written(address, conn, &message, self.events, history, violations);
-                    if let (Some(audit), Address::Api(server), Message::ApiResponse(response)) =
-                        (&mut self.audit, address, &message)
-                    {
-                        audit.answered(self.now, server, conn, response);
-                    }
-                    self.actors.message_sent(self.now, (address, conn), &message, &mut self.recorder);
-                    #[cfg(test)]
-                    if bug == Bug::LostOnTheWay {
-                        continue;
-                    }
-                    let message = if self.options.codec { through_codec(&message) } else { message };
-                    if let (Address::Kubelet(node), true) = (address, cause.is_heartbeat())
-                        && let Some(beat) = heartbeats::beat_of(&message)
-                        && self.host.heartbeat_peer(conn).is_some()
-                    {
-                        let turn = self.gate.join(self.now, beat, heartbeats::turns_in(&mut self.queue));
-                        turn.requests.push((node, conn, message));
-                        continue;
-                    }
-                    let write = Effect::Net(NetOp::Write(conn, message));
-                    self.host.perform(self.now, address, cause, write, &mut self.queue);
-                }
-                effect => {
-                    match &effect {
-                        Effect::Net(NetOp::Close(conn)) => self.streams.closed(*conn),
-                        Effect::Provision(provision) => {
-                            rewound = self.actors.provisioned(provision, &mut self.recorder).or(rewound)
-                        }
-                        _ => {}
-                    }
-                    self.host.perform(self.now, address, cause, effect, &mut self.queue);
+        if !self.out.is_empty() {
+            let mut effects = self.out.take_effects();
+            while let Some((cause, effect)) = effects.pop_front() {
+                match effect {
+                    Effect::Net(NetOp::Write(conn, message)) => self.write(address, conn, cause, message),
+                    effect => self.perform_other(address, cause, effect),
                 }
             }
+            self.out.reuse(effects);
         }
         if self.out.has_events() {
             for (component, event) in self.out.drain_events() {
                 self.recorder.event_objects.report(self.now, address, component, event);
             }
         }
-        if let Some(revision) = rewound {
-            self.out.rewind_applied(revision);
+        if has_applied {
+            for what in self.applied.drain(..) {
+                self.actors.applied(self.now, address, what, &mut self.recorder, &mut self.out);
+            }
         }
-        for what in applied.drain(..) {
-            self.actors.applied(self.now, address, what, &mut self.recorder, &mut self.out);
-        }
-        self.applied = applied;
         if self.options.check_full {
             self.actors.step_done(address, &mut self.recorder);
         }
         debug_assert!(self.out.is_empty());
+    }
+
+    /// Checks a message, and passes it to the host or to the gate.
+    #[inline]
+    fn write(&mut self, from: Address, conn: Conn, cause: Cause, message: Message) {
+        self.messages += 1;
+        self.counting.message_sent(self.now, from, &message);
+        let (history, violations) = (self.history.as_ref(), &mut self.recorder.violations);
+        #[cfg(test)]
+        let (message, bug) = {
+            let mut message = message;
+            let bug = self.planted.bug(&mut message);
+            (message, bug)
+        };
+        #[cfg(test)]
+        match bug {
+            Bug::Lost => return,
+            Bug::Twice => self.streams.written(from, conn, &message, self.events, history, violations),
+            Bug::LostOnTheWay | Bug::None => {}
+        }
+        if !matches!(message, Message::Raft(_)) {
+            self.streams.written(from, conn, &message, self.events, history, violations);
+        }
+        if let (Some(audit), Address::Api(server), Message::ApiResponse(response)) = (&mut self.audit, from, &message) {
+            audit.answered(self.now, server, conn, response);
+        }
+        self.actors.message_sent(self.now, (from, conn), &message, &mut self.recorder);
+        #[cfg(test)]
+        if bug == Bug::LostOnTheWay {
+            return;
+        }
+        let message = if self.options.codec { through_codec(&message) } else { message };
+        if let (true, Address::Kubelet(node)) = (cause.is_heartbeat(), from)
+            && let Some(beat) = heartbeats::beat_of(&message)
+            && self.host.heartbeat_peer(conn).is_some()
+        {
+            let turn = self.gate.join(self.now, beat, heartbeats::turns_in(&mut self.queue));
+            return turn.requests.push((node, conn, message));
+        }
+        self.host.write(self.now, from, conn, cause, message, &mut self.queue);
+    }
+
+    /// Performs an effect that is not a message.
+    #[inline(never)]
+    fn perform_other(&mut self, address: Address, cause: Cause, effect: Effect) {
+        match effect {
+            Effect::Record(id, fact) => {
+                let cause = match &fact.what {
+                    What::Silent { of, .. } => self.recorder.cause_of_silence(of, self.now, &self.host).or(cause),
+                    _ => cause,
+                };
+                self.recorder.record(self.now, id, cause, *fact);
+            }
+            Effect::History(event) => {
+                self.recorder.history(self.now, *event);
+                self.actors.history_added(&mut self.recorder);
+                self.recorder.drop_delivered();
+            }
+            effect => {
+                if let Effect::Net(NetOp::Close(conn)) = &effect {
+                    self.streams.closed(*conn);
+                } else if let Effect::Provision(provision) = &effect
+                    && let Some(revision) = self.actors.provisioned(provision, &mut self.recorder)
+                {
+                    self.out.rewind_applied(revision);
+                }
+                self.host.perform(self.now, address, cause, effect, &mut self.queue);
+            }
+        }
     }
 
     fn arm(&mut self, index: usize) {
@@ -664,6 +677,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
     }
 
+    #[cold]
     fn life(&mut self, address: Address, life: Life, cause: Cause) {
         self.counting.life_changed(address);
         if let Address::Kubelet(node) = address {
@@ -717,6 +731,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         Cause::fact(id)
     }
 
+    #[cold]
     fn fault(&mut self, number: usize, begins: bool) {
         if begins {
             let plan = self.actors.resolve(&self.faults[number]);
@@ -749,6 +764,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
     }
 
+    #[inline(never)]
     fn second(&mut self) {
         let Engine { actors, recorder, processes, directory, history, .. } = self;
         let up = |address: Address| processes[directory.index(address)].state != State::Down;
@@ -768,6 +784,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 }
 
+#[cold]
 fn through_codec(message: &Message) -> Message {
     let frame = codec::encode(message);
     codec::decode(&frame).unwrap_or_else(|error| panic!("{message:?} cannot be decoded: {error}"))

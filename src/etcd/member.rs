@@ -382,8 +382,12 @@ impl Running {
         }
         self.redial(out);
         self.expire_leases();
-        self.time_out_requests(out);
-        self.forward_again(out);
+        if self.proposals.deadline().min(self.reads.deadline()) <= now {
+            self.time_out_requests(out);
+        }
+        if self.forwards.deadline() <= now {
+            self.forward_again(out);
+        }
         if self.watch_pass <= now {
             self.watch_pass = Time::NEVER;
             self.watchers.catch_up(&self.store, &mut self.notices);
@@ -405,14 +409,16 @@ impl Running {
             // These steps may give Raft more to do: they propose commands that waited for a leader,
             // and request the next read index.
             self.note_appended();
-            self.check_leader(out);
+            if self.raft.leader() != self.leader {
+                self.note_leader(out);
+            }
             self.answer_leader_moves(out);
             if self.proposals.has_waiting_for_leader() && self.leader.is_some() && !self.raft.is_transferring() {
                 self.propose_waiting();
             }
             self.serve_reads(out);
-            // Under load, most inputs end here.
-            if self.raft.is_persisting() {
+            // Most inputs end here, at once or in the second round.
+            if !self.raft.may_be_ready() {
                 break;
             }
             let mut ready = self.ready.take().unwrap_or_default();
@@ -432,7 +438,7 @@ impl Running {
     }
 
     fn perform(&mut self, ready: &mut Ready, input_cause: Cause, out: &mut Outbox) {
-        let fact = self.record_changes(&ready.changes, out);
+        let fact = if ready.changes.is_empty() { Cause::NONE } else { self.record_changes(&ready.changes, out) };
         for (cause, message) in ready.messages.drain(..) {
             out.because(if matches!(message.body, raft_wire::Body::Propose { .. }) { cause } else { fact.or(cause) });
             self.send(message, out);
@@ -447,12 +453,14 @@ impl Running {
         if let Some(snapshot) = ready.restore.take() {
             self.restore(&snapshot);
         }
-        for run in ready.committed.drain(..) {
-            self.apply(&run, out);
+        for run in &ready.committed {
+            self.apply(run, out);
         }
         out.because(fact.or(input_cause));
         self.reads.confirmed(&ready.reads);
-        self.send_snapshots(&ready.snapshots_wanted);
+        if !ready.snapshots_wanted.is_empty() {
+            self.send_snapshots(&ready.snapshots_wanted);
+        }
         self.release_log();
     }
 
@@ -468,6 +476,7 @@ impl Running {
     }
 
     /// Records the changes of role as facts. Returns the last fact as a cause, or none.
+    #[cold]
     fn record_changes(&mut self, changes: &[RoleChange], out: &mut Outbox) -> Cause {
         let mut fact = Cause::NONE;
         let me = Subject::Actor(Address::Etcd(self.me));
@@ -512,11 +521,9 @@ impl Running {
     }
 
     /// Reacts to a leader that was found or lost.
-    fn check_leader(&mut self, out: &mut Outbox) {
+    #[cold]
+    fn note_leader(&mut self, out: &mut Outbox) {
         let leader = self.raft.leader();
-        if leader == self.leader {
-            return;
-        }
         self.leader = leader;
         if leader.is_some() {
             self.heard = (self.now, out.cause());

@@ -39,7 +39,7 @@ pub struct Watchers {
     by_key: Map<StoreKey, BTreeSet<WatcherId>>,
     /// Watchers of more than one key. There are few, so checking each is cheaper than an interval
     /// tree.
-    ranges: BTreeMap<WatcherId, KeyRange>,
+    ranges: Vec<(WatcherId, KeyRange)>,
     lagging: BTreeSet<WatcherId>,
     blocked: BTreeSet<Conn>,
     /// Synced watchers with events that the next `flush` will send.
@@ -118,7 +118,7 @@ impl Watchers {
                 self.by_key.entry(key.clone()).or_default().insert(id);
             }
             keys => {
-                self.ranges.insert(id, keys.clone());
+                self.ranges.insert(self.ranges.partition_point(|(other, _)| *other < id), (id, keys.clone()));
             }
         }
         if watch.start <= now_at {
@@ -138,7 +138,7 @@ impl Watchers {
                 self.by_key.remove(key);
             }
         } else {
-            self.ranges.remove(&id);
+            self.ranges.retain(|(other, _)| *other != id);
         }
         true
     }
@@ -205,7 +205,12 @@ impl Watchers {
 
     /// Whether there is a lagging watcher that the next pass can serve.
     pub fn has_lagging(&self) -> bool {
-        self.lagging.iter().any(|(conn, _)| !self.blocked.contains(conn))
+        !self.lagging.is_empty() && self.lagging.iter().any(|(conn, _)| !self.blocked.contains(conn))
+    }
+
+    /// Whether `flush` has something to send.
+    pub fn has_pending(&self) -> bool {
+        !self.dirty.is_empty()
     }
 
     /// Queues the changes of one revision for the synced watchers. `flush` sends them.
@@ -218,7 +223,7 @@ impl Watchers {
             if event.deleted && planted.has(Bug::DeletionNotWatched) {
                 continue;
             }
-            let one = by_key.get(&event.kv.key).into_iter().flatten();
+            let one = if by_key.is_empty() { None } else { by_key.get(&event.kv.key) }.into_iter().flatten();
             let more = ranges.iter().filter(|(_, keys)| keys.contains(&event.kv.key)).map(|(id, _)| id);
             for id in one.chain(more) {
                 let watcher = watchers.get_mut(id).expect("the indexes list only existing watchers");

@@ -177,15 +177,19 @@ impl Links {
 
     /// Draws how long a message takes from one machine to another.
     pub fn delay(&mut self, from: MachineId, to: MachineId) -> Duration {
-        let new = || self.seed.stream(&format!("network {} -> {}", from.0, to.0)).into();
-        let stream = self.streams.entry((from, to)).or_insert_with(new);
+        let stream = match self.streams.get_mut(&(from, to)) {
+            Some(stream) => stream,
+            None => add_stream(&mut self.streams, self.seed, "network", (from, to)),
+        };
         draw_delay(&self.network, &self.places, &self.slows, (from, to), stream)
     }
 
     /// The same for a heartbeat of a node on its way to an API server or back.
     pub fn heartbeat_delay(&mut self, from: MachineId, to: MachineId) -> Duration {
-        let new = || self.seed.stream(&format!("heartbeats {} -> {}", from.0, to.0)).into();
-        let stream = self.heartbeat_streams.entry((from, to)).or_insert_with(new);
+        let stream = match self.heartbeat_streams.get_mut(&(from, to)) {
+            Some(stream) => stream,
+            None => add_stream(&mut self.heartbeat_streams, self.seed, "heartbeats", (from, to)),
+        };
         draw_delay(&self.network, &self.places, &self.slows, (from, to), stream)
     }
 
@@ -282,6 +286,17 @@ impl Links {
     }
 }
 
+#[cold]
+fn add_stream<'a>(
+    streams: &'a mut Map<(MachineId, MachineId), Box<Stream>>,
+    seed: Seed,
+    purpose: &str,
+    (from, to): (MachineId, MachineId),
+) -> &'a mut Box<Stream> {
+    streams.entry((from, to)).or_insert_with(|| seed.stream(&format!("{purpose} {} -> {}", from.0, to.0)).into())
+}
+
+#[inline]
 fn draw_delay(
     network: &Network,
     places: &[[u32; 3]],

@@ -4,6 +4,7 @@
 //! the effects that the actor wrote to the [`Outbox`]. It calls the actor again when its
 //! [`Actor::deadline`] is reached.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -270,7 +271,7 @@ pub enum EndpointChange {
 /// input; [`Outbox::because`] and [`Outbox::record`] change it.
 #[derive(Debug)]
 pub struct Outbox {
-    effects: Vec<(Cause, Effect)>,
+    effects: VecDeque<(Cause, Effect)>,
     /// The revisions that etcd members applied. They are kept apart from the effects because a run
     /// has millions of revisions.
     applied: Vec<etcd::Applied>,
@@ -295,7 +296,7 @@ impl Default for Outbox {
 impl Outbox {
     pub fn new() -> Outbox {
         Outbox {
-            effects: Vec::new(),
+            effects: VecDeque::new(),
             applied: Vec::new(),
             events: Vec::new(),
             reports_changes: true,
@@ -452,8 +453,19 @@ impl Outbox {
     }
 
     /// Removes and returns the effects, in order, with their causes.
-    pub fn drain(&mut self) -> std::vec::Drain<'_, (Cause, Effect)> {
+    pub fn drain(&mut self) -> std::collections::vec_deque::Drain<'_, (Cause, Effect)> {
         self.effects.drain(..)
+    }
+
+    /// Like [`Outbox::drain`], but the outbox can be used meanwhile. [`Outbox::reuse`] should follow.
+    pub fn take_effects(&mut self) -> VecDeque<(Cause, Effect)> {
+        std::mem::take(&mut self.effects)
+    }
+
+    /// Takes back the emptied list of [`Outbox::take_effects`], to save its allocation.
+    pub fn reuse(&mut self, effects: VecDeque<(Cause, Effect)>) {
+        debug_assert!(effects.is_empty() && self.effects.is_empty());
+        self.effects = effects;
     }
 
     /// Moves the list of applied revisions into `applied`, replacing its contents, and leaves an
@@ -466,6 +478,10 @@ impl Outbox {
     /// Removes and returns the events about objects, in order, each with its component.
     pub fn drain_events(&mut self) -> std::vec::Drain<'_, (Name, ObjectEvent)> {
         self.events.drain(..)
+    }
+
+    pub fn has_applied(&self) -> bool {
+        !self.applied.is_empty()
     }
 
     pub fn has_events(&self) -> bool {
@@ -484,6 +500,6 @@ impl Outbox {
     }
 
     fn push(&mut self, effect: Effect) {
-        self.effects.push((self.cause, effect));
+        self.effects.push_back((self.cause, effect));
     }
 }

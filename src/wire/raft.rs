@@ -113,7 +113,7 @@ impl Configuration {
 
     /// Whether the member votes in at least one half of the configuration.
     pub fn votes(&self, member: Member) -> bool {
-        self.voters.binary_search(&member).is_ok() || self.outgoing.binary_search(&member).is_ok()
+        self.voters.contains(&member) || self.outgoing.contains(&member)
     }
 
     pub fn learns(&self, member: Member) -> bool {

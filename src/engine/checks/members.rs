@@ -91,7 +91,10 @@ impl Members {
             }
             _ => return,
         };
-        let seen = self.seen.entry(from).or_default();
+        let seen = match self.seen.get_mut(&from) {
+            Some(seen) => seen,
+            None => self.seen.entry(from).or_default(),
+        };
         seen.sent_term = seen.sent_term.max(term);
         if let Some(whom) = whom {
             let first = *self.votes.entry((from, term)).or_insert(whom);

@@ -46,6 +46,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     /// Takes the place of a kubelet's wake-up if that would only send a heartbeat which may be
     /// counted. Returns `None` if the kubelet has to be woken.
+    #[inline(never)]
     pub(super) fn withhold_heartbeat(&mut self, index: usize, node: NodeId) -> Option<()> {
         let now = self.now;
         let kubelet = Self::kubelet(&mut self.actors, node)?;
@@ -120,6 +121,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     /// The time of a turn has come, or the end of what it has waited for.
+    #[inline(never)]
     pub(super) fn take_turn(&mut self, id: TurnId) {
         let (now, end) = (self.now, self.gate.end_of(id));
         let overtakes = self.counting.planted.has(Bug::RenewalOvertakes);
@@ -205,8 +207,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         // The order must not depend on which requests were withheld.
         turn.requests.sort_by_key(|(node, ..)| *node);
         for (node, conn, request) in turn.requests.drain(..) {
-            let write = Effect::Net(NetOp::Write(conn, request));
-            self.host.perform(self.now, Address::Kubelet(node), Cause::HEARTBEAT, write, &mut self.queue);
+            self.host.write(self.now, Address::Kubelet(node), conn, Cause::HEARTBEAT, request, &mut self.queue);
         }
     }
 }

@@ -39,6 +39,7 @@ impl Running {
 
     /// Replaces the state by a snapshot's. Watchers continue from the snapshot's history if it goes
     /// back far enough.
+    #[cold]
     pub(super) fn restore(&mut self, snapshot: &Snapshot) {
         let last_reported = self.store.revision();
         self.store = Store::from_snapshot(&snapshot.state).with(self.config.planted);
@@ -50,9 +51,10 @@ impl Running {
     }
 
     /// Applies committed entries.
+    #[inline(never)]
     pub(super) fn apply(&mut self, entries: &[Entry], out: &mut Outbox) {
         for (number, entry) in entries.iter().enumerate() {
-            if number % PREFETCH == 0 {
+            if number % PREFETCH == 0 && entries.len() > 1 {
                 self.prefetch(&entries[number..entries.len().min(number + PREFETCH)]);
             }
             // The latency of a heartbeat says nothing about that of other writes.

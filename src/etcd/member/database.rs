@@ -66,8 +66,9 @@ impl Running {
     }
 
     /// Sends a snapshot to followers that need entries which are no longer in the log.
+    #[cold]
     pub(super) fn send_snapshots(&mut self, wanted: &[Member]) {
-        if wanted.is_empty() || self.raft.role() != Role::Leader {
+        if self.raft.role() != Role::Leader {
             return;
         }
         let snapshot = Arc::new(self.snapshot());

@@ -42,6 +42,9 @@ impl Forwards {
 
     /// O(n), but there are only a few questions at a time.
     pub fn deadline(&self) -> Time {
+        if self.waiting.is_empty() {
+            return Time::NEVER;
+        }
         self.waiting.values().map(|forward| forward.retry_at.min(forward.deadline)).min().unwrap_or(Time::NEVER)
     }
 }

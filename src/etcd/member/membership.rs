@@ -194,7 +194,8 @@ impl Running {
 
     /// Records the membership changes since the last call. Exits if this member has been removed.
     pub(super) fn record_membership(&mut self, out: &mut Outbox) {
-        for Configuration { voters, outgoing, learners, .. } in std::mem::take(&mut self.membership_changed) {
+        while !self.membership_changed.is_empty() {
+            let Configuration { voters, outgoing, learners, .. } = self.membership_changed.remove(0);
             let subject = Subject::Actor(Address::Etcd(self.me));
             out.record(Fact { subject, what: What::Membership { voters, outgoing, learners } });
         }
@@ -205,6 +206,7 @@ impl Running {
 
     /// Ends the process of a removed member (`server.go`, "the member has been permanently removed
     /// from the cluster").
+    #[cold]
     pub(super) fn leave(&mut self, out: &mut Outbox) {
         if !std::mem::replace(&mut self.has_left, true) {
             out.record(Fact { subject: Subject::Actor(Address::Etcd(self.me)), what: What::LeftCluster });

@@ -273,6 +273,7 @@ impl Running {
     }
 
     /// Proposes the commands that waited for a leader.
+    #[cold]
     pub(super) fn propose_waiting(&mut self) {
         for command in std::mem::take(&mut self.proposals.waiting_for_leader) {
             // Skip commands that have timed out. They were never proposed.
@@ -344,18 +345,25 @@ impl Running {
     /// Answers the reads whose index is known and applied, and requests the next index.
     pub(super) fn serve_reads(&mut self, out: &mut Outbox) {
         if self.reads.index.is_some_and(|index| index <= self.applied) {
-            self.reads.index = None;
-            for read in std::mem::take(&mut self.reads.requested) {
-                out.because(read.cause);
-                if let Question::KeepAlive(id) = read.question {
-                    self.confirmed_keep_alive(read.requester, id, out);
-                    continue;
-                }
-                let answer = self.read_applied(&read.question);
-                self.respond_to(read.requester, answer, out);
-            }
+            self.answer_reads(out);
         }
-        self.start_read_index_request();
+        if !self.reads.waiting.is_empty() {
+            self.start_read_index_request();
+        }
+    }
+
+    #[inline(never)]
+    fn answer_reads(&mut self, out: &mut Outbox) {
+        self.reads.index = None;
+        for read in std::mem::take(&mut self.reads.requested) {
+            out.because(read.cause);
+            if let Question::KeepAlive(id) = read.question {
+                self.confirmed_keep_alive(read.requester, id, out);
+                continue;
+            }
+            let answer = self.read_applied(&read.question);
+            self.respond_to(read.requester, answer, out);
+        }
     }
 
     /// Reads from the applied state.
@@ -400,6 +408,13 @@ impl Running {
 
     /// Sends the pending events and notifications of watchers.
     pub(super) fn flush_watches(&mut self, out: &mut Outbox) {
+        if self.watchers.has_pending() || !self.notices.is_empty() {
+            self.send_notices(out);
+        }
+    }
+
+    #[inline(never)]
+    fn send_notices(&mut self, out: &mut Outbox) {
         self.watchers.flush(&mut self.notices);
         let mut notices = std::mem::take(&mut self.notices);
         for Notice { to: (conn, id), answer, cause } in notices.drain(..) {

@@ -374,6 +374,7 @@ impl Raft {
     }
 
     /// When [`Raft::tick`] has to be called next.
+    #[inline]
     pub fn deadline(&self) -> Time {
         match self.role {
             Role::Leader => self.ticks.time_of(self.last_tick + 1),
@@ -475,6 +476,28 @@ impl Raft {
         }
     }
 
+    /// Returns `false` if [`Raft::ready`] surely would. This takes a tenth of its time.
+    #[inline]
+    pub fn may_be_ready(&self) -> bool {
+        !self.persisting
+            && (self.append_due
+                || !(self.messages.is_empty() && self.delayed_messages.is_empty())
+                || self.log.committed().min(self.log.stable()) > self.delivered
+                || self.must_persist()
+                || self.has_rare_news()
+                || self.configuration.is_joint())
+    }
+
+    /// Whether there is anything for a [`Ready`] but messages and entries.
+    fn has_rare_news(&self) -> bool {
+        self.restore.is_some()
+            || !(self.changes.is_empty() && self.confirmed_reads.is_empty() && self.snapshots_wanted.is_empty())
+    }
+
+    fn must_persist(&self) -> bool {
+        (self.term, self.vote) != self.durable || self.rewrite || self.log.has_unwritten() || self.release.is_some()
+    }
+
     /// Fills `ready` with everything that is to be done. Returns `false` if there is nothing to do
     /// now.
     pub fn ready(&mut self, ready: &mut Ready) -> bool {
@@ -486,23 +509,21 @@ impl Raft {
         if std::mem::take(&mut self.append_due) && self.role == Role::Leader {
             (0..self.peers.len()).for_each(|peer| self.replicate_to(peer, false));
         }
-        ready.messages.clear();
-        ready.messages.append(&mut self.delayed_messages);
+        hand_over(&mut self.delayed_messages, &mut ready.messages);
         ready.restore = self.restore.take();
-        ready.changes.clear();
-        ready.changes.append(&mut self.changes);
-        ready.reads.clear();
-        ready.reads.append(&mut self.confirmed_reads);
-        ready.snapshots_wanted.clear();
-        ready.snapshots_wanted.append(&mut self.snapshots_wanted);
+        hand_over(&mut self.changes, &mut ready.changes);
+        hand_over(&mut self.confirmed_reads, &mut ready.reads);
+        hand_over(&mut self.snapshots_wanted, &mut ready.snapshots_wanted);
         ready.committed.clear();
         let to = self.log.committed().min(self.log.stable());
         if to > self.delivered {
             self.log.runs(self.delivered.next(), to, &mut ready.committed);
             self.delivered = to;
         }
-        ready.persist = self.take_persist();
+        ready.persist = self.must_persist().then(|| self.take_persist());
         match (&ready.persist, self.role) {
+            _ if self.messages.is_empty() => {}
+            (None, _) if ready.messages.is_empty() => std::mem::swap(&mut ready.messages, &mut self.messages),
             (None, _) => ready.messages.append(&mut self.messages),
             (Some(_), _) if self.config.planted.has(Bug::AcknowledgedBeforeFsync) => {
                 ready.messages.append(&mut self.messages)
@@ -535,11 +556,8 @@ impl Raft {
 
     /// A new commit index alone is not written at once but with the next write. Until then, a
     /// restarted member learns it from the leader.
-    fn take_persist(&mut self) -> Option<Persist> {
+    fn take_persist(&mut self) -> Persist {
         let voted = (self.term, self.vote) != self.durable;
-        if !voted && !self.rewrite && !self.log.has_unwritten() && self.release.is_none() {
-            return None;
-        }
         let snapshot = if std::mem::take(&mut self.rewrite) { self.snapshot.clone() } else { None };
         let mut entries = self.log.take_unwritten();
         if snapshot.is_some() {
@@ -558,7 +576,7 @@ impl Raft {
             && release.is_none()
             && !entries.is_empty()
             && entries.iter().all(Entry::is_heartbeat);
-        Some(Persist { snapshot, release, hard_state: Some(hard_state), entries, is_heartbeat })
+        Persist { snapshot, release, hard_state: Some(hard_state), entries, is_heartbeat }
     }
 
     fn begin(&mut self, now: Time, cause: Cause) {
@@ -634,5 +652,14 @@ impl Raft {
 
     fn send_in(&mut self, term: Term, cause: Cause, to: Member, body: Body) {
         self.messages.push((cause, Message { from: self.config.me, to, term, body }));
+    }
+}
+
+/// Replaces the contents of `to` by those of `from`, which is then empty. Mostly both are empty.
+#[inline]
+fn hand_over<T>(from: &mut Vec<T>, to: &mut Vec<T>) {
+    if !(from.is_empty() && to.is_empty()) {
+        to.clear();
+        std::mem::swap(from, to);
     }
 }

@@ -44,6 +44,11 @@ pub struct Machine {
 }
 
 impl Machine {
+    /// Whether the machine has power and is not frozen.
+    pub fn runs(&self) -> bool {
+        self.powered && self.frozen.is_none()
+    }
+
     fn new(machine: &plan::Machine, start: Time, seed: Seed) -> Machine {
         let mut disk = Disk::new(machine.fsync.clone(), seed.stream(&format!("disk {}", machine.name)));
         if let Some(pattern) = &machine.stalls {

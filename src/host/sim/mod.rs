@@ -49,7 +49,7 @@ use crate::objects::pod::PodIp;
 use crate::proxy::{EndpointLog, NodeTable};
 use crate::wire::usage::Resource;
 use crate::wire::{
-    Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, NetOp, Provision, Server,
+    Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, Message, NetOp, Provision, Server,
 };
 
 use connections::{Connections, EndState};
@@ -252,10 +252,8 @@ impl SimHost {
         &mut self.machines[id.0 as usize]
     }
 
-    /// Whether a machine has power and is not frozen.
     fn runs(&self, id: MachineId) -> bool {
-        let machine = &self.machines[id.0 as usize];
-        machine.powered && machine.frozen.is_none()
+        self.machines[id.0 as usize].runs()
     }
 
     fn push_input(
@@ -469,6 +467,13 @@ impl Host for SimHost {
             }
             // The engine handles these itself.
             Effect::Record(..) | Effect::History(_) => unreachable!("facts do not reach the host"),
+        }
+    }
+
+    fn write(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
+        match self.plain_arrival(now, from, conn, cause) {
+            Some((at, to, incarnation)) => push(queue, at, Event::data(to, conn, message), incarnation, cause),
+            None => self.write_message(now, from, conn, cause, message, queue),
         }
     }
 

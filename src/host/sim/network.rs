@@ -5,7 +5,7 @@ use super::connections::{EndState, Side};
 use super::holds::Hold;
 use super::{SimHost, Unanswered};
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Time};
+use crate::base::{Cause, Duration, Incarnation, Time};
 use crate::engine::Queue;
 use crate::engine::event::{Event, HostEvent, push};
 use crate::engine::plan::Heartbeats;
@@ -45,6 +45,11 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const HEALTH_CHECK: Duration = Duration::from_secs(2);
 pub(super) const HEALTH_FALLS: u64 = 3;
 
+/// Whether a heartbeat of a node may have to wait behind a message between these processes.
+fn delays_heartbeats(from: Address, to: Address) -> bool {
+    matches!(to, Address::Etcd(_) | Address::Manager(_)) || matches!(from, Address::Etcd(_))
+}
+
 impl SimHost {
     pub(super) fn net(&mut self, now: Time, from: Address, cause: Cause, op: NetOp, queue: &mut Queue) {
         match op {
@@ -53,7 +58,7 @@ impl SimHost {
                     .insert(conn, Dialling { from, to, keep_alive, began: now, tries: 0, cause, silence: Cause::NONE });
                 self.dial_again(now, conn, queue);
             }
-            NetOp::Write(conn, message) => self.write(now, from, conn, cause, message, queue),
+            NetOp::Write(conn, message) => self.write_message(now, from, conn, cause, message, queue),
             NetOp::Close(conn) => self.close(now, from, conn, cause, queue),
             NetOp::Health(ready) => {
                 let process = self.processes.get_mut(&from).expect("the host knows every process");
@@ -215,7 +220,38 @@ impl SimHost {
         self.links.cut(here, there).or_else(|| self.links.cut(there, here))
     }
 
-    fn write(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
+    /// A shortcut of [`SimHost::write_message`] for most messages: nothing disturbs their way, they
+    /// are not heartbeats, and a process receives them. Returns when and where the message arrives,
+    /// or `None`, without any effect, for all others.
+    #[inline]
+    pub(super) fn plain_arrival(
+        &mut self,
+        now: Time,
+        from: Address,
+        conn: Conn,
+        cause: Cause,
+    ) -> Option<(Time, Address, Incarnation)> {
+        let [first, second] = &mut self.connections.get(conn)?.ends;
+        let (own, peer) = if first.address == from { (first, second) } else { (second, first) };
+        let process = self.processes.get(&peer.address)?;
+        let is_plain = (own.address, own.state, peer.state) == (from, EndState::Open, EndState::Open)
+            && !cause.is_heartbeat()
+            && self.links.is_cut_free()
+            && self.links.is_reliable()
+            && self.machines[peer.machine.0 as usize].runs()
+            && !process.holds.any(Hold::Still);
+        if !is_plain {
+            return None;
+        }
+        let at = peer.arrival(now + self.links.delay(own.machine, peer.machine));
+        if delays_heartbeats(from, peer.address) {
+            self.busy_until = self.busy_until.max(at);
+        }
+        Some((at, peer.address, process.incarnation))
+    }
+
+    #[inline(never)]
+    pub(super) fn write_message(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
         let Some(side) = self.connections.open_side(conn, from) else { return };
         let connection = self.connections.get(conn).expect("the connection exists");
         let peer = 1 - side;
@@ -318,7 +354,7 @@ impl SimHost {
         }
         let ends = &mut self.connections.get(conn).expect("the connection exists").ends;
         let at = ends[peer].arrival(now + delay);
-        if matches!(to, Address::Etcd(_) | Address::Manager(_)) || matches!(ends[1 - peer].address, Address::Etcd(_)) {
+        if delays_heartbeats(ends[1 - peer].address, to) {
             self.busy_until = self.busy_until.max(at);
         }
         if let Address::Pod(ip) = to {

@@ -20,6 +20,7 @@ impl Processes {
         Processes { directory: Directory::new(&addresses), all }
     }
 
+    #[inline]
     pub(in crate::host) fn get(&self, address: &Address) -> Option<&Process> {
         let (found, process) = self.all.get(self.directory.find(*address)?)?;
         (found == address).then_some(process)
