@@ -180,6 +180,11 @@ impl ApiServer {
         self.ready
     }
 
+    /// Whether the server is ready, and etcd has confirmed all its watches.
+    pub fn follows_etcd(&self) -> bool {
+        self.ready && self.all_filled() && self.etcd.has_confirmed_watches()
+    }
+
     /// The number of clients' watches of Leases, if the server waits for nothing from etcd.
     pub fn idle_lease_watches(&self) -> Option<usize> {
         let is_idle =

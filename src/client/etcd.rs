@@ -158,6 +158,8 @@ struct Watching {
     cause: Cause,
     /// The id of the watch's stream, if it is open.
     stream: Option<u64>,
+    /// Whether the member has answered on that stream.
+    is_confirmed: bool,
 }
 
 impl<T> EtcdClient<T> {
@@ -270,7 +272,8 @@ impl<T> EtcdClient<T> {
     pub fn watch_as(&mut self, _now: Time, watch: Watch, out: &mut Outbox) -> u64 {
         assert!(watch.start > Revision::ZERO, "a watch needs a start revision");
         let name = self.new_id();
-        self.watches.insert(name, Watching { watch, parts: Vec::new(), cause: out.cause(), stream: None });
+        self.watches
+            .insert(name, Watching { watch, parts: Vec::new(), cause: out.cause(), stream: None, is_confirmed: false });
         self.open_watches(out);
         name
     }
@@ -423,6 +426,11 @@ impl<T> EtcdClient<T> {
         }
     }
 
+    /// Whether a member has answered the request of each watch.
+    pub fn has_confirmed_watches(&self) -> bool {
+        self.watches.values().all(|watching| watching.is_confirmed)
+    }
+
     /// Whether all members are connected, the watches are open, and no request is under way.
     pub fn is_idle(&self) -> bool {
         self.requests.0.is_empty()
@@ -565,6 +573,7 @@ impl<T> EtcdClient<T> {
     ) {
         let Response { id, revision, result, .. } = response;
         let watching = self.watches.get_mut(&name).expect("every open stream belongs to a watch");
+        watching.is_confirmed = true;
         match result {
             Ok(Answer::WatchFragment(part)) => watching.parts.extend(part),
             Ok(Answer::WatchEvents(mut events)) => {
@@ -634,6 +643,7 @@ impl Watching {
     /// watch's stream, if it had one.
     fn detach(&mut self, planted: Planted) -> Option<u64> {
         self.parts.clear();
+        self.is_confirmed = false;
         if planted.has(Bug::WatchResumesLate) {
             self.watch.start = self.watch.start.next();
         } else if planted.has(Bug::WatchResumesEarly) {

@@ -247,6 +247,10 @@ impl Shape {
         self.tag == 6
     }
 
+    pub fn blocks(self) -> bool {
+        self.tag == 7
+    }
+
     fn of<M>(input: &Input<M>) -> Shape {
         let (tag, number) = match input {
             Input::Boot(boot) => (0, u64::from(boot.incarnation.0)),

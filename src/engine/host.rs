@@ -52,6 +52,9 @@ pub trait Host {
         None
     }
 
+    /// No process will read its log again, so the host need not keep the records.
+    fn forget_logs(&mut self) {}
+
     /// When the last thing so far ends that a heartbeat could queue behind: a message to or from an
     /// etcd member or to a controller manager, or a disk sync.
     fn control_plane_busy_until(&self) -> Time {

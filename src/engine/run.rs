@@ -527,6 +527,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         if let Some(conn) = shape.conn().filter(|_| shape.closes()) {
             self.streams.closed(conn);
+        }
+        if shape.closes() || shape.blocks() {
             self.counting.connection_lost(address);
         }
         self.step(index, now, event, shape, cause);

@@ -90,6 +90,8 @@ struct Running {
     applied: Index,
     /// Whether that entry is a heartbeat of a node.
     applied_heartbeat: bool,
+    /// See [`EtcdMember::forget_history`].
+    forgets_history: bool,
     /// The log has been truncated up to this entry.
     released: Index,
     revision_entries: VecDeque<Index>,
@@ -287,6 +289,7 @@ impl Running {
             notices: Vec::new(),
             applied: Index::ZERO,
             applied_heartbeat: false,
+            forgets_history: false,
             released: Index::ZERO,
             revision_entries: VecDeque::new(),
             clients: Set::default(),

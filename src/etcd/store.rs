@@ -56,7 +56,8 @@ pub struct Store {
     /// The size of the database file. The file never shrinks without a defragmentation, so this is
     /// the maximum that was ever in use.
     bytes_allocated: u64,
-    /// The revisions of [`Store::count_rewrites`] since the last compaction.
+    /// The space of [`Store::count_rewrites`] and [`Store::forget_history`] since the last
+    /// compaction.
     counted: CountedRevisions,
     /// The empty value, shared by all deletions.
     empty_value: Value,
@@ -167,6 +168,17 @@ impl Store {
         self.revision
     }
 
+    /// Drops the superseded versions, but keeps their space until they are compacted. After this,
+    /// only the newest revision may be read.
+    pub fn forget_history(&mut self) {
+        while let Some(revision) = self.versions.oldest_change() {
+            let bytes = self.drop_oldest_change(revision).expect("the history has a change at this revision");
+            if bytes > 0 {
+                self.counted.add(revision, bytes);
+            }
+        }
+    }
+
     /// Removes all versions that were superseded at or before `revision`.
     pub fn compact(&mut self, revision: Revision) -> Result<(), EtcdError> {
         if revision <= self.compacted {
@@ -181,7 +193,9 @@ impl Store {
         self.prefetched.clear();
         // Only keys that changed since the last compaction can have superseded versions or be
         // deleted.
-        while self.drop_oldest_change() {}
+        while let Some(freed) = self.drop_oldest_change(revision) {
+            self.bytes_in_use -= freed;
+        }
         let freed = self.counted.compact(revision);
         if !self.planted.has(Bug::RenewalNotCompacted) {
             self.bytes_in_use -= freed;
@@ -347,15 +361,15 @@ impl Store {
     }
 
     /// Removes the versions that the oldest change made unreachable, and the slot if it is then
-    /// empty. Returns `false` if the oldest change is newer than the compaction.
-    fn drop_oldest_change(&mut self) -> bool {
-        let Store { versions, leases, bytes_in_use, compacted, planted, .. } = self;
+    /// empty. Returns their space, or `None` if the oldest change is after `revision`.
+    fn drop_oldest_change(&mut self, revision: Revision) -> Option<u64> {
+        let Store { versions, leases, compacted, planted, .. } = self;
+        let mut bytes = 0;
         let too_far = |version: &Version| planted.has(Bug::CompactionTooFar) && version.modified == *compacted;
-        let dropped = versions.drop_oldest(*compacted, too_far, |key, gone| {
+        let (at, is_empty) = versions.drop_oldest(revision, too_far, |key, gone| {
             leases.remove_reference(gone.lease);
-            *bytes_in_use -= version_bytes(key, gone);
-        });
-        let Some((at, is_empty)) = dropped else { return false };
+            bytes += version_bytes(key, gone);
+        })?;
         if is_empty {
             let key = self.versions.slot(at).key.clone();
             self.by_key.remove(&key, keys::hash_of(&key), &self.versions.slots);
@@ -363,7 +377,7 @@ impl Store {
             self.versions.slots[at as usize].key = self.empty_key.clone();
             self.free.push(at);
         }
-        true
+        Some(bytes)
     }
 }
 

@@ -18,6 +18,18 @@ impl Cluster {
         self.kubelets[node.0 as usize].as_mut()
     }
 
+    /// Lets the members drop the history of their stores, if the control plane has started and no
+    /// watch needs it. Returns whether they have.
+    pub(in crate::engine) fn forget_history(&mut self) -> bool {
+        let has_started = self.servers.iter().all(|server| server.as_ref().is_some_and(|it| it.follows_etcd()))
+            && self.etcd.iter().all(|member| member.as_ref().is_some_and(|it| it.has_served_watchers()))
+            && self.managers.iter().all(Option::is_some);
+        if has_started {
+            self.etcd.iter_mut().flatten().for_each(|member| member.forget_history());
+        }
+        has_started
+    }
+
     /// Whether these writes would reach all members, all API servers and the leading manager
     /// without waiting, provided that no message is under way between them.
     fn is_idle(&self, rewrites: Rewrites) -> bool {

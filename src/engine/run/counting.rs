@@ -1,9 +1,10 @@
 //! Decides when heartbeats of nodes may be counted instead of played, and notices if that was wrong.
 //!
 //! A counted heartbeat leaves no log entry and no new version of its Lease or Node. Only a control
-//! plane that recovers from a failure would read the log. Counting therefore begins after the last
-//! planned disturbance of the control plane. If something unplanned needs what was left out, the
-//! run is *void*, and the caller must repeat it without counting.
+//! plane that recovers from a failure would read its logs and the history of its stores. Counting
+//! therefore begins after the last planned disturbance of the control plane, and both are no longer
+//! kept from then on. If something unplanned needs what was left out, the run is *void*, and the
+//! caller must repeat it without counting.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -37,6 +38,8 @@ pub struct Counting {
     /// Nodes whose latest status was counted.
     outdated_nodes: Set<Name>,
     pub(super) planted: Planted,
+    /// Whether logs and histories have been dropped. Nothing is counted before that.
+    pub(super) has_begun: bool,
     counted: u64,
     is_void: bool,
 }
@@ -52,6 +55,7 @@ impl Counting {
             shared_nodes: Set::default(),
             outdated_nodes: Set::default(),
             planted: Planted::default(),
+            has_begun: false,
             counted: 0,
             is_void: false,
         }
@@ -137,21 +141,21 @@ impl Counting {
         self.is_void = true;
     }
 
-    fn void_if_counted(&mut self) {
-        self.is_void |= self.counted > 0;
+    fn void_if_begun(&mut self) {
+        self.is_void |= self.has_begun;
     }
 
     /// A process starts, stops, freezes or thaws.
     pub(super) fn life_changed(&mut self, address: Address) {
         if matches!(address, Address::Etcd(_) | Address::Api(_) | Address::Manager(_)) {
-            self.void_if_counted();
+            self.void_if_begun();
         }
     }
 
-    /// A process has lost a connection. API servers lose those of nodes all the time.
+    /// A connection of a process is lost or blocked. API servers lose those of nodes all the time.
     pub(super) fn connection_lost(&mut self, address: Address) {
         if matches!(address, Address::Etcd(_) | Address::Manager(_)) {
-            self.void_if_counted();
+            self.void_if_begun();
         }
     }
 
@@ -162,7 +166,9 @@ impl Counting {
             return;
         }
         let reads_skipped_data = match message {
-            Message::Raft(message) => matches!(message.body, raft::Body::Vote { .. }),
+            Message::Raft(message) => {
+                matches!(message.body, raft::Body::Vote { .. } | raft::Body::InstallSnapshot { .. })
+            }
             Message::EtcdRequest(request) => matches!(request.operation, Operation::Watch(_)),
             Message::ApiRequest(request) if matches!(from, Address::Kubelet(_)) => {
                 if let Verb::Patch { key, .. } = &request.verb
@@ -181,7 +187,7 @@ impl Counting {
             Message::EtcdResponse(_) | Message::EtcdPeer(_) | Message::HttpRequest | Message::HttpResponse(_) => false,
         };
         if reads_skipped_data {
-            self.void_if_counted();
+            self.void_if_begun();
         }
     }
 

@@ -137,12 +137,25 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let mut turn = self.gate.take(id);
         // The statuses of kubelets that have ended are lost.
         turn.statuses.retain(|node| Self::kubelet(&mut self.actors, *node).is_some_and(|it| it.withholds_status()));
-        let is_counted =
-            is_quiet && turn.requests.is_empty() && (self.count_renewals(&mut turn) || self.count_statuses(&turn));
+        let may_count = !(turn.renewals.is_empty() && turn.statuses.is_empty()) && self.begin_to_count();
+        let is_counted = may_count
+            && is_quiet
+            && turn.requests.is_empty()
+            && (self.count_renewals(&mut turn) || self.count_statuses(&turn));
         if !is_counted {
             self.play(&mut turn);
         }
         self.gate.give_back(id, turn);
+    }
+
+    /// Drops the logs and histories of the control plane, as soon as it has started. Returns whether
+    /// that has happened.
+    fn begin_to_count(&mut self) -> bool {
+        if !self.counting.has_begun && self.actors.cluster().is_some_and(|cluster| cluster.forget_history()) {
+            self.counting.has_begun = true;
+            self.host.forget_logs();
+        }
+        self.counting.has_begun
     }
 
     /// Counts the renewals of a turn, and plans the next ones. Returns false, and changes nothing,

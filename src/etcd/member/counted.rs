@@ -21,6 +21,20 @@ impl EtcdMember {
         is_idle.then(|| ((running.raft.term(), running.applied), running.raft.role()))
     }
 
+    /// Whether no watcher needs the history of the store.
+    pub fn has_served_watchers(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| running.keeps_database && running.watchers.are_synced())
+    }
+
+    /// From now on, the store keeps only the newest version of each key. The member can then
+    /// neither begin a watch nor send a snapshot.
+    pub fn forget_history(&mut self) {
+        if let Some(running) = &mut self.running {
+            running.forgets_history = true;
+            running.store.forget_history();
+        }
+    }
+
     /// Accounts for heartbeats of nodes whose keys begin with `prefix`. Returns their last
     /// revision. All members must be idle, and all must count them.
     pub fn count_rewrites(&mut self, now: Time, prefix: &str, rewrites: Rewrites) -> Revision {

@@ -20,13 +20,13 @@ impl Rewrites {
     }
 }
 
-/// The last revision and the space of all [`Rewrites`] that have not been compacted. No client sees
-/// their other revisions, so a compaction never divides them.
+/// The space of versions that are not stored, each with the revision from which a compaction frees
+/// it. For [`Rewrites`], that is their last one: no client sees the others.
 #[derive(Default)]
 pub(super) struct CountedRevisions(VecDeque<(Revision, u64)>);
 
 impl CountedRevisions {
-    /// `last` must be newer than all revisions that were added before.
+    /// `last` must not be older than a revision that was added before.
     pub fn add(&mut self, last: Revision, bytes: u64) {
         self.0.push_back((last, bytes));
     }

@@ -82,7 +82,7 @@ impl Change {
 
 /// Number of changes per chunk. Large enough that there are few chunks, and small enough that a
 /// small store needs little memory.
-const CHUNK: usize = 256;
+const CHUNK: usize = 64;
 
 /// All changes after the last compaction, in order (main revision, then sub-revision). Positions
 /// are counted from 1 and never reused.
@@ -225,6 +225,11 @@ impl Versions {
         history.push(Change { version, slot: at, distance });
     }
 
+    /// The revision of the oldest change in the history.
+    pub fn oldest_change(&self) -> Option<Revision> {
+        (self.history.len > 0).then(|| self.history.get(0).version.modified)
+    }
+
     /// Removes the oldest change from the history if it is not after `revision`, as part of a
     /// compaction at that revision. Calls `gone` for each version that becomes unreachable. Returns
     /// the slot and whether it is now empty, or `None` if there is no such change.
@@ -245,7 +250,9 @@ impl Versions {
         if version.modified > revision {
             return None;
         }
-        bases.resize(slots.len(), None);
+        if bases.len() < slots.len() {
+            bases.resize(slots.len(), None);
+        }
         let (at, slot) = (*at, &mut slots[*at as usize]);
         if let Some(before) = bases[at as usize].take() {
             gone(&slot.key, &before);

@@ -560,6 +560,10 @@ impl Host for SimHost {
         is_clear.then_some(number)
     }
 
+    fn forget_logs(&mut self) {
+        self.storage.forget_logs();
+    }
+
     fn control_plane_busy_until(&self) -> Time {
         self.busy_until
     }

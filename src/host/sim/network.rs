@@ -251,7 +251,15 @@ impl SimHost {
     }
 
     #[inline(never)]
-    pub(super) fn write_message(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
+    pub(super) fn write_message(
+        &mut self,
+        now: Time,
+        from: Address,
+        conn: Conn,
+        cause: Cause,
+        message: Message,
+        queue: &mut Queue,
+    ) {
         let Some(side) = self.connections.open_side(conn, from) else { return };
         let connection = self.connections.get(conn).expect("the connection exists");
         let peer = 1 - side;

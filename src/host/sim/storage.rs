@@ -33,6 +33,7 @@ pub struct Storage {
     /// New logs that replace those of processes at their next start.
     provisions: Map<Address, Vec<DiskRecord>>,
     next: u64,
+    keeps_records: bool,
     /// Determines how many unsynced records survive a power loss.
     stream: Stream,
     /// Determines how records are damaged.
@@ -41,7 +42,15 @@ pub struct Storage {
 
 impl Storage {
     pub fn new(stream: Stream, damage: Stream) -> Storage {
-        Storage { logs: Map::default(), syncs: Map::default(), provisions: Map::default(), next: 1, stream, damage }
+        Storage {
+            logs: Map::default(),
+            syncs: Map::default(),
+            provisions: Map::default(),
+            next: 1,
+            keeps_records: true,
+            stream,
+            damage,
+        }
     }
 
     pub fn preload(&mut self, address: Address, records: Vec<DiskRecord>) {
@@ -49,7 +58,17 @@ impl Storage {
     }
 
     pub fn write(&mut self, address: Address, record: DiskRecord) {
-        self.logs.entry(address).or_default().unsynced.write(record);
+        if self.keeps_records {
+            self.logs.entry(address).or_default().unsynced.write(record);
+        }
+    }
+
+    /// Drops the durable records, and all that will be written.
+    pub fn forget_logs(&mut self) {
+        self.keeps_records = false;
+        for log in self.logs.values_mut() {
+            (log.durable, log.damaged) = Default::default();
+        }
     }
 
     /// Begins a sync of all records written so far. Returns the sync's number.
@@ -70,9 +89,11 @@ impl Storage {
     pub fn synced(&mut self, number: u64) -> Option<(Address, Incarnation, SyncId)> {
         let sync = self.syncs.remove(&number)?;
         let log = self.logs.get_mut(&sync.address)?;
-        let first = log.durable.len();
-        log.durable.extend(log.unsynced.synced(sync.mark));
-        log.shorten(first);
+        if self.keeps_records {
+            let first = log.durable.len();
+            log.durable.extend(log.unsynced.synced(sync.mark));
+            log.shorten(first);
+        }
         Some((sync.address, sync.incarnation, sync.id))
     }
 
