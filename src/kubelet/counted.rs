@@ -12,7 +12,7 @@ use super::shutdown::Shutdown;
 use super::{Active, Kubelet, Token};
 use crate::base::{Name, Time};
 use crate::objects::Stored;
-use crate::wire::{Conn, Outbox};
+use crate::wire::{Actor, Conn, Outbox};
 
 /// The kinds of heartbeats.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,6 +47,15 @@ impl Kubelet {
         active.rest.deadline = sessions.min(active.pods.deadline()).min(active.evictions.deadline()).min(shutdown);
         active.rest.polls = active.shutdown.is_some() || active.pods.is_preempting();
         active.rest.conn = self.heartbeats.connection();
+    }
+
+    /// Ends a step whose input has only concerned the API session, such as the end of a watch.
+    /// Returns false if other parts may have something to do.
+    pub(super) fn session_stepped(&mut self, now: Time) -> bool {
+        let is_idle = self.deadline() > now;
+        let Some(active) = self.active.as_mut().filter(|active| is_idle && !active.rest.polls) else { return false };
+        active.rest.deadline = active.rest.deadline.min(self.session.deadline());
+        active.rest.deadline > now
     }
 
     fn active(&mut self) -> &mut Active {
@@ -113,12 +122,12 @@ impl Kubelet {
         self.active.as_ref().is_some_and(|active| active.rest.status_withheld_on.is_some())
     }
 
-    /// The connection and the Node of the withheld status. `None` if its answer would do more than
-    /// plan the next one.
-    pub fn withheld_status(&self) -> Option<(Conn, &Stored)> {
+    /// The connection of the withheld status, its Node, and the size of that with its key. `None`
+    /// if its answer would do more than plan the next one.
+    pub fn withheld_status(&self) -> Option<(Conn, &Stored, u32)> {
         let Active { rest, heartbeat, .. } = self.active.as_deref()?;
         let conn = rest.status_withheld_on.filter(|conn| rest.conn == Some(*conn) && !rest.polls)?;
-        Some((conn, heartbeat.withheld_status()?))
+        heartbeat.withheld_status().map(|(node, bytes)| (conn, node, bytes))
     }
 
     /// The withheld status has succeeded. The stored Node has kept its revision.

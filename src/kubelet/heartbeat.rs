@@ -136,8 +136,9 @@ struct StatusLoop {
     stream: Stream,
     /// A pass is waiting for the container runtime's version. It stops waiting at `next`.
     waits_for_runtime: bool,
-    /// A version of the Node that shows what this kubelet reported last.
-    agrees_with: Revision,
+    /// A version of the Node that is ready and shows what this kubelet reported last, and its size
+    /// with its key.
+    agrees_with: Option<(Revision, u32)>,
     /// The Node as it was when the current pass began, if the pass has sent no request so far.
     withheld: Option<Stored>,
 }
@@ -185,7 +186,7 @@ impl Heartbeat {
                 asks: false,
                 stale: false,
                 waits_for_runtime: false,
-                agrees_with: Revision::ZERO,
+                agrees_with: None,
                 withheld: None,
                 stream,
             },
@@ -422,7 +423,7 @@ impl Heartbeat {
         let changes = differs(&node, known);
         if !changes && env.now < self.status.report_at {
             if node.status.rest == known.status.rest {
-                self.status.agrees_with = stored.revision;
+                self.status.agrees_with = if_ready(stored);
             }
             self.end_pass(self.is_early(env));
             self.status.changed = false;
@@ -452,7 +453,7 @@ impl Heartbeat {
         let was_early = self.is_early(env);
         self.status.tries = 0;
         self.status.report_at = self.status.began + self.status.report_after;
-        self.status.agrees_with = stored.as_ref().map_or(Revision::ZERO, |stored| stored.revision);
+        self.status.agrees_with = stored.as_ref().and_then(if_ready);
         self.adopt(stored);
         self.end_pass(was_early);
         self.status.next = if self.status.changed { self.next_pass(env) } else { self.later_pass(env) };
@@ -548,11 +549,11 @@ impl Heartbeat {
         } else {
             let known = self.node.as_ref()?;
             let repeats = !(status.changed || status.asks || status.stale || status.waits_for_runtime)
-                && status.agrees_with == known.revision
+                && status.agrees_with.is_some_and(|(revision, _)| revision == known.revision)
                 // Otherwise the times of the conditions might be the same, too.
                 && now >= status.report_at.max(status.began + Duration::from_secs(1));
             let is_due = status.next == now && lease.next > now;
-            (is_due && repeats && self.runtime_ready && self.reported_ready()).then_some(Beat::Status)
+            (is_due && repeats && self.runtime_ready).then_some(Beat::Status)
         }
     }
 
@@ -581,10 +582,12 @@ impl Heartbeat {
         status.withheld.clone_from(&self.node);
     }
 
-    /// The Node of the withheld status, if nothing has changed since the pass began.
-    pub fn withheld_status(&self) -> Option<&Stored> {
-        let revision = self.node.as_ref().filter(|_| !self.status.changed && !self.status.asks)?.revision;
-        self.status.withheld.as_ref().filter(|withheld| withheld.revision == revision)
+    /// The Node of the withheld status and its size with its key, if nothing has changed since the
+    /// pass began.
+    pub fn withheld_status(&self) -> Option<(&Stored, u32)> {
+        let known = self.node.as_ref().filter(|_| !self.status.changed && !self.status.asks)?;
+        let (_, bytes) = self.status.agrees_with.filter(|(revision, _)| *revision == known.revision)?;
+        Some((known, bytes))
     }
 
     /// Does what [`Heartbeat::status_answered`] does for a healthy node. `period` is that of passes.
@@ -686,6 +689,11 @@ fn renewal(stored: &Stored, now: Time) -> Verb {
     let mut lease = stored.object.as_lease().expect("the object under the Lease key is a Lease").clone();
     lease.spec.renew_time = Some(now.truncate_to_micro());
     Verb::Update { object: Arc::new(lease.into()), part: Part::Main, revision: Some(stored.revision) }
+}
+
+/// The revision of a Node and its size with its key, if it is ready.
+fn if_ready(stored: &Stored) -> Option<(Revision, u32)> {
+    node_of(stored).is_ready().then(|| (stored.revision, (stored.key.path().len() + stored.object.size()) as u32))
 }
 
 fn node_of(stored: &Stored) -> &Node {

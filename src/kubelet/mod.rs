@@ -66,7 +66,7 @@ use crate::base::random::Seed;
 use crate::base::{Cause, Duration, Incarnation, KubernetesVersion, Name, Stream, Time};
 use crate::client::{Informers, Reply, Session, SessionConfig, SessionOutput};
 use crate::objects::{Key, Kind, Labels, Pod, Quantity, Shared, Stored, Taint, Uid};
-use crate::wire::api::{Scope, Verb};
+use crate::wire::api::{Body, Scope, Verb};
 use crate::wire::container::{ContainerEvent, ImageGc};
 use crate::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
 pub use counted::Beat;
@@ -360,10 +360,14 @@ impl Actor for Kubelet {
         }
         let pause = now.since(self.deadline());
         let mut outputs = Vec::new();
+        let is_of_watch = matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));
         let input = match input {
             Input::Boot(_) => None,
             other => self.session.handle(now, other, out, &mut outputs),
         };
+        if is_of_watch && outputs.is_empty() && self.session_stepped(now) {
+            return;
+        }
         let input = input.and_then(|input| self.heartbeats.handle(now, input, out, &mut outputs));
         if matches!(input, Some(Input::Wake)) {
             self.session.wake(now, out, &mut outputs);

@@ -74,15 +74,15 @@ impl Cluster {
     }
 
     /// Applies statuses in which only the times are new. Each has the server that receives it, and
-    /// the Node as its kubelet knows it. Returns false, and changes nothing, if a component is not
-    /// idle or a Node has changed.
+    /// the Node as its kubelet knows it. `bytes` is the size of all with their keys. Returns false,
+    /// and changes nothing, if a component is not idle or a Node has changed.
     pub(in crate::engine) fn count_statuses(
         &mut self,
         now: Time,
         statuses: &[(Server, Stored)],
+        bytes: u64,
         recorder: &mut Recorder,
     ) -> bool {
-        let bytes = statuses.iter().map(|(_, node)| (node.key.path().len() + node.object.size()) as u64).sum();
         let rewrites = Rewrites { count: statuses.len() as u64, bytes };
         let is_newest = |(server, node): &(Server, Stored)| {
             self.servers[usize::from(server.0) - 1].as_ref().is_some_and(|server| server.has_version(node))

@@ -188,14 +188,17 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// The same for statuses.
     fn count_statuses(&mut self, turn: &Turn) -> bool {
         let Some(cluster) = self.actors.cluster().filter(|_| !turn.statuses.is_empty()) else { return false };
-        let mut statuses = Vec::with_capacity(turn.statuses.len());
+        let (mut statuses, mut bytes) = (Vec::with_capacity(turn.statuses.len()), 0);
         for node in &turn.statuses {
             let kubelet = cluster.kubelet(*node).filter(|kubelet| !self.counting.shares_node(kubelet.name()));
-            let Some((conn, stored)) = kubelet.and_then(|kubelet| kubelet.withheld_status()) else { return false };
+            let Some((conn, stored, size)) = kubelet.and_then(|kubelet| kubelet.withheld_status()) else {
+                return false;
+            };
             let Some(server) = self.host.heartbeat_peer(conn) else { return false };
             statuses.push((server, stored.clone()));
+            bytes += u64::from(size);
         }
-        if !cluster.count_statuses(self.now, &statuses, &mut self.recorder) {
+        if !cluster.count_statuses(self.now, &statuses, bytes, &mut self.recorder) {
             return false;
         }
         for &node in &turn.statuses {

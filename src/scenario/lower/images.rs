@@ -29,18 +29,20 @@ pub fn can_fill_a_disk(plan: &Plan) -> bool {
     if catalog.disk.is_some() || plan.imported.is_some() {
         return catalog.disk.is_some();
     }
-    let (mut objects, mut total) = (Vec::from_iter(&plan.workload), 0);
+    let (mut objects, mut set, mut total) = (Vec::from_iter(&plan.workload), Vec::new(), 0);
     for step in &plan.steps {
         if let Action::Apply(applied) = &step.action {
             objects.extend(applied);
-        } else if let Action::Patch { .. } | Action::SetImage { .. } = step.action {
+        } else if let Action::SetImage { image, .. } = &step.action {
+            set.push(image);
+        } else if let Action::Patch { .. } = step.action {
             // It may set a new image.
             total += u128::from(Blob::compressed(Digest(0), catalog.default_size).unpacked);
         }
     }
     let used = objects.iter().filter_map(|object| object.pod_spec()).flat_map(|spec| containers(spec));
     let listed = catalog.sizes.keys().chain(catalog.tags.0.keys()).chain(&catalog.preloaded);
-    let names: BTreeSet<&Name> = used.map(|container| &container.image).chain(listed).collect();
+    let names: BTreeSet<&Name> = used.map(|container| &container.image).chain(set).chain(listed).collect();
     let pushed = catalog.pushes.iter().map(|push| push.index.clone());
     for index in names.into_iter().map(|name| catalog.index(name)).chain(pushed) {
         total += index.blobs().map(|blob| u128::from(blob.unpacked)).sum::<u128>();
