@@ -139,7 +139,7 @@ struct Counts {
     facts: usize,
     pods: usize,
     nodes: usize,
-    /// Absent if every renewal was played.
+    /// Renewals of Leases and unchanged node statuses. Absent if all were played.
     #[serde(skip_serializing_if = "Option::is_none")]
     counted_renewals: Option<std::num::NonZeroU64>,
 }

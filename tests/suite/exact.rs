@@ -1,4 +1,4 @@
-//! A run that counts renewals of Leases has the same record as one that plays them all (`--exact`),
+//! A run that counts heartbeats of nodes has the same record as one that plays them all (`--exact`),
 //! except for the numbers of events and messages. All reports are made from the record.
 
 use clustersim::base::Duration;
@@ -13,14 +13,14 @@ use crate::runs::{for_each, for_seeds, seeds};
 use crate::swarm;
 
 /// The planted bugs that only the comparison finds.
-pub const BUGS: [&str; 3] = ["renewal-overtakes", "renewal-unseen", "renewal-not-compacted"];
+pub const BUGS: [&str; 4] = ["renewal-overtakes", "renewal-unseen", "renewal-not-compacted", "status-counted-in-fault"];
 
 fn plan_of(name: &str, sets: &[&str]) -> Plan {
     let sets: Vec<String> = sets.iter().map(ToString::to_string).collect();
     scenario::load(&scenario::find(name).unwrap(), &sets).unwrap_or_else(|errors| panic!("{name}: {}", errors[0])).plan
 }
 
-/// Runs a plan both ways. Returns the number of counted renewals, or the first difference.
+/// Runs a plan both ways. Returns the number of counted heartbeats, or the first difference.
 fn compare(plan: Plan) -> Result<u64, String> {
     let run = |exact| sim::run(plan.clone(), Options { exact, ..Options::default() }, &mut |_| {});
     let (counting, exact) = (run(false), run(true));
@@ -63,6 +63,18 @@ fn crowded(sets: &[&str]) -> Plan {
     plan.timings.etcd.snapshot_count = 1_000;
     plan.timings.apiserver.compaction_interval = Duration::from_secs(30);
     plan
+}
+
+/// Ten nodes that send their status every three seconds. One is lost after two minutes.
+fn with_frequent_statuses(sets: &[&str]) -> Plan {
+    let common = [
+        "cluster.nodes[0].count=10",
+        "workload[0].copies=2",
+        "duration=12m",
+        "cluster.timings.kubelet.nodeStatusUpdateFrequency=3s",
+        "cluster.timings.kubelet.nodeStatusReportFrequency=3s",
+    ];
+    plan_of("bench-cluster", &[&common[..], sets].concat())
 }
 
 fn compare_shipped(seed: u64, longest: Duration) {
@@ -110,6 +122,7 @@ fn a_hundred_seeds_have_the_same_record() {
         counted(Plan { stop_after: Some(Duration::from_secs(3_600)), ..plan });
         if seed.is_multiple_of(10) {
             counted(crowded(&[&set]));
+            counted(with_frequent_statuses(&[&set]));
         }
     });
     compare_random_plans(seeds(100).div_ceil(2));
@@ -125,6 +138,37 @@ fn renewals_between_other_writes_give_the_same_record() {
         r#"steps=[{"at":"1m","delete":{"kind":"Node","name":"worker-2"}}]"#,
     ];
     for_each(&variants, |set| assert!(counted(crowded(&[set])) > 1_000, "{set}"));
+}
+
+#[test]
+fn statuses_before_and_after_faults_and_steps_give_the_same_record() {
+    let variants = [
+        "faults=[]",
+        r#"faults=[{"at":"4m","for":"40s","partition":{"from":{"nodes":["worker-1"]}}}]"#,
+        r#"faults=[{"at":"4m","for":"70s","freeze":{"nodes":["worker-1"]}}]"#,
+        r#"steps=[{"at":"9m","drain":{"node":"worker-2"}}]"#,
+    ];
+    // There are 720 renewals.
+    for_each(&variants, |set| assert!(counted(with_frequent_statuses(&[set, "expectations=[]"])) > 1_200, "{set}"));
+}
+
+#[test]
+fn a_run_is_repeated_if_a_controller_misses_a_counted_status() {
+    let plan =
+        with_frequent_statuses(&["cluster.timings.kubelet.nodeLeaseDuration=1h", "faults=[]", "expectations=[]"]);
+    assert_eq!(counted(plan), 0);
+}
+
+#[test]
+fn an_idle_node_takes_few_events_per_hour() {
+    let events = |nodes: u64| {
+        let count = format!("cluster.nodes[0].count={nodes}");
+        let plan = plan_of("bench-cluster", &[&count, "workload=[]", "faults=[]", "expectations=[]", "duration=1h"]);
+        sim::run(plan, Options::default(), &mut |_| {}).counts.events
+    };
+    // Played, its 360 renewals, 12 statuses and 60 bookmarks take about 8,000.
+    let each = (events(105) - events(5)) / 100;
+    assert!(each < 150, "{each}");
 }
 
 #[test]
@@ -145,6 +189,7 @@ fn a_run_is_repeated_if_the_control_plane_fails_without_a_planned_fault() {
 #[cfg(feature = "planted-bugs")]
 fn bugs_planted_in_the_accounting_are_found() {
     for_each(&BUGS, |bug| {
-        assert!(compare(crowded(&[&format!("cluster.timings.plantedBug={bug}")])).is_err(), "{bug}");
+        let plan = if bug.starts_with("status") { with_frequent_statuses } else { crowded };
+        assert!(compare(plan(&[&format!("cluster.timings.plantedBug={bug}")])).is_err(), "{bug}");
     });
 }

@@ -9,7 +9,7 @@ use crate::runs::play;
 /// the nodes, since a node reports new images in its status.
 fn facts(seed: u64, sets: &[&str]) -> Vec<String> {
     let images = r#"cluster.images={"list":{"nginx:1.28":{"preloaded":true},"nginx:1.29":{"preloaded":true}}}"#;
-    let common = ["cluster.controlPlane.etcd=1", images, "duration=4m", "expectations=[]"];
+    let common = [images, "duration=4m", "expectations=[]"];
     let record = play("rolling-update", seed, &[&common[..], sets].concat(), Options::default());
     let line = |entry: &clustersim::engine::record::Entry| {
         let what = match &entry.fact.what {

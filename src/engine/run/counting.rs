@@ -15,7 +15,7 @@ use crate::engine::faults::Ends;
 use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan};
 use crate::objects::kinds::lease::NODE_LEASES;
 use crate::objects::{Key, Kind};
-use crate::wire::api::{Body, Patch, Reason, Verb, WatchEvent};
+use crate::wire::api::{Body, Part, Reason, Verb, WatchEvent};
 use crate::wire::etcd::Operation;
 use crate::wire::{Address, Message, raft};
 
@@ -33,7 +33,7 @@ pub struct Counting {
     eventful: Arc<[Range<Time>]>,
     /// Nodes whose Lease another client has read or written. Their renewals are played.
     shared_leases: Set<Name>,
-    /// Nodes that another client has written with a precondition. Their statuses are played.
+    /// Nodes that another client has read or updated. Their statuses are played.
     shared_nodes: Set<Name>,
     /// Nodes whose latest status was counted.
     outdated_nodes: Set<Name>,
@@ -213,16 +213,19 @@ impl Counting {
         }
     }
 
-    /// Whether a request may have met a conflict with a counted status, or writes an outdated one.
+    /// Whether a request may have met a conflict with a counted status, or judges a Node by its
+    /// times. An update after a read does neither, because statuses are played from the read on.
     fn needs_node(&mut self, verb: &Verb) -> bool {
-        let name = match verb {
-            Verb::Update { object, .. } if object.kind() == Kind::Node => object.meta().name.as_str(),
-            Verb::Delete { key, options } if key.kind() == Kind::Node && options.revision.is_some() => key.name(),
-            Verb::Patch { key, patch: Patch::Status { .. }, .. } if key.kind() == Kind::Node => key.name(),
+        let (name, part) = match verb {
+            Verb::Get { key, .. } if key.kind() == Kind::Node => (key.name(), None),
+            Verb::Update { object, part, .. } if object.kind() == Kind::Node => (&*object.meta().name, Some(*part)),
+            Verb::Delete { key, options } if key.kind() == Kind::Node && options.revision.is_some() => {
+                (key.name(), Some(Part::Main))
+            }
             _ => return false,
         };
-        self.shared_nodes.insert(Name::new(name));
-        self.outdated_nodes.contains(name)
+        let was_shared = !self.shared_nodes.insert(Name::new(name));
+        part.is_some_and(|part| part == Part::Status || !was_shared) && self.outdated_nodes.contains(name)
     }
 }
 
