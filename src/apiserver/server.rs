@@ -653,7 +653,9 @@ impl ApiServer {
         };
         let until = now + timeout;
         let id = self.watchers.add(Watcher { conn: client.conn, id: client.id, kind, scope, from, sent, until });
-        self.arm(until, Timer::WatchEnds(id));
+        if until != Time::NEVER {
+            self.arm(until, Timer::WatchEnds(id));
+        }
         self.arm_bookmark(now, id, until);
     }
 

@@ -27,6 +27,8 @@ const WATCH_SHORT: Duration = Duration::from_secs(1);
 pub(super) struct Reflector {
     pub kind: Kind,
     pub scope: Scope,
+    /// Whether the watches have no timeout.
+    pub is_lasting: bool,
     state: State,
     /// The last revision seen in a list, an event or a bookmark.
     revision: Revision,
@@ -65,16 +67,25 @@ enum State {
 impl Reflector {
     pub fn new(kind: Kind, scope: Scope) -> Reflector {
         let (state, backoff) = (State::Stopped, Backoff::reflector());
-        Reflector { kind, scope, state, revision: Revision::ZERO, listed: false, backoff, cause: Cause::NONE }
+        Reflector {
+            kind,
+            scope,
+            is_lasting: false,
+            state,
+            revision: Revision::ZERO,
+            listed: false,
+            backoff,
+            cause: Cause::NONE,
+        }
     }
 
     pub fn start(&mut self, cause: Cause) {
-        *self =
-            Reflector { state: State::Ready(Request::List), cause, ..Reflector::new(self.kind, self.scope.clone()) };
+        self.stop();
+        self.ready(Request::List, cause);
     }
 
     pub fn stop(&mut self) {
-        *self = Reflector::new(self.kind, self.scope.clone());
+        *self = Reflector { is_lasting: self.is_lasting, ..Reflector::new(self.kind, self.scope.clone()) };
     }
 
     pub fn has_listed(&self) -> bool {
@@ -116,6 +127,7 @@ impl Reflector {
             Request::Watch => {
                 self.state = State::Watching { id, since: now, events: false };
                 let timeout = Duration::from_secs(WATCH_SECONDS_MIN + stream.below(WATCH_SECONDS_MIN));
+                let timeout = if self.is_lasting { Duration::from_nanos(u64::MAX) } else { timeout };
                 Verb::Watch { kind, scope, from: self.revision, timeout }
             }
         })

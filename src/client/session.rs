@@ -177,6 +177,11 @@ impl<T> Session<T> {
         self
     }
 
+    /// The watches last as long as their connection, instead of five to ten minutes.
+    pub fn make_watches_last(&mut self) {
+        self.reflectors.iter_mut().for_each(|reflector| reflector.is_lasting = true);
+    }
+
     pub fn cache(&self) -> &Cache {
         &self.cache
     }

@@ -51,6 +51,9 @@ pub(super) trait ErasedController {
     /// See [`Controller::watches`].
     fn watches(&self) -> &[Kind];
 
+    /// See [`Controller::JUDGES_HEARTBEATS`].
+    fn judges_heartbeats(&self) -> bool;
+
     /// See [`Controller::STEADY_STATE`].
     fn steady_state(&self) -> Option<SteadyState>;
 
@@ -221,6 +224,10 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
 
     fn watches(&self) -> &[Kind] {
         self.controller.watches()
+    }
+
+    fn judges_heartbeats(&self) -> bool {
+        C::JUDGES_HEARTBEATS
     }
 
     fn steady_state(&self) -> Option<SteadyState> {

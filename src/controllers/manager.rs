@@ -23,7 +23,7 @@ use crate::client::{
     Cache, Informers, LeaderConfig, LeaderElector, Leadership, Reply, Session, SessionConfig, SessionOutput,
 };
 use crate::objects::{Key, Kind, PerKind, Stored};
-use crate::wire::api::Scope;
+use crate::wire::api::{Body, Scope};
 use crate::wire::fact::{Fact, Subject, What};
 use crate::wire::{Actor, Address, ApiError, ClientMessage, Input, Outbox, Replica, WorkId};
 
@@ -79,6 +79,8 @@ struct Leading {
     controllers: Vec<Running>,
     /// Indexes of the controllers that watch a kind.
     watchers: PerKind<Vec<usize>>,
+    /// Indexes of the controllers with [`Controller::JUDGES_HEARTBEATS`](super::Controller).
+    judges_heartbeats: Vec<usize>,
     /// The controller and the worker that wait for a piece of work.
     work: Map<WorkId, (usize, usize)>,
     /// The informers have received their first lists.
@@ -137,7 +139,7 @@ impl Manager {
     pub fn count_renewals(&mut self, renewals: &mut [impl AsMut<CountedRenewal>], revision: Revision) {
         let Some(leading) = self.process.as_mut().and_then(|process| process.leading.as_mut()) else { return };
         leading.session.advance(Kind::Lease, revision);
-        for at in leading.watchers.get(Kind::Lease).into_iter().flatten() {
+        for at in &leading.judges_heartbeats {
             let mut renewals = renewals.iter_mut().map(AsMut::as_mut);
             leading.controllers[*at].controller.leases_renewed(&mut renewals, Cause::revision(revision));
         }
@@ -263,7 +265,8 @@ impl Actor for Manager {
 
     fn step(&mut self, now: Time, input: Input<ClientMessage>, out: &mut Outbox) {
         let (mut votes, mut outputs) = (Vec::new(), Vec::new());
-        let is_heartbeat = out.cause().is_heartbeat();
+        let is_heartbeat = out.cause().is_heartbeat()
+            && matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));
         if let Input::Boot(boot) = input {
             self.incarnation = boot.incarnation;
             self.become_candidate(now, out);
@@ -325,7 +328,7 @@ impl Leading {
     fn new(config: &Config, server: Address, seed: Seed) -> Leading {
         let mut clients: Vec<(&'static str, (u64, u64))> = Vec::new();
         let mut watchers = PerKind::<Vec<usize>>::default();
-        let mut controllers = Vec::new();
+        let (mut controllers, mut judges_heartbeats) = (Vec::new(), Vec::new());
         for controller in registry(config, seed) {
             let limiter = clients.iter().position(|(client, _)| *client == controller.client()).unwrap_or_else(|| {
                 clients.push((controller.client(), controller.rate_factors()));
@@ -334,6 +337,7 @@ impl Leading {
             for kind in controller.watches() {
                 watchers.get_mut(*kind).push(controllers.len());
             }
+            judges_heartbeats.extend(controller.judges_heartbeats().then_some(controllers.len()));
             controllers.push(Running { controller, limiter, due: Time::ZERO });
         }
         let watched = watchers.iter().filter(|(_, controllers)| !controllers.is_empty()).map(|(kind, _)| kind);
@@ -355,6 +359,7 @@ impl Leading {
             session,
             controllers,
             watchers,
+            judges_heartbeats,
             work: Map::default(),
             synced: false,
             phases: None,
@@ -362,14 +367,13 @@ impl Leading {
         }
     }
 
-    /// Changes that are heartbeats of nodes only concern the controllers that watch Leases. The
-    /// others would find nothing to do, and counted heartbeats don't reach them either.
+    /// `is_heartbeat`: the changes are heartbeats of nodes, which most controllers don't need.
     fn step(&mut self, now: Time, outputs: Vec<SessionOutput<Token>>, is_heartbeat: bool, out: &mut Outbox) {
         for output in outputs {
             match output {
                 SessionOutput::Change(change) => {
-                    let kind = if is_heartbeat && change.kind() == Kind::Node { Kind::Lease } else { change.kind() };
-                    for at in self.watchers.get(kind).into_iter().flatten() {
+                    let watchers = self.watchers.get(change.kind()).into_iter().flatten();
+                    for at in watchers.filter(|at| !is_heartbeat || self.judges_heartbeats.contains(at)) {
                         let running = &mut self.controllers[*at];
                         if running.controller.observe(now, &change, self.session.cache()) {
                             running.due = now;

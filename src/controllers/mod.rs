@@ -212,6 +212,10 @@ pub trait Controller {
     /// For controllers of workloads.
     const STEADY_STATE: Option<SteadyState> = None;
 
+    /// Whether the controller gets the heartbeats of nodes: changes of Leases and Nodes in which
+    /// only the times are new. It must then implement `leases_renewed`.
+    const JUDGES_HEARTBEATS: bool = false;
+
     /// Factors for the manager's rate limit and burst, which give those of this controller's
     /// client.
     const RATE_FACTORS: (u64, u64) = (1, 1);

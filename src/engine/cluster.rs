@@ -16,7 +16,7 @@ use super::event::Event;
 use super::expectations::Expectations;
 use super::metrics::metric_sources;
 use super::observer::Observer;
-use super::plan::{Fault, FaultPlan, Leader, Plan, Users, Whereabouts};
+use super::plan::{Fault, FaultPlan, Heartbeats, Leader, Plan, Users, Whereabouts};
 use super::record::{EtcdSample, Role, Sample, Verdict};
 use super::recorder::Recorder;
 use super::run::Actors;
@@ -88,7 +88,7 @@ pub struct Cluster {
     sample_every: Duration,
     next_sample: Time,
     /// The times in which API servers send periodic bookmarks.
-    pub eventful: Arc<[Range<Time>]>,
+    pub(super) eventful: Arc<[Range<Time>]>,
 }
 
 /// Maximum number of node samples in a record. Longer or larger runs are sampled less often.
@@ -385,7 +385,10 @@ impl Actors for Cluster {
             }
             Address::Kubelet(node) => {
                 let shape = Arc::new(self.plan.nodes[node.0 as usize].shape.clone());
-                let actor = Kubelet::new(timings.kubelet.clone(), node, shape, server, stream("kubelet"));
+                let mut actor = Kubelet::new(timings.kubelet.clone(), node, shape, server, stream("kubelet"));
+                if self.plan.heartbeats == Heartbeats::Light {
+                    actor.make_watches_last();
+                }
                 self.kubelets[node.0 as usize] = Some(actor);
             }
             Address::Proxy => self.proxy = Some(Watcher::new(server, stream("watcher"))),

@@ -109,7 +109,7 @@ pub enum Heartbeats {
     /// Nothing ever waits for a heartbeat. It leaves its node at the next turn
     /// (`engine/run/gate.rs`), and messages and disk syncs that carry nothing else take no time,
     /// except on a slow link. Another Lease duration therefore changes nothing in a run but
-    /// revisions.
+    /// revisions. Kubelets don't renew their watches.
     #[default]
     Light,
     /// Heartbeats use links, disks and random draws as all other writes do.

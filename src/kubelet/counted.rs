@@ -49,7 +49,7 @@ impl Kubelet {
         active.rest.conn = self.heartbeats.connection();
     }
 
-    /// Ends a step whose input has only concerned the API session, such as the end of a watch.
+    /// Ends a step whose input has only concerned the API session, such as a bookmark.
     /// Returns false if other parts may have something to do.
     pub(super) fn session_stepped(&mut self, now: Time) -> bool {
         let is_idle = self.deadline() > now;

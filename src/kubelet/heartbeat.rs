@@ -5,7 +5,7 @@
 //! passes in between would find nothing new. If the Node is deleted from the API, it stays
 //! unregistered until the kubelet restarts, as upstream.
 //!
-//! All requests use a session of their own, without a rate limit and with a timeout of 10 s
+//! All requests use a session of their own, without a rate limit and with a default timeout of 10 s
 //! (`cmd/kubelet/app/server.go`, HeartbeatClient). After the second failure in a row, the kubelet
 //! closes all its connections and dials again (`onRepeatedHeartbeatFailure`).
 //!

@@ -304,6 +304,12 @@ impl Kubelet {
         Kubelet { id, config, shape, session, heartbeats, seed, stream, starting, active }
     }
 
+    /// The kubelet doesn't renew its watches every five to ten minutes. On a working connection,
+    /// a renewal only interrupts the events for one round trip.
+    pub fn make_watches_last(&mut self) {
+        self.session.make_watches_last();
+    }
+
     pub fn id(&self) -> NodeId {
         self.id
     }

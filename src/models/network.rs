@@ -49,12 +49,22 @@ impl Default for Network {
 }
 
 impl Network {
-    /// Whether at most 1 % of the segments are lost and no mean latency exceeds 50 ms (our choice).
-    /// A heartbeat then practically never comes near its timeout.
-    fn is_good(&self) -> bool {
-        let all = [&self.same_machine, &self.same_rack, &self.same_zone, &self.between_zones, &self.between_regions];
-        self.loss <= 0.01 && all.iter().all(|latency| latency.mean() <= Duration::from_millis(50))
+    /// The latencies from the shortest distance to the longest.
+    fn latencies(&self) -> [&Distribution; 5] {
+        [&self.same_machine, &self.same_rack, &self.same_zone, &self.between_zones, &self.between_regions]
     }
+
+    /// For each distance, whether at most 1 % of the segments are lost and the mean latency is at
+    /// most 50 ms (our choice). A heartbeat then practically never comes near its timeout.
+    fn are_good(&self) -> [bool; 5] {
+        self.latencies().map(|latency| self.loss <= 0.01 && latency.mean() <= Duration::from_millis(50))
+    }
+}
+
+/// The distance between two machines, as an index of [`Network::latencies`].
+fn distance(places: &[[u32; 3]], from: MachineId, to: MachineId) -> usize {
+    let (a, b) = (places[from.0 as usize], places[to.0 as usize]);
+    if from == to { 0 } else { (0..3).find(|level| a[*level] != b[*level]).map_or(1, |level| 4 - level) }
 }
 
 /// The location of a machine.
@@ -132,8 +142,8 @@ struct UnreliableLink {
 /// The links between all machines, with their current disturbances.
 pub struct Links {
     network: Network,
-    /// See [`Network::is_good`].
-    is_good: bool,
+    /// See [`Network::are_good`].
+    are_good: [bool; 5],
     /// The region, zone and rack of each machine, as numbers.
     places: Vec<[u32; 3]>,
     /// The streams are boxed, so that the table of a large cluster fits the processor's cache.
@@ -162,7 +172,7 @@ impl Links {
             .map(|place| [number(0, &place.region), number(1, &place.zone), number(2, &place.rack)])
             .collect();
         Links {
-            is_good: network.is_good(),
+            are_good: network.are_good(),
             network,
             places,
             streams: Map::default(),
@@ -230,9 +240,9 @@ impl Links {
     }
 
     /// Whether the latency between two machines is negligible for the heartbeats of nodes: the
-    /// network is good, and the link is neither cut nor slowed down, in either direction.
+    /// link is good, and neither cut nor slowed down, in either direction.
     pub fn is_prompt(&self, one: MachineId, other: MachineId) -> bool {
-        self.is_good
+        self.are_good[distance(&self.places, one, other)]
             && self.cut(one, other).or(self.cut(other, one)).is_none()
             && !self.slows.iter().any(|slow| crosses(&slow.from, &slow.to, false, one, other))
     }
@@ -304,19 +314,7 @@ fn draw_delay(
     (from, to): (MachineId, MachineId),
     stream: &mut Stream,
 ) -> Duration {
-    let (a, b) = (places[from.0 as usize], places[to.0 as usize]);
-    let by_place = if from == to {
-        &network.same_machine
-    } else if a[0] != b[0] {
-        &network.between_regions
-    } else if a[1] != b[1] {
-        &network.between_zones
-    } else if a[2] != b[2] {
-        &network.same_zone
-    } else {
-        &network.same_rack
-    };
-    let mut delay = by_place.sample(stream);
+    let mut delay = network.latencies()[distance(places, from, to)].sample(stream);
     let mut loss = if from == to { 0.0 } else { network.loss };
     for slow in slows {
         if crosses(&slow.from, &slow.to, false, from, to) {

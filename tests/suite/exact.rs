@@ -172,6 +172,17 @@ fn an_idle_node_takes_few_events_per_hour() {
 }
 
 #[test]
+fn cold_starts_and_changes_of_nodes_are_not_repeated() {
+    let steps = [r#""cordon":"worker-2""#, r#""delete":{"kind":"Node","name":"worker-2"}"#];
+    for_seeds(6, |seed| {
+        let (seed, step) = (format!("seed={seed}"), format!(r#"steps=[{{"at":"9m",{}}}]"#, steps[seed as usize % 2]));
+        let sets = [&seed, &step, "initial=empty", "cluster.nodes[0].count=30", "faults=[]", "expectations=[]"];
+        // There are 2,160 renewals.
+        assert!(counted(with_frequent_statuses(&sets)) > 4_000, "{seed}");
+    });
+}
+
+#[test]
 fn nodes_that_are_replaced_give_the_same_record() {
     let step = r#"steps=[{"at":"10s","replaceNodes":{"selector":"pool=general","surge":1,"provisioningDelay":"5s"}}]"#;
     assert!(counted(plan_of("tests/whatif/small.yaml", &[step, "duration=4m"])) > 30);

@@ -72,6 +72,8 @@ pub struct NodeLifecycleController {
     /// Every node that exists or has a Lease. A pass sorts them by name if it finds a new node.
     /// Entries keep their places during a pass.
     nodes: IndexMap<Name, Watched, BuildStable>,
+    /// Whether an entry of `nodes` has changed since the last pass began, other than by a renewal.
+    nodes_changed: bool,
     zones: BTreeMap<ZoneKey, Zone>,
     /// A number for each zone that ever had a ready node, for [`Watched::calm_in`].
     zone_numbers: BTreeMap<ZoneKey, usize>,
@@ -91,7 +93,7 @@ struct Watched {
     /// The node existed when the current pass began, so the pass judges it.
     in_pass: bool,
     /// The node as it was when the current pass began. Set if it has changed since then.
-    listed: Option<Stored>,
+    listed: Option<Box<Stored>>,
     /// The last renewal of its Lease in the cache, and the revision that brought it.
     lease: Option<(Time, Cause)>,
     /// `None` before the first pass has judged the node.
@@ -123,6 +125,7 @@ impl NodeLifecycleController {
         NodeLifecycleController {
             config,
             nodes: IndexMap::default(),
+            nodes_changed: false,
             zones: BTreeMap::new(),
             zone_numbers: BTreeMap::new(),
             pods_to_mark: BTreeSet::new(),
@@ -143,7 +146,7 @@ impl NodeLifecycleController {
     fn listed(&self, node: &Name, cache: &Cache) -> Option<Stored> {
         self.nodes
             .get(node)
-            .and_then(|watched| watched.listed.as_ref())
+            .and_then(|watched| watched.listed.as_deref())
             .or_else(|| cache.get(&Key::node(node)))
             .cloned()
     }
@@ -214,6 +217,8 @@ impl Controller for NodeLifecycleController {
     type Item = Item;
     type Progress = Progress;
 
+    const JUDGES_HEARTBEATS: bool = true;
+
     fn name(&self) -> &'static str {
         "node-lifecycle-controller"
     }
@@ -242,15 +247,17 @@ impl Controller for NodeLifecycleController {
     /// A change only updates what the next pass will see. No item becomes due.
     fn items_for(&mut self, _now: Time, change: &Change, _cache: &Cache, _items: &mut Items<Item>) {
         if change.kind() == Kind::Node {
+            self.nodes_changed = true;
             self.update(change.key.name(), |node| {
                 (node.exists, node.calm_in) = (change.new.is_some(), None);
                 if node.in_pass && node.listed.is_none() {
-                    node.listed.clone_from(&change.old);
+                    node.listed = change.old.clone().map(Box::new);
                 }
             });
         } else if change.kind() == Kind::Lease && change.key.namespace() == NODE_LEASES {
             let lease = change.new.as_ref().and_then(|stored| stored.object.as_lease());
             let renewed = lease.and_then(|lease| lease.spec.renew_time);
+            self.nodes_changed |= renewed.is_none();
             self.update(change.key.name(), |node| node.lease = renewed.map(|renewed| (renewed, change.cause)));
         }
     }

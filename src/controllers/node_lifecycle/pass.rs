@@ -95,6 +95,22 @@ fn has_taint_from(node: &Stored, at: Time) -> bool {
 impl NodeLifecycleController {
     pub(super) fn begin_pass(&mut self, now: Time) -> Box<Pass> {
         self.phase = self.drift.instant(now, EVICTION_PERIOD);
+        let added = if self.nodes_changed { self.list_nodes() } else { VecDeque::new() };
+        // The pass may not get to judge a new node.
+        self.nodes_changed = !added.is_empty();
+        Box::new(Pass {
+            phase: Phase::Added,
+            waiting: added,
+            judged: 0,
+            tasks: Vec::new(),
+            counts: BTreeMap::new(),
+            calm: vec![0; self.zone_numbers.len()],
+            all_down: false,
+        })
+    }
+
+    /// Decides which nodes the pass judges. Returns those that no pass has judged before.
+    fn list_nodes(&mut self) -> VecDeque<Name> {
         let mut added = VecDeque::new();
         self.nodes.retain(|name, node| {
             (node.in_pass, node.listed) = (node.exists, None);
@@ -110,15 +126,7 @@ impl NodeLifecycleController {
             added.make_contiguous().sort_unstable();
             self.nodes.sort_keys();
         }
-        Box::new(Pass {
-            phase: Phase::Added,
-            waiting: added,
-            judged: 0,
-            tasks: Vec::new(),
-            counts: BTreeMap::new(),
-            calm: vec![0; self.zone_numbers.len()],
-            all_down: false,
-        })
+        added
     }
 
     /// The next node that the current phase has to process.

@@ -6,6 +6,7 @@ use crate::base::planted::Bug;
 use crate::base::{Revision, Time};
 use crate::engine::recorder::Recorder;
 use crate::engine::run::gate::Renewal;
+use crate::etcd::EtcdMember;
 use crate::etcd::raft::Role;
 use crate::etcd::store::Rewrites;
 use crate::kubelet::Kubelet;
@@ -18,12 +19,18 @@ impl Cluster {
         self.kubelets[node.0 as usize].as_mut()
     }
 
+    /// The members without the spares. `None` for one that does not run.
+    fn first_members(&self) -> impl Iterator<Item = Option<&EtcdMember>> {
+        self.etcd.iter().take(self.plan.etcd_initial).map(Option::as_deref)
+    }
+
     /// Lets the members drop the history of their stores, if the control plane has started and no
     /// watch needs it. Returns whether they have.
     pub(in crate::engine) fn forget_history(&mut self) -> bool {
         let has_started = self.servers.iter().all(|server| server.as_ref().is_some_and(|it| it.follows_etcd()))
-            && self.etcd.iter().all(|member| member.as_ref().is_some_and(|it| it.has_served_watchers()))
-            && self.managers.iter().all(Option::is_some);
+            && self.first_members().all(|member| member.is_some_and(EtcdMember::has_served_watchers))
+            && self.managers.iter().all(Option::is_some)
+            && self.managers.iter().flatten().any(|manager| manager.watches_leases());
         if has_started {
             self.etcd.iter_mut().flatten().for_each(|member| member.forget_history());
         }
@@ -33,7 +40,7 @@ impl Cluster {
     /// Whether these writes would reach all members, all API servers and the leading manager
     /// without waiting, provided that no message is under way between them.
     fn is_idle(&self, rewrites: Rewrites) -> bool {
-        let mut members = self.etcd.iter().map(|member| member.as_ref()?.idle_at(rewrites));
+        let mut members = self.first_members().map(|member| member?.idle_at(rewrites));
         let Some(Some((position, role))) = members.next() else { return false };
         let mut leaders = usize::from(role == Role::Leader);
         for member in members {

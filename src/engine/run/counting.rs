@@ -10,11 +10,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::base::planted::{Bug, Planted};
-use crate::base::{Duration, Name, Set, Time};
+use crate::base::{Duration, Map, Name, Set, Time};
 use crate::engine::faults::Ends;
 use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan};
 use crate::objects::kinds::lease::NODE_LEASES;
 use crate::objects::{Key, Kind};
+use crate::operator::{Action, Step};
 use crate::wire::api::{Body, Part, Reason, Verb, WatchEvent};
 use crate::wire::etcd::Operation;
 use crate::wire::{Address, Message, raft};
@@ -22,6 +23,9 @@ use crate::wire::{Address, Message, raft};
 /// How long after a fault there may still be dead connections. The slowest keep-alive gives up
 /// after 150 s, and TCP retransmits at least every 120 s.
 const SETTLING: Duration = Duration::from_secs(300);
+
+/// How long after a read of a Node its update is expected. Our choice: a later one may void the run.
+const SHARING: Duration = Duration::from_secs(120);
 
 /// When heartbeats may be counted, and whether the run is still valid.
 pub struct Counting {
@@ -33,8 +37,8 @@ pub struct Counting {
     eventful: Arc<[Range<Time>]>,
     /// Nodes whose Lease another client has read or written. Their renewals are played.
     shared_leases: Set<Name>,
-    /// Nodes that another client has read or updated. Their statuses are played.
-    shared_nodes: Set<Name>,
+    /// Nodes that another client has read or updated, and until when their statuses are played.
+    shared_nodes: Map<Name, Time>,
     /// Nodes whose latest status was counted.
     outdated_nodes: Set<Name>,
     pub(super) planted: Planted,
@@ -52,7 +56,7 @@ impl Counting {
             fault_edges: Vec::new(),
             eventful: Arc::new([Time::ZERO..Time::NEVER]),
             shared_leases: Set::default(),
-            shared_nodes: Set::default(),
+            shared_nodes: Map::default(),
             outdated_nodes: Set::default(),
             planted: Planted::default(),
             has_begun: false,
@@ -92,7 +96,7 @@ impl Counting {
     }
 
     /// The times in which clients may lose connections, and therefore need bookmarks.
-    pub fn eventful(&self) -> Arc<[Range<Time>]> {
+    pub(super) fn eventful(&self) -> Arc<[Range<Time>]> {
         self.eventful.clone()
     }
 
@@ -115,15 +119,15 @@ impl Counting {
     /// Whether a status that is sent now and over at `until` may be counted.
     pub(super) fn allows_status(&self, node: &str, now: Time, until: Time) -> bool {
         (!self.is_eventful(now, until) || self.planted.has(Bug::StatusCountedInFault) && now >= self.from)
-            && !self.shares_node(node)
+            && !self.shares_node(node, now)
     }
 
     pub(super) fn shares_lease(&self, node: &str) -> bool {
         !self.shared_leases.is_empty() && self.shared_leases.contains(node)
     }
 
-    pub(super) fn shares_node(&self, node: &str) -> bool {
-        !self.shared_nodes.is_empty() && self.shared_nodes.contains(node)
+    pub(super) fn shares_node(&self, node: &str, now: Time) -> bool {
+        !self.shared_nodes.is_empty() && self.shared_nodes.get(node).is_some_and(|until| now < *until)
     }
 
     pub(super) fn renewals_counted(&mut self, count: usize) {
@@ -178,7 +182,7 @@ impl Counting {
                 }
                 false
             }
-            Message::ApiRequest(request) => self.needs_lease(&request.verb) || self.needs_node(&request.verb),
+            Message::ApiRequest(request) => self.needs_lease(&request.verb) || self.needs_node(now, &request.verb),
             Message::ApiResponse(response) => {
                 let has_expired = matches!(&response.body, Body::Watch(WatchEvent::End(Some(error))) if error.reason == Reason::Expired);
                 self.is_void |= has_expired && !self.is_eventful(now, now);
@@ -195,6 +199,7 @@ impl Counting {
     /// does not: it reads a Lease, and deletes it unless it was renewed in between.
     fn needs_lease(&mut self, verb: &Verb) -> bool {
         let is_of_node = |key: &Key| key.kind() == Kind::Lease && key.namespace() == NODE_LEASES;
+        // Returns whether this is the first use of a node's Lease.
         let mut share = |key: &Key| is_of_node(key) && self.shared_leases.insert(Name::new(key.name()));
         match verb {
             Verb::List { kind, scope, .. } => {
@@ -205,17 +210,22 @@ impl Counting {
                 false
             }
             Verb::Delete { key, options } => share(key) && options.revision.is_some(),
-            Verb::Patch { key, .. } => share(key) || is_of_node(key),
-            Verb::Create { object } | Verb::Update { object, .. } => {
-                object.kind() == Kind::Lease && (share(&object.key()) || object.meta().namespace == NODE_LEASES)
+            Verb::Patch { key, .. } => {
+                share(key);
+                is_of_node(key)
             }
+            Verb::Create { object } | Verb::Update { object, .. } if object.kind() == Kind::Lease => {
+                share(&object.key());
+                object.meta().namespace == NODE_LEASES
+            }
+            Verb::Create { .. } | Verb::Update { .. } => false,
             Verb::Watch { .. } | Verb::CancelWatch { .. } | Verb::Bind { .. } | Verb::Evict { .. } => false,
         }
     }
 
     /// Whether a request may have met a conflict with a counted status, or judges a Node by its
     /// times. An update after a read does neither, because statuses are played from the read on.
-    fn needs_node(&mut self, verb: &Verb) -> bool {
+    fn needs_node(&mut self, now: Time, verb: &Verb) -> bool {
         let (name, part) = match verb {
             Verb::Get { key, .. } if key.kind() == Kind::Node => (key.name(), None),
             Verb::Update { object, part, .. } if object.kind() == Kind::Node => (&*object.meta().name, Some(*part)),
@@ -224,24 +234,28 @@ impl Counting {
             }
             _ => return false,
         };
-        let was_shared = !self.shared_nodes.insert(Name::new(name));
+        let was_shared = self.shared_nodes.insert(Name::new(name), now + SHARING).is_some_and(|until| now < until);
         part.is_some_and(|part| part == Part::Status || !was_shared) && self.outdated_nodes.contains(name)
     }
 }
 
-/// The times in which node statuses and bookmarks are played: before `from`, and around each fault.
+/// The times in which node statuses and bookmarks are played: before `from`, around each fault,
+/// and after the deletion of a Node, whose kubelet then loses its connections again and again.
 fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
     // Each node has sent its status, and each watch has had a bookmark, when a fault begins.
     let kubelet = &plan.timings.kubelet;
     let lead = kubelet.node_status_report_frequency + kubelet.node_status_update_frequency * 2;
     let lead = lead.max(plan.timings.apiserver.bookmark_period * 2);
+    let before = |at: Time| Time::from_nanos(at.nanos().saturating_sub(lead.nanos()));
+    let deletes_node = |step: &&Step| matches!(&step.action, Action::Delete { key, .. } if key.kind() == Kind::Node);
+    let deletions = plan.steps.iter().filter(deletes_node).map(|step| before(step.at)..Time::NEVER);
     let around = |fault: &FaultPlan| {
         let is_final = matches!(fault.fault, Fault::Kill(_) | Fault::PowerLoss(_) | Fault::KubeletDown(_))
             || matches!(fault.fault.ends(), Ends::AtOnce);
         let end = fault.ends().or(is_final.then_some(fault.at)).map_or(Time::NEVER, |end| end + SETTLING);
-        Time::from_nanos(fault.at.nanos().saturating_sub(lead.nanos()))..end
+        before(fault.at)..end
     };
-    let mut spans: Vec<_> = plan.faults.iter().map(around).chain([Time::ZERO..from]).collect();
+    let mut spans: Vec<_> = plan.faults.iter().map(around).chain(deletions).chain([Time::ZERO..from]).collect();
     spans.sort_unstable_by_key(|span| span.start);
     spans.dedup_by(|later, earlier| {
         let overlaps = later.start <= earlier.end;

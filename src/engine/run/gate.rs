@@ -55,8 +55,6 @@ pub struct Gate {
     origin: Time,
     /// The time between a turn and the next one, which is of the other kind.
     step: Duration,
-    /// The longest time from one counted renewal to the end of the next one's turn. `None` if that
-    /// is too long to plan ahead.
     reach: Option<Duration>,
     /// Indexed by the number of the turn, modulo the length.
     turns: Vec<Turn>,
@@ -78,7 +76,8 @@ impl Gate {
         }
     }
 
-    /// See the field.
+    /// The longest time from one counted renewal to the end of the next one's turn. `None` if that
+    /// is too many turns to plan ahead.
     pub(super) fn reach(&self) -> Option<Duration> {
         self.reach
     }

@@ -10,7 +10,7 @@
 //! them back when a turn is played, before a fault, and when it needs them.
 
 use super::gate::{Renewal, Turn, TurnId};
-use super::{Actors, Clock, Engine};
+use super::{Actors, Clock, Counting, Engine};
 use crate::base::planted::Bug;
 use crate::base::{Cause, Duration, Time};
 use crate::controllers::CountedRenewal;
@@ -38,6 +38,14 @@ pub(super) fn turns_in(queue: &mut Queue) -> impl FnOnce(TurnId, Time) {
 impl<A: Actors, H: Host> Engine<A, H> {
     fn kubelet(actors: &mut A, node: NodeId) -> Option<&mut Kubelet> {
         actors.cluster()?.kubelet(node)
+    }
+
+    /// Counts heartbeats as far as `counting` allows it. Call this before the first event.
+    pub fn count_heartbeats(&mut self, counting: Counting) {
+        if let Some(cluster) = self.actors.cluster() {
+            cluster.eventful = counting.eventful();
+        }
+        self.counting = counting;
     }
 
     fn arm_kubelet(&mut self, node: NodeId) {
@@ -190,7 +198,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let Some(cluster) = self.actors.cluster().filter(|_| !turn.statuses.is_empty()) else { return false };
         let (mut statuses, mut bytes) = (Vec::with_capacity(turn.statuses.len()), 0);
         for node in &turn.statuses {
-            let kubelet = cluster.kubelet(*node).filter(|kubelet| !self.counting.shares_node(kubelet.name()));
+            let kubelet = cluster.kubelet(*node).filter(|kubelet| !self.counting.shares_node(kubelet.name(), self.now));
             let Some((conn, stored, size)) = kubelet.and_then(|kubelet| kubelet.withheld_status()) else {
                 return false;
             };

@@ -36,8 +36,7 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     }
     if !(options.exact || options.check_full || options.shuffle_ties.is_some() || plan.nodes.is_empty()) {
         let mut run = Run::new(plan.clone(), options);
-        run.engine.counting = Counting::of(&run.plan);
-        run.engine.actors.eventful = run.engine.counting.eventful();
+        run.engine.count_heartbeats(Counting::of(&run.plan));
         run.play(progress);
         if !run.engine.counting.is_void() {
             return run.finish();
