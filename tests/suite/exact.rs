@@ -183,6 +183,12 @@ fn cold_starts_and_changes_of_nodes_are_not_repeated() {
 }
 
 #[test]
+fn a_standby_scheduler_that_takes_over_knows_the_cluster() {
+    let faults = r#"faults=[{"at":"1m","kill":["scheduler-leader"]},{"at":"90s","powerLoss":{"nodes":["worker-1"]}}]"#;
+    assert!(counted(with_frequent_statuses(&[faults, "expectations=[]"])) > 0);
+}
+
+#[test]
 fn nodes_that_are_replaced_give_the_same_record() {
     let step = r#"steps=[{"at":"10s","replaceNodes":{"selector":"pool=general","surge":1,"provisioningDelay":"5s"}}]"#;
     assert!(counted(plan_of("tests/whatif/small.yaml", &[step, "duration=4m"])) > 30);

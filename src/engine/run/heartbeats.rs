@@ -9,6 +9,7 @@
 //! A kubelet whose renewal is counted leaves all further ones to the engine, and sleeps. It gets
 //! them back when a turn is played, before a fault, and when it needs them.
 
+use super::counting::Standbys;
 use super::gate::{Renewal, Turn, TurnId};
 use super::{Actors, Clock, Counting, Engine};
 use crate::base::planted::Bug;
@@ -156,12 +157,18 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.gate.give_back(id, turn);
     }
 
-    /// Drops the logs and histories of the control plane, as soon as it has started. Returns whether
-    /// that has happened.
+    /// Drops what only a recovery of the control plane would read, as soon as it has started.
+    /// Returns whether counting has begun.
     fn begin_to_count(&mut self) -> bool {
         if !self.counting.has_begun && self.actors.cluster().is_some_and(|cluster| cluster.forget_history()) {
             self.counting.has_begun = true;
             self.host.forget_logs();
+        }
+        if self.counting.has_begun
+            && self.counting.standbys == Standbys::Spare
+            && self.actors.cluster().is_some_and(|cluster| cluster.rest_standbys())
+        {
+            self.counting.standbys = Standbys::Resting;
         }
         self.counting.has_begun
     }
