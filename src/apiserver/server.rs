@@ -180,9 +180,9 @@ impl ApiServer {
         self.ready
     }
 
-    /// Whether the server is ready, and etcd has confirmed all its watches.
+    /// Whether the server is ready and connected to all members, and etcd has confirmed all its watches.
     pub fn follows_etcd(&self) -> bool {
-        self.ready && self.all_filled() && self.etcd.has_confirmed_watches()
+        self.ready && self.all_filled() && self.etcd.is_complete() && self.etcd.has_confirmed_watches()
     }
 
     /// The number of clients' watches of Leases, if the server waits for nothing from etcd.
@@ -192,12 +192,14 @@ impl ApiServer {
         self.watchers.count_unindexed(Kind::Lease).filter(|_| is_idle)
     }
 
-    /// Accounts for renewals of node Leases up to `revision` that are not played. This server has
-    /// received so many of them from kubelets.
-    pub fn count_renewals(&mut self, revision: Revision, received: usize) {
+    /// Accounts for renewals of node Leases that are not played. This server has received so many
+    /// of them from kubelets. `revision` is the last of them, if they have been applied.
+    pub fn count_renewals(&mut self, revision: Option<Revision>, received: usize) {
         self.etcd.count_heartbeats(received);
-        self.kinds.get_mut(Kind::Lease).cache.advance(revision);
-        self.watchers.count_event(Kind::Lease, revision);
+        if let Some(revision) = revision {
+            self.kinds.get_mut(Kind::Lease).cache.advance(revision);
+            self.watchers.count_event(Kind::Lease, revision);
+        }
     }
 
     /// Whether this is the newest version of an object in the cache.

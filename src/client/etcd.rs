@@ -433,12 +433,16 @@ impl<T> EtcdClient<T> {
 
     /// Whether all members are connected, the watches are open, and no request is under way.
     pub fn is_idle(&self) -> bool {
-        self.requests.0.is_empty()
-            && self.streams.len() == self.watches.len()
+        self.requests.0.is_empty() && self.is_complete()
+    }
+
+    /// Whether all members are connected and the watches are open.
+    pub fn is_complete(&self) -> bool {
+        self.streams.len() == self.watches.len()
             && self.endpoints.iter().all(|endpoint| matches!(endpoint.link, Link::Open(_)))
     }
 
-    /// Accounts for heartbeats that an idle client does not send: each takes a member's turn.
+    /// Accounts for heartbeats that a client with all its connections does not send: each takes a member's turn.
     pub fn count_heartbeats(&mut self, count: usize) {
         self.heartbeat_turn = (self.heartbeat_turn + count) % self.endpoints.len().max(1);
     }

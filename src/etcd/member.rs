@@ -37,7 +37,7 @@ use super::store::Store;
 use super::watch::{Notice, Watchers};
 use crate::base::{Cause, Duration, Index, Revision, Set, Stream, Term, Time};
 use crate::wire::actor::{Boot, DiskRecord};
-use crate::wire::etcd::StoreSnapshot;
+use crate::wire::etcd::{Operation, StoreSnapshot};
 use crate::wire::raft::{self as raft_wire, Configuration, HardState, Snapshot};
 use crate::wire::{Actor, Address, Conn, EtcdMessage, Fact, Input, Member, Outbox, What, fact::Subject};
 pub use database::Database;
@@ -58,6 +58,10 @@ const WATCH_PROGRESS: Duration = Duration::from_secs(600);
 const LEADERLESS_CHECKS: u64 = 3;
 /// Maximum number of commit latencies that are kept until they are read.
 const LATENCIES_MAX: usize = 1 << 16;
+
+/// How long the heartbeats of nodes wait in a member. Those of one instant are then replicated
+/// together, however they have reached the leader.
+pub const HEARTBEAT_WAIT: Duration = Duration::from_nanos(1);
 
 /// A member of an etcd cluster. Pass it inputs through the [`Actor`] trait; create a new one for
 /// each start of the process.
@@ -126,6 +130,8 @@ struct Running {
     next_progress: Time,
     /// When lagging watchers are served next; `NEVER` if there are none.
     watch_pass: Time,
+    /// When the heartbeats that have been proposed are replicated; `NEVER` if there are none.
+    heartbeats_due: Time,
     /// The term of the last candidacy that was recorded.
     candidate_for: Term,
     /// When each batch was appended while this member was the leader: (first index, last index,
@@ -301,6 +307,7 @@ impl Running {
             serving: false,
             next_progress: now + WATCH_PROGRESS,
             watch_pass: Time::NEVER,
+            heartbeats_due: Time::NEVER,
             candidate_for: Term::default(),
             appended: VecDeque::new(),
             appended_to: Index::ZERO,
@@ -329,6 +336,7 @@ impl Running {
         if self.has_left {
             return;
         }
+        let is_heartbeat = out.cause().is_heartbeat() && is_proposal(&input);
         match input {
             Input::Boot(_) => unreachable!("EtcdMember::step handles Boot"),
             Input::Wake => self.wake(out),
@@ -362,7 +370,16 @@ impl Running {
             Input::Synced(_) => self.raft.synced(now, out.cause()),
             Input::Container(_) | Input::Done(_) => {}
         }
-        self.drive(out);
+        if is_heartbeat { self.gather_heartbeats(now) } else { self.drive(out) }
+    }
+
+    /// Takes the place of [`Running::drive`] after a heartbeat of a node has been proposed.
+    fn gather_heartbeats(&mut self, now: Time) {
+        self.now = now;
+        self.note_appended();
+        if self.raft.may_be_ready() {
+            self.heartbeats_due = self.heartbeats_due.min(now + HEARTBEAT_WAIT);
+        }
     }
 
     /// O(1), because every part keeps its own earliest deadline.
@@ -375,6 +392,7 @@ impl Running {
             .min(self.forwards.deadline())
             .min(self.links.iter().map(Link::deadline).min().unwrap_or(Time::NEVER))
             .min(self.watch_pass)
+            .min(self.heartbeats_due)
             .min(if self.watchers.is_empty() { Time::NEVER } else { self.next_progress.min(self.leaderless_limit()) })
     }
 
@@ -408,6 +426,7 @@ impl Running {
     /// input.
     fn drive(&mut self, out: &mut Outbox) {
         let input_cause = out.cause().without_heartbeat();
+        self.heartbeats_due = Time::NEVER;
         loop {
             // These steps may give Raft more to do: they propose commands that waited for a leader,
             // and request the next read index.
@@ -555,6 +574,15 @@ impl Running {
         } else if self.watch_pass == Time::NEVER {
             self.watch_pass = self.now.next_tick(self.booted, WATCH_PASS);
         }
+    }
+}
+
+/// Whether an input is a write on its way to the leader's log.
+fn is_proposal(input: &Input<EtcdMessage>) -> bool {
+    match input {
+        Input::Data(_, EtcdMessage::Client(request)) => matches!(request.operation, Operation::Txn(_)),
+        Input::Data(_, EtcdMessage::Raft(message)) => matches!(message.body, raft_wire::Body::Propose { .. }),
+        _ => false,
     }
 }
 

@@ -11,7 +11,7 @@ pub mod raft;
 pub mod store;
 mod watch;
 
-pub use member::{Database, EtcdMember, MemberStatus};
+pub use member::{Database, EtcdMember, HEARTBEAT_WAIT, MemberStatus};
 
 use crate::base::Duration;
 use crate::base::planted::Planted;

@@ -159,12 +159,12 @@ impl Store {
         self.alarms.clear();
     }
 
-    /// Accounts for puts that are not played: they take revisions, and space until these are
-    /// compacted. The keys keep their old versions. Returns the last revision.
-    pub fn count_rewrites(&mut self, rewrites: Rewrites) -> Revision {
-        self.revision = Revision(self.revision.0 + rewrites.count);
-        self.counted.add(self.revision, rewrites.stored_bytes());
-        self.use_bytes(rewrites.stored_bytes());
+    /// Accounts for puts that are not played: they take revisions, and `bytes` until the last of
+    /// these is compacted. The keys keep their old versions. Returns the last revision.
+    pub fn count_rewrites(&mut self, count: u64, bytes: u64) -> Revision {
+        self.revision = Revision(self.revision.0 + count);
+        self.counted.add(self.revision, bytes);
+        self.use_bytes(bytes);
         self.revision
     }
 
@@ -173,9 +173,7 @@ impl Store {
     pub fn forget_history(&mut self) {
         while let Some(revision) = self.versions.oldest_change() {
             let bytes = self.drop_oldest_change(revision).expect("the history has a change at this revision");
-            if bytes > 0 {
-                self.counted.add(revision, bytes);
-            }
+            self.counted.add(revision, bytes);
         }
     }
 

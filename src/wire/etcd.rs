@@ -718,6 +718,11 @@ pub enum Mutation {
     /// The requested change, so that the member which proposed it can answer. Raft applies the
     /// change that the entry itself carries.
     Membership(Arc<ConfigurationChange>),
+    /// Stands for a heartbeat of a node that is counted and not played: it takes a revision and so
+    /// much space, but changes no key.
+    Counted {
+        bytes: u64,
+    },
 }
 
 impl Command {
@@ -730,6 +735,7 @@ impl Command {
             | Mutation::Alarm { .. }
             | Mutation::AlarmDisarm
             | Mutation::Compact { .. }
+            | Mutation::Counted { .. }
             | Mutation::Membership(_) => 32,
         }
     }

@@ -123,6 +123,7 @@ fn a_hundred_seeds_have_the_same_record() {
         if seed.is_multiple_of(10) {
             counted(crowded(&[&set]));
             counted(with_frequent_statuses(&[&set]));
+            counted(under_load(&[&set]));
         }
     });
     compare_random_plans(seeds(100).div_ceil(2));
@@ -186,6 +187,18 @@ fn cold_starts_and_changes_of_nodes_are_not_repeated() {
 fn a_standby_scheduler_that_takes_over_knows_the_cluster() {
     let faults = r#"faults=[{"at":"1m","kill":["scheduler-leader"]},{"at":"90s","powerLoss":{"nodes":["worker-1"]}}]"#;
     assert!(counted(with_frequent_statuses(&[faults, "expectations=[]"])) > 0);
+}
+
+/// For a minute, a hundred nodes get 3,000 pods from a control plane with slow disks.
+fn under_load(sets: &[&str]) -> Plan {
+    let common = ["initial=empty", "duration=100s", "expectations=[]", "cluster.disk=hdd", "faults[0].at=40s"];
+    plan_of("bench-cluster", &[&common[..], sets].concat())
+}
+
+#[test]
+fn renewals_are_counted_under_sustained_load() {
+    let variants = ["cluster.controlPlane.etcd=1", "cluster.controlPlane.etcd=3", "cluster.network.loss=0.2%"];
+    for_each(&variants, |set| assert!(counted(under_load(&[set])) > 700, "{set}"));
 }
 
 #[test]

@@ -1,17 +1,21 @@
-//! The effect of heartbeats of nodes on an idle control plane. `engine/run/heartbeats.rs` decides
+//! The effect of heartbeats of nodes on the control plane. `engine/run/heartbeats.rs` decides
 //! when it is applied.
 
 use super::Cluster;
 use crate::base::planted::Bug;
-use crate::base::{Revision, Time};
+use crate::base::{Index, Revision, Time};
 use crate::engine::recorder::Recorder;
 use crate::engine::run::gate::Renewal;
-use crate::etcd::EtcdMember;
 use crate::etcd::raft::Role;
 use crate::etcd::store::Rewrites;
+use crate::etcd::{EtcdMember, HEARTBEAT_WAIT};
 use crate::kubelet::Kubelet;
 use crate::objects::{Kind, Stored};
-use crate::wire::{NodeId, Server};
+use crate::wire::{Member, NodeId, Server};
+
+fn rewrites_of(renewals: &[Renewal]) -> Rewrites {
+    Rewrites { count: renewals.len() as u64, bytes: renewals.iter().map(|renewal| u64::from(renewal.bytes)).sum() }
+}
 
 impl Cluster {
     /// The kubelet of a node, if it runs.
@@ -72,22 +76,52 @@ impl Cluster {
         renewals: &mut [Renewal],
         recorder: &mut Recorder,
     ) -> bool {
-        let bytes = renewals.iter().map(|renewal| u64::from(renewal.bytes)).sum();
-        let rewrites = Rewrites { count: renewals.len() as u64, bytes };
+        let rewrites = rewrites_of(renewals);
         if !self.is_idle(rewrites) {
             return false;
         }
         let revision = self.count_in_etcd(now, Kind::Lease, rewrites, recorder);
+        self.pass_on(renewals, Some(revision));
+        true
+    }
+
+    /// Lets the leader of a busy etcd replicate entries that stand for renewals of Leases. Returns
+    /// the leader and the last entry, or `None`, without a change, if something is amiss. The
+    /// controller manager learns of the renewals at once, which is too early.
+    pub(in crate::engine) fn append_renewals(
+        &mut self,
+        now: Time,
+        renewals: &mut [Renewal],
+    ) -> Option<(Member, Index)> {
+        let rewrites = rewrites_of(renewals);
+        let views: Option<Vec<_>> = self.first_members().map(|member| member?.steady_under(rewrites)).collect();
+        let views = views?;
+        let (_, leader) = *views.first().filter(|first| views.iter().all(|view| view == *first))?;
+        let is_steady = self.servers.iter().all(|server| server.as_ref().is_some_and(|it| it.follows_etcd()))
+            && self.managers.iter().flatten().any(|manager| manager.is_leading());
+        let member = self.etcd[usize::from(leader.0) - 1].as_mut().filter(|_| is_steady)?;
+        let last = member.append_rewrites(now, rewrites);
+        self.pass_on(renewals, None);
+        Some((leader, last))
+    }
+
+    /// Whether all members have applied an entry of [`Cluster::append_renewals`] as usual.
+    pub(in crate::engine) fn have_applied(&self, index: Index) -> bool {
+        self.first_members().all(|member| member.is_some_and(|member| member.has_applied(index)))
+    }
+
+    /// Accounts for renewals in the API servers and managers. `revision` is the last of them, if
+    /// they have been applied.
+    fn pass_on(&mut self, renewals: &mut [Renewal], revision: Option<Revision>) {
         for (server, number) in self.servers.iter_mut().flatten().zip(1..) {
             let received = renewals.iter().filter(|renewal| renewal.server == Server(number)).count();
             server.count_renewals(revision, received);
         }
         if !self.plan.timings.etcd.planted.has(Bug::RenewalUnseen) {
             for manager in self.managers.iter_mut().flatten() {
-                manager.count_renewals(renewals, revision);
+                manager.count_renewals(renewals, revision.unwrap_or(Revision::ZERO));
             }
         }
-        true
     }
 
     /// Applies statuses in which only the times are new. Each has the server that receives it, and
@@ -111,7 +145,7 @@ impl Cluster {
         self.count_in_etcd(now, Kind::Node, rewrites, recorder);
         for (server, number) in self.servers.iter_mut().flatten().zip(1..) {
             for ((receiver, node), revision) in statuses.iter().zip(first.0..) {
-                server.count_status(now, &node.key, Revision(revision), *receiver == Server(number));
+                server.count_status(now + HEARTBEAT_WAIT, &node.key, Revision(revision), *receiver == Server(number));
             }
         }
         true

@@ -27,6 +27,10 @@ const SETTLING: Duration = Duration::from_secs(300);
 /// How long after a read of a Node its update is expected. Our choice: a later one may void the run.
 const SHARING: Duration = Duration::from_secs(120);
 
+/// The shortest period and timeout of renewals that no message in the control plane comes near. It
+/// would have to be lost five times in a row.
+const SLACK: Duration = Duration::from_secs(4);
+
 /// When heartbeats may be counted, and whether the run is still valid.
 pub struct Counting {
     /// The time from which heartbeats are counted.
@@ -41,6 +45,10 @@ pub struct Counting {
     shared_nodes: Map<Name, Time>,
     /// Nodes whose latest status was counted.
     outdated_nodes: Set<Name>,
+    /// Nodes that may have fallen silent after a renewal that reached the controller too early.
+    pub(super) early_nodes: Set<Name>,
+    /// Whether a few milliseconds more or less can't matter for a renewal of a healthy node.
+    pub(super) has_slack: bool,
     pub(super) planted: Planted,
     /// Whether logs and histories have been dropped. Nothing is counted before that.
     pub(super) has_begun: bool,
@@ -69,6 +77,8 @@ impl Counting {
             shared_leases: Set::default(),
             shared_nodes: Map::default(),
             outdated_nodes: Set::default(),
+            early_nodes: Set::default(),
+            has_slack: false,
             planted: Planted::default(),
             has_begun: false,
             standbys: Standbys::Needed,
@@ -96,7 +106,10 @@ impl Counting {
         let may_fail_over = |fault: &FaultPlan| fault.may_hit_scheduler(plan) && settled(fault) > from;
         let are_spare = plan.schedulers.len() > 1 && !plan.faults.iter().any(may_fail_over);
         let standbys = if are_spare { Standbys::Spare } else { Standbys::Needed };
-        Counting { from, fault_edges, eventful, planted, standbys, ..Counting::none() }
+        let (kubelet, grace) = (&plan.timings.kubelet, plan.timings.controllers.node_monitor_grace_period);
+        let has_slack = kubelet.lease_interval().min(kubelet.node_status_update_frequency) >= SLACK
+            && grace >= kubelet.lease_interval() * 2;
+        Counting { from, fault_edges, eventful, planted, standbys, has_slack, ..Counting::none() }
     }
 
     /// The number of heartbeats that were counted so far.
@@ -256,6 +269,7 @@ impl Counting {
         };
         let was_shared = self.shared_nodes.insert(Name::new(name), now + SHARING).is_some_and(|until| now < until);
         part.is_some_and(|part| part == Part::Status || !was_shared) && self.outdated_nodes.contains(name)
+            || part == Some(Part::Status) && self.early_nodes.contains(name)
     }
 }
 

@@ -4,9 +4,9 @@
 //! at the next *turn*, together with the heartbeats of other nodes. Renewals of Leases and node
 //! statuses have alternate turns. A turn waits until no message and no disk sync is under way in
 //! the control plane, but not beyond the time of the next turn. In a quiet control plane, all its
-//! events then happen at one instant, and no other request notices them.
+//! events then happen within a nanosecond, and no other request notices them.
 
-use crate::base::{Duration, Time};
+use crate::base::{Duration, Index, Time};
 use crate::controllers::CountedRenewal;
 use crate::kubelet::{self, Beat, Rhythm};
 use crate::wire::{Conn, Message, NodeId, Server};
@@ -29,6 +29,8 @@ pub(super) struct Turn {
     /// Renewals and statuses that may be counted, and therefore have no request so far.
     pub renewals: Vec<Renewal>,
     pub statuses: Vec<NodeId>,
+    /// An entry for earlier renewals that etcd must have applied by now.
+    pub expected: Option<Index>,
     /// Whether the turn has an event in the queue.
     is_queued: bool,
 }
@@ -41,6 +43,8 @@ pub(in crate::engine) struct Renewal {
     /// The size of the Lease with its key.
     pub bytes: u32,
     pub server: Server,
+    /// Whether the controller manager has learnt of the previous renewal too early.
+    pub was_early: bool,
 }
 
 impl AsMut<CountedRenewal> for Renewal {
@@ -82,6 +86,11 @@ impl Gate {
         self.reach
     }
 
+    /// The time in which etcd has to apply a renewal. No kubelet gives up so early.
+    pub(super) fn patience(&self) -> Duration {
+        self.step * (TURNS_PER_PERIOD / 2)
+    }
+
     /// The first turn of this kind after `sent`.
     pub(super) fn turn_after(&self, sent: Time, beat: Beat) -> TurnId {
         let next = if sent < self.origin { 0 } else { sent.since(self.origin).nanos() / self.step.nanos() + 1 };
@@ -118,7 +127,7 @@ impl Gate {
         requests.clear();
         renewals.clear();
         statuses.clear();
-        *self.turn(id) = Turn { requests, renewals, statuses, is_queued: false };
+        *self.turn(id) = Turn { requests, renewals, statuses, expected: None, is_queued: false };
     }
 
     /// Removes the planned renewal of a node.

@@ -3,8 +3,9 @@
 //!
 //! If the control plane is idle at a turn, the twenty events of each heartbeat happen at that
 //! instant, and their effect is known: `engine/cluster/heartbeats.rs` applies it for the whole turn
-//! at once. Otherwise the kubelets write their requests as they would have done, and the whole turn
-//! is played.
+//! at once. If it is busy, renewals reach the leader's log at that instant all the same, so entries
+//! that stand for them are replicated instead. In all other cases, the kubelets write their requests
+//! as they would have done, and the whole turn is played.
 //!
 //! A kubelet whose renewal is counted leaves all further ones to the engine, and sleeps. It gets
 //! them back when a turn is played, before a fault, and when it needs them.
@@ -17,6 +18,7 @@ use crate::base::{Cause, Duration, Time};
 use crate::controllers::CountedRenewal;
 use crate::engine::event::{Event, Life, Pending, Queue};
 use crate::engine::host::Host;
+use crate::etcd::HEARTBEAT_WAIT;
 use crate::kubelet::{Beat, Kubelet};
 use crate::wire::api::Verb;
 use crate::wire::{Address, Conn, Effect, Message, NetOp, NodeId, Outbox};
@@ -74,7 +76,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             Beat::Renewal => {
                 let (rhythm, bytes) = kubelet.leave_renewals();
                 let counted = CountedRenewal::new(kubelet.name().clone(), now);
-                turn.renewals.push(Renewal { counted, rhythm, node, bytes, server });
+                turn.renewals.push(Renewal { counted, rhythm, node, bytes, server, was_early: false });
             }
             Beat::Status => {
                 kubelet.withhold_status(now);
@@ -90,8 +92,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if !Self::kubelet(&mut self.actors, node).is_some_and(|kubelet| kubelet.needs_renewals()) {
             return;
         }
-        let renewal = self.gate.remove_renewal(node).expect("the gate has the renewals that a kubelet has left");
-        let sent = renewal.counted.sent;
+        let sent = self.remove_renewal(node);
         if sent > self.now {
             self.return_renewals(node, sent);
         } else if let Some((conn, request)) = self.request(node, |kubelet, out| kubelet.send_renewal(sent, out)) {
@@ -102,11 +103,18 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// Drops the renewals of a kubelet that ends. Its requests would be lost with its connection.
     pub(super) fn kubelet_life_changes(&mut self, node: NodeId, life: Life) {
         if life != Life::Start && Self::kubelet(&mut self.actors, node).is_some_and(|it| it.has_left_renewals()) {
-            self.gate.remove_renewal(node);
+            self.remove_renewal(node);
             if life != Life::Stop {
                 self.counting.void();
             }
         }
+    }
+
+    /// Removes the next renewal of a node from the gate. Returns its time.
+    fn remove_renewal(&mut self, node: NodeId) -> Time {
+        let renewal = self.gate.remove_renewal(node).expect("the gate has the renewals that a kubelet has left");
+        self.counting.early_nodes.extend(renewal.was_early.then_some(renewal.counted.node));
+        renewal.counted.sent
     }
 
     fn return_renewals(&mut self, node: NodeId, next: Time) {
@@ -147,10 +155,13 @@ impl<A: Actors, H: Host> Engine<A, H> {
         // The statuses of kubelets that have ended are lost.
         turn.statuses.retain(|node| Self::kubelet(&mut self.actors, *node).is_some_and(|it| it.withholds_status()));
         let may_count = !(turn.renewals.is_empty() && turn.statuses.is_empty()) && self.begin_to_count();
+        let is_quiet = is_quiet && self.queue.next_time().is_none_or(|next| next > now + HEARTBEAT_WAIT);
         let is_counted = may_count
-            && is_quiet
             && turn.requests.is_empty()
-            && (self.count_renewals(&mut turn) || self.count_statuses(&turn));
+            && (self.count_renewals(&mut turn, is_quiet) || is_quiet && self.count_statuses(&turn));
+        if turn.expected.is_some_and(|index| !self.actors.cluster().is_some_and(|it| it.have_applied(index))) {
+            self.counting.void();
+        }
         if !is_counted {
             self.play(&mut turn);
         }
@@ -175,14 +186,22 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     /// Counts the renewals of a turn, and plans the next ones. Returns false, and changes nothing,
     /// if there are none or if they have to be played.
-    fn count_renewals(&mut self, turn: &mut Turn) -> bool {
+    fn count_renewals(&mut self, turn: &mut Turn, is_quiet: bool) -> bool {
         let is_shared = |renewal: &Renewal| self.counting.shares_lease(&renewal.counted.node);
         if turn.renewals.is_empty() || turn.renewals.iter().any(is_shared) {
             return false;
         }
         let cluster = self.actors.cluster().expect("only kubelets of a cluster leave their renewals");
-        if !cluster.count_renewals(self.now, &mut turn.renewals, &mut self.recorder) {
-            return false;
+        if is_quiet {
+            if !cluster.count_renewals(self.now, &mut turn.renewals, &mut self.recorder) {
+                return false;
+            }
+        } else {
+            let appended = self.counting.has_slack.then(|| cluster.append_renewals(self.now, &mut turn.renewals));
+            let Some((leader, last)) = appended.flatten() else { return false };
+            self.rearm(Address::Etcd(leader));
+            let due = self.now + self.gate.patience();
+            self.gate.join(due, Beat::Renewal, turns_in(&mut self.queue)).expected = Some(last);
         }
         self.counting.renewals_counted(turn.renewals.len());
         let reach = self.gate.reach().expect("renewals are only left to a gate that can plan them");
@@ -191,7 +210,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             let next = renewal.rhythm.after(renewal.counted.sent);
             // The last renewal before a fault is played, because keep-alives count from it.
             if next + reach < fault_edge {
-                renewal.counted.sent = next;
+                (renewal.counted.sent, renewal.was_early) = (next, !is_quiet);
                 self.gate.join(next, Beat::Renewal, turns_in(&mut self.queue)).renewals.push(renewal);
             } else {
                 self.return_renewals(renewal.node, next);

@@ -125,6 +125,10 @@ impl Running {
         let Some(command) = &entry.command else { return Err(EtcdError::Unavailable) };
         let before = self.store.revision();
         let result = match &command.mutation {
+            Mutation::Counted { bytes } => {
+                self.store.count_rewrites(1, *bytes);
+                Err(EtcdError::Unavailable)
+            }
             Mutation::Txn(txn) => self.apply_txn(txn, command.cause, wants_answer),
             // With corrupt data, leases must not end and the history must not be compacted, as
             // neither would repair anything (etcd `applierV3Corrupt`).

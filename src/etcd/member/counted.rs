@@ -1,10 +1,17 @@
 //! Writes that the engine counts instead of playing them (`engine/run/heartbeats.rs`).
 
+use std::sync::Arc;
+
 use super::EtcdMember;
 use super::peers::Link;
-use crate::base::{Index, Revision, Term, Time};
+use crate::base::{Cause, Index, Revision, Term, Time};
 use crate::etcd::raft::Role;
 use crate::etcd::store::Rewrites;
+use crate::wire::Member;
+use crate::wire::etcd::{Command, Mutation};
+
+/// How much a busy database may grow before it has applied an entry. Our choice.
+const GROWTH_MAX: u64 = 64 << 20;
 
 impl EtcdMember {
     /// The end of the log and the member's role, if the member has nothing to do, and these
@@ -19,6 +26,37 @@ impl EtcdMember {
             && running.watchers.are_synced()
             && running.links.iter().all(Link::is_writable);
         is_idle.then(|| ((running.raft.term(), running.applied), running.raft.role()))
+    }
+
+    /// The term and the leader, if the member would pass these writes on and apply them as usual.
+    pub fn steady_under(&self, rewrites: Rewrites) -> Option<(Term, Member)> {
+        let running = self.running.as_ref()?;
+        let is_steady = !running.raft.is_transferring()
+            && running.is_far_from_quota(rewrites.stored_bytes() + GROWTH_MAX)
+            && running.store.alarms().next().is_none()
+            && running.links.iter().all(Link::is_writable);
+        Some((running.raft.term(), running.raft.leader().filter(|_| is_steady)?))
+    }
+
+    /// Whether the member has applied an entry, and has not come near its quota.
+    pub fn has_applied(&self, index: Index) -> bool {
+        self.running.as_ref().is_some_and(|running| running.applied >= index && running.is_far_from_quota(0))
+    }
+
+    /// Lets a steady leader append entries that stand for heartbeats of nodes. They are replicated
+    /// exactly as the heartbeats would be. Returns the last index. The deadline changes.
+    pub fn append_rewrites(&mut self, now: Time, rewrites: Rewrites) -> Index {
+        let running = self.running.as_mut().expect("a steady member has booted");
+        let cause = Cause::HEARTBEAT;
+        // No member has the number 0, so none answers a client.
+        let command =
+            |bytes| Arc::new(Command { origin: Member(0), number: 0, cause, mutation: Mutation::Counted { bytes } });
+        let commands = std::iter::repeat_n(command(0), rewrites.count as usize - 1);
+        for command in commands.chain([command(rewrites.stored_bytes())]) {
+            running.raft.propose(now, cause, command).expect("a steady leader accepts proposals");
+        }
+        running.gather_heartbeats(now);
+        running.raft.last_index()
     }
 
     /// Whether no watcher needs the history of the store.
@@ -43,6 +81,6 @@ impl EtcdMember {
         running.applied_heartbeat = true;
         running.appended_to = running.applied;
         running.watchers.count_events(prefix);
-        running.store.count_rewrites(rewrites)
+        running.store.count_rewrites(rewrites.count, rewrites.stored_bytes())
     }
 }

@@ -13,7 +13,7 @@ use crate::wire::etcd::{
     Answer, Command, EtcdError, LeaseId, LeaseQuestion, Mutation, Operation, PeerLease, Range, Request, Response,
     Status, Txn, Watch,
 };
-use crate::wire::{Conn, Member, Message, Outbox};
+use crate::wire::{Conn, Member, Message, Outbox, raft};
 
 /// If a read index does not arrive, it is requested again after this time (etcd
 /// `server/etcdserver/v3_server.go`, `readIndexRetryTime`).
@@ -267,7 +267,11 @@ impl Running {
         }
         let command = Arc::new(self.proposals.command(mutation, out.cause()));
         self.proposals.wait(self.now, conn, id);
-        if self.raft.propose(self.now, out.cause(), command.clone()).is_err() {
+        if let Some(to) = self.raft.leader().filter(|leader| out.cause().is_heartbeat() && *leader != self.me) {
+            // A heartbeat of a node doesn't wait for this member's disk.
+            let body = raft::Body::Propose { command };
+            self.send(raft::Message { from: self.me, to, term: self.raft.term(), body }, out);
+        } else if self.raft.propose(self.now, out.cause(), command.clone()).is_err() {
             self.proposals.waiting_for_leader.push_back(command);
         }
     }

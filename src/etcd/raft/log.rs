@@ -192,7 +192,7 @@ impl Log {
     }
 
     /// Returns entries from `from` on, as many as fit into `bytes_max`, but at least one if there
-    /// is any.
+    /// is any. Heartbeats of nodes take no room.
     pub fn message(&mut self, from: Index, bytes_max: usize) -> Entries {
         let last = self.last_index();
         if from > last {
@@ -203,7 +203,7 @@ impl Log {
         }
         let (mut bytes, mut count) = (0, 0);
         for entry in self.range(from, last) {
-            let more = bytes + entry.size();
+            let more = if entry.is_heartbeat() { bytes } else { bytes + entry.size() };
             if count > 0 && more > bytes_max {
                 break;
             }

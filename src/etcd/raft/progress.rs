@@ -81,6 +81,15 @@ impl Progress {
         }
     }
 
+    /// The same for entries that are all heartbeats of nodes. They take no room among the appends
+    /// in flight.
+    pub fn sent_heartbeats(&mut self, last: Index) {
+        self.sent(last, 0);
+        if let Flow::Replicate { .. } = self.flow {
+            self.next = last.next();
+        }
+    }
+
     /// The follower acknowledged all entries up to `index`. Returns whether this is news.
     pub fn acknowledged(&mut self, index: Index) -> bool {
         let news = index > self.matched;

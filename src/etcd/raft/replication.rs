@@ -76,7 +76,12 @@ impl Raft {
                 return;
             }
             let announced = std::mem::replace(&mut peer.sent_commit, commit);
-            peer.sent(Index(previous_index.0 + entries.len() as u64), entries.len());
+            let last = Index(previous_index.0 + entries.len() as u64);
+            if !entries.is_empty() && entries.iter().all(Entry::is_heartbeat) {
+                peer.sent_heartbeats(last);
+            } else {
+                peer.sent(last, entries.len());
+            }
             // An append that is sent in any case is not a heartbeat, whatever it carries.
             let is_heartbeat =
                 !std::mem::take(&mut even_empty) && self.has_only_heartbeats(&entries, announced, commit);

@@ -28,7 +28,9 @@ pub(super) struct CountedRevisions(VecDeque<(Revision, u64)>);
 impl CountedRevisions {
     /// `last` must not be older than a revision that was added before.
     pub fn add(&mut self, last: Revision, bytes: u64) {
-        self.0.push_back((last, bytes));
+        if bytes > 0 {
+            self.0.push_back((last, bytes));
+        }
     }
 
     /// Removes the revisions up to and including `revision`. Returns their bytes.

@@ -310,9 +310,9 @@ impl SimHost {
 
     /// Sends a message to the end at `peer`. It arrives after all earlier messages to this end.
     ///
-    /// A light heartbeat of a node takes no time, and later messages don't wait for it. On the
-    /// connection that its kubelet dialled for heartbeats, it doesn't wait for earlier ones either.
-    /// If that link is slow, it has delays there, from random draws of its own.
+    /// A light heartbeat of a node takes no time, and later messages don't wait for it. On its way
+    /// to etcd's leader, it doesn't wait for earlier ones either. If the link of its kubelet is
+    /// slow, it has delays there, from random draws of its own.
     pub(super) fn send(
         &mut self,
         now: Time,
@@ -329,7 +329,12 @@ impl SimHost {
         let is_own = connection.ends[0].for_heartbeats;
         if light && (!is_own || self.links.is_prompt(here, there)) {
             let end = &mut connection.ends[peer];
-            let at = if is_own { now } else { end.last_arrival.max(now) };
+            let is_proposal = match &message {
+                Message::EtcdRequest(_) => true,
+                Message::Raft(message) => matches!(message.body, raft::Body::Propose { .. }),
+                _ => false,
+            };
+            let at = if is_own || is_proposal { now } else { end.last_arrival.max(now) };
             if is_own {
                 // Keep-alives count from the last message.
                 end.arrival(now);
