@@ -347,7 +347,7 @@ impl Scheduler {
                 .map(|((plugin, reason), nodes)| (Name::from(plugin.to_string()), reason, nodes))
                 .collect(),
             plugins: explained.plugins.iter().map(|plugin| Name::from(plugin.to_string())).collect(),
-            best,
+            best: best.into(),
         };
         let cause = out.cause();
         out.record(Fact { subject: Subject::Object(info.key.clone()), what });

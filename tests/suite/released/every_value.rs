@@ -90,7 +90,11 @@ pub fn every_fact() -> Vec<Entry> {
         ),
         (
             member(1),
-            What::Membership { voters: vec![Member(1), Member(2)], outgoing: vec![Member(3)], learners: vec![] },
+            What::Membership {
+                voters: vec![Member(1), Member(2)].into(),
+                outgoing: vec![Member(3)].into(),
+                learners: vec![].into(),
+            },
         ),
         (member(3), What::LeftCluster),
         (
@@ -103,9 +107,9 @@ pub fn every_fact() -> Vec<Entry> {
             What::Considered {
                 nodes: 3,
                 feasible: 2,
-                rejected: vec![(name("NodeResourcesFit"), name("Insufficient cpu"), 1)],
-                plugins: vec![name("NodeResourcesFit"), name("ImageLocality")],
-                best: vec![(name("worker-2"), vec![50, -3, 47]), (name("worker-3"), vec![])],
+                rejected: vec![(name("NodeResourcesFit"), name("Insufficient cpu"), 1)].into(),
+                plugins: vec![name("NodeResourcesFit"), name("ImageLocality")].into(),
+                best: vec![(name("worker-2"), vec![50, -3, 47]), (name("worker-3"), vec![])].into(),
             },
         ),
         (Subject::Actor(Address::Proxy), What::Started),
