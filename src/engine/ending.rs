@@ -183,7 +183,7 @@ impl<'r> Reasons<'r> {
 
 /// The workloads whose last creation of a pod was refused, for example because of a quota.
 pub fn refusals(observer: &Observer, events: &[EventObject]) -> BTreeMap<Key, Name> {
-    let failed = events.iter().filter(|event| event.reason == *"FailedCreate");
+    let failed = events.iter().filter(|event| *event.reason == "FailedCreate");
     let refusals = failed.filter_map(|event| {
         let creator = observer.get(&event.about.key)?;
         let owner = creator.object.meta().controller().and_then(|owner| owner.key(event.about.key.namespace()));
@@ -235,12 +235,12 @@ impl<'r> PodEvents<'r> {
         let mut warnings: Map<&'r Key, &'r EventObject> = Map::default();
         for event in about_pods().filter(|event| event.warning) {
             let latest = warnings.entry(&event.about.key).or_insert(event);
-            let hides_reason = is_volume_timeout(event) && latest.reason == *"FailedAttachVolume";
+            let hides_reason = is_volume_timeout(event) && *latest.reason == "FailedAttachVolume";
             if !hides_reason {
                 *latest = event;
             }
         }
-        let failed = about_pods().filter(|event| event.reason == *"Killing").filter_map(|event| {
+        let failed = about_pods().filter(|event| *event.reason == "Killing").filter_map(|event| {
             let why = event.created.message.strip_suffix(" probe, will be restarted")?;
             Some((&event.about.key, &event.created.message[..why.len() + " probe".len()]))
         });

@@ -10,17 +10,22 @@
 //! [`event_correlator`]: crate::client::event_correlator
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::base::{Duration, Map, Name, Set, Time};
 use crate::client::event_correlator::{Correlator, EventWrite, SeriesCounter};
+use crate::objects::List;
 use crate::wire::{Address, InvolvedObject, ObjectEvent};
 
 /// The API server deletes an Event object after this time without a write (`--event-ttl`).
 pub const TIME_TO_LIVE: Duration = Duration::from_secs(3600);
 
 /// An Event object with everything that was written to it.
+///
+/// A run keeps about five per pod. The component, reason and action have few different values, and
+/// a pointer to a shared [`Name`] is half as large as the name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EventObject {
     /// When the first event was reported. No two Event objects have the same time, and the object's
@@ -29,18 +34,18 @@ pub struct EventObject {
     /// The process that reported the event.
     pub reporter: Address,
     /// The component that the object names as its source.
-    pub component: Name,
+    pub component: Arc<Name>,
     pub about: InvolvedObject,
     /// Whether the type is `Warning` instead of `Normal`.
     pub warning: bool,
-    pub reason: Name,
+    pub reason: Arc<Name>,
     /// See [`ObjectEvent::action`].
     #[serde(default)]
-    pub action: Name,
+    pub action: Arc<Name>,
     pub created: EventVersion,
     /// The later versions, in order.
     #[serde(default)]
-    pub updates: Vec<EventVersion>,
+    pub updates: List<EventVersion>,
 }
 
 /// A version of an Event object: what changes when further events are counted.
@@ -79,6 +84,8 @@ pub struct EventObjects {
     series: BTreeMap<Address, SeriesCounter>,
     /// Texts that many events share.
     texts: Set<Name>,
+    /// The components, reasons and actions of all Event objects.
+    words: Set<Arc<Name>>,
 }
 
 impl EventObjects {
@@ -130,8 +137,8 @@ impl EventObjects {
             Err(place) => {
                 let ObjectEvent { mut about, warning, reason, action, .. } = event;
                 about.field_path = self.shared(about.field_path);
-                let (component, reason, action) = (self.shared(component), self.shared(reason), self.shared(action));
-                let updates = Vec::new();
+                let (component, reason, action) = (self.word(component), self.word(reason), self.word(action));
+                let updates = List::default();
                 let object = EventObject {
                     first: id,
                     reporter,
@@ -166,6 +173,15 @@ impl EventObjects {
 
     pub fn into_all(self) -> Vec<EventObject> {
         self.objects
+    }
+
+    /// Returns the shared copy of a component, reason or action.
+    fn word(&mut self, word: Name) -> Arc<Name> {
+        self.words.get(&word).cloned().unwrap_or_else(|| {
+            let word = Arc::new(word);
+            self.words.insert(word.clone());
+            word
+        })
     }
 
     /// Returns the first equal text, so that equal ones share their memory.

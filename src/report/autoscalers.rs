@@ -33,7 +33,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let found = of(model);
     let mut texts: Vec<(bool, &Key, String)> = found.iter().filter_map(|(key, it)| words(model, key, it)).collect();
     // One whose target doesn't exist has no metrics at all.
-    for event in model.record.events.iter().filter(|event| event.reason == *"FailedGetScale") {
+    for event in model.record.events.iter().filter(|event| *event.reason == "FailedGetScale") {
         let key = &event.about.key;
         if !found.contains_key(key) && texts.iter().all(|(_, known, _)| *known != key) {
             let why = event.versions().last().map_or("", |version| &version.message);

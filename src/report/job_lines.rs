@@ -18,7 +18,7 @@ pub(super) const FORBIDDEN: &str = "an earlier Job was still running, and concur
 /// Whether the concurrency policy of a CronJob has held back a run until this time.
 pub(super) fn was_forbidden(record: &Record, cron_job: &Key, until: Time) -> bool {
     let mut events = record.events.iter().filter(|event| event.about.key == *cron_job);
-    events.any(|event| event.reason == *"JobAlreadyActive" && event.first <= until)
+    events.any(|event| *event.reason == "JobAlreadyActive" && event.first <= until)
 }
 
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {

@@ -100,13 +100,13 @@ fn pods_that_a_kubelet_evicted_are_counted_per_node() {
     record.events.push(EventObject {
         first: at(60_000),
         reporter: Address::Kubelet(NodeId(1)),
-        component: Name::new("kubelet"),
+        component: Name::new("kubelet").into(),
         about: InvolvedObject::new(pods[0].clone(), "uid".into()),
         warning: true,
-        reason: Name::new("Evicted"),
-        action: Name::default(),
+        reason: Name::new("Evicted").into(),
+        action: Name::default().into(),
         created: EventVersion { at: at(60_000), last: at(60_000), count: 1, message },
-        updates: Vec::new(),
+        updates: Vec::new().into(),
     });
     assert_eq!(untimed(&record), ["2 pods of default/web evicted from worker-2: low on memory"]);
 }

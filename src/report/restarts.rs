@@ -144,7 +144,7 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> BTreeMap<&'r str, Evicted<'r>>
     let mut nodes: BTreeMap<&str, Evicted> = BTreeMap::new();
     let mut owners: BTreeMap<&Key, &Key> = BTreeMap::new();
     let mut bound: BTreeMap<&Key, &str> = BTreeMap::new();
-    let events = model.record.events.iter().filter(|event| event.reason == *"Evicted");
+    let events = model.record.events.iter().filter(|event| *event.reason == "Evicted");
     let messages: BTreeMap<&Key, &str> =
         events.map(|event| (&event.about.key, event.created.message.as_str())).collect();
     for entry in &model.record.facts {

@@ -329,7 +329,7 @@ fn nodes_lost(model: &Model, lines: &mut Vec<Line>) {
 /// Adds one line per workload for which the API server refused pods, for example because of a
 /// quota.
 fn refused_pods(model: &Model, lines: &mut Vec<Line>) {
-    let refused = || model.record.events.iter().filter(|event| event.reason == *"FailedCreate");
+    let refused = || model.record.events.iter().filter(|event| *event.reason == "FailedCreate");
     if refused().next().is_none() {
         return;
     }
