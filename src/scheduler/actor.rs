@@ -193,13 +193,17 @@ impl Actor for Scheduler {
                 _ => {}
             }
         }
-        for output in std::mem::take(&mut self.outputs) {
+        let mut outputs = std::mem::take(&mut self.outputs);
+        for output in outputs.drain(..) {
             match output {
                 SessionOutput::Change(change) => self.changed(now, &change),
                 SessionOutput::Answer { token, cause, result } => self.answered(now, token, cause, result, out),
                 SessionOutput::Synced => {}
             }
         }
+        // The buffer is reused, but not at the size of a whole list.
+        outputs.shrink_to(16);
+        self.outputs = outputs;
         out.because(cause);
         if self.booted
             && let Some(verb) = self.elector.poll(now)

@@ -39,7 +39,7 @@ struct Active<'a> {
 impl<'a> Filters<'a> {
     /// Runs PreFilter. Returns an error if a plugin rejects the pod for all nodes at once.
     pub fn of(profile: &Profile, cycle: Cycle<'a>) -> Result<Filters<'a>, Rejection> {
-        let mut filters = Filters { cycle, active: Vec::new(), narrowed: None, nominated: Vec::new() };
+        let mut filters = Filters { cycle, active: Vec::with_capacity(8), narrowed: None, nominated: Vec::new() };
         for plugin in profile.filters() {
             let active = |filter| Active { plugin: plugin.id(), is_of_node: plugin.is_of_node(), filter };
             match plugin.pre_filter(cycle) {
