@@ -215,6 +215,15 @@ impl NodeTable {
         self.images.get(name)
     }
 
+    /// The value of an image for the score, and whether all nodes have it. `None` if no node has it.
+    pub fn image_value(&self, name: &Name) -> Option<(i64, bool)> {
+        let image = self.image(name)?;
+        // An image that few nodes have counts less. Otherwise all pods would be placed on those
+        // nodes ("node heating").
+        let value = (image.size as f64 * (f64::from(image.nodes) / self.len() as f64)) as i64;
+        Some((value, image.nodes as usize == self.len()))
+    }
+
     /// The column of a topology key, if the table has one.
     pub fn topology(&self, key: &str) -> Option<&Topology> {
         self.topologies.get(key)
@@ -259,12 +268,6 @@ impl NodeTable {
                 None => self.zones.push((zone, vec![slot])),
             }
             self.order.take();
-            self.changes.start_epoch();
-        }
-        let before = self.infos[slot.index()].object.as_ref().and_then(|object| object.as_node());
-        if before.is_none_or(|before| before.status.images != node.status.images) {
-            // The score of an image depends on how many nodes have it.
-            self.changes.start_epoch();
         }
         self.forget_images(slot);
         let images: Vec<Name> =

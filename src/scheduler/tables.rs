@@ -31,6 +31,9 @@ pub struct Table {
     /// nodes since its start.
     epoch: u64,
     seen: usize,
+    /// The [`NodeTable::image_value`] of each of the pod's images. It affects the scores of all
+    /// nodes.
+    images: Vec<Option<(i64, bool)>>,
     /// Value of [`Tables::uses`] at the last use.
     used: u64,
     /// Whether the node passes the filters.
@@ -79,7 +82,15 @@ impl Tables {
 impl Table {
     fn new() -> Table {
         // No cluster has this epoch, so the first use computes everything.
-        Table { epoch: u64::MAX, seen: 0, used: 0, fits: Vec::new(), sums: Vec::new(), raw: Vec::new() }
+        Table {
+            epoch: u64::MAX,
+            seen: 0,
+            images: Vec::new(),
+            used: 0,
+            fits: Vec::new(),
+            sums: Vec::new(),
+            raw: Vec::new(),
+        }
     }
 
     pub fn fits(&self, slot: Slot) -> bool {
@@ -106,14 +117,20 @@ impl Table {
             return;
         }
         let changed = &changes.slots[self.seen.min(changes.slots.len())..];
+        let images = || cycle.pod.shape.images.iter().map(|name| nodes.image_value(name));
         // If many nodes have changed, it is faster to process all of them over the columns.
-        let all = self.epoch != changes.epoch || changed.len() * 4 > nodes.len();
+        let all =
+            self.epoch != changes.epoch || changed.len() * 4 > nodes.len() || !images().eq(self.images.iter().copied());
         if all {
+            self.images = images().collect();
             self.fits = vec![false; nodes.slots()];
             self.sums = vec![0; nodes.slots()];
             self.raw.clear();
             self.evaluate(profile, cycle, filters, nodes.order(), nodes);
         } else {
+            self.fits.resize(nodes.slots(), false);
+            self.sums.resize(nodes.slots(), 0);
+            self.raw.iter_mut().for_each(|raw| raw.scores.resize(nodes.slots(), 0));
             let mut exist: Vec<Slot> =
                 changed.iter().copied().filter(|slot| nodes.info(*slot).object.is_some()).collect();
             exist.sort_unstable();
@@ -170,8 +187,8 @@ impl Table {
 /// The changes since the last epoch, from which tables are updated.
 #[derive(Default)]
 pub struct Changes {
-    /// Increases with each change that may affect all nodes: added or removed nodes, their order,
-    /// and which node has which images.
+    /// Increases when all results must be computed again: a node was removed, or `slots` became
+    /// too long.
     pub epoch: u64,
     /// The nodes that changed since the start of the epoch. A node can occur several times.
     pub slots: Vec<Slot>,

@@ -31,13 +31,7 @@ impl Plugin for ImageLocality {
 
     fn pre_score<'a>(&self, cycle: Cycle<'a>, _feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
         let (nodes, images) = (cycle.snapshot.nodes(), &cycle.pod.shape.images);
-        let value = |name: &'a Name| {
-            let image = nodes.image(name)?;
-            // An image that few nodes have counts less. Otherwise all pods would be placed on those
-            // nodes ("node heating").
-            let value = (image.size as f64 * (f64::from(image.nodes) / nodes.len() as f64)) as i64;
-            Some((name, value, image.nodes as usize == nodes.len()))
-        };
+        let value = |name: &'a Name| nodes.image_value(name).map(|(value, everywhere)| (name, value, everywhere));
         let known: Vec<_> = images.iter().filter_map(value).collect();
         let everywhere = known.iter().filter(|(.., everywhere)| *everywhere).map(|(_, value, _)| value).sum();
         let images_here =
