@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 
 use super::filters::{Filters, Rejection};
 use super::nodes::{NodeTable, Slot};
-use super::plugins::{Cycle, PluginSet};
+use super::plugins::{Cycle, PluginSet, Score};
 use super::pods::PodInfo;
 use super::preemption::{self, Nomination, Preemption};
 use super::profile::Profile;
+use super::ring::Sample;
 use super::snapshot::Snapshot;
-use super::tables::Table;
+use super::tables::{Raw, Table};
 use crate::base::{Name, Stream};
 use crate::objects::Text;
 
@@ -106,12 +107,28 @@ pub fn decide(
     // (which only occurs in tests). It is not worthwhile if only a few nodes are candidates.
     let known =
         (pod.pod().node.is_none() && !filters.is_narrowed()).then(|| tables.get(profile, cycle, filters.of_node()));
-    let feasible = find_feasible(&mut filters, known, table, sampling);
+    let (sample, feasible) = match known.and_then(Table::ring).filter(|_| filters.are_all_of_node()) {
+        None => (None, find_feasible(&mut filters, known, table, sampling)),
+        Some(ring) => {
+            let (sample, feasible) =
+                ring.sample(table.order(), sampling.next % table.len(), sampling.enough(table.len()));
+            sampling.next = (sampling.next + sample.checked()) % table.len();
+            (Some(sample), feasible)
+        }
+    };
     match feasible.as_slice() {
         [] => Decision::Unschedulable(fail(profile, &mut filters, ties)),
         [only] => Decision::Node(*only),
         _ => {
-            let totals = totals(profile, cycle, &feasible, known, table);
+            let scorers = scorers(profile, cycle, &feasible, known);
+            let totals_of = |nodes: &[Slot]| totals(&scorers, nodes, known, table);
+            let mut exceptions = Vec::new();
+            if let Some(sample) = sample.filter(|_| Sample::has_few_zones(table))
+                && scorers.iter().all(|scorer| scorer.score.is_by_zone(table, &mut exceptions))
+            {
+                return Decision::Node(sample.choose(table, &exceptions, totals_of, ties));
+            }
+            let totals = totals_of(&feasible);
             let highest = *totals.iter().max().expect("at least two nodes are feasible");
             let best = || feasible.iter().zip(&totals).filter(|(_, total)| **total == highest).map(|(slot, _)| *slot);
             let chosen = match best().count() {
@@ -182,36 +199,44 @@ fn find_feasible(
     feasible
 }
 
-/// The weighted sum of all scores for each feasible node, in the order of `feasible`. Scores that
-/// are equal for all nodes are left out.
-fn totals(
-    profile: &Profile,
-    cycle: Cycle<'_>,
-    feasible: &[Slot],
-    known: Option<&Table>,
-    table: &NodeTable,
-) -> Vec<i64> {
-    let mut totals: Vec<i64> = match known {
-        None => vec![0; feasible.len()],
-        Some(known) => feasible.iter().map(|slot| known.sum(*slot)).collect(),
-    };
-    let mut scores = Vec::new();
+/// A score that is neither in the sums of the table nor equal for all nodes.
+struct Scorer<'a> {
+    score: Box<dyn Score + 'a>,
+    weight: i64,
+    /// The raw scores, if the table has them.
+    raw: Option<&'a Raw>,
+}
+
+fn scorers<'a>(profile: &Profile, cycle: Cycle<'a>, feasible: &[Slot], known: Option<&'a Table>) -> Vec<Scorer<'a>> {
+    let mut scorers = Vec::new();
     for (plugin, weight) in profile.scores() {
         let raw = match known.filter(|_| plugin.is_of_node()) {
             None => None,
-            // The score is already in the sums, or it is equal for all nodes.
             Some(known) => match known.raw(plugin.id()).filter(|raw| raw.nonzero > 0) {
                 None => continue,
                 raw => raw,
             },
         };
-        let Some(score) = plugin.pre_score(cycle, feasible) else { continue };
-        scores.resize(feasible.len(), 0);
+        scorers.extend(plugin.pre_score(cycle, feasible).map(|score| Scorer { score, weight: *weight, raw }));
+    }
+    scorers
+}
+
+/// The weighted sum of all scores for each of the nodes. Scores that are equal for all nodes are
+/// left out.
+fn totals(scorers: &[Scorer<'_>], nodes: &[Slot], known: Option<&Table>, table: &NodeTable) -> Vec<i64> {
+    let mut totals: Vec<i64> = match known {
+        None => vec![0; nodes.len()],
+        Some(known) => nodes.iter().map(|slot| known.sum(*slot)).collect(),
+    };
+    let mut scores = Vec::new();
+    for Scorer { score, weight, raw } in scorers {
+        scores.resize(nodes.len(), 0);
         match raw {
-            None => score.score_all(feasible, table, &mut scores),
-            Some(raw) => feasible.iter().zip(&mut scores).for_each(|(slot, score)| *score = raw.scores[slot.index()]),
+            None => score.score_all(nodes, table, &mut scores),
+            Some(raw) => nodes.iter().zip(&mut scores).for_each(|(slot, score)| *score = raw.scores[slot.index()]),
         }
-        score.normalize(feasible, &mut scores);
+        score.normalize(nodes, &mut scores);
         for (total, score) in totals.iter_mut().zip(&scores) {
             *total += weight * score;
         }

@@ -73,6 +73,11 @@ impl<'a> Filters<'a> {
         self.narrowed.is_some()
     }
 
+    /// Whether a [`Table`] alone decides which nodes are feasible.
+    pub fn are_all_of_node(&self) -> bool {
+        self.nominated.is_empty() && self.active.iter().all(|active| active.is_of_node)
+    }
+
     /// The filters whose results are stored in a [`Table`].
     pub fn of_node(&self) -> impl Iterator<Item = &(dyn Filter + 'a)> + Clone {
         self.active.iter().filter(|active| active.is_of_node).map(|active| &*active.filter)

@@ -141,6 +141,8 @@ pub struct NodeTable {
     zones: Vec<(Name, Vec<Slot>)>,
     /// Computed on demand, because thousands of nodes are added one after the other at start-up.
     order: OnceCell<Vec<Slot>>,
+    /// The index in `order` of each node, by slot.
+    positions: OnceCell<Vec<u32>>,
     count: usize,
     images: Map<Name, ImageInfo>,
     topologies: Map<Name, Topology>,
@@ -156,6 +158,7 @@ impl Default for NodeTable {
             free: Vec::new(),
             zones: Vec::new(),
             order: OnceCell::new(),
+            positions: OnceCell::new(),
             count: 0,
             images: Map::default(),
             topologies: Map::default(),
@@ -173,6 +176,27 @@ impl NodeTable {
     /// The nodes in the order in which a cycle checks them: one node of each zone in turn.
     pub fn order(&self) -> &[Slot] {
         self.order.get_or_init(|| interleave(&self.zones))
+    }
+
+    /// The index of an existing node in [`NodeTable::order`].
+    pub fn position(&self, slot: Slot) -> usize {
+        let positions = self.positions.get_or_init(|| {
+            let mut positions = vec![0; self.slots()];
+            self.order().iter().zip(0..).for_each(|(slot, position)| positions[slot.index()] = position);
+            positions
+        });
+        positions[slot.index()] as usize
+    }
+
+    fn reorder(&mut self) {
+        self.order.take();
+        self.positions.take();
+        self.changes.orders += 1;
+    }
+
+    /// The column of the zone label.
+    pub fn zones(&self) -> &Topology {
+        self.topology(ZONE).expect("every table has a column for zones")
     }
 
     /// The number of nodes.
@@ -267,7 +291,7 @@ impl NodeTable {
                 Some((_, nodes)) => nodes.push(slot),
                 None => self.zones.push((zone, vec![slot])),
             }
-            self.order.take();
+            self.reorder();
         }
         self.forget_images(slot);
         let images: Vec<Name> =
@@ -298,7 +322,7 @@ impl NodeTable {
         let zone = zone_of(self.info(slot).node());
         self.count -= 1;
         self.leave_zone(&zone, slot);
-        self.order.take();
+        self.reorder();
         self.changes.start_epoch();
         self.forget_images(slot);
         for topology in self.topologies.values_mut() {

@@ -10,6 +10,7 @@
 use super::nodes::{NodeTable, Slot};
 use super::plugins::{Cycle, Filter, PluginId};
 use super::profile::Profile;
+use super::ring::Ring;
 use crate::base::Map;
 
 /// The tables in use, by profile and requirements.
@@ -20,7 +21,7 @@ pub struct Tables {
     uses: u64,
 }
 
-/// Maximum number of tables. A table takes about 25 bytes per node. The least recently used one is
+/// Maximum number of tables. A table takes about 30 bytes per node. The least recently used one is
 /// dropped.
 const MAX_TABLES: usize = 64;
 
@@ -42,6 +43,10 @@ pub struct Table {
     sums: Vec<i64>,
     /// The raw scores of the plugins that normalise over the feasible nodes.
     raw: Vec<Raw>,
+    /// A compact copy of `fits` and `sums`. `None` if a sum is too large for it.
+    ring: Option<Ring>,
+    /// The value of [`Changes::orders`] that `ring` is based on.
+    orders: u64,
 }
 
 /// The raw scores of one plugin.
@@ -90,6 +95,8 @@ impl Table {
             fits: Vec::new(),
             sums: Vec::new(),
             raw: Vec::new(),
+            ring: None,
+            orders: 0,
         }
     }
 
@@ -99,6 +106,10 @@ impl Table {
 
     pub fn sum(&self, slot: Slot) -> i64 {
         self.sums[slot.index()]
+    }
+
+    pub fn ring(&self) -> Option<&Ring> {
+        self.ring.as_ref()
     }
 
     pub fn raw(&self, plugin: PluginId) -> Option<&Raw> {
@@ -127,6 +138,8 @@ impl Table {
             self.sums = vec![0; nodes.slots()];
             self.raw.clear();
             self.evaluate(profile, cycle, filters, nodes.order(), nodes);
+            self.ring = Some(Ring::new(nodes.len()));
+            self.copy_to_ring(nodes.order(), nodes);
         } else {
             self.fits.resize(nodes.slots(), false);
             self.sums.resize(nodes.slots(), 0);
@@ -136,8 +149,26 @@ impl Table {
             exist.sort_unstable();
             exist.dedup();
             self.evaluate(profile, cycle, filters, &exist, nodes);
+            if self.orders == changes.orders {
+                self.copy_to_ring(&exist, nodes);
+            } else {
+                self.ring = Some(Ring::new(nodes.len()));
+                self.copy_to_ring(nodes.order(), nodes);
+            }
         }
-        (self.epoch, self.seen) = (changes.epoch, changes.slots.len());
+        (self.epoch, self.seen, self.orders) = (changes.epoch, changes.slots.len(), changes.orders);
+    }
+
+    fn copy_to_ring(&mut self, slots: &[Slot], nodes: &NodeTable) {
+        let Some(ring) = &mut self.ring else { return };
+        let zones = nodes.zones();
+        let is_copied = slots.iter().all(|&slot| {
+            let sum = self.fits[slot.index()].then(|| self.sums[slot.index()]);
+            ring.set(nodes.position(slot), sum, zones.value(slot))
+        });
+        if !is_copied {
+            self.ring = None;
+        }
     }
 
     /// Runs the plugins for these nodes. Each node must occur only once.
@@ -190,6 +221,8 @@ pub struct Changes {
     /// Increases when all results must be computed again: a node was removed, or `slots` became
     /// too long.
     pub epoch: u64,
+    /// Increases when the order of the nodes changes.
+    pub orders: u64,
     /// The nodes that changed since the start of the epoch. A node can occur several times.
     pub slots: Vec<Slot>,
 }

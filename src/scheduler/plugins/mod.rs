@@ -174,6 +174,13 @@ pub trait Score {
         }
     }
 
+    /// Whether the score is equal for all nodes of a zone, except for the existing nodes that this
+    /// function appends to `exceptions`. If so, [`Score::normalize`] must depend only on which raw
+    /// scores occur, not on how often.
+    fn is_by_zone(&self, _table: &NodeTable, _exceptions: &mut Vec<Slot>) -> bool {
+        false
+    }
+
     /// Whether [`Score::normalize`] changes the scores. If all raw scores are 0, it must give all
     /// nodes the same score.
     fn is_normalized(&self) -> bool {

@@ -526,6 +526,16 @@ impl Score for Soft<'_> {
         }
     }
 
+    fn is_by_zone(&self, table: &NodeTable, exceptions: &mut Vec<Slot>) -> bool {
+        self.constraints.iter().all(|soft| match &soft.counts {
+            Counts::ByNode(pods) => {
+                exceptions.extend(pods.counts.iter().map(|(slot, _)| *slot));
+                soft.constraint.topology.labelled() == table.len()
+            }
+            Counts::ByValue(_) => *soft.constraint.topology.key() == *ZONE,
+        })
+    }
+
     fn is_normalized(&self) -> bool {
         true
     }
