@@ -180,7 +180,8 @@ impl ApiServer {
         self.ready
     }
 
-    /// Whether the server is ready and connected to all members, and etcd has confirmed all its watches.
+    /// Whether the server is ready and connected to all members, and etcd has confirmed all its
+    /// watches.
     pub fn follows_etcd(&self) -> bool {
         self.ready && self.all_filled() && self.etcd.is_complete() && self.etcd.has_confirmed_watches()
     }

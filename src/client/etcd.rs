@@ -442,7 +442,8 @@ impl<T> EtcdClient<T> {
             && self.endpoints.iter().all(|endpoint| matches!(endpoint.link, Link::Open(_)))
     }
 
-    /// Accounts for heartbeats that a client with all its connections does not send: each takes a member's turn.
+    /// Accounts for heartbeats that a client with all its connections does not send: each takes a
+    /// member's turn.
     pub fn count_heartbeats(&mut self, count: usize) {
         self.heartbeat_turn = (self.heartbeat_turn + count) % self.endpoints.len().max(1);
     }

@@ -57,8 +57,8 @@ pub struct Record {
     #[serde(default)]
     pub ending: Ending,
     /// The objects that select, size or limit pods, as they were at the end (see
-    /// [`Observer::settings`](super::observer::Observer::settings)). Explanations read labels, ports
-    /// and limits from them. Empty in records of earlier versions and of real runs.
+    /// [`Observer::settings`](super::observer::Observer::settings)). Explanations read labels,
+    /// ports and limits from them. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub objects: Vec<FinalObject>,
     /// Pulls, pushes and builds. Empty in records of earlier versions and of real runs.

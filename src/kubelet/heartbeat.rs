@@ -568,7 +568,8 @@ impl Heartbeat {
         self.lease.next = next;
     }
 
-    /// Resumes with a renewal that began at `sent`. Returns its request, which the caller must send.
+    /// Resumes with a renewal that began at `sent`. Returns its request, which the caller must
+    /// send.
     pub fn renewal_at(&mut self, sent: Time) -> Verb {
         self.lease.sent = sent;
         renewal(self.lease.latest.as_ref().expect("a renewal that was left repeats a successful one"), sent)
@@ -590,7 +591,8 @@ impl Heartbeat {
         Some((known, bytes))
     }
 
-    /// Does what [`Heartbeat::status_answered`] does for a healthy node. `period` is that of passes.
+    /// Does what [`Heartbeat::status_answered`] does for a healthy node. `period` is that of
+    /// passes.
     pub fn status_counted(&mut self, period: Duration) {
         let status = &mut self.status;
         (status.withheld, status.tries, status.origin) = (None, 0, status.began);

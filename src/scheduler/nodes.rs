@@ -239,7 +239,8 @@ impl NodeTable {
         self.images.get(name)
     }
 
-    /// The value of an image for the score, and whether all nodes have it. `None` if no node has it.
+    /// The value of an image for the score, and whether all nodes have it. `None` if no node has
+    /// it.
     pub fn image_value(&self, name: &Name) -> Option<(i64, bool)> {
         let image = self.image(name)?;
         // An image that few nodes have counts less. Otherwise all pods would be placed on those

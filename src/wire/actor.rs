@@ -457,7 +457,8 @@ impl Outbox {
         self.effects.drain(..)
     }
 
-    /// Like [`Outbox::drain`], but the outbox can be used meanwhile. [`Outbox::reuse`] should follow.
+    /// Like [`Outbox::drain`], but the outbox can be used meanwhile. [`Outbox::reuse`] should
+    /// follow.
     pub fn take_effects(&mut self) -> VecDeque<(Cause, Effect)> {
         std::mem::take(&mut self.effects)
     }

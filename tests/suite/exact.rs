@@ -1,5 +1,6 @@
-//! A run that counts heartbeats of nodes has the same record as one that plays them all (`--exact`),
-//! except for the numbers of events and messages. All reports are made from the record.
+//! A run that counts heartbeats of nodes has the same record as one that plays them all
+//! (`--exact`), except for the numbers of events and messages. All reports are made from the
+//! record.
 
 use clustersim::base::Duration;
 use clustersim::engine::Options;

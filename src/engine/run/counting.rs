@@ -1,10 +1,11 @@
-//! Decides when heartbeats of nodes may be counted instead of played, and notices if that was wrong.
+//! Decides when heartbeats of nodes may be counted instead of played, and notices if that was
+//! wrong.
 //!
 //! A counted heartbeat leaves no log entry and no new version of its Lease or Node. Only a control
 //! plane that recovers from a failure would read its logs and the history of its stores. Counting
 //! therefore begins after the last planned disturbance of the control plane, and both are no longer
-//! kept from then on, nor are the caches of standby schedulers. If something unplanned needs what was left out, the run is *void*, and the
-//! caller must repeat it without counting.
+//! kept from then on, nor are the caches of standby schedulers. If something unplanned needs what
+//! was left out, the run is *void*, and the caller must repeat it without counting.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ use crate::wire::{Address, Message, raft};
 /// after 150 s, and TCP retransmits at least every 120 s.
 const SETTLING: Duration = Duration::from_secs(300);
 
-/// How long after a read of a Node its update is expected. Our choice: a later one may void the run.
+/// How long after a read of a Node its update is expected. Our choice: a later one may void the
+/// run.
 const SHARING: Duration = Duration::from_secs(120);
 
 /// The shortest period and timeout of renewals that no message in the control plane comes near. It
@@ -217,8 +219,9 @@ impl Counting {
             }
             Message::ApiRequest(request) => self.needs_lease(&request.verb) || self.needs_node(now, &request.verb),
             Message::ApiResponse(response) => {
-                let has_expired = matches!(&response.body, Body::Watch(WatchEvent::End(Some(error))) if error.reason == Reason::Expired);
-                self.is_void |= has_expired && !self.is_eventful(now, now);
+                if let Body::Watch(WatchEvent::End(Some(error))) = &response.body {
+                    self.is_void |= error.reason == Reason::Expired && !self.is_eventful(now, now);
+                }
                 false
             }
             Message::EtcdResponse(_) | Message::EtcdPeer(_) | Message::HttpRequest | Message::HttpResponse(_) => false,

@@ -4,8 +4,8 @@
 //! If the control plane is idle at a turn, the twenty events of each heartbeat happen at that
 //! instant, and their effect is known: `engine/cluster/heartbeats.rs` applies it for the whole turn
 //! at once. If it is busy, renewals reach the leader's log at that instant all the same, so entries
-//! that stand for them are replicated instead. In all other cases, the kubelets write their requests
-//! as they would have done, and the whole turn is played.
+//! that stand for them are replicated instead. In all other cases, the kubelets write their
+//! requests as they would have done, and the whole turn is played.
 //!
 //! A kubelet whose renewal is counted leaves all further ones to the engine, and sleeps. It gets
 //! them back when a turn is played, before a fault, and when it needs them.
