@@ -136,6 +136,7 @@ fn renewals_between_other_writes_give_the_same_record() {
         "cluster.controlPlane.etcd=1",
         "cluster.controlPlane.etcd=3",
         "cluster.controlPlane.etcd=5",
+        "cluster.controlPlane.etcdSpares=1",
         "cluster.network.loss=0.2%",
         r#"steps=[{"at":"1m","delete":{"kind":"Node","name":"worker-2"}}]"#,
     ];

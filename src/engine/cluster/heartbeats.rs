@@ -157,7 +157,7 @@ impl Cluster {
         let last = self.observer.count_revisions(rewrites.count);
         self.checks.counted(first..=last, &mut recorder.violations);
         let prefix = kind.prefix();
-        for member in self.etcd.iter_mut().flatten() {
+        for member in self.etcd.iter_mut().take(self.plan.etcd_initial).flatten() {
             let applied = member.count_rewrites(now, &prefix, rewrites);
             assert_eq!(applied, last, "an idle member has applied every revision");
         }
