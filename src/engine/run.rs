@@ -582,6 +582,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         if self.out.has_events() {
             for (component, event) in self.out.drain_events() {
+                self.counting.event_reported(&event.about);
                 self.recorder.event_objects.report(self.now, address, component, event);
             }
         }

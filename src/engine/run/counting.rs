@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::base::planted::{Bug, Planted};
-use crate::base::{Duration, Map, Name, Set, Time};
+use crate::base::{Duration, Map, Name, Revision, Set, Time};
 use crate::engine::faults::Ends;
 use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan};
 use crate::objects::kinds::lease::NODE_LEASES;
@@ -19,7 +19,7 @@ use crate::objects::{Key, Kind};
 use crate::operator::{Action, Step};
 use crate::wire::api::{Body, Part, Reason, Verb, WatchEvent};
 use crate::wire::etcd::Operation;
-use crate::wire::{Address, Message, raft};
+use crate::wire::{Address, InvolvedObject, Message, raft};
 
 /// How long after a fault there may still be dead connections. The slowest keep-alive gives up
 /// after 150 s, and TCP retransmits at least every 120 s.
@@ -186,6 +186,12 @@ impl Counting {
         }
     }
 
+    /// A component reports an event, which names the version of its object.
+    pub(super) fn event_reported(&mut self, about: &InvolvedObject) {
+        let is_of_node = about.key.kind() == Kind::Node && about.revision != Revision::ZERO;
+        self.is_void |= is_of_node && self.outdated_nodes.contains(about.key.name());
+    }
+
     /// A process has become the leader of its component.
     pub(super) fn leads(&mut self, address: Address) {
         self.is_void |= self.standbys == Standbys::Resting && matches!(address, Address::Scheduler(_));
@@ -292,7 +298,9 @@ fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
         let end = fault.ends().or(is_final.then_some(fault.at)).map_or(Time::NEVER, |end| end + SETTLING);
         before(fault.at)..end
     };
-    let mut spans: Vec<_> = plan.faults.iter().map(around).chain(deletions).chain([Time::ZERO..from]).collect();
+    // The first pass of the node lifecycle controller reports an event about each Node.
+    let start = Time::ZERO..from.max(plan.start + plan.timings.controllers.node_monitor_period * 3);
+    let mut spans: Vec<_> = plan.faults.iter().map(around).chain(deletions).chain([start]).collect();
     spans.sort_unstable_by_key(|span| span.start);
     spans.dedup_by(|later, earlier| {
         let overlaps = later.start <= earlier.end;
