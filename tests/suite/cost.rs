@@ -31,17 +31,17 @@ const MORE_PODS: [&str; 2] = ["workload[0].copies=2", "workload[0].copies=12"];
 
 #[test]
 fn a_pod_that_is_brought_up_stays_within_its_limits() {
-    assert_cost(&["initial=empty", "duration=90s"], MORE_PODS, 300, [153, 490, 22_900]);
+    assert_cost(&["initial=empty", "duration=90s"], MORE_PODS, 300, [152, 407, 15_500]);
 }
 
 #[test]
 fn a_pod_that_runs_from_the_start_stays_within_its_limits() {
-    assert_cost(&["duration=90s"], MORE_PODS, 300, [3, 114, 5_400]);
+    assert_cost(&["duration=90s"], MORE_PODS, 300, [3, 86, 4_550]);
 }
 
 #[test]
 fn ten_idle_minutes_of_a_node_stay_within_their_limits() {
-    assert_cost(&["workload=[]"], ["cluster.nodes[0].count=10", "cluster.nodes[0].count=110"], 100, [162, 655, 66_000]);
+    assert_cost(&["workload=[]"], ["cluster.nodes[0].count=10", "cluster.nodes[0].count=110"], 100, [49, 490, 39_000]);
 }
 
 #[test]
