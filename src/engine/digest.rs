@@ -14,7 +14,7 @@
 
 use super::record::Entry;
 use crate::objects::{Key, Phase};
-use crate::wire::fact::{Autoscaled, Fact, Subject, What};
+use crate::wire::fact::{Fact, Subject, What};
 use crate::wire::{Address, Member, NodeId, Replica, Server};
 
 /// Appends the bytes of a fact to `bytes`.
@@ -175,8 +175,7 @@ fn what(out: &mut Writer, what: &What) {
         What::ContainerExited { container, code, out_of_memory: _ } => out.number(31u8).text(container).signed(*code),
         What::ProbeFailed { container, probe } => out.number(32u8).text(container).text(probe),
         What::Decided { text } => out.number(33u8).text(text),
-        What::Autoscaled(autoscaled) => {
-            let Autoscaled { metric, current, target, replicas, wanted, limited_by } = &**autoscaled;
+        What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             out.number(40u8).text(metric).text(current).text(target);
             out.number(*replicas).number(*wanted).text(limited_by)
         }

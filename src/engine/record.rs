@@ -14,7 +14,7 @@ pub use crate::docker::results::HostResults;
 pub use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval, ImageTransfer};
 pub use crate::objects::{Key, Kind, Object, Phase};
 pub use crate::scheduler::study::{Column, Curve, Placement, Results, Unplaced};
-pub use crate::wire::fact::{Autoscaled, Fact, Subject, What};
+pub use crate::wire::fact::{Fact, Subject, What};
 pub use crate::wire::history::HistoryEvent;
 pub use crate::wire::{Address, InvolvedObject, Member, NodeId, Replica, Server};
 

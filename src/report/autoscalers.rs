@@ -8,7 +8,7 @@ use super::model::{Model, path_name};
 use super::text::{Line, listed, tenths};
 use crate::base::Time;
 use crate::objects::Key;
-use crate::wire::fact::{Autoscaled, Subject, What};
+use crate::wire::fact::{Subject, What};
 
 /// Autoscalers beyond this number share a line.
 const FEW: usize = 2;
@@ -54,8 +54,7 @@ fn of<'r>(model: &Model<'r>) -> BTreeMap<&'r Key, Autoscaler> {
     let mut all: BTreeMap<&Key, Autoscaler> = BTreeMap::new();
     for entry in &model.record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
-        let What::Autoscaled(autoscaled) = &entry.fact.what else { continue };
-        let Autoscaled { current, replicas, wanted, limited_by, .. } = &**autoscaled;
+        let What::Autoscaled { current, replicas, wanted, limited_by, .. } = &entry.fact.what else { continue };
         let it = all.entry(key).or_insert(Autoscaler {
             sizes: (*replicas, *replicas),
             limited_since: None,

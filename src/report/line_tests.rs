@@ -5,7 +5,7 @@ use super::*;
 use crate::base::Name;
 use crate::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
 use crate::objects::{Key, Kind, Phase};
-use crate::wire::fact::{Autoscaled, Subject, What};
+use crate::wire::fact::{Subject, What};
 use crate::wire::{Address, InvolvedObject, NodeId};
 
 fn record(story: Story) -> Record {
@@ -113,15 +113,13 @@ fn pods_that_a_kubelet_evicted_are_counted_per_node() {
 
 #[test]
 fn an_autoscaler_has_a_line_if_it_worked_or_could_not() {
-    let autoscaled = |current: &str, replicas, wanted, limited_by: &str| {
-        What::Autoscaled(Box::new(Autoscaled {
-            metric: Name::new("cpu"),
-            current: Name::new(current),
-            target: Name::new("60%"),
-            replicas,
-            wanted,
-            limited_by: Name::new(limited_by),
-        }))
+    let autoscaled = |current: &str, replicas, wanted, limited_by: &str| What::Autoscaled {
+        metric: Name::new("cpu"),
+        current: Name::new(current),
+        target: Name::new("60%"),
+        replicas,
+        wanted,
+        limited_by: Name::new(limited_by),
     };
     let played = |facts: &[(u64, What)]| {
         let mut story = Story::new("busy", 1, 300);

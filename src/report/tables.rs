@@ -16,7 +16,7 @@ use super::{Exporter, Recovery, Report, clients, images};
 use crate::base::{Duration, Time};
 use crate::engine::record::{Entry, Role};
 use crate::objects::Key;
-use crate::wire::fact::{Autoscaled, Subject, What};
+use crate::wire::fact::{Subject, What};
 use crate::wire::history::Outcome;
 
 /// A CSV file: its name, its header, and the function that writes its rows.
@@ -388,8 +388,9 @@ fn jobs(report: &Report, rows: &mut Rows) -> io::Result<()> {
 /// another number than `wanted`.
 fn autoscaling(report: &Report, rows: &mut Rows) -> io::Result<()> {
     for (entry, autoscaler) in autoscaled(report) {
-        let What::Autoscaled(row) = &entry.fact.what else { continue };
-        let Autoscaled { metric, current, target, replicas, wanted, limited_by } = &**row;
+        let What::Autoscaled { metric, current, target, replicas, wanted, limited_by } = &entry.fact.what else {
+            continue;
+        };
         rows.row([
             instant(report, entry.at).as_str(),
             &path_name(autoscaler),
@@ -407,7 +408,7 @@ fn autoscaling(report: &Report, rows: &mut Rows) -> io::Result<()> {
 /// The facts about metrics of autoscalers.
 fn autoscaled<'r>(report: &'r Report) -> impl Iterator<Item = (&'r Entry, &'r Key)> {
     report.model.record.facts.iter().filter_map(|entry| match (&entry.fact.what, &entry.fact.subject) {
-        (What::Autoscaled(_), Subject::Object(key)) => Some((entry, key)),
+        (What::Autoscaled { .. }, Subject::Object(key)) => Some((entry, key)),
         _ => None,
     })
 }

@@ -9,7 +9,7 @@ use super::*;
 use crate::base::{Name, Time};
 use crate::objects::{Key, Kind};
 use crate::wire::Address;
-use crate::wire::fact::{Autoscaled, Subject, What};
+use crate::wire::fact::{Subject, What};
 
 fn lines(dir: &Path, file: &str) -> Vec<String> {
     fs::read_to_string(dir.join(file)).unwrap().lines().map(String::from).collect()
@@ -207,7 +207,7 @@ fn only_a_run_with_an_autoscaler_has_a_table_of_its_metrics() {
     let (with, without) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut story = Story::new("busy", 1, 60);
     let (metric, current, target, limited_by) = ("cpu".into(), "90%".into(), "60%".into(), "".into());
-    let what = What::Autoscaled(Box::new(Autoscaled { metric, current, target, replicas: 2, wanted: 3, limited_by }));
+    let what = What::Autoscaled { metric, current, target, replicas: 2, wanted: 3, limited_by };
     let autoscaler = Key::new(Kind::HorizontalPodAutoscaler, "default", "web");
     story.tell(30_000, None, Subject::Object(autoscaler), what);
     write_all(&story.record(etcd_samples(0..0)), "{}\n", with.path(), false).unwrap();

@@ -351,7 +351,7 @@ impl Scheduler {
                 .map(|((plugin, reason), nodes)| (Name::from(plugin.to_string()), reason, nodes))
                 .collect(),
             plugins: explained.plugins.iter().map(|plugin| Name::from(plugin.to_string())).collect(),
-            best: best.into(),
+            best,
         };
         let cause = out.cause();
         out.record(Fact { subject: Subject::Object(info.key.clone()), what });

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{Address, Member};
 use crate::base::{Duration, Histogram, Index, Name, Revision, Term, Time};
-use crate::objects::{Key, List};
+use crate::objects::Key;
 
 /// Something that happened to a subject.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -210,7 +210,17 @@ pub enum What {
 
     // Autoscalers.
     /// A metric of an autoscaler, when it or the size changed.
-    Autoscaled(Box<Autoscaled>),
+    Autoscaled {
+        metric: Name,
+        /// Empty if the metric has no value.
+        current: Name,
+        target: Name,
+        /// The number of pods, and the one that the autoscaler sets.
+        replicas: u64,
+        wanted: u64,
+        /// The reason if the metrics ask for another number. Empty if they don't.
+        limited_by: Name,
+    },
 
     // The requests of one traffic client in one second. Requests that failed for different reasons
     // are in several facts, since each has one cause.
@@ -241,9 +251,9 @@ pub enum What {
     /// A change of the membership took effect at the leader. The configuration is joint while there
     /// are outgoing voters.
     Membership {
-        voters: List<Member>,
-        outgoing: List<Member>,
-        learners: List<Member>,
+        voters: Vec<Member>,
+        outgoing: Vec<Member>,
+        learners: Vec<Member>,
     },
     /// A member learned that it was removed, and stops.
     LeftCluster,
@@ -275,30 +285,13 @@ pub enum What {
         nodes: u32,
         feasible: u32,
         /// (plugin, reason, number of nodes that were rejected for this reason first).
-        rejected: List<(Name, Name, u32)>,
+        rejected: Vec<(Name, Name, u32)>,
         /// The plugins that gave scores.
-        plugins: List<Name>,
+        plugins: Vec<Name>,
         /// The nodes with the highest totals. Each has the weighted score of every plugin, then the
         /// total.
-        best: List<(Name, Vec<i64>)>,
+        best: Vec<(Name, Vec<i64>)>,
     },
-}
-
-// A run keeps about 14 facts per pod. Rare variants therefore use `List` or `Box`.
-const _: () = assert!(size_of::<What>() <= 56, "a variant must not make every fact larger");
-
-/// A metric of an autoscaler and the size that it leads to. See [`What::Autoscaled`].
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct Autoscaled {
-    pub metric: Name,
-    /// Empty if the metric has no value.
-    pub current: Name,
-    pub target: Name,
-    /// The number of pods, and the one that the autoscaler sets.
-    pub replicas: u64,
-    pub wanted: u64,
-    /// The reason if the metrics ask for another number. Empty if they don't.
-    pub limited_by: Name,
 }
 
 impl What {
@@ -363,7 +356,7 @@ impl What {
             What::ContainerExited { .. } => "ContainerExited",
             What::ProbeFailed { .. } => "ProbeFailed",
             What::Decided { .. } => "Decided",
-            What::Autoscaled(_) => "Autoscaled",
+            What::Autoscaled { .. } => "Autoscaled",
             What::Traffic { .. } => "Traffic",
             What::ResponseTimes { .. } => "ResponseTimes",
             What::EtcdOperations { .. } => "EtcdOperations",
@@ -434,8 +427,7 @@ impl fmt::Display for What {
             }
             What::ProbeFailed { container, probe } => write!(f, "{probe} probe of container {container} failed"),
             What::Decided { text } => f.write_str(text),
-            What::Autoscaled(autoscaled) => {
-                let Autoscaled { metric, current, target, replicas, wanted, .. } = &**autoscaled;
+            What::Autoscaled { metric, current, target, replicas, wanted, .. } => {
                 let current = if current.is_empty() { "unknown" } else { current };
                 write!(f, "{metric} {current}/{target}, replicas {replicas}, wanted {wanted}")
             }

@@ -4,7 +4,7 @@ use super::decision::{Decision, Size};
 use crate::base::Name;
 use crate::objects::HorizontalPodAutoscaler;
 use crate::objects::autoscaler::{Metric, MetricKind, MetricValue};
-use crate::wire::fact::{Autoscaled, What};
+use crate::wire::fact::What;
 
 /// One fact per metric of the spec.
 pub fn of(autoscaler: &HorizontalPodAutoscaler, decision: &Decision, size: Size) -> Vec<What> {
@@ -13,14 +13,14 @@ pub fn of(autoscaler: &HorizontalPodAutoscaler, decision: &Decision, size: Size)
     let row = |(index, metric): (usize, &Metric)| {
         let (name, target, _) = parts(metric);
         let current = currents.and_then(|currents| currents.get(index)).map(parts).and_then(|(_, _, current)| current);
-        What::Autoscaled(Box::new(Autoscaled {
+        What::Autoscaled {
             metric: name,
             current: current.map_or_else(Name::default, amount),
             target: target.map_or_else(Name::default, amount),
             replicas: size.desired,
             wanted,
             limited_by: decision.limited_by.into(),
-        }))
+        }
     };
     autoscaler.spec.metrics.iter().enumerate().map(row).collect()
 }

@@ -197,8 +197,7 @@ impl Running {
         while !self.membership_changed.is_empty() {
             let Configuration { voters, outgoing, learners, .. } = self.membership_changed.remove(0);
             let subject = Subject::Actor(Address::Etcd(self.me));
-            let what = What::Membership { voters: voters.into(), outgoing: outgoing.into(), learners: learners.into() };
-            out.record(Fact { subject, what });
+            out.record(Fact { subject, what: What::Membership { voters, outgoing, learners } });
         }
         if self.raft.configuration().removed.contains(&self.me) {
             self.leave(out);

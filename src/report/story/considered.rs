@@ -36,9 +36,9 @@ mod tests {
         let what = What::Considered {
             nodes: 5,
             feasible: 2,
-            rejected: vec![("NodeResourcesFit".into(), "Insufficient cpu".into(), 3)].into(),
-            plugins: vec!["TaintToleration".into(), "NodeResourcesFit".into()].into(),
-            best: vec![("worker-10".into(), vec![300, 62, 362]), ("worker-2".into(), vec![300, 7, 307])].into(),
+            rejected: vec![("NodeResourcesFit".into(), "Insufficient cpu".into(), 3)],
+            plugins: vec!["TaintToleration".into(), "NodeResourcesFit".into()],
+            best: vec![("worker-10".into(), vec![300, 62, 362]), ("worker-2".into(), vec![300, 7, 307])],
         };
         let expected = [
             "     3 x NodeResourcesFit: Insufficient cpu",

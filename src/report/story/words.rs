@@ -5,7 +5,7 @@ use crate::base::{Duration, Name};
 use crate::engine::record::{Entry, Record};
 use crate::objects::{Key, Kind};
 use crate::wire::Address;
-use crate::wire::fact::{Autoscaled, Subject, What, out_of_memory_text};
+use crate::wire::fact::{Subject, What, out_of_memory_text};
 
 /// An aspect of an object that has one state at a time. A later fact about the same aspect replaces
 /// the earlier one.
@@ -196,8 +196,7 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
         }
 
         What::Decided { text } => once(format!("reported: {text}")),
-        What::Autoscaled(autoscaled) => {
-            let Autoscaled { metric, current, target, replicas, wanted, limited_by } = &**autoscaled;
+        What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             let current = if current.is_empty() { "unknown" } else { current };
             let metric = if **metric == *"cpu" { "CPU" } else { metric };
             let now = format!("{metric} at {}, target {}", percent(current), percent(target));

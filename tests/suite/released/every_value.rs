@@ -90,11 +90,7 @@ pub fn every_fact() -> Vec<Entry> {
         ),
         (
             member(1),
-            What::Membership {
-                voters: vec![Member(1), Member(2)].into(),
-                outgoing: vec![Member(3)].into(),
-                learners: vec![].into(),
-            },
+            What::Membership { voters: vec![Member(1), Member(2)], outgoing: vec![Member(3)], learners: vec![] },
         ),
         (member(3), What::LeftCluster),
         (
@@ -107,9 +103,9 @@ pub fn every_fact() -> Vec<Entry> {
             What::Considered {
                 nodes: 3,
                 feasible: 2,
-                rejected: vec![(name("NodeResourcesFit"), name("Insufficient cpu"), 1)].into(),
-                plugins: vec![name("NodeResourcesFit"), name("ImageLocality")].into(),
-                best: vec![(name("worker-2"), vec![50, -3, 47]), (name("worker-3"), vec![])].into(),
+                rejected: vec![(name("NodeResourcesFit"), name("Insufficient cpu"), 1)],
+                plugins: vec![name("NodeResourcesFit"), name("ImageLocality")],
+                best: vec![(name("worker-2"), vec![50, -3, 47]), (name("worker-3"), vec![])],
             },
         ),
         (Subject::Actor(Address::Proxy), What::Started),

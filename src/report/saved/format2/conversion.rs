@@ -11,7 +11,7 @@ fn all<T, U: From<T>>(items: Vec<T>) -> Vec<U> {
     items.into_iter().map(U::from).collect()
 }
 
-fn members(numbers: Vec<u16>) -> crate::objects::List<wire::Member> {
+fn members(numbers: Vec<u16>) -> Vec<wire::Member> {
     numbers.into_iter().map(wire::Member).collect()
 }
 
@@ -226,13 +226,9 @@ impl From<What> for fact::What {
                 New::EtcdOperations { until: Time::from_nanos(until), sent, ok, failed, unknown, p50, p99 }
             }
             What::Nominated { node, victims } => New::Nominated { node, victims },
-            What::Considered { nodes, feasible, rejected, plugins, best } => New::Considered {
-                nodes,
-                feasible,
-                rejected: rejected.into(),
-                plugins: plugins.into(),
-                best: best.into(),
-            },
+            What::Considered { nodes, feasible, rejected, plugins, best } => {
+                New::Considered { nodes, feasible, rejected, plugins, best }
+            }
         }
     }
 }

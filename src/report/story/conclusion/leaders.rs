@@ -189,7 +189,7 @@ fn before(world: &World, elected: &Entry) -> String {
 fn voters(world: &World) -> Vec<Member> {
     let facts = world.record.facts.iter().take_while(|entry| entry.at <= world.at);
     let last = facts.filter_map(|entry| match &entry.fact.what {
-        What::Membership { voters, .. } => Some(voters.to_vec()),
+        What::Membership { voters, .. } => Some(voters.clone()),
         _ => None,
     });
     last.last().unwrap_or_else(|| (1..=world.record.scenario.etcd_members).map(Member).collect())

@@ -91,7 +91,7 @@ fn autoscaled(world: &World, key: &Key, autoscaler: &HorizontalPodAutoscaler) ->
     if let Some(why) = obstacle(world, key, autoscaler) {
         return format!("Cannot act: {why}");
     }
-    let metrics = facts(world, key).rfind(|entry| matches!(entry.fact.what, What::Autoscaled(_)));
+    let metrics = facts(world, key).rfind(|entry| matches!(entry.fact.what, What::Autoscaled { .. }));
     match metrics {
         Some(entry) => {
             let words = words::words(world.record, &entry.fact.subject, &entry.fact.what);
@@ -145,10 +145,10 @@ pub fn autoscaler_of(world: &World, workload: &Key) -> Option<String> {
     if let Some(why) = obstacle(world, &key, autoscaler) {
         return Some(format!("Its autoscaler {name} cannot act: {why}"));
     }
-    let last = facts(world, &key).rfind(|entry| matches!(entry.fact.what, What::Autoscaled(_)))?;
+    let last = facts(world, &key).rfind(|entry| matches!(entry.fact.what, What::Autoscaled { .. }))?;
     match &last.fact.what {
-        What::Autoscaled(autoscaled) if autoscaled.limited_by == "TooManyReplicas" => {
-            Some(format!("Its autoscaler {name} wants more pods than its maximum of {}", autoscaled.wanted))
+        What::Autoscaled { limited_by, wanted, .. } if **limited_by == *"TooManyReplicas" => {
+            Some(format!("Its autoscaler {name} wants more pods than its maximum of {wanted}"))
         }
         _ => None,
     }
