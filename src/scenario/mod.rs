@@ -249,11 +249,9 @@ pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Re
     }
     version(&source.file, &root).map_err(one)?;
     let all = |errors: Errors| errors.into_vec().into_iter().map(|error| files.attribute(error)).collect();
+    let schema = &*SCHEMA;
     let mut unfit = Errors::default();
-    // Generating the schema takes 2 % of a short run. A test validates the shipped scenarios.
-    if !(sets.is_empty() && shipped().iter().any(|scenario| scenario.text.as_bytes() == source.text)) {
-        validator::validate(&source.file, &root, &SCHEMA, &mut unfit);
-    }
+    validator::validate(&source.file, &root, schema, &mut unfit);
     if unfit.is_empty() {
         let scenario = written(source, &root).map_err(one)?;
         return match lower::lower(source, &files, root, &scenario) {
@@ -266,7 +264,7 @@ pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Re
         };
     }
     // Lower the valid part, to report its errors, too.
-    let more = if unfit.is_full() { Vec::new() } else { valid_part::errors(source, &files, &root, &SCHEMA, &unfit) };
+    let more = if unfit.is_full() { Vec::new() } else { valid_part::errors(source, &files, &root, schema, &unfit) };
     errors.append(unfit);
     for error in more {
         errors.push(error);
@@ -340,19 +338,3 @@ pub fn schema() -> String {
 
 /// Generated once, since a sweep reads its scenario for each seed.
 static SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(|| schemars::schema_for!(file::Scenario).to_value());
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shipped_scenarios_match_the_schema() {
-        for Shipped { name, text, .. } in shipped() {
-            let (file, text) = (format!("{name}.json"), text.as_bytes());
-            let documents = manifest::parse(&file, text, Syntax::of(&file, text)).unwrap();
-            let mut errors = Errors::default();
-            validator::validate(&file, &documents[0], &SCHEMA, &mut errors);
-            assert!(errors.is_empty(), "{:?}", errors.into_vec());
-        }
-    }
-}
