@@ -39,7 +39,7 @@ pub struct Watchers {
     by_key: Map<StoreKey, BTreeSet<WatcherId>>,
     /// Watchers of more than one key. There are few, so checking each is cheaper than an interval
     /// tree.
-    ranges: Vec<(WatcherId, KeyRange)>,
+    ranges: BTreeMap<WatcherId, KeyRange>,
     lagging: BTreeSet<WatcherId>,
     blocked: BTreeSet<Conn>,
     /// Synced watchers with events that the next `flush` will send.
@@ -118,7 +118,7 @@ impl Watchers {
                 self.by_key.entry(key.clone()).or_default().insert(id);
             }
             keys => {
-                self.ranges.insert(self.ranges.partition_point(|(other, _)| *other < id), (id, keys.clone()));
+                self.ranges.insert(id, keys.clone());
             }
         }
         if watch.start <= now_at {
@@ -138,7 +138,7 @@ impl Watchers {
                 self.by_key.remove(key);
             }
         } else {
-            self.ranges.retain(|(other, _)| *other != id);
+            self.ranges.remove(&id);
         }
         true
     }
