@@ -229,11 +229,6 @@ impl<T> Session<T> {
         if let Link::Open { conn, .. } = self.link { Some(conn) } else { None }
     }
 
-    /// See [`SessionConfig::timeout`].
-    pub fn timeout(&self) -> Duration {
-        self.config.timeout
-    }
-
     /// Whether the reflector of this kind has requested its watch.
     pub fn watches(&self, kind: Kind) -> bool {
         self.reflectors.iter().any(|reflector| reflector.kind == kind && reflector.is_watching())

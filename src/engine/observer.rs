@@ -265,13 +265,8 @@ impl Observer {
         let old = self.truth.get(key).map(|stored| &*stored.object);
         let object = new.as_ref().map(|stored| &*stored.object);
         let workload = object.or(old).and_then(|object| self.workload_of(key, object.meta()));
-        record(
-            commit,
-            key,
-            describe(old, object, commit.revision, workload.as_ref(), &mut self.transitions),
-            recorder,
-            out,
-        );
+        let facts = describe(old, object, commit.revision, workload.as_ref(), &mut self.transitions);
+        record(commit, key, facts, recorder, out);
         if matches!(key.kind(), Kind::Job | Kind::CronJob) {
             let top = workload.as_ref().unwrap_or(key);
             let cron_job = self.truth.get(top).and_then(|stored| stored.object.as_cron_job());
@@ -305,13 +300,8 @@ impl Observer {
             _ => is.or(was).and_then(|pod| self.find_workload(key, &pod.meta)),
         };
         let workload = number.map(|number| self.workloads[number as usize].key.clone());
-        record(
-            commit,
-            key,
-            describe(old, new, commit.revision, workload.as_ref(), &mut self.transitions),
-            recorder,
-            out,
-        );
+        let facts = describe(old, new, commit.revision, workload.as_ref(), &mut self.transitions);
+        record(commit, key, facts, recorder, out);
 
         if let Some((was, is)) = was.zip(is) {
             self.check_bound_once(key, was, is, commit.revision);

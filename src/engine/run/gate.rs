@@ -92,7 +92,7 @@ impl Gate {
     }
 
     /// The first turn of this kind after `sent`.
-    pub(super) fn turn_after(&self, sent: Time, beat: Beat) -> TurnId {
+    fn turn_after(&self, sent: Time, beat: Beat) -> TurnId {
         let next = if sent < self.origin { 0 } else { sent.since(self.origin).nanos() / self.step.nanos() + 1 };
         TurnId(match beat {
             Beat::Renewal => next + (next & 1),

@@ -194,8 +194,7 @@ impl Running {
 
     /// Records the membership changes since the last call. Exits if this member has been removed.
     pub(super) fn record_membership(&mut self, out: &mut Outbox) {
-        while !self.membership_changed.is_empty() {
-            let Configuration { voters, outgoing, learners, .. } = self.membership_changed.remove(0);
+        for Configuration { voters, outgoing, learners, .. } in std::mem::take(&mut self.membership_changed) {
             let subject = Subject::Actor(Address::Etcd(self.me));
             out.record(Fact { subject, what: What::Membership { voters, outgoing, learners } });
         }
