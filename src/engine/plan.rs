@@ -112,7 +112,8 @@ pub enum Heartbeats {
     /// revisions. Kubelets don't renew their watches.
     #[default]
     Light,
-    /// Heartbeats use links, disks and random draws as all other writes do.
+    /// Heartbeats use links, disks and random draws as all other writes do. Followers still forward
+    /// them at once, and Raft's limits on messages don't count them.
     Heavy,
 }
 

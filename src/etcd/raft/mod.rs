@@ -476,7 +476,7 @@ impl Raft {
         }
     }
 
-    /// Returns `false` if [`Raft::ready`] surely would. This takes a tenth of its time.
+    /// Returns `false` if [`Raft::ready`] surely would.
     #[inline]
     pub fn may_be_ready(&self) -> bool {
         !self.persisting
