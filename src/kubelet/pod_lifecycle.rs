@@ -16,7 +16,7 @@ use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, S
 use super::{Env, Token, pod_key};
 use crate::base::{Duration, KubernetesVersion, Name, Time, stable_hash};
 use crate::objects::pod::PodIp;
-use crate::objects::{Conditions, Pod, PodStatus, Stored};
+use crate::objects::{Conditions, Object, Pod, PodStatus, Stored};
 use crate::wire::api::{DeleteOptions, Part, Patch, Verb};
 use crate::wire::container::{ContainerId, ContainerOp, Exit, ProbeKind, RuntimeError};
 use crate::wire::fact::{Fact, Subject, What};
@@ -583,7 +583,9 @@ impl PodWorker {
         if let Some(status) = changed {
             let (pod, key, uid) = (self.pod(), pod_key(&self.stored), self.uid().clone());
             let object = Pod { meta: pod.meta.clone(), spec: pod.spec.clone(), node: pod.node.clone(), status };
-            let patch = Patch::Status { object: Arc::new(object.into()), uid: uid.clone() };
+            let object = Arc::<Object>::new(object.into());
+            self.reported = Some((object.clone(), self.own_inputs()));
+            let patch = Patch::Status { object, uid: uid.clone() };
             self.reporting = true;
             self.reported_revision = self.stored.revision;
             env.send(0, Verb::Patch { key, patch, part: Part::Status }, Token::PodStatus(uid));
@@ -603,6 +605,7 @@ impl PodWorker {
     /// Handles the answer to a status patch.
     pub fn status_answered(&mut self, result: Result<Option<Stored>, ApiError>, shared: &mut Shared, env: &mut Env) {
         self.reporting = false;
+        let reported = self.reported.take();
         match result {
             Ok(Some(stored)) if stored.object.meta().uid == *self.uid() => {
                 if stored.revision == self.reported_revision {
@@ -611,6 +614,11 @@ impl PodWorker {
                     self.report_at = next_status_pass(env);
                 }
                 self.adopt_version(stored, shared, env);
+                // Usually nothing else has changed meanwhile, so the next sync need not compute the
+                // status again.
+                if reported.is_some_and(|(pod, inputs)| inputs == self.own_inputs() && pod == self.stored.object) {
+                    self.agreed_inputs = self.status_inputs();
+                }
             }
             Ok(_) => {}
             Err(error) => self.report_failed(&error, env),

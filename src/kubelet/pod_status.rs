@@ -137,7 +137,12 @@ impl PodWorker {
 
     /// A hash of everything that [`PodWorker::status`] reads and that can change.
     pub(super) fn status_inputs(&self) -> u64 {
-        let pod = stable_hash(&(self.stored.revision, self.stage, self.admitted, &self.failure, self.sandbox));
+        stable_hash(&(self.stored.revision, self.own_inputs()))
+    }
+
+    /// Like [`PodWorker::status_inputs`], but without the version of the Pod.
+    pub(super) fn own_inputs(&self) -> u64 {
+        let pod = stable_hash(&(self.stage, self.admitted, &self.failure, self.sandbox));
         self.containers.iter().fold(pod, |hash, record| {
             let ContainerRecord { attempt, observed, started_at, exit, last, waiting, started, ready, .. } = record;
             stable_hash(&(hash, attempt, observed, started_at, exit, last, waiting, started, ready))

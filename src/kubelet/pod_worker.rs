@@ -56,6 +56,9 @@ pub(super) struct PodWorker {
     pub reporting: bool,
     /// Revision of the Pod when the last status patch was sent.
     pub reported_revision: Revision,
+    /// While a status patch is in progress: the Pod in it, and the [`PodWorker::own_inputs`] of its
+    /// status.
+    pub reported: Option<(Arc<Object>, u64)>,
     /// When a failed status patch or delete request is repeated.
     pub report_at: Time,
     /// Others have changed the Pod's status in the API. It is corrected at this time, or earlier if
@@ -306,6 +309,7 @@ impl PodWorker {
             final_relist_at: Time::ZERO,
             reporting: false,
             reported_revision: Revision::ZERO,
+            reported: None,
             report_at: Time::NEVER,
             correction: None,
             agreed_inputs: 0,
