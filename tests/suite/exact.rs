@@ -7,7 +7,7 @@ use clustersim::engine::Options;
 use clustersim::engine::plan::Plan;
 use clustersim::engine::record::{Counts, Record};
 use clustersim::host::sim;
-use clustersim::scenario;
+use clustersim::{import, scenario};
 use serde_json::Value;
 
 use crate::runs::{for_each, for_seeds, seeds};
@@ -207,6 +207,17 @@ fn renewals_are_counted_under_sustained_load() {
 fn nodes_that_are_replaced_give_the_same_record() {
     let step = r#"steps=[{"at":"10s","replaceNodes":{"selector":"pool=general","surge":1,"provisioningDelay":"5s"}}]"#;
     assert!(counted(plan_of("tests/whatif/small.yaml", &[step, "duration=4m"])) > 30);
+}
+
+#[test]
+fn imported_clusters_that_lose_a_node_give_the_same_record() {
+    let dumps = [("web-shop/dump.yaml.gz", "general-c-q8w5z"), ("cluster-info-dump.tar.gz", "worker-3")];
+    for_each(&dumps, |(dump, node)| {
+        let cluster = import::cluster(&format!("tests/dumps/{dump}"), &import::Options::default()).unwrap();
+        let fault = format!(r#"faults=[{{"at":"2m","for":"7m","powerLoss":{{"nodes":["{node}"]}}}}]"#);
+        let plan = scenario::load(&cluster.source, &[fault, "duration=20m".to_owned()]).unwrap().plan;
+        assert!(counted(plan) > 300, "{dump}");
+    });
 }
 
 #[test]
