@@ -207,9 +207,9 @@ impl Store {
         self.changes_since(from, |key| keys.contains(key))
     }
 
-    /// All changes of the newest revision.
-    pub fn newest_events(&self) -> impl Iterator<Item = WatchEvent> {
-        self.changes_since(self.revision, |_| true)
+    /// The changes of the wanted keys in the newest revision.
+    pub fn newest_events<'a>(&'a self, wanted: impl Fn(&str) -> bool + 'a) -> impl Iterator<Item = WatchEvent> + 'a {
+        self.changes_since(self.revision, wanted)
     }
 
     fn changes_since<'a>(

@@ -10,7 +10,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use indexmap::IndexMap;
+
 use super::store::Store;
+use crate::base::digest::BuildStable;
 use crate::base::planted::{Bug, Planted};
 use crate::base::{Cause, Map, Revision};
 use crate::wire::Conn;
@@ -38,8 +41,8 @@ pub struct Watchers {
     /// Watchers of a single key, by that key.
     by_key: Map<StoreKey, BTreeSet<WatcherId>>,
     /// Watchers of more than one key. There are few, so checking each is cheaper than an interval
-    /// tree.
-    ranges: BTreeMap<WatcherId, KeyRange>,
+    /// tree. Their order has no effect.
+    ranges: IndexMap<WatcherId, KeyRange, BuildStable>,
     lagging: BTreeSet<WatcherId>,
     blocked: BTreeSet<Conn>,
     /// Synced watchers with events that the next `flush` will send.
@@ -138,7 +141,7 @@ impl Watchers {
                 self.by_key.remove(key);
             }
         } else {
-            self.ranges.remove(&id);
+            self.ranges.swap_remove(&id);
         }
         true
     }
@@ -163,6 +166,11 @@ impl Watchers {
 
     pub fn is_empty(&self) -> bool {
         self.watchers.is_empty()
+    }
+
+    /// Whether any watch covers this key.
+    pub fn cover(&self, key: &str) -> bool {
+        self.ranges.values().any(|keys| keys.contains(key)) || self.by_key.contains_key(key)
     }
 
     /// Sets whether a connection is blocked. Its watchers then start to lag, and catch up from the

@@ -245,10 +245,14 @@ pub enum KeyRange {
 }
 
 impl KeyRange {
+    #[inline]
     pub fn contains(&self, key: &str) -> bool {
         match self {
             KeyRange::One(one) => **one == *key,
-            KeyRange::Prefix(prefix) => key.starts_with(&**prefix),
+            // The prefixes of an API server all begin with `/registry/`, so their ends come first.
+            KeyRange::Prefix(prefix) => key.as_bytes().get(..prefix.len()).is_some_and(|start| {
+                start.last_chunk::<8>() == prefix.as_bytes().last_chunk() && start == prefix.as_bytes()
+            }),
             KeyRange::Between(from, to) => &**from <= key && key < &**to,
             KeyRange::From(from) => &**from <= key,
         }
