@@ -743,6 +743,12 @@ pub(super) fn etcd_error(error: EtcdError) -> ApiError {
 
 /// Formats 128 bits as a version-4 UUID.
 pub fn uid(high: u64, low: u64) -> Uid {
-    let groups = (high >> 32, high >> 16 & 0xffff, high & 0xfff, low >> 48 & 0x3fff | 0x8000, low & 0xffff_ffff_ffff);
-    Name::from(format!("{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}", groups.0, groups.1, groups.2, groups.3, groups.4))
+    let (version, variant) = (high & !0xf000 | 0x4000, low & !(3 << 62) | 1 << 63);
+    let mut bits = u128::from(version) << 64 | u128::from(variant);
+    let mut text = *b"00000000-0000-0000-0000-000000000000";
+    for digit in text.iter_mut().rev().filter(|digit| **digit != b'-') {
+        *digit = b"0123456789abcdef"[bits as usize % 16];
+        bits >>= 4;
+    }
+    Name::new(str::from_utf8(&text).expect("hex digits are valid UTF-8"))
 }

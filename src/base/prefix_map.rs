@@ -13,7 +13,8 @@ pub trait Prefixed: Ord {
 impl Prefixed for Name {
     fn prefix(&self) -> u32 {
         let bytes = self.as_bytes();
-        u32::from_be_bytes(std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0)))
+        let padded = || std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0));
+        u32::from_be_bytes(bytes.first_chunk().copied().unwrap_or_else(padded))
     }
 }
 
@@ -36,7 +37,8 @@ impl<K: Prefixed, V> PrefixMap<K, V> {
     fn alike(&self, key: &K) -> Range<usize> {
         let prefix = key.prefix();
         // A scan loads its cache lines in parallel. A binary search would wait for each in turn.
-        let start = self.prefixes.iter().filter(|other| **other < prefix).count();
+        // A sum of `u32` is vectorised twice as wide as `count`.
+        let start = self.prefixes.iter().map(|other| u32::from(*other < prefix)).sum::<u32>() as usize;
         start..start + self.prefixes[start..].iter().take_while(|other| **other == prefix).count()
     }
 

@@ -35,7 +35,7 @@ struct Lack {
 /// [`Expectations::changed`] after it, and [`Expectations::finish`] at the end.
 pub struct Expectations {
     trackers: Vec<Tracker>,
-    lacks: BTreeMap<Key, Lack>,
+    lacks: Map<Key, Lack>,
     nodes: Vec<Key>,
     /// The numbers of the clients of each traffic source in the plan.
     clients: Vec<std::ops::Range<u32>>,
@@ -60,7 +60,7 @@ impl Expectations {
         };
         Expectations {
             trackers: plan.expectations.iter().map(tracker).collect(),
-            lacks: BTreeMap::new(),
+            lacks: Map::default(),
             nodes: plan.nodes.iter().map(|node| Key::node(&node.shape.name)).collect(),
             clients,
             start: plan.start,

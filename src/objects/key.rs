@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use smallvec::SmallVec;
 
 use super::kinds::{Kind, REGISTRY};
 
@@ -32,9 +31,14 @@ impl Key {
 
     /// Calls `read` with the text of a key. Unlike [`Key::new`], this usually doesn't allocate.
     pub fn with_path<T>(kind: Kind, namespace: &str, name: &str, read: impl FnOnce(&str) -> T) -> T {
-        let mut bytes = SmallVec::<[u8; 128]>::new();
-        Key::parts(kind, namespace, name).iter().for_each(|part| bytes.extend_from_slice(part.as_bytes()));
-        read(str::from_utf8(&bytes).expect("joined strings are valid UTF-8"))
+        let parts = Key::parts(kind, namespace, name);
+        let (mut bytes, mut length) = ([0; 128], 0);
+        for part in parts {
+            let Some(room) = bytes.get_mut(length..length + part.len()) else { return read(&parts.concat()) };
+            room.copy_from_slice(part.as_bytes());
+            length += part.len();
+        }
+        read(str::from_utf8(&bytes[..length]).expect("joined strings are valid UTF-8"))
     }
 
     fn parts<'a>(kind: Kind, namespace: &'a str, name: &'a str) -> [&'a str; 6] {
@@ -45,7 +49,9 @@ impl Key {
     /// Parses an etcd key. `None` if it is not the key of an object.
     pub fn from_path(path: &Arc<str>) -> Option<Key> {
         let (kind, namespace_at) = Kind::of_key(path)?;
-        let name_at = if kind.namespaced() { namespace_at + path[namespace_at..].find('/')? + 1 } else { namespace_at };
+        // For the few bytes of a namespace, this is four times faster than `str::find`.
+        let slash = || path.as_bytes()[namespace_at..].iter().position(|byte| *byte == b'/');
+        let name_at = if kind.namespaced() { namespace_at + slash()? + 1 } else { namespace_at };
         Some(Key { path: path.clone(), kind, namespace_at: namespace_at as u16, name_at: name_at as u16 })
     }
 
@@ -154,6 +160,13 @@ mod tests {
         assert_eq!((node.namespace(), node.name()), ("", "worker-1"));
         assert_eq!(Key::from_path(node.path()).unwrap().to_string(), "Node worker-1");
         assert_eq!(Key::from_path(&Arc::from("/registry/cows/a/b")), None);
+    }
+
+    #[test]
+    fn a_name_of_any_valid_length_is_kept_whole() {
+        for name in (1..=253).map(|length| "n".repeat(length)) {
+            assert_eq!(**Key::pod("shop", &name).path(), format!("/registry/pods/shop/{name}"));
+        }
     }
 
     #[test]
