@@ -119,6 +119,7 @@ pub struct Connections {
     places: Vec<u32>,
     connections: Vec<Option<Connection>>,
     free: Vec<u32>,
+    /// An address stays when its last connection ends: clients open one for each request.
     by_process: BTreeMap<Address, BTreeMap<Conn, Side>>,
 }
 
@@ -205,7 +206,8 @@ impl Connections {
 
     /// The addresses from `first` to `last` that have connections.
     pub fn processes(&self, first: Address, last: Address) -> Vec<Address> {
-        self.by_process.range(first..=last).map(|(address, _)| *address).collect()
+        let connected = self.by_process.range(first..=last).filter(|(_, conns)| !conns.is_empty());
+        connected.map(|(address, _)| *address).collect()
     }
 
     /// All connections, sorted by number.
@@ -227,9 +229,6 @@ impl Connections {
         let over = connection.ends.iter().all(|end| end.state != EndState::Open);
         if let Some(conns) = self.by_process.get_mut(&address) {
             conns.remove(&conn);
-            if conns.is_empty() {
-                self.by_process.remove(&address);
-            }
         }
         if over {
             let place = std::mem::take(&mut self.places[conn.0 as usize]) - 1;
