@@ -161,6 +161,8 @@ impl KindCache {
         }
         while self.ring.len() >= self.capacity {
             let gone = self.ring.pop_front().expect("a full ring is not empty");
+            // The ring is usually the last owner of a replaced version, and will soon free this one.
+            self.ring.get(2).and_then(|event| event.old.as_ref()).into_iter().for_each(Stored::prefetch);
             // A watch must start at the oldest event that is left, even if the revisions before it
             // belong to other kinds (`getAllEventsSinceLocked`).
             let oldest = self.ring.front().map_or(Revision::ZERO, |event| event.revision);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::Name;
+use super::{Name, prefetch};
 
 /// A key whose order is mostly decided by a number.
 pub trait Prefixed: Ord {
@@ -44,8 +44,15 @@ impl<K: Prefixed, V> PrefixMap<K, V> {
 
     fn search(&self, key: &K) -> Result<usize, usize> {
         let Range { start, end } = self.alike(key);
+        self.entries.get(start).into_iter().for_each(|entry| prefetch(&**entry));
         let found = self.entries[start..end].binary_search_by(|entry| entry.0.cmp(key));
         found.map(|at| start + at).map_err(|at| start + at)
+    }
+
+    /// Begins to load what a search reads before it reads an entry.
+    pub fn prefetch(&self) {
+        prefetch(&*self.prefixes);
+        prefetch(&*self.entries);
     }
 
     pub fn contains_key(&self, key: &K) -> bool {

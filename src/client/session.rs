@@ -25,7 +25,7 @@ use super::backoff::Backoff;
 use super::cache::{Cache, Change};
 use super::limiter::TokenBucket;
 use super::reflector::Reflector;
-use crate::base::{Cause, Duration, Map, Revision, Stream, Time};
+use crate::base::{Cause, Duration, Map, Revision, Stream, Time, prefetch};
 use crate::objects::{Kind, Stored};
 use crate::wire::api::{ApiRequest, ApiResponse, Body, Reason, Scope, Verb, WatchEvent};
 use crate::wire::{Address, ApiError, ClientMessage, CloseReason, Conn, Input, KeepAlive, Message, Outbox};
@@ -188,6 +188,12 @@ impl<T> Session<T> {
     /// Empties the cache for good. The watches go on, but their events cause no changes.
     pub fn drop_objects(&mut self) {
         (self.cache, self.keeps_objects) = (Cache::default(), false);
+    }
+
+    /// Begins to load the lists that most inputs read.
+    pub fn prefetch(&self) {
+        prefetch(&*self.limiters);
+        prefetch(&*self.reflectors);
     }
 
     pub fn cache(&self) -> &Cache {

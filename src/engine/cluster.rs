@@ -500,6 +500,12 @@ impl Actors for Cluster {
         }
     }
 
+    fn prefetch(&self, address: Address) {
+        if let Address::Kubelet(node) = address {
+            crate::base::prefetch(&self.kubelets[node.0 as usize]);
+        }
+    }
+
     fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox) {
         if self.checks.applied(from, &applied, &mut recorder.violations) {
             if self.has_histories {

@@ -31,6 +31,9 @@ pub trait Host {
     /// Handles an event of the host itself.
     fn wake(&mut self, now: Time, event: HostEvent, cause: Cause, queue: &mut Queue);
 
+    /// A process is about to get an input. The host may begin to load its state into the cache.
+    fn prefetch(&self, _address: Address) {}
+
     /// Whether a process may start now. If not, the host starts it as soon as it can.
     fn may_start(&self, _address: Address) -> bool {
         true

@@ -25,7 +25,7 @@ use super::host::Host;
 use super::recorder::Recorder;
 use crate::base::digest::{Digester, StableHasher};
 use crate::base::random::Seed;
-use crate::base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Stream, Time};
+use crate::base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Stream, Time, prefetch};
 use crate::engine::plan::{Fault, FaultPlan};
 use crate::wire::etcd::Applied;
 use crate::wire::fact::{Fact, Subject, What};
@@ -42,6 +42,9 @@ pub trait Actors {
     fn step(&mut self, now: Time, event: Event, out: &mut Outbox);
 
     fn deadline(&self, address: Address) -> Time;
+
+    /// Begins to load the state of an actor into the cache, because it is about to get an input.
+    fn prefetch(&self, _address: Address) {}
 
     /// A member of the store applied a revision. Checks invariants across members and records facts
     /// about objects.
@@ -484,6 +487,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
             return;
         };
         let index = self.directory.index(address);
+        if let Address::Kubelet(_) = address {
+            prefetch(&self.processes[index]);
+            self.host.prefetch(address);
+            self.actors.prefetch(address);
+        }
         let process = &mut self.processes[index];
         if incarnation.0 != 0 && incarnation != process.incarnation {
             return;

@@ -88,7 +88,7 @@ impl Kubelet {
 
     /// Whether the kubelet has left its renewals, and they would now do more than renew the Lease.
     pub fn needs_renewals(&self) -> bool {
-        let Some(Active { rest, .. }) = self.active.as_deref() else { return false };
+        let Some(Active { rest, .. }) = self.active.as_ref() else { return false };
         rest.renewals_left_on.is_some() && (rest.polls || rest.renewals_left_on != rest.conn)
     }
 
@@ -125,7 +125,7 @@ impl Kubelet {
     /// The connection of the withheld status, its Node, and the size of that with its key. `None`
     /// if its answer would do more than plan the next one.
     pub fn withheld_status(&self) -> Option<(Conn, &Stored, u32)> {
-        let Active { rest, heartbeat, .. } = self.active.as_deref()?;
+        let Active { rest, heartbeat, .. } = self.active.as_ref()?;
         let conn = rest.status_withheld_on.filter(|conn| rest.conn == Some(*conn) && !rest.polls)?;
         heartbeat.withheld_status().map(|(node, bytes)| (conn, node, bytes))
     }

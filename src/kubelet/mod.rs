@@ -260,7 +260,7 @@ pub struct Kubelet {
     /// that caused the start.
     starting: Option<(Time, Incarnation, Cause)>,
     /// The running kubelet. `None` while the process starts up.
-    active: Option<Box<Active>>,
+    active: Option<Active>,
 }
 
 /// The parts of a kubelet whose loops run.
@@ -338,7 +338,7 @@ impl Kubelet {
             events::starting(&self.shape.name).for_each(|event| out.event("kubelet", event));
             heartbeat.has_started = true;
         }
-        self.active = Some(Box::new(Active {
+        self.active = Some(Active {
             heartbeat,
             pods,
             runtime,
@@ -346,7 +346,7 @@ impl Kubelet {
             shutdown: None,
             connected,
             rest: counted::Rest::default(),
-        }));
+        });
         self.summarise();
     }
 }
@@ -365,6 +365,8 @@ impl Actor for Kubelet {
             self.boot(now, incarnation, out);
         }
         let pause = now.since(self.deadline());
+        self.session.prefetch();
+        self.active.iter().for_each(|active| active.pods.workers.prefetch());
         let mut outputs = Vec::new();
         let is_of_watch = matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));
         let input = match input {
@@ -381,7 +383,7 @@ impl Actor for Kubelet {
         }
         let Kubelet { config, shape, session, heartbeats, stream, active, .. } = self;
         let Some(active) = active else { return };
-        let Active { heartbeat, pods, runtime, evictions, shutdown, connected, .. } = &mut **active;
+        let Active { heartbeat, pods, runtime, evictions, shutdown, connected, .. } = active;
         let (mut became_unresponsive, mut became_responsive) = (false, false);
         if let Some(Input::Container(event)) = &input {
             let cause = out.cause();

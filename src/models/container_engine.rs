@@ -438,6 +438,13 @@ impl ContainerEngine {
         Some(Answering { pod, container: &container.name, cpu_milli: container.cpu_milli })
     }
 
+    /// Begins to load the state that most operations read.
+    pub fn prefetch(&self) {
+        crate::base::prefetch(self);
+        self.sandboxes.prefetch();
+        self.containers.prefetch();
+    }
+
     /// The address of a pod.
     pub fn address(&self, pod: &Uid) -> Option<PodIp> {
         self.sandboxes.get(pod).map(|sandbox| sandbox.ip)

@@ -9,7 +9,7 @@
 
 use super::distribution::Distribution;
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Map, Name, Stream, Time};
+use crate::base::{Cause, Duration, Map, Name, Stream, Time, prefetch};
 use crate::wire::MachineId;
 
 /// One-way latencies by the distance between two machines. The values are our choice; the etcd.io
@@ -191,6 +191,7 @@ impl Links {
             Some(stream) => stream,
             None => add_stream(&mut self.streams, self.seed, "network", (from, to)),
         };
+        prefetch::<Stream>(stream);
         draw_delay(&self.network, &self.places, &self.slows, (from, to), stream)
     }
 

@@ -31,7 +31,7 @@ pub use run::{Progress, run};
 use std::collections::BTreeMap;
 
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
+use crate::base::{Cause, Duration, Incarnation, Map, Name, Stream, Time, prefetch};
 use crate::engine::event::{Event, HostEvent, Life, Pending, push};
 use crate::engine::plan::{Fault, Plan};
 use crate::engine::record::Overload;
@@ -322,6 +322,8 @@ impl SimHost {
     }
 
     fn wake_runtime(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+        prefetch(self.machine(id));
+        self.runtimes.get(&id).into_iter().for_each(ContainerEngine::prefetch);
         // An earlier wake-up has replaced this one, as in `wake_registry`.
         if self.machine(id).runtime_armed > now {
             return;
@@ -503,6 +505,10 @@ impl Host for SimHost {
             HostEvent::Rebooted { fault, machine } => self.power_on(now, fault, machine, cause, queue),
             HostEvent::Flap(fault) => partition::flap(self, now, fault, queue),
         }
+    }
+
+    fn prefetch(&self, address: Address) {
+        self.processes.prefetch(address);
     }
 
     fn may_start(&self, address: Address) -> bool {

@@ -26,6 +26,10 @@ impl Processes {
         (found == address).then_some(process)
     }
 
+    pub(super) fn prefetch(&self, address: Address) {
+        self.directory.find(address).and_then(|index| self.all.get(index)).into_iter().for_each(crate::base::prefetch);
+    }
+
     pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut Process> {
         let (found, process) = self.all.get_mut(self.directory.find(*address)?)?;
         (found == address).then_some(process)
