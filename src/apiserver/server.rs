@@ -743,8 +743,8 @@ pub(super) fn etcd_error(error: EtcdError) -> ApiError {
 
 /// Formats 128 bits as a version-4 UUID.
 pub fn uid(high: u64, low: u64) -> Uid {
-    let (version, variant) = (high & !0xf000 | 0x4000, low & !(3 << 62) | 1 << 63);
-    let mut bits = u128::from(version) << 64 | u128::from(variant);
+    // Six bits state the version and the variant (RFC 9562).
+    let mut bits = u128::from(high & !0xf000 | 0x4000) << 64 | u128::from(low & !(3 << 62) | 1 << 63);
     let mut text = *b"00000000-0000-0000-0000-000000000000";
     for digit in text.iter_mut().rev().filter(|digit| **digit != b'-') {
         *digit = b"0123456789abcdef"[bits as usize % 16];

@@ -605,3 +605,12 @@ fn bad_objects_are_refused_in_the_words_of_a_real_server() {
         assert_eq!(message, wanted, "{}", file.display());
     }
 }
+
+#[test]
+fn a_uid_is_a_version_4_uuid() {
+    assert_eq!(
+        super::server::uid(0x0123_4567_89ab_cdef, 0xfedc_ba98_7654_3210),
+        "01234567-89ab-4def-bedc-ba9876543210"
+    );
+    assert_eq!(super::server::uid(0, 0), "00000000-0000-4000-8000-000000000000");
+}

@@ -161,7 +161,7 @@ impl KindCache {
         }
         while self.ring.len() >= self.capacity {
             let gone = self.ring.pop_front().expect("a full ring is not empty");
-            // The ring is usually the last owner of a replaced version, and will soon free this one.
+            // Dropping an event usually frees its old version. Load that a few events ahead.
             self.ring.get(2).and_then(|event| event.old.as_ref()).into_iter().for_each(Stored::prefetch);
             // A watch must start at the oldest event that is left, even if the revisions before it
             // belong to other kinds (`getAllEventsSinceLocked`).

@@ -5,6 +5,8 @@
 //! overlap. A hint has no effect on results.
 
 const CACHE_LINE: usize = 64;
+/// The locality for which `branches` loads into the first-level cache.
+const FIRST_LEVEL: i32 = 0;
 
 /// Begins to load a value into the cache, without anything that it points to.
 #[inline]
@@ -12,6 +14,6 @@ pub fn prefetch<T: ?Sized>(value: &T) {
     let start = std::ptr::from_ref(value).cast::<u8>();
     let skew = start.addr() % CACHE_LINE;
     for line in 0..(skew + size_of_val(value)).div_ceil(CACHE_LINE) {
-        branches::prefetch_read_data::<u8, 0>(start.wrapping_sub(skew).wrapping_add(line * CACHE_LINE));
+        branches::prefetch_read_data::<u8, FIRST_LEVEL>(start.wrapping_sub(skew).wrapping_add(line * CACHE_LINE));
     }
 }

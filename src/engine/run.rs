@@ -487,6 +487,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             return;
         };
         let index = self.directory.index(address);
+        // The other processes are few, so their state stays in the cache.
         if let Address::Kubelet(_) = address {
             prefetch(&self.processes[index]);
             self.host.prefetch(address);

@@ -41,7 +41,7 @@ pub struct Watchers {
     /// Watchers of a single key, by that key.
     by_key: Map<StoreKey, BTreeSet<WatcherId>>,
     /// Watchers of more than one key. There are few, so checking each is cheaper than an interval
-    /// tree. Their order has no effect.
+    /// tree. Their order has no effect, because `flush` sorts the watchers.
     ranges: IndexMap<WatcherId, KeyRange, BuildStable>,
     lagging: BTreeSet<WatcherId>,
     blocked: BTreeSet<Conn>,
@@ -169,7 +169,7 @@ impl Watchers {
     }
 
     /// Whether any watch covers this key.
-    pub fn cover(&self, key: &str) -> bool {
+    pub fn covers(&self, key: &str) -> bool {
         self.ranges.values().any(|keys| keys.contains(key)) || self.by_key.contains_key(key)
     }
 

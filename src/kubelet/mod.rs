@@ -259,7 +259,8 @@ pub struct Kubelet {
     /// Set while the process starts up: when its loops begin to run, its incarnation, and the fact
     /// that caused the start.
     starting: Option<(Time, Incarnation, Cause)>,
-    /// The running kubelet. `None` while the process starts up.
+    /// The running kubelet. `None` while the process starts up. It is not boxed, so that a prefetch
+    /// of the kubelet covers it.
     active: Option<Active>,
 }
 

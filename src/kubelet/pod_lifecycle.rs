@@ -614,8 +614,8 @@ impl PodWorker {
                     self.report_at = next_status_pass(env);
                 }
                 self.adopt_version(stored, shared, env);
-                // Usually nothing else has changed meanwhile, so the next sync need not compute the
-                // status again.
+                // Computing a status from its own result changes nothing, so the next sync can skip
+                // that unless an input has changed meanwhile.
                 if reported.is_some_and(|(pod, inputs)| inputs == self.own_inputs() && pod == self.stored.object) {
                     self.agreed_inputs = self.status_inputs();
                 }

@@ -149,7 +149,7 @@ impl PodWorker {
         })
     }
 
-    /// The status to report.
+    /// The status to report. Once it is stored, equal inputs must give the same status again.
     pub(super) fn status(&self, now: Time) -> PodStatus {
         let known = &self.pod().status;
         if self.is_left_unhealthy() {

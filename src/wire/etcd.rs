@@ -249,7 +249,7 @@ impl KeyRange {
     pub fn contains(&self, key: &str) -> bool {
         match self {
             KeyRange::One(one) => **one == *key,
-            // The prefixes of an API server all begin with `/registry/`, so their ends come first.
+            // Compare the last bytes first, because most prefixes begin with `/registry/`.
             KeyRange::Prefix(prefix) => key.as_bytes().get(..prefix.len()).is_some_and(|start| {
                 start.last_chunk::<8>() == prefix.as_bytes().last_chunk() && start == prefix.as_bytes()
             }),

@@ -106,7 +106,7 @@ impl Running {
         let needs_changes = out.needs_changes(revision) || capped;
         let mut events = Vec::new();
         if needs_changes || !self.watchers.is_empty() {
-            events.extend(self.store.newest_events(|key| needs_changes || self.watchers.cover(key)));
+            events.extend(self.store.newest_events(|key| needs_changes || self.watchers.covers(key)));
             self.watchers.notify(&events);
         }
         if !needs_changes {

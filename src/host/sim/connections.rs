@@ -119,7 +119,7 @@ pub struct Connections {
     places: Vec<u32>,
     connections: Vec<Option<Connection>>,
     free: Vec<u32>,
-    /// An address stays when its last connection ends: clients open one for each request.
+    /// Empty entries are kept, because clients open a connection per request.
     by_process: BTreeMap<Address, BTreeMap<Conn, Side>>,
 }
 
