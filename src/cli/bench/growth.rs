@@ -83,6 +83,7 @@ struct Exponents {
     /// Includes counted renewals.
     events: Option<f64>,
     messages: Option<f64>,
+    /// Also `None` unless the base value doubles the time. A smaller difference may be noise.
     cpu_seconds: Option<f64>,
     /// At 0, 1 and 10 times the base value.
     costs: [Cost; 3],
@@ -112,7 +113,9 @@ impl Growth {
             let costs = [none?, one?, ten?];
             let of = |value: fn(&Cost) -> f64| exponent(costs.each_ref().map(value));
             let events = of(|cost| (cost.events + cost.counted_renewals) as f64);
-            let (messages, cpu_seconds) = (of(|cost| cost.messages as f64), of(|cost| cost.cpu_seconds));
+            let messages = of(|cost| cost.messages as f64);
+            let is_measurable = costs[1].cpu_seconds >= 2.0 * costs[0].cpu_seconds;
+            let cpu_seconds = of(|cost| cost.cpu_seconds).filter(|_| is_measurable);
             Ok(Exponents { size, base: size.base(), events, messages, cpu_seconds, costs })
         };
         let sizes = if named.is_empty() { Size::value_variants() } else { named };
@@ -133,7 +136,8 @@ impl Growth {
             text += &format!("  {}\n", row.problem().unwrap_or("ok"));
         }
         text + &format!(
-            "\nExponents: 1 is linear, 2 a square. Counts above {LINEAR} fail; CPU time is for information.\n"
+            "\nExponents: 1 is linear, 2 a square. Counts above {LINEAR} fail; CPU time is for information,\n\
+             and is left out where it is too short to measure.\n"
         )
     }
 }
