@@ -200,6 +200,12 @@ impl<T> Near<T> {
     #[cold]
     fn split(&mut self, far: &mut Far<T>) {
         let first = self.keys[self.head].0;
+        // Items can be pushed before the span of the bucket that filled the array. The span and the
+        // levels of all later items then have to be found anew.
+        let mut later = Vec::new();
+        if first < far.base {
+            (self.level, later) = (LEVELS, far.take_all());
+        }
         let mut kept = self.len();
         while kept > NEAR_START && self.level > 0 {
             self.cover(first & !low_bits(self.level - 1), self.level - 1);
@@ -207,6 +213,7 @@ impl<T> Near<T> {
         }
         far.base = first & !low_bits(self.level);
         far.floor = self.level;
+        later.into_iter().for_each(|(key, item)| far.push(key, item));
         for (key, slot) in self.keys.drain(self.head + kept..) {
             self.free.push(slot);
             far.push(key, self.slots[slot as usize].take().expect("the slot of a queued key holds an item"));
@@ -268,13 +275,7 @@ impl<T> Far<T> {
     #[inline(never)]
     fn refill(&mut self, near: &mut Near<T>, length: usize) {
         if length <= NEAR_START {
-            let mut items = Vec::with_capacity(length);
-            while self.levels != 0 {
-                let (_, _, mut bucket) = self.take_first();
-                items.append(&mut bucket);
-                self.keep(bucket);
-            }
-            return near.fill(0, LEVELS, items.into_iter());
+            return near.fill(0, LEVELS, self.take_all().into_iter());
         }
         loop {
             let (base, level, mut items) = self.take_first();
@@ -290,6 +291,17 @@ impl<T> Far<T> {
             }
             self.keep(items);
         }
+    }
+
+    /// Removes all items. Those of equal time stay in order.
+    fn take_all(&mut self) -> Vec<(u64, T)> {
+        let mut items = Vec::new();
+        while self.levels != 0 {
+            let (_, _, mut bucket) = self.take_first();
+            items.append(&mut bucket);
+            self.keep(bucket);
+        }
+        items
     }
 
     /// Removes the earliest bucket. Returns its lowest possible time, its level, and its items in
@@ -322,6 +334,58 @@ mod tests {
 
     use super::*;
     use crate::base::random::Seed;
+
+    /// A host in real time looks at the next time, and then receives many inputs before it.
+    #[test]
+    fn items_may_be_pushed_long_before_the_next_time() {
+        let mut queue = Queue::new();
+        let later = (0..200).map(|number| (1 << 30) + number * 5_000);
+        (0..100).chain(later.clone()).for_each(|at| queue.push(Time::from_nanos(at), at));
+        (0..100).for_each(|_| _ = queue.pop());
+        assert_eq!(queue.next_time(), Some(Time::from_nanos(1 << 30)));
+        (100..200).for_each(|at| queue.push(Time::from_nanos(at), at));
+        let popped: Vec<u64> = std::iter::from_fn(|| Some(queue.pop()?.1)).collect();
+        assert_eq!(popped, (100..200).chain(later).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn items_may_be_pushed_before_many_of_equal_time() {
+        let (mut queue, tie) = (Queue::new(), 1 << 30);
+        let push = |queue: &mut Queue<u64>, at, count| (0..count).for_each(|_| queue.push(Time::from_nanos(at), at));
+        [(tie, 65), (tie + 5000, 40), (100, 1)].into_iter().for_each(|(at, count)| push(&mut queue, at, count));
+        assert_eq!(queue.pop(), Some((Time::from_nanos(100), 100)));
+        [tie, tie + 6000].into_iter().for_each(|at| push(&mut queue, at, 1));
+        let popped: Vec<u64> = std::iter::from_fn(|| Some(queue.pop()?.1)).collect();
+        assert!(popped.len() == 107 && popped.is_sorted(), "{popped:?}");
+    }
+
+    /// Pushes and pops come in bursts, with times that are close to each other.
+    #[test]
+    fn bursts_are_popped_in_the_same_order_as_from_a_plain_heap() {
+        for seed in 0..100 {
+            let mut stream = Seed(seed).stream("bursts");
+            let (mut queue, mut reference) = (Queue::new(), BinaryHeap::new());
+            let (mut now, mut pushed) = (0u64, 0u64);
+            for _ in 0..200 {
+                let (count, digits) = ([1, 2, 40, 70][stream.index(4)], stream.below(7));
+                let (from, width) = (now + stream.below(1 << (6 * digits)), 1 << (stream.below(4) * stream.below(8)));
+                let pushes = stream.chance(0.55);
+                for _ in 0..count {
+                    if pushes {
+                        let at = from + stream.below(width);
+                        queue.push(Time::from_nanos(at), pushed);
+                        reference.push(Reverse((at, pushed)));
+                        pushed += 1;
+                    } else if let Some(Reverse((at, number))) = reference.pop() {
+                        assert_eq!(queue.pop(), Some((Time::from_nanos(at), number)), "seed {seed}");
+                        now = at;
+                    }
+                }
+                let next = reference.peek().map(|Reverse((at, _))| Time::from_nanos(*at));
+                assert_eq!(queue.next_time(), next, "seed {seed}");
+            }
+        }
+    }
 
     /// Pops must come in the order of (time, push) while the queue repeatedly grows into the
     /// buckets and shrinks back into the sorted array.
