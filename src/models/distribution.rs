@@ -39,6 +39,19 @@ pub enum Distribution {
     },
 }
 
+/// A draw that has taken its random numbers. See [`Distribution::begin`].
+#[derive(Clone, Copy, Default)]
+pub struct Draw {
+    /// The result, or the median of a log-normal distribution.
+    value: Duration,
+    /// For the latter: sigma, and the uniform random number.
+    spread: Option<(f64, f64)>,
+}
+
+fn scaled(base: Duration, factor: f64) -> Duration {
+    Duration::from_secs_f64(base.as_secs_f64() * factor)
+}
+
 impl Distribution {
     /// The mean of the draws. For a normal distribution, negative draws are left out of account.
     pub fn mean(&self) -> Duration {
@@ -65,14 +78,36 @@ impl Distribution {
     }
 
     pub fn sample(&self, stream: &mut Stream) -> Duration {
-        let scaled = |base: Duration, factor: f64| Duration::from_secs_f64(base.as_secs_f64() * factor);
-        match self {
+        let [value] = Distribution::finish([self.begin(stream)]);
+        value
+    }
+
+    /// Computes the results of draws. Each stage is done for all of them, so that the processor can
+    /// overlap their operations.
+    #[inline]
+    pub fn finish<const N: usize>(draws: [Draw; N]) -> [Duration; N] {
+        let mut numbers = [0.0; N];
+        for (draw, number) in draws.iter().zip(&mut numbers) {
+            *number = draw.spread.map_or(0.0, |(sigma, unit)| sigma * maths::normal_quantile(unit));
+        }
+        for (draw, number) in draws.iter().zip(&mut numbers) {
+            *number = draw.spread.map_or(0.0, |_| maths::exp(*number));
+        }
+        std::array::from_fn(|at| draws[at].spread.map_or(draws[at].value, |_| scaled(draws[at].value, numbers[at])))
+    }
+
+    /// Takes the random numbers of a draw, but leaves slow computations to
+    /// [`Distribution::finish`].
+    pub fn begin(&self, stream: &mut Stream) -> Draw {
+        let value = match self {
             Distribution::Constant(value) => *value,
             Distribution::Uniform { low, high } => stream.duration_between(*low, *high),
             Distribution::Normal { mean, deviation } => {
                 Duration::from_secs_f64(mean.as_secs_f64() + deviation.as_secs_f64() * stream.normal())
             }
-            Distribution::LogNormal { median, sigma } => scaled(*median, maths::exp(sigma * stream.normal())),
+            Distribution::LogNormal { median, sigma } => {
+                return Draw { value: *median, spread: Some((*sigma, stream.unit())) };
+            }
             Distribution::Exponential { mean } => scaled(*mean, stream.exponential()),
             Distribution::Empirical(samples) => match samples.len() {
                 0 => Duration::ZERO,
@@ -85,12 +120,9 @@ impl Distribution {
                 }
             },
             Distribution::Mixture { weight, first, second } => {
-                if stream.chance(*weight) {
-                    first.sample(stream)
-                } else {
-                    second.sample(stream)
-                }
+                return if stream.chance(*weight) { first } else { second }.begin(stream);
             }
-        }
+        };
+        Draw { value, spread: None }
     }
 }

@@ -7,9 +7,12 @@
 //! Messages that don't rely on one connection ([`Links::passage`]) may also be lost, duplicated or
 //! reordered.
 
+mod ahead;
+
+use self::ahead::Delays;
 use super::distribution::Distribution;
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Map, Name, Stream, Time, prefetch};
+use crate::base::{Cause, Duration, Map, Name, Stream, Time};
 use crate::wire::MachineId;
 
 /// One-way latencies by the distance between two machines. The values are our choice; the etcd.io
@@ -146,8 +149,9 @@ pub struct Links {
     are_good: [bool; 5],
     /// The region, zone and rack of each machine, as numbers.
     places: Vec<[u32; 3]>,
-    /// The streams are boxed, so that the table of a large cluster fits the processor's cache.
-    streams: Map<(MachineId, MachineId), Box<Stream>>,
+    /// Both directions of each link, because most messages are answered. The lower machine and its
+    /// direction come first. Boxed, so that a large table fits the processor's cache.
+    delays: Map<(MachineId, MachineId), Box<[Delays; 2]>>,
     /// Separate streams for the heartbeats of nodes, so that their number doesn't change other
     /// delays.
     heartbeat_streams: Map<(MachineId, MachineId), Box<Stream>>,
@@ -175,7 +179,7 @@ impl Links {
             are_good: network.are_good(),
             network,
             places,
-            streams: Map::default(),
+            delays: Map::default(),
             heartbeat_streams: Map::default(),
             passage_streams: Map::default(),
             seed,
@@ -187,21 +191,24 @@ impl Links {
 
     /// Draws how long a message takes from one machine to another.
     pub fn delay(&mut self, from: MachineId, to: MachineId) -> Duration {
-        let stream = match self.streams.get_mut(&(from, to)) {
-            Some(stream) => stream,
-            None => add_stream(&mut self.streams, self.seed, "network", (from, to)),
+        let ends = (from.min(to), from.max(to));
+        let both = match self.delays.get_mut(&ends) {
+            Some(both) => both,
+            None => add_link(&mut self.delays, self.seed, ends),
         };
-        prefetch::<Stream>(stream);
-        draw_delay(&self.network, &self.places, &self.slows, (from, to), stream)
+        let delays = &mut both[usize::from(from > to)];
+        let route = || Route::of(&self.network, &self.places, from, to);
+        if slows_of(&self.slows, from, to).next().is_none() {
+            return delays.next(route);
+        }
+        route().draw(slows_of(&self.slows, from, to), delays.stream(route()))
     }
 
     /// The same for a heartbeat of a node on its way to an API server or back.
     pub fn heartbeat_delay(&mut self, from: MachineId, to: MachineId) -> Duration {
-        let stream = match self.heartbeat_streams.get_mut(&(from, to)) {
-            Some(stream) => stream,
-            None => add_stream(&mut self.heartbeat_streams, self.seed, "heartbeats", (from, to)),
-        };
-        draw_delay(&self.network, &self.places, &self.slows, (from, to), stream)
+        let new = || Box::new(stream_of(self.seed, "heartbeats", from, to));
+        let stream = self.heartbeat_streams.entry((from, to)).or_insert_with(new);
+        Route::of(&self.network, &self.places, from, to).draw(slows_of(&self.slows, from, to), stream)
     }
 
     /// Draws what an unreliable link does to the next message that doesn't rely on one connection.
@@ -210,10 +217,7 @@ impl Links {
         if self.unreliable.iter().all(|bad| !crosses(&bad.from, &bad.to, false, from, to)) {
             return None;
         }
-        let stream = self
-            .passage_streams
-            .entry((from, to))
-            .or_insert_with(|| self.seed.stream(&format!("fates {} -> {}", from.0, to.0)));
+        let stream = self.passage_streams.entry((from, to)).or_insert_with(|| stream_of(self.seed, "fates", from, to));
         let (mut first, mut second, mut late) = (true, None, Duration::ZERO);
         for UnreliableLink { how, .. } in
             self.unreliable.iter().filter(|bad| crosses(&bad.from, &bad.to, false, from, to))
@@ -245,7 +249,7 @@ impl Links {
     pub fn is_prompt(&self, one: MachineId, other: MachineId) -> bool {
         self.are_good[distance(&self.places, one, other)]
             && self.cut(one, other).or(self.cut(other, one)).is_none()
-            && !self.slows.iter().any(|slow| crosses(&slow.from, &slow.to, false, one, other))
+            && slows_of(&self.slows, one, other).next().is_none()
     }
 
     pub fn is_cut_free(&self) -> bool {
@@ -297,33 +301,52 @@ impl Links {
     }
 }
 
-#[cold]
-fn add_stream<'a>(
-    streams: &'a mut Map<(MachineId, MachineId), Box<Stream>>,
-    seed: Seed,
-    purpose: &str,
-    (from, to): (MachineId, MachineId),
-) -> &'a mut Box<Stream> {
-    streams.entry((from, to)).or_insert_with(|| seed.stream(&format!("{purpose} {} -> {}", from.0, to.0)).into())
+fn stream_of(seed: Seed, purpose: &str, from: MachineId, to: MachineId) -> Stream {
+    seed.stream(&format!("{purpose} {} -> {}", from.0, to.0))
 }
 
-#[inline]
-fn draw_delay(
-    network: &Network,
-    places: &[[u32; 3]],
-    slows: &[Slow],
-    (from, to): (MachineId, MachineId),
-    stream: &mut Stream,
-) -> Duration {
-    let mut delay = network.latencies()[distance(places, from, to)].sample(stream);
-    let mut loss = if from == to { 0.0 } else { network.loss };
-    for slow in slows {
-        if crosses(&slow.from, &slow.to, false, from, to) {
+#[cold]
+fn add_link(
+    links: &mut Map<(MachineId, MachineId), Box<[Delays; 2]>>,
+    seed: Seed,
+    (low, high): (MachineId, MachineId),
+) -> &mut Box<[Delays; 2]> {
+    let direction = |(from, to)| Delays::new(stream_of(seed, "network", from, to));
+    links.entry((low, high)).or_insert_with(|| Box::new([(low, high), (high, low)].map(direction)))
+}
+
+fn slows_of(slows: &[Slow], from: MachineId, to: MachineId) -> impl Iterator<Item = &Slow> {
+    slows.iter().filter(move |slow| crosses(&slow.from, &slow.to, false, from, to))
+}
+
+/// The undisturbed way from one machine to another.
+#[derive(Clone, Copy)]
+struct Route<'a> {
+    latency: &'a Distribution,
+    loss: f64,
+}
+
+impl<'a> Route<'a> {
+    fn of(network: &'a Network, places: &[[u32; 3]], from: MachineId, to: MachineId) -> Route<'a> {
+        let loss = if from == to { 0.0 } else { network.loss };
+        Route { latency: network.latencies()[distance(places, from, to)], loss }
+    }
+
+    /// Draws the delay of a message under these disturbances.
+    fn draw(self, slows: impl Iterator<Item = &'a Slow>, stream: &mut Stream) -> Duration {
+        let (mut delay, mut loss) = (self.latency.sample(stream), self.loss);
+        for slow in slows {
             delay += slow.latency.sample(stream);
             loss = 1.0 - (1.0 - loss) * (1.0 - slow.loss);
         }
+        delay + retransmissions(loss, stream)
     }
-    let mut again = 0;
+}
+
+/// Draws how long a segment waits to be sent again, if it is lost with this probability.
+#[inline]
+fn retransmissions(loss: f64, stream: &mut Stream) -> Duration {
+    let (mut delay, mut again) = (Duration::ZERO, 0);
     while again < DOUBLINGS_MAX && stream.chance(loss) {
         delay += RETRANSMISSION * (1 << again);
         again += 1;
@@ -387,6 +410,27 @@ mod tests {
         links.end(4);
         assert_eq!(links.passage(HERE, THERE), None);
         assert!(links.is_reliable());
+    }
+
+    #[test]
+    fn delays_that_are_drawn_ahead_equal_single_draws_when_disturbances_come_and_go() {
+        let network = Network { loss: 0.2, ..Network::default() };
+        let mut links = Links::new(network.clone(), &[place(), place()], Seed(7));
+        let ways = [(HERE, THERE), (THERE, HERE), (HERE, HERE)];
+        let mut streams = ways.map(|(from, to)| stream_of(Seed(7), "network", from, to));
+        let mut choices = Seed(1).stream("choices");
+        for _ in 0..3000 {
+            match choices.index(20) {
+                0 => links.add_slow(0, &[HERE], &[THERE], network.same_zone.clone(), 0.1),
+                1 | 2 => links.end(0),
+                number => {
+                    let ((from, to), stream) = (ways[number % 3], &mut streams[number % 3]);
+                    let route = Route::of(&network, &links.places, from, to);
+                    let single = route.draw(slows_of(&links.slows, from, to), stream);
+                    assert_eq!(links.delay(from, to), single);
+                }
+            }
+        }
     }
 
     #[test]
