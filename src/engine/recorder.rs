@@ -20,38 +20,49 @@ use crate::wire::raft::Configuration;
 /// When there are more checkpoints, every second one is dropped.
 const CHECKPOINTS_MAX: usize = 65_536;
 
-/// A map for revisions that are added in ascending order and read soon afterwards. In a hash table,
-/// each of these accesses would miss the processor's cache.
+/// A map for revisions that are mostly added in ascending order and read soon afterwards. In a hash
+/// table of single revisions, each of these accesses would miss the processor's cache.
 #[derive(Default)]
 struct FactsByRevision {
-    ascending: Vec<(Revision, FactId)>,
+    /// The facts of the revisions that were added in order.
+    ascending: Vec<FactId>,
+    /// These revisions, by their number divided by 64.
+    runs: Map<u64, Run>,
+    newest: Revision,
     /// The revisions that were added out of order: initial objects, and writes after a restore.
     others: Map<Revision, FactId>,
 }
 
+/// 64 successive revisions.
+struct Run {
+    /// A bit for each revision that has a fact.
+    present: u64,
+    /// The position of the first of these facts.
+    first: usize,
+}
+
 impl FactsByRevision {
     fn insert(&mut self, revision: Revision, fact: FactId) {
-        if self.ascending.last().is_none_or(|(last, _)| *last < revision) {
-            self.ascending.push((revision, fact));
+        if self.newest < revision {
+            let run = self.runs.entry(revision.0 / 64).or_insert(Run { present: 0, first: self.ascending.len() });
+            run.present |= 1 << (revision.0 % 64);
+            self.ascending.push(fact);
+            self.newest = revision;
         } else if let Some(at) = self.position(revision) {
-            self.ascending[at].1 = fact;
+            self.ascending[at] = fact;
         } else {
             self.others.insert(revision, fact);
         }
     }
 
     fn get(&self, revision: Revision) -> Option<FactId> {
-        self.position(revision).map(|at| self.ascending[at].1).or_else(|| self.others.get(&revision).copied())
+        self.position(revision).map(|at| self.ascending[at]).or_else(|| self.others.get(&revision).copied())
     }
 
-    /// Searches backwards from the end, in steps that double.
     fn position(&self, revision: Revision) -> Option<usize> {
-        let (mut start, mut end) = (self.ascending.len().checked_sub(1)?, self.ascending.len());
-        while start > 0 && self.ascending[start].0 > revision {
-            (start, end) = (start.saturating_sub(2 * (end - start)), start);
-        }
-        let found = self.ascending[start..end].binary_search_by_key(&revision, |(revision, _)| *revision);
-        Some(start + found.ok()?)
+        let bit = 1 << (revision.0 % 64);
+        let run = self.runs.get(&(revision.0 / 64)).filter(|run| run.present & bit != 0)?;
+        Some(run.first + (run.present & (bit - 1)).count_ones() as usize)
     }
 }
 
