@@ -11,7 +11,7 @@
 //!
 //! | layer | modules |
 //! | --- | --- |
-//! | 10 | `main.rs`, [`cli`] |
+//! | 10 | `main.rs`, `allocator.rs`, [`cli`] |
 //! | 9 | [`validate`], [`regress`], [`minimize`], [`sizing`], [`whatif`] |
 //! | 8 | [`sweep`], [`import`] |
 //! | 7 | [`scenario`], [`report`] |

@@ -57,7 +57,9 @@ fn the_table_of_layers_in_lib_rs_has_every_module() {
     let code = read("src/lib.rs");
     let declared: BTreeSet<String> = modules(&code).into_iter().collect();
     let mut mapped: BTreeSet<String> = layers().into_keys().collect();
-    assert!(mapped.remove("main"), "main.rs has no layer");
+    for module in modules(&read("src/main.rs")).iter().map(String::as_str).chain(["main"]) {
+        assert!(mapped.remove(module), "{module}.rs has no layer");
+    }
     assert_eq!(declared, mapped);
 }
 
