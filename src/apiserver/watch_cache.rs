@@ -9,8 +9,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::base::{Cause, Duration, Map, Name, Revision, Time};
-use crate::objects::{Key, Kind, ObjectsByKey, Stored};
+use crate::base::{Cause, Duration, Map, Name, Revision, Time, prefetch};
+use crate::objects::{Key, Kind, ObjectSlots, ObjectsByKey, Stored};
 use crate::wire::api::Scope;
 use crate::wire::etcd::{KeyValue, WatchEvent};
 
@@ -93,6 +93,10 @@ impl KindCache {
         self.objects.get(key)
     }
 
+    pub fn slots(&self) -> &ObjectSlots {
+        self.objects.slots()
+    }
+
     pub fn objects(&self) -> impl Iterator<Item = &Stored> {
         self.objects.sorted().values()
     }
@@ -153,10 +157,13 @@ impl KindCache {
         if self.ring.len() < self.capacity {
             return;
         }
+        // The events that are read below are old. Load those that the next calls will read.
+        let quarter = self.ring.len() - self.capacity / 4;
+        [4, quarter + 4].into_iter().filter_map(|ahead| self.ring.get(ahead)).for_each(prefetch);
         let is_fresh = |event: &CacheEvent| now.since(event.at) < RING_FRESH;
         if is_fresh(&self.ring[0]) {
             self.capacity = (self.capacity * 2).min(RING_MAX);
-        } else if now.since(self.ring[self.ring.len() - self.capacity / 4].at) > RING_FRESH {
+        } else if now.since(self.ring[quarter].at) > RING_FRESH {
             self.capacity = (self.capacity / 2).max(RING_MIN);
         }
         while self.ring.len() >= self.capacity {

@@ -17,6 +17,7 @@ pub mod prefetch;
 pub mod prefix_map;
 pub mod queue;
 pub mod random;
+pub mod slot_index;
 pub mod text;
 pub mod time;
 #[cfg(test)]
@@ -33,6 +34,7 @@ pub use prefetch::prefetch;
 pub use prefix_map::{PrefixMap, Prefixed};
 pub use queue::Queue;
 pub use random::Stream;
+pub use slot_index::SlotIndex;
 pub use time::{Duration, Time};
 pub use version::KubernetesVersion;
 

@@ -35,13 +35,13 @@ pub struct Queue<T> {
     last: Time,
 }
 
-impl<T> Default for Queue<T> {
+impl<T: Default> Default for Queue<T> {
     fn default() -> Queue<T> {
         Queue::new()
     }
 }
 
-impl<T> Queue<T> {
+impl<T: Default> Queue<T> {
     pub fn new() -> Queue<T> {
         Queue { near: Near::new(), far: Far::new(), length: 0, last: Time::ZERO }
     }
@@ -79,11 +79,23 @@ impl<T> Queue<T> {
     /// Removes and returns the earliest item.
     #[inline]
     pub fn pop(&mut self) -> Option<(Time, T)> {
-        self.refill();
-        let (at, item) = self.near.pop()?;
+        Some((self.next_time()?, self.pop_item()))
+    }
+
+    /// Removes the earliest item, whose time [`Queue::next_time`] has just returned. The item is
+    /// copied less often than by [`Queue::pop`].
+    #[inline]
+    pub fn pop_item(&mut self) -> T {
+        let (at, slot) = self.near.pop_key().expect("the queue has a next time");
         self.length -= 1;
         self.last = Time::from_nanos(at);
-        Some((self.last, item))
+        self.near.take(slot)
+    }
+
+    /// After [`Queue::next_time`]: the earliest item, and one of those that follow it soon.
+    #[inline]
+    pub fn soon(&self) -> [Option<&T>; 2] {
+        [self.near.get(0), self.near.get(1).or_else(|| self.far.any_of_first())]
     }
 
     /// Moves the earliest items into the sorted array if it is empty.
@@ -108,14 +120,16 @@ struct Near<T> {
     /// `head` have been popped.
     keys: Vec<(u64, u32)>,
     head: usize,
-    slots: Vec<Option<T>>,
+    /// A free slot holds the default. Unwrapping an `Option` would copy each item in odd pieces,
+    /// which stalls the processor.
+    slots: Vec<T>,
     free: Vec<u32>,
     covered: u64,
     /// The level of the bucket that the array covers.
     level: usize,
 }
 
-impl<T> Near<T> {
+impl<T: Default> Near<T> {
     fn new() -> Near<T> {
         Near { keys: Vec::new(), head: 0, slots: Vec::new(), free: Vec::new(), covered: u64::MAX, level: LEVELS }
     }
@@ -132,11 +146,11 @@ impl<T> Near<T> {
     fn insert(&mut self, key: u64, item: T) {
         let slot = match self.free.pop() {
             Some(slot) => {
-                self.slots[slot as usize] = Some(item);
+                self.slots[slot as usize] = item;
                 slot
             }
             None => {
-                self.slots.push(Some(item));
+                self.slots.push(item);
                 u32::try_from(self.slots.len() - 1).expect("at most 2^32 events can be pending")
             }
         };
@@ -166,15 +180,26 @@ impl<T> Near<T> {
         keys[place] = (key, slot);
     }
 
-    fn pop(&mut self) -> Option<(u64, T)> {
+    #[inline]
+    fn get(&self, nth: usize) -> Option<&T> {
+        Some(&self.slots[self.keys.get(self.head + nth)?.1 as usize])
+    }
+
+    #[inline]
+    fn pop_key(&mut self) -> Option<(u64, u32)> {
         let (key, slot) = *self.keys.get(self.head)?;
         self.head += 1;
         if self.head == self.keys.len() {
             self.keys.clear();
             self.head = 0;
         }
+        Some((key, slot))
+    }
+
+    #[inline]
+    fn take(&mut self, slot: u32) -> T {
         self.free.push(slot);
-        Some((key, self.slots[slot as usize].take().expect("the slot of a queued key holds an item")))
+        std::mem::take(&mut self.slots[slot as usize])
     }
 
     /// Takes over all items of one bucket, or of all buckets. The array must be empty.
@@ -183,7 +208,7 @@ impl<T> Near<T> {
         self.free.clear();
         for (key, item) in items {
             self.keys.push((key, self.slots.len() as u32));
-            self.slots.push(Some(item));
+            self.slots.push(item);
         }
         // Slots are numbered in the order of the pushes, so an unstable sort keeps the order of
         // equal times.
@@ -216,7 +241,7 @@ impl<T> Near<T> {
         later.into_iter().for_each(|(key, item)| far.push(key, item));
         for (key, slot) in self.keys.drain(self.head + kept..) {
             self.free.push(slot);
-            far.push(key, self.slots[slot as usize].take().expect("the slot of a queued key holds an item"));
+            far.push(key, std::mem::take(&mut self.slots[slot as usize]));
         }
     }
 }
@@ -249,7 +274,7 @@ struct Far<T> {
     spare: Vec<Vec<(u64, T)>>,
 }
 
-impl<T> Far<T> {
+impl<T: Default> Far<T> {
     fn new() -> Far<T> {
         let buckets = std::iter::repeat_with(Vec::new).take(LEVELS * FANOUT).collect();
         Far { buckets, filled: [0; LEVELS], levels: 0, base: 0, floor: 0, spare: Vec::new() }
@@ -293,6 +318,20 @@ impl<T> Far<T> {
         }
     }
 
+    /// The level and the digit of the earliest bucket.
+    #[inline]
+    fn first(&self) -> Option<(usize, usize)> {
+        let level = self.levels.trailing_zeros() as usize;
+        Some((level, self.filled.get(level)?.trailing_zeros() as usize))
+    }
+
+    /// An item of the earliest bucket.
+    #[inline]
+    fn any_of_first(&self) -> Option<&T> {
+        let (level, digit) = self.first()?;
+        self.buckets[level * FANOUT + digit].first().map(|(_, item)| item)
+    }
+
     /// Removes all items. Those of equal time stay in order.
     fn take_all(&mut self) -> Vec<(u64, T)> {
         let mut items = Vec::new();
@@ -307,8 +346,7 @@ impl<T> Far<T> {
     /// Removes the earliest bucket. Returns its lowest possible time, its level, and its items in
     /// the order of their pushes.
     fn take_first(&mut self) -> (u64, usize, Vec<(u64, T)>) {
-        let level = self.levels.trailing_zeros() as usize;
-        let digit = self.filled[level].trailing_zeros() as usize;
+        let (level, digit) = self.first().expect("a bucket has items");
         self.filled[level] &= !(1 << digit);
         if self.filled[level] == 0 {
             self.levels &= !(1 << level);

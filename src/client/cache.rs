@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use super::slots_by_key::SlotsByKey;
 use crate::base::{Cause, LazyOrder, Map, Name, Revision, Set};
 use crate::objects::service::SERVICE_NAME_LABEL;
 use crate::objects::{
-    Deployment, EndpointSlice, Job, Key, Kind, Node, Object, PerKind, Pod, ReplicaSet, Service, Stored, Uid,
+    Deployment, EndpointSlice, Job, Key, Kind, Node, Object, ObjectSlots, PerKind, Pod, ReplicaSet, Service, Stored,
+    Uid,
 };
 use crate::wire::api::Scope;
 
@@ -50,9 +50,7 @@ type Slots = Vec<u32>;
 /// when an object is added or removed, or when its owner, node or service changes.
 #[derive(Default)]
 pub struct Cache {
-    slots: Vec<Option<Stored>>,
-    free: Vec<u32>,
-    by_key: SlotsByKey,
+    slots: ObjectSlots,
     /// All kinds but pods, which are many and rarely listed.
     by_kind: PerKind<BTreeMap<Key, u32>>,
     pods: LazyOrder<Key, u32>,
@@ -76,7 +74,7 @@ struct Terms {
 }
 
 impl Terms {
-    fn update(&mut self, objects: &[Option<Stored>], slot: u32, old: Option<&Object>, new: Option<&Object>) {
+    fn update(&mut self, objects: &ObjectSlots, slot: u32, old: Option<&Object>, new: Option<&Object>) {
         update(objects, &mut self.by_controller, slot, old.and_then(controller), new.and_then(controller));
         self.update_node(slot, old.and_then(node), new.and_then(node));
         let (old, new) = (old.and_then(service), new.and_then(service));
@@ -103,13 +101,13 @@ impl Terms {
 
 impl Cache {
     pub fn get(&self, key: &Key) -> Option<&Stored> {
-        self.by_key.get(key, &self.slots).map(|slot| self.stored(slot))
+        self.slots.find(key.path()).map(|slot| &self.slots[slot])
     }
 
     /// Like [`Cache::get`], but without the allocation of a key.
     pub fn find(&self, kind: Kind, namespace: &str, name: &str) -> Option<&Stored> {
-        let slot = Key::with_path(kind, namespace, name, |path| self.by_key.get_by_path(path, &self.slots))?;
-        Some(self.stored(slot))
+        let slot = Key::with_path(kind, namespace, name, |path| self.slots.find(path))?;
+        Some(&self.slots[slot])
     }
 
     pub fn pod(&self, key: &Key) -> Option<&Pod> {
@@ -141,7 +139,7 @@ impl Cache {
     }
 
     pub fn len(&self) -> usize {
-        self.by_key.len()
+        self.slots.len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -161,17 +159,17 @@ impl Cache {
         if self.pod_count == 0 {
             return None;
         }
-        let pods = self.filled().filter(|(stored, _)| stored.key.kind() == Kind::Pod);
+        let pods = self.slots.unordered().filter(|(stored, _)| stored.key.kind() == Kind::Pod);
         Some(self.pods.get(pods.map(|(stored, slot)| (stored.key.clone(), slot))))
     }
 
-    fn filled(&self) -> impl Iterator<Item = (&Stored, u32)> {
-        self.slots.iter().zip(0..).filter_map(|(stored, slot)| Some((stored.as_ref()?, slot)))
+    pub fn slots(&self) -> &ObjectSlots {
+        &self.slots
     }
 
     /// All objects in an order that must not reach an output.
     pub fn unordered(&self) -> impl Iterator<Item = &Stored> {
-        self.slots.iter().flatten()
+        self.slots.unordered().map(|(stored, _)| stored)
     }
 
     /// All objects of a kind, in key order.
@@ -208,13 +206,9 @@ impl Cache {
 
     fn resolve<'a>(&'a self, slots: impl Iterator<Item = &'a u32>) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
         slots.map(|&slot| {
-            let stored = self.stored(slot);
+            let stored = &self.slots[slot];
             (&stored.key, stored)
         })
-    }
-
-    fn stored(&self, slot: u32) -> &Stored {
-        self.slots[slot as usize].as_ref().expect("an indexed slot is filled")
     }
 
     /// Stores the new version of an object, or removes the object if `new` is `None`. `at` is the
@@ -228,24 +222,21 @@ impl Cache {
     /// reference count.
     fn store(&mut self, key: Key, new: Option<Stored>, at: Revision) -> Option<Change> {
         debug_assert!(new.as_ref().is_none_or(|stored| stored.key == key));
-        let slot = self.by_key.get(&key, &self.slots);
-        let seen = slot.map(|slot| self.stored(slot).revision);
-        match seen {
-            None if new.is_none() => return None,
-            Some(seen) if seen > at || (seen == at && new.is_some()) => return None,
-            _ => {}
+        let slot = self.slots.find(key.path());
+        let seen = slot.map(|slot| self.slots[slot].revision);
+        if seen.is_some_and(|seen| seen > at || (seen == at && new.is_some())) {
+            return None;
         }
-        let slot = slot.unwrap_or_else(|| self.free_slot());
-        let place = &mut self.slots[slot as usize];
-        let old = match &new {
-            Some(new) => place.replace(new.clone()),
+        let (slot, old) = match (slot, &new) {
+            (None, None) => return None,
+            (None, Some(new)) => (self.slots.add(new.clone()), None),
+            (Some(slot), Some(new)) => (slot, Some(self.slots.replace(slot, new.clone()))),
             // The object is removed from its slot below, because the indexes still need its key.
-            None => place.clone(),
+            (Some(slot), None) => (slot, Some(self.slots[slot].clone())),
         };
         self.reindex(&key, slot, old.as_ref(), new.as_ref());
         if new.is_none() {
-            self.slots[slot as usize] = None;
-            self.free.push(slot);
+            self.slots.remove(slot);
         }
         self.check_sometimes();
         Some(Change { key, old, new, cause: Cause::revision(at) })
@@ -299,16 +290,12 @@ impl Cache {
     /// or sorted object by object.
     fn fill(&mut self, kind: Kind, items: Vec<Stored>, mut changed: impl FnMut(Change)) {
         let (mut order, count) = (Vec::new(), items.len());
-        // With exactly enough room, the next object would double it.
-        self.slots.reserve_exact(count + count / 8 + 1);
-        self.by_key.reserve(items.len());
+        self.slots.reserve(count);
         for stored in items {
             let (key, cause) = (stored.key.clone(), stored.because());
             debug_assert!(stored.object.key() == key && key.kind() == kind, "{key} in a list of {kind}");
-            let slot = self.free_slot();
-            self.slots[slot as usize] = Some(stored.clone());
             assert!(self.get(&key).is_none(), "a list has {key} twice");
-            self.by_key.insert(&key, slot);
+            let slot = self.slots.add(stored.clone());
             self.reindex_terms(slot, None, Some(&stored.object));
             order.extend((kind != Kind::Pod).then(|| (key.clone(), slot)));
             changed(Change { key, old: None, new: Some(stored), cause });
@@ -322,22 +309,10 @@ impl Cache {
         self.check_sometimes();
     }
 
-    fn free_slot(&mut self) -> u32 {
-        self.free.pop().unwrap_or_else(|| {
-            self.slots.push(None);
-            u32::try_from(self.slots.len() - 1).expect("a cache holds fewer than 2^32 objects")
-        })
-    }
-
     /// Updates all indexes after a change of an object. No other function changes them.
     fn reindex(&mut self, key: &Key, slot: u32, old: Option<&Stored>, new: Option<&Stored>) {
         let (old, new) = (old.map(|stored| &*stored.object), new.map(|stored| &*stored.object));
         if old.is_some() != new.is_some() {
-            if new.is_some() {
-                self.by_key.insert(key, slot);
-            } else {
-                self.by_key.remove(key, slot);
-            }
             if key.kind() == Kind::Pod {
                 self.pods.set(key, new.map(|_| &slot));
                 self.pod_count = self.pod_count + usize::from(new.is_some()) - usize::from(old.is_some());
@@ -357,32 +332,37 @@ impl Cache {
     }
 
     fn terms(&self) -> &Terms {
-        self.terms.get_or_init(|| {
-            let mut terms = Box::<Terms>::default();
-            self.filled().for_each(|(stored, slot)| terms.update(&self.slots, slot, None, Some(&stored.object)));
-            terms
-        })
+        self.terms.get_or_init(|| self.build_terms())
+    }
+
+    fn build_terms(&self) -> Box<Terms> {
+        let mut terms = Box::<Terms>::default();
+        self.slots.unordered().for_each(|(stored, slot)| terms.update(&self.slots, slot, None, Some(&stored.object)));
+        terms
     }
 
     /// Rebuilds the indexes and compares them. Panics if they differ.
     pub fn check(&self) {
-        let mut rebuilt = Cache { slots: self.slots.clone(), ..Cache::default() };
+        let mut rebuilt = Cache::default();
         // A kind without behaviour keeps its index when its last object is gone.
         for (kind, _) in self.by_kind.iter() {
             rebuilt.by_kind.get_mut(kind);
         }
-        for (stored, slot) in self.filled() {
+        for (stored, slot) in self.slots.unordered() {
             assert_eq!(stored.object.key(), stored.key, "slot {slot}");
             rebuilt.reindex(&stored.key, slot, None, Some(stored));
         }
-        assert!(self.pod_count == rebuilt.pod_count && self.sorted(Kind::Pod) == rebuilt.sorted(Kind::Pod), "pods");
-        assert_eq!(self.slots.iter().flatten().count(), rebuilt.by_key.len(), "every object has a key");
-        assert_eq!(self.free.len() + self.by_key.len(), self.slots.len(), "every slot is free or filled");
-        assert!(self.filled().all(|(stored, slot)| self.by_key.get(&stored.key, &self.slots) == Some(slot)), "by key");
+        let pods = self.slots.unordered().filter(|(stored, _)| stored.key.kind() == Kind::Pod);
+        let pods: BTreeMap<Key, u32> = pods.map(|(stored, slot)| (stored.key.clone(), slot)).collect();
+        assert!(
+            self.pod_count == rebuilt.pod_count && self.sorted(Kind::Pod).is_none_or(|sorted| *sorted == pods),
+            "pods"
+        );
+        self.slots.check();
         // A kind without behaviour may have an empty index or none.
         let has_objects = |(_, keys): &(Kind, &BTreeMap<Key, u32>)| !keys.is_empty();
         assert!(self.by_kind.iter().filter(has_objects).eq(rebuilt.by_kind.iter().filter(has_objects)), "by kind");
-        assert!(self.terms.get().is_none_or(|terms| **terms == *rebuilt.terms()), "by node, controller and service");
+        assert!(self.terms.get().is_none_or(|terms| *terms == self.build_terms()), "by node, controller and service");
     }
 
     /// Calls [`Cache::check`] in debug builds, but only after as many changes as there are objects.
@@ -412,7 +392,7 @@ fn service(object: &Object) -> Option<Key> {
 
 /// Moves an object from one index entry to another.
 fn update<I: std::hash::Hash + Eq + Clone>(
-    objects: &[Option<Stored>],
+    objects: &ObjectSlots,
     index: &mut Map<I, Slots>,
     slot: u32,
     old: Option<&I>,
@@ -421,7 +401,7 @@ fn update<I: std::hash::Hash + Eq + Clone>(
     if old == new {
         return;
     }
-    let key_of = |slot: u32| &objects[slot as usize].as_ref().expect("an indexed slot is filled").key;
+    let key_of = |slot: u32| &objects[slot].key;
     let place = |slots: &Slots| slots.binary_search_by(|&other| key_of(other).cmp(key_of(slot)));
     if let Some(term) = old {
         let slots = index.get_mut(term).expect("every index entry has objects");

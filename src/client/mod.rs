@@ -16,7 +16,6 @@ pub mod leader;
 pub mod limiter;
 mod reflector;
 pub mod session;
-mod slots_by_key;
 pub mod work_queue;
 
 pub use backoff::Backoff;

@@ -19,13 +19,13 @@
 //! `requests` waits in exactly one place: its limiter's queue, `unsent`, a retry timer, or the
 //! server.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use super::backoff::Backoff;
 use super::cache::{Cache, Change};
 use super::limiter::TokenBucket;
 use super::reflector::Reflector;
-use crate::base::{Cause, Duration, Map, Revision, Stream, Time, prefetch};
+use crate::base::{Agenda, Cause, Duration, Map, Revision, Stream, Time, prefetch};
 use crate::objects::{Kind, Stored};
 use crate::wire::api::{ApiRequest, ApiResponse, Body, Reason, Scope, Verb, WatchEvent};
 use crate::wire::{Address, ApiError, ClientMessage, CloseReason, Conn, Input, KeepAlive, Message, Outbox};
@@ -84,7 +84,8 @@ pub struct Session<T> {
     cache: Cache,
     /// See [`Session::drop_objects`].
     keeps_objects: bool,
-    stream: Stream,
+    /// Boxed, because few inputs draw, and a kubelet with two sessions is prefetched as a whole.
+    stream: Box<Stream>,
     started: bool,
     synced: bool,
     link: Link,
@@ -99,7 +100,7 @@ pub struct Session<T> {
     limiters: Vec<Limiter>,
     /// Deadlines and retries of requests, and deadlines of lists. Entries of completed requests are
     /// ignored when they are due.
-    timers: BTreeSet<(Time, u64)>,
+    timers: Agenda,
     reflectors: Vec<Reflector>,
     /// When the first back-off of a reflector ends.
     reflectors_deadline: Time,
@@ -157,7 +158,7 @@ impl<T> Session<T> {
             for_heartbeats: false,
             cache: Cache::default(),
             keeps_objects: true,
-            stream,
+            stream: Box::new(stream),
             started: false,
             synced: false,
             link: Link::Idle,
@@ -166,7 +167,7 @@ impl<T> Session<T> {
             next_id: 1,
             requests: Map::default(),
             unsent: VecDeque::new(),
-            timers: BTreeSet::new(),
+            timers: Agenda::default(),
             reflectors_deadline: Time::NEVER,
             limiters_deadline: Time::NEVER,
         }
@@ -352,8 +353,7 @@ impl<T> Session<T> {
             out.because(cause);
             self.dial(out);
         }
-        while self.timers.first().is_some_and(|(at, _)| *at <= now) {
-            let (at, id) = self.timers.pop_first().expect("the set is not empty");
+        while let Some((at, id)) = self.timers.pop_due(now) {
             self.timer(now, at, id, out, outputs);
         }
         if self.limiters_deadline <= now {
@@ -368,8 +368,7 @@ impl<T> Session<T> {
 
     pub fn deadline(&self) -> Time {
         let dial = if let Link::BackOff { until, .. } = self.link { until } else { Time::NEVER };
-        let timer = self.timers.first().map_or(Time::NEVER, |(at, _)| *at);
-        dial.min(timer).min(self.limiters_deadline).min(self.reflectors_deadline)
+        dial.min(self.timers.next()).min(self.limiters_deadline).min(self.reflectors_deadline)
     }
 
     /// Drops the connection, all requests and the cache. The requests are not answered. Used when a
@@ -385,7 +384,7 @@ impl<T> Session<T> {
         self.cache = Cache::default();
         self.requests.clear();
         self.unsent.clear();
-        self.timers.clear();
+        self.timers = Agenda::default();
         self.limiters.iter_mut().for_each(|limiter| limiter.queue.clear());
         self.limiters_deadline = Time::NEVER;
         self.reflectors.iter_mut().for_each(Reflector::stop);
@@ -490,7 +489,7 @@ impl<T> Session<T> {
         let Some(request) = self.requests.get_mut(&id) else { return };
         if request.deadline == Time::NEVER && request.timeout != Duration::ZERO {
             request.deadline = now + request.timeout;
-            self.timers.insert((request.deadline, id));
+            self.timers.insert(request.deadline, id);
         }
         if self.is_connected() {
             let cause = out.cause();
@@ -552,7 +551,7 @@ impl<T> Session<T> {
         request.retries += 1;
         request.sent = false;
         request.retry_at = now + after;
-        self.timers.insert((request.retry_at, id));
+        self.timers.insert(request.retry_at, id);
         true
     }
 
@@ -560,7 +559,11 @@ impl<T> Session<T> {
     fn answer(&mut self, id: u64, result: Result<Reply, ApiError>, outputs: &mut Vec<SessionOutput<T>>) {
         let Some(request) = self.requests.remove(&id) else { return };
         if request.deadline != Time::NEVER {
-            self.timers.remove(&(request.deadline, id));
+            self.timers.remove(request.deadline, id);
+        }
+        // A kubelet rarely sends. Unlike this table, a new one will be in the processor's cache.
+        if self.requests.is_empty() && self.requests.capacity() < 4 {
+            self.requests = Map::default();
         }
         let cause = match &result {
             Ok(Reply::Object(stored)) if is_write(&request.verb) => stored.because(),
@@ -582,7 +585,7 @@ impl<T> Session<T> {
                 let id = self.next_id;
                 self.next_id += 1;
                 if matches!(verb, Verb::List { .. }) && self.config.timeout != Duration::ZERO {
-                    self.timers.insert((now + self.config.timeout, id));
+                    self.timers.insert(now + self.config.timeout, id);
                 }
                 out.because(reflector.cause());
                 out.write(conn, Message::ApiRequest(Box::new(ApiRequest { id, verb })));

@@ -5,6 +5,7 @@
 //! compare members with each other.
 
 mod heartbeats;
+mod prefetch;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -71,6 +72,8 @@ pub struct Cluster {
     managers: Vec<Option<Box<Manager>>>,
     schedulers: Vec<Option<Box<Scheduler>>>,
     kubelets: Vec<Option<Kubelet>>,
+    /// One copy for all kubelets.
+    kubelet_config: Arc<crate::kubelet::Config>,
     proxy: Option<Watcher>,
     operator: Option<Operator>,
     clients: Vec<Option<traffic::Client>>,
@@ -148,6 +151,7 @@ impl Cluster {
             servers: (0..plan.api_servers.len()).map(|_| None).collect(),
             managers: (0..plan.managers.len()).map(|_| None).collect(),
             schedulers: (0..plan.schedulers.len()).map(|_| None).collect(),
+            kubelet_config: Arc::new(plan.timings.kubelet.clone()),
             kubelets: (0..plan.nodes.len()).map(|_| None).collect(),
             proxy: None,
             operator: None,
@@ -385,7 +389,7 @@ impl Actors for Cluster {
             }
             Address::Kubelet(node) => {
                 let shape = Arc::new(self.plan.nodes[node.0 as usize].shape.clone());
-                let mut actor = Kubelet::new(timings.kubelet.clone(), node, shape, server, stream("kubelet"));
+                let mut actor = Kubelet::new(self.kubelet_config.clone(), node, shape, server, stream("kubelet"));
                 if self.plan.heartbeats == Heartbeats::Light {
                     actor.make_watches_last();
                 }
@@ -500,10 +504,8 @@ impl Actors for Cluster {
         }
     }
 
-    fn prefetch(&self, address: Address) {
-        if let Address::Kubelet(node) = address {
-            crate::base::prefetch(&self.kubelets[node.0 as usize]);
-        }
+    fn prefetch_kubelet(&self, node: crate::wire::NodeId) {
+        crate::base::prefetch(&self.kubelets[node.0 as usize]);
     }
 
     fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox) {
@@ -603,6 +605,7 @@ impl Actors for Cluster {
     }
 
     fn message_sent(&mut self, now: Time, (from, conn): (Address, Conn), message: &Message, recorder: &mut Recorder) {
+        self.prefetch_for(message);
         if let Message::Raft(message) = message {
             self.checks.members.message_sent(message, &mut recorder.violations);
         } else if let (Address::Manager(replica), Message::ApiRequest(request)) = (from, message) {

@@ -10,7 +10,7 @@ use crate::wire::{
 };
 
 /// An input for an actor, a change of a process's state, or an event of the host or engine.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub enum Event {
     Etcd(Member, Input<EtcdMessage>),
     Api(Server, Input<ServerMessage>),
@@ -34,6 +34,7 @@ pub enum Event {
     /// Heartbeats of nodes have their turn.
     Heartbeats(TurnId),
     /// A second of virtual time has passed.
+    #[default]
     Second,
 }
 
@@ -88,7 +89,7 @@ pub enum HostEvent {
 const _: () = assert!(size_of::<HostEvent>() <= 16);
 
 /// A queued event with its addressee's incarnation and its cause.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Pending {
     pub event: Event,
     /// The incarnation of the addressee that this event is for. The event is dropped if the process

@@ -6,13 +6,18 @@
 //! which is checked against `deadline()` when it is due. A deadline that was moved later therefore
 //! costs one extra check.
 
+mod clock;
 mod counting;
+mod directory;
 pub(super) mod gate;
 mod heartbeats;
+mod prefetch;
 
 use std::hash::{Hash, Hasher};
 
+pub use clock::Clock;
 pub use counting::Counting;
+pub use directory::Directory;
 pub use gate::Gate;
 
 use super::audit::Audit;
@@ -25,11 +30,11 @@ use super::host::Host;
 use super::recorder::Recorder;
 use crate::base::digest::{Digester, StableHasher};
 use crate::base::random::Seed;
-use crate::base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Stream, Time, prefetch};
+use crate::base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Stream, Time};
 use crate::engine::plan::{Fault, FaultPlan};
 use crate::wire::etcd::Applied;
 use crate::wire::fact::{Fact, Subject, What};
-use crate::wire::{Address, Conn, Effect, Message, NetOp, Outbox, Provision, codec};
+use crate::wire::{Address, Conn, Effect, Message, NetOp, NodeId, Outbox, Provision, codec};
 
 /// The actors of a run, as the loop uses them.
 pub trait Actors {
@@ -43,8 +48,8 @@ pub trait Actors {
 
     fn deadline(&self, address: Address) -> Time;
 
-    /// Begins to load the state of an actor into the cache, because it is about to get an input.
-    fn prefetch(&self, _address: Address) {}
+    /// Begins to load the state of a kubelet into the cache, because it will soon get an input.
+    fn prefetch_kubelet(&self, _node: NodeId) {}
 
     /// A member of the store applied a revision. Checks invariants across members and records facts
     /// about objects.
@@ -125,51 +130,6 @@ pub struct Options {
     pub exact: bool,
 }
 
-/// The clock of a machine. It converts between true time and the time that it shows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Clock {
-    /// Nanoseconds by which it is ahead.
-    pub offset: i64,
-    /// Parts per billion by which it is too fast.
-    pub drift_ppb: i64,
-}
-
-impl Clock {
-    /// Changes the drift by `ppb` at the true time `truth`. The displayed time does not jump.
-    pub fn drifting(self, truth: Time, ppb: i64) -> Clock {
-        let drift_ppb = self.drift_ppb + ppb;
-        let shown = i128::from(self.show(truth).nanos());
-        let nanos = i128::from(truth.nanos());
-        let offset = shown - nanos - nanos * i128::from(drift_ppb) / 1_000_000_000;
-        Clock { offset: offset as i64, drift_ppb }
-    }
-
-    pub fn show(self, truth: Time) -> Time {
-        if self == Clock::default() {
-            return truth;
-        }
-        let nanos = i128::from(truth.nanos());
-        let shown = nanos + nanos * i128::from(self.drift_ppb) / 1_000_000_000 + i128::from(self.offset);
-        Time::from_nanos(shown.clamp(0, i128::from(u64::MAX - 1)) as u64)
-    }
-
-    /// The first true time at which the clock shows `shown` or later.
-    pub fn truth(self, shown: Time) -> Time {
-        if self == Clock::default() || shown == Time::NEVER {
-            return shown;
-        }
-        let nanos = i128::from(shown.nanos()) - i128::from(self.offset);
-        let billion = 1_000_000_000i128;
-        let rate = billion + i128::from(self.drift_ppb);
-        let truth = (nanos * billion).div_euclid(rate);
-        let mut truth = Time::from_nanos(truth.clamp(0, i128::from(u64::MAX - 1)) as u64);
-        while self.show(truth) < shown {
-            truth += Duration::from_nanos(1);
-        }
-        truth
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
     Down,
@@ -186,62 +146,6 @@ struct Process {
     armed: Time,
     /// Inputs that arrived while it was frozen.
     waiting: Vec<Pending>,
-}
-
-/// Finds the index of a process by its address, without hashing.
-#[derive(Clone, Debug, Default)]
-pub struct Directory {
-    /// The index of the first process of each role, in the order of `role`.
-    bases: [usize; 10],
-}
-
-impl Directory {
-    /// The role of a process and its number within the role. `None` if the address is not a
-    /// process.
-    fn role(address: Address) -> Option<(usize, usize)> {
-        Some(match address {
-            Address::Operator => (0, 0),
-            Address::Proxy => (1, 0),
-            Address::Etcd(member) => (2, usize::from(member.0) - 1),
-            Address::Api(server) => (3, usize::from(server.0) - 1),
-            Address::Manager(replica) => (4, usize::from(replica.0) - 1),
-            Address::Scheduler(replica) => (5, usize::from(replica.0) - 1),
-            Address::Traffic(client) => (6, client as usize),
-            Address::EtcdClient(client) => (7, client as usize),
-            Address::Etcdctl => (8, 0),
-            Address::Kubelet(node) => (9, node.0 as usize),
-            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => return None,
-        })
-    }
-
-    /// `addresses` must be in the order of `role`, without gaps within a role.
-    pub fn new(addresses: &[Address]) -> Directory {
-        let mut bases = [usize::MAX; 10];
-        for (index, address) in addresses.iter().enumerate() {
-            let (role, number) = Directory::role(*address).unwrap_or_else(|| panic!("{address} is not a process"));
-            if bases[role] == usize::MAX {
-                // In a real run, a process may have only one actor, which need not be the first of
-                // its role.
-                bases[role] = index.wrapping_sub(number);
-            }
-        }
-        let directory = Directory { bases };
-        for (index, address) in addresses.iter().enumerate() {
-            assert_eq!(directory.index(*address), index, "processes must be sorted by role and number");
-        }
-        directory
-    }
-
-    pub fn index(&self, address: Address) -> usize {
-        self.find(address).unwrap_or_else(|| panic!("{address} is not a process"))
-    }
-
-    /// The index that a process has if it is part of the run, which the caller must check. `None`
-    /// if the address is not a process.
-    pub fn find(&self, address: Address) -> Option<usize> {
-        let (role, number) = Directory::role(address)?;
-        Some(self.bases[role].wrapping_add(number))
-    }
 }
 
 /// A run in progress.
@@ -273,6 +177,7 @@ pub struct Engine<A, H> {
     /// Messages that a test alters on purpose.
     #[cfg(test)]
     pub planted: Planted,
+    prefetched: prefetch::Prefetched,
     now: Time,
     seed: u64,
     events: u64,
@@ -322,6 +227,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             history: options.check_full.then(History::default),
             #[cfg(test)]
             planted: Planted::default(),
+            prefetched: Default::default(),
             now: start,
             seed,
             events: 0,
@@ -412,15 +318,16 @@ impl<A: Actors, H: Host> Engine<A, H> {
             if reached < next {
                 continue;
             }
-            let (at, pending) = self.queue.pop().expect("a queue with a next time is not empty");
-            self.now = at;
+            self.prefetch();
+            let pending = self.queue.pop_item();
+            self.now = next;
             if self.shuffle.is_none() {
                 self.deliver(pending);
                 continue;
             }
             ties.push(pending);
-            while self.queue.next_time() == Some(at) {
-                ties.push(self.queue.pop().expect("a queue with a next time is not empty").1);
+            while self.queue.next_time() == Some(next) {
+                ties.push(self.queue.pop_item());
             }
             self.shuffle_ties(&mut ties);
             for pending in ties.drain(..) {
@@ -440,7 +347,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let reached = self.host.advance(next, &mut self.queue);
         self.now = self.now.max(reached);
         while self.recorder.violations.is_empty() && self.queue.next_time().is_some_and(|next| next <= self.now) {
-            let (_, pending) = self.queue.pop().expect("a queue with a next time is not empty");
+            let pending = self.queue.pop_item();
             self.deliver(pending);
         }
     }
@@ -487,12 +394,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
             return;
         };
         let index = self.directory.index(address);
-        // The other processes are few, so their state stays in the cache.
-        if let Address::Kubelet(_) = address {
-            prefetch(&self.processes[index]);
-            self.host.prefetch(address);
-            self.actors.prefetch(address);
-        }
         let process = &mut self.processes[index];
         if incarnation.0 != 0 && incarnation != process.incarnation {
             return;

@@ -23,12 +23,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::base::planted::{Bug, Planted};
-use crate::base::{Cause, LazyOrder, Revision, stable_hash};
+use crate::base::slot_index::Part;
+use crate::base::{Cause, LazyOrder, Revision, SlotIndex, stable_hash};
 use crate::wire::Member;
 use crate::wire::etcd::{Alarm, EtcdError, KeyRange, KeyValue, LeaseId, StoreKey, Value, WatchEvent};
 use counted::CountedRevisions;
 pub use counted::Rewrites;
-use keys::{KeyIndex, Slot, Version, Versions};
+use keys::{Slot, Version, Versions};
 use leases::Leases;
 
 /// The revision of an empty store (etcd `server/storage/mvcc/kvstore.go`).
@@ -45,7 +46,7 @@ pub struct Store {
     /// slots.
     versions: Versions,
     free: Vec<u32>,
-    by_key: KeyIndex,
+    by_key: SlotIndex,
     ordered: LazyOrder<StoreKey, u32>,
     leases: Leases,
     alarms: BTreeSet<(Member, Alarm)>,
@@ -63,18 +64,9 @@ pub struct Store {
     empty_value: Value,
     /// The empty key, shared by all free slots.
     empty_key: StoreKey,
-    /// The prefetched slots of the next puts, in reverse order.
-    prefetched: Vec<PrefetchedSlot>,
     /// The branches that the current transaction takes. Kept here to reuse the allocation.
     branches: Vec<bool>,
     planted: Planted,
-}
-
-/// The slot of a future put, as found by the prefetch.
-struct PrefetchedSlot {
-    hash: u64,
-    /// `None` if the key did not exist.
-    slot: Option<u32>,
 }
 
 impl Default for Store {
@@ -90,7 +82,7 @@ impl Store {
             compacted: Revision::ZERO,
             versions: Versions::default(),
             free: Vec::new(),
-            by_key: KeyIndex::default(),
+            by_key: SlotIndex::default(),
             ordered: LazyOrder::default(),
             leases: Leases::default(),
             alarms: BTreeSet::new(),
@@ -100,7 +92,6 @@ impl Store {
             counted: CountedRevisions::default(),
             empty_value: Value::bytes(&[]),
             empty_key: "".into(),
-            prefetched: Vec::new(),
             branches: Vec::new(),
             planted: Planted::default(),
         }
@@ -186,9 +177,6 @@ impl Store {
             return Err(EtcdError::FutureRevision);
         }
         self.compacted = revision;
-        // Discard prefetched slots, because the compaction may free them and another key may then
-        // reuse them.
-        self.prefetched.clear();
         // Only keys that changed since the last compaction can have superseded versions or be
         // deleted.
         while let Some(freed) = self.drop_oldest_change(revision) {
@@ -257,26 +245,20 @@ impl Store {
         self.ordered.get(used.map(|(slot, number)| (slot.key.clone(), number)))
     }
 
+    /// See [`SlotIndex::prefetch`]. `hash` is that of a key.
+    #[inline]
+    pub fn prefetch(&self, hash: u64, part: Part) {
+        self.by_key.prefetch(hash, part, &self.versions.slots);
+    }
+
     fn find(&self, key: &str) -> Option<u32> {
-        self.by_key.get(key, keys::hash_of(key), &self.versions.slots)
+        self.by_key.get(keys::hash_of(key), |slot| self.versions.slot(slot).has_key(key))
     }
 
-    /// Finds or creates the slot of a key. Also returns the key's hash.
-    fn slot_for(&mut self, key: &StoreKey) -> (u32, u64) {
-        // A prefetched slot may have been reused since, or belong to another key, so check the
-        // slot's key.
-        if let Some(PrefetchedSlot { hash, slot: Some(slot) }) = self.prefetched.pop()
-            && Arc::ptr_eq(&self.versions.slot(slot).key, key)
-        {
-            return (slot, hash);
-        }
-        let hash = keys::hash_of(key);
-        (self.slot_of(key, hash), hash)
-    }
-
+    /// Finds or creates the slot of a key.
     fn slot_of(&mut self, key: &StoreKey, hash: u64) -> u32 {
         let slots = &mut self.versions.slots;
-        if let Some(slot) = self.by_key.get(key, hash, slots) {
+        if let Some(slot) = self.by_key.get(hash, |slot| slots[slot as usize].has_key(key)) {
             return slot;
         }
         let slot = match self.free.pop() {
@@ -329,7 +311,8 @@ impl Store {
         revision: Revision,
         cause: Cause,
     ) {
-        let (slot, hash) = self.slot_for(key);
+        let hash = keys::hash_of(key);
+        let slot = self.slot_of(key, hash);
         let live = Some(self.versions.slot(slot)).filter(|slot| slot.is_live());
         let (created, number) = live.map_or((revision, 1), |live| (live.created, live.number.saturating_add(1)));
         let old_lease = live.map_or(LeaseId::default(), |live| self.leases.id(live.lease));
@@ -370,7 +353,7 @@ impl Store {
         })?;
         if is_empty {
             let key = self.versions.slot(at).key.clone();
-            self.by_key.remove(&key, keys::hash_of(&key), &self.versions.slots);
+            self.by_key.remove(keys::hash_of(&key), at);
             self.ordered.set(&key, None);
             self.versions.slots[at as usize].key = self.empty_key.clone();
             self.free.push(at);

@@ -249,13 +249,14 @@ impl Env<'_> {
 /// `Kubelet`.
 pub struct Kubelet {
     id: NodeId,
-    config: Config,
+    config: Arc<Config>,
     shape: Arc<NodeShape>,
     session: Session<Token>,
     heartbeats: Session<Token>,
     /// For the streams of the heartbeat loops.
     seed: Seed,
-    stream: Stream,
+    /// Boxed, because few steps draw.
+    stream: Box<Stream>,
     /// Set while the process starts up: when its loops begin to run, its incarnation, and the fact
     /// that caused the start.
     starting: Option<(Time, Incarnation, Cause)>,
@@ -281,7 +282,8 @@ struct Active {
 impl Kubelet {
     /// `server` is the API server or its load balancer. `stream` is the random stream of this start
     /// of the process.
-    pub fn new(config: Config, id: NodeId, shape: Arc<NodeShape>, server: Address, mut stream: Stream) -> Kubelet {
+    pub fn new(config: Arc<Config>, id: NodeId, shape: Arc<NodeShape>, server: Address, stream: Stream) -> Kubelet {
+        let mut stream = Box::new(stream);
         let own = Scope { name: Some(shape.name.clone()), ..Scope::default() };
         let session = SessionConfig {
             server,

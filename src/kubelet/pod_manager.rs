@@ -574,6 +574,11 @@ impl PodManager {
             if at != Time::NEVER {
                 self.timers.insert((at, uid.clone()));
             }
+            self.deadline = self.timers.first().map_or(Time::NEVER, |(at, _)| *at);
+            // An empty tree keeps its root, which would have left the cache by the next timer.
+            if self.timers.is_empty() {
+                self.timers = BTreeSet::new();
+            }
         }
         if worker.is_done() {
             let worker = self.workers.remove(uid).expect("the worker was found above");
@@ -582,7 +587,6 @@ impl PodManager {
                 env.out.container(ContainerOp::Remove { container: worker.id(index) });
             }
         }
-        self.deadline = self.timers.first().map_or(Time::NEVER, |(at, _)| *at);
         self.start_pulls(env);
     }
 }

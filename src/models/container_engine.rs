@@ -92,7 +92,7 @@ pub struct Answer {
 /// as the registry, is passed to each call.
 pub struct ContainerEngine {
     machine: MachineId,
-    times: RuntimeTimes,
+    times: Arc<RuntimeTimes>,
     stream: Stream,
     addresses: Addresses,
     sandboxes: PrefixMap<Uid, SandboxInfo>,
@@ -221,13 +221,13 @@ impl ContainerEngine {
     pub fn new(
         machine: MachineId,
         block: u32,
-        times: RuntimeTimes,
+        times: impl Into<Arc<RuntimeTimes>>,
         images: ImageStore,
         stream: Stream,
     ) -> ContainerEngine {
         ContainerEngine {
             machine,
-            times,
+            times: times.into(),
             stream,
             addresses: Addresses::of(block),
             sandboxes: PrefixMap::default(),
@@ -346,6 +346,10 @@ impl ContainerEngine {
                 self.pending.pop_first().expect("an operation is pending if there is a deadline");
             self.complete(at, number, pending, workloads, answers);
         }
+        // An empty tree keeps its root, which would have left the cache by the next operation.
+        if self.pending.is_empty() {
+            self.pending = BTreeMap::new();
+        }
     }
 
     /// Ends the process of this container now with this exit code, if it is running. `oom_killed`
@@ -440,7 +444,6 @@ impl ContainerEngine {
 
     /// Begins to load the state that most operations read.
     pub fn prefetch(&self) {
-        crate::base::prefetch(self);
         self.sandboxes.prefetch();
         self.containers.prefetch();
     }

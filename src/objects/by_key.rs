@@ -1,63 +1,130 @@
-//! A collection of stored objects.
+//! Collections of stored objects.
 
-use std::borrow::Borrow;
 use std::collections::BTreeMap;
-use std::hash::{Hash, Hasher};
 
 use super::{Key, Stored};
-use crate::base::{LazyOrder, Set};
+use crate::base::slot_index::Part;
+use crate::base::{LazyOrder, SlotIndex, stable_hash};
 
-/// One version of each object, found by the hash of its key.
+/// One version of each object, in numbered slots. An object keeps its slot until it is removed.
+#[derive(Default)]
+pub struct ObjectSlots {
+    slots: Vec<Option<Stored>>,
+    free: Vec<u32>,
+    index: SlotIndex,
+}
+
+impl ObjectSlots {
+    pub fn len(&self) -> usize {
+        self.index.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.index.is_empty()
+    }
+
+    /// Makes room for so many objects, and for some that will follow.
+    pub fn reserve(&mut self, more: usize) {
+        self.slots.reserve_exact(more + more / 8 + 1);
+        self.index.reserve(more);
+    }
+
+    /// The slot of the object whose key has this text.
+    pub fn find(&self, path: &str) -> Option<u32> {
+        // The holders of an object share the text of its key, so it rarely has to be read.
+        let has_path = |other: &str| std::ptr::eq(other, path) || other == path;
+        self.index.get(stable_hash(path), |slot| has_path(self[slot].key.path()))
+    }
+
+    /// See [`SlotIndex::prefetch`]. `hash` is that of a key.
+    #[inline]
+    pub fn prefetch(&self, hash: u64, part: Part) {
+        self.index.prefetch(hash, part, &self.slots);
+    }
+
+    /// Adds an object whose key has no slot yet. Returns its slot.
+    pub fn add(&mut self, stored: Stored) -> u32 {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.slots.push(None);
+            u32::try_from(self.slots.len() - 1).expect("there are fewer than 2^32 objects")
+        });
+        self.index.insert(stable_hash(&stored.key), slot);
+        self.slots[slot as usize] = Some(stored);
+        slot
+    }
+
+    /// Stores another version of the object in a slot. Returns the previous one.
+    pub fn replace(&mut self, slot: u32, stored: Stored) -> Stored {
+        self.slots[slot as usize].replace(stored).expect(FILLED)
+    }
+
+    pub fn remove(&mut self, slot: u32) -> Stored {
+        let stored = self.slots[slot as usize].take().expect(FILLED);
+        self.index.remove(stable_hash(&stored.key), slot);
+        self.free.push(slot);
+        stored
+    }
+
+    /// Panics if the index or the list of free slots doesn't match the slots.
+    pub fn check(&self) {
+        assert_eq!(self.unordered().count(), self.len(), "every key has an object");
+        assert_eq!(self.free.len() + self.len(), self.slots.len(), "every slot is free or filled");
+        assert!(self.unordered().all(|(stored, slot)| self.find(stored.key.path()) == Some(slot)), "by key");
+    }
+
+    /// All objects with their slots, in an order that must not reach an output.
+    pub fn unordered(&self) -> impl Iterator<Item = (&Stored, u32)> {
+        self.slots.iter().zip(0..).filter_map(|(stored, slot)| Some((stored.as_ref()?, slot)))
+    }
+}
+
+const FILLED: &str = "the slot of an object is filled";
+
+impl std::ops::Index<u32> for ObjectSlots {
+    type Output = Stored;
+
+    fn index(&self, slot: u32) -> &Stored {
+        self.slots[slot as usize].as_ref().expect(FILLED)
+    }
+}
+
+/// One version of each object, found by its key.
 #[derive(Default)]
 pub struct ObjectsByKey {
-    all: Set<Keyed>,
+    slots: ObjectSlots,
     order: LazyOrder<Key, Stored>,
 }
 
-/// Hashed and compared by its key, which therefore needs no second copy.
-#[derive(Eq)]
-struct Keyed(Stored);
-
-impl PartialEq for Keyed {
-    fn eq(&self, other: &Keyed) -> bool {
-        self.0.key == other.0.key
-    }
-}
-
-impl Hash for Keyed {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.key.hash(state);
-    }
-}
-
-impl Borrow<Key> for Keyed {
-    fn borrow(&self) -> &Key {
-        &self.0.key
-    }
-}
-
 impl ObjectsByKey {
-    pub fn reserve(&mut self, additional: usize) {
-        self.all.reserve(additional);
+    pub fn reserve(&mut self, more: usize) {
+        self.slots.reserve(more);
     }
 
     pub fn get(&self, key: &Key) -> Option<&Stored> {
-        self.all.get(key).map(|keyed| &keyed.0)
+        self.slots.find(key.path()).map(|slot| &self.slots[slot])
+    }
+
+    pub fn slots(&self) -> &ObjectSlots {
+        &self.slots
     }
 
     /// Stores a version, or removes the object. Returns the previous version.
     pub fn set(&mut self, key: &Key, new: Option<Stored>) -> Option<Stored> {
         self.order.set(key, new.as_ref());
-        let old = match new {
-            Some(stored) => self.all.replace(Keyed(stored)),
-            None => self.all.take(key),
-        };
-        old.map(|keyed| keyed.0)
+        match (self.slots.find(key.path()), new) {
+            (Some(slot), Some(new)) => Some(self.slots.replace(slot, new)),
+            (Some(slot), None) => Some(self.slots.remove(slot)),
+            (None, Some(new)) => {
+                self.slots.add(new);
+                None
+            }
+            (None, None) => None,
+        }
     }
 
     /// All objects in an order that must not reach an output.
     pub fn unordered(&self) -> impl Iterator<Item = &Stored> {
-        self.all.iter().map(|keyed| &keyed.0)
+        self.slots.unordered().map(|(stored, _)| stored)
     }
 
     /// Some objects, in key order. Unlike [`ObjectsByKey::sorted`], it leaves no index behind.

@@ -49,7 +49,7 @@ impl Key {
     /// Parses an etcd key. `None` if it is not the key of an object.
     pub fn from_path(path: &Arc<str>) -> Option<Key> {
         let (kind, namespace_at) = Kind::of_key(path)?;
-        // For the few bytes of a namespace, this is four times faster than `str::find`.
+        // For the few bytes of a namespace, `str::find` is slower than this loop.
         let slash = || path.as_bytes()[namespace_at..].iter().position(|byte| *byte == b'/');
         let name_at = if kind.namespaced() { namespace_at + slash()? + 1 } else { namespace_at };
         Some(Key { path: path.clone(), kind, namespace_at: namespace_at as u16, name_at: name_at as u16 })

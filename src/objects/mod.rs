@@ -38,7 +38,7 @@ pub mod volume;
 pub mod without_effect;
 pub mod workload;
 
-pub use by_key::ObjectsByKey;
+pub use by_key::{ObjectSlots, ObjectsByKey};
 pub use condition::{Condition, ConditionStatus, Conditions};
 pub use key::Key;
 pub use kinds::{

@@ -125,6 +125,10 @@ impl Scheduler {
         &self.snapshot
     }
 
+    pub fn cache(&self) -> &crate::client::Cache {
+        self.session.cache()
+    }
+
     /// The informer caches, for invariant checks.
     pub fn informers(&self) -> Informers<'_> {
         self.session.informers()

@@ -64,11 +64,12 @@ pub struct SyncId(pub u64);
 pub struct WorkId(pub u64);
 
 /// An input of an actor.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub enum Input<M> {
     /// The process has started. Holds what survived from its previous run.
     Boot(Box<Boot>),
     /// `deadline()` has been reached. The wake may also come too early; the actor then ignores it.
+    #[default]
     Wake,
     /// Another actor dialled this one. The connection is open.
     Accepted(Conn, Address),

@@ -28,10 +28,6 @@ use crate::kubelet_world::{Containers, fixed_times};
 
 mod node;
 
-enum Event {
-    Input(u32, Input<ClientMessage>),
-}
-
 /// One node and one API server, 1 ms apart.
 struct World {
     now: Time,
@@ -45,7 +41,8 @@ struct World {
     revision: Revision,
     /// Each with its connection and the id of its request.
     watches: Vec<(Conn, u64, Kind)>,
-    queue: Queue<Event>,
+    /// Inputs with the incarnation that they are for.
+    queue: Queue<(u32, Input<ClientMessage>)>,
     log: Vec<String>,
     requests: usize,
     steps: usize,
@@ -66,7 +63,7 @@ fn shape() -> NodeShape {
 
 fn kubelet(incarnation: u32, config: &Config, shape: &Arc<NodeShape>) -> Kubelet {
     let stream = Seed(1).stream(&format!("kubelet {incarnation}"));
-    Kubelet::new(config.clone(), NodeId(0), shape.clone(), Address::ApiBalancer, stream)
+    Kubelet::new(config.clone().into(), NodeId(0), shape.clone(), Address::ApiBalancer, stream)
 }
 
 impl World {
@@ -172,9 +169,9 @@ impl World {
             }
             self.now = at;
             if self.queue.next_time().is_some_and(|next| next <= at) {
-                match self.queue.pop().expect("an event is due").1 {
-                    Event::Input(incarnation, input) if incarnation == self.incarnation => self.step(input),
-                    Event::Input(..) => {}
+                let (incarnation, input) = self.queue.pop_item();
+                if incarnation == self.incarnation {
+                    self.step(input);
                 }
             } else if self.engine.deadline() <= at {
                 let mut answers = Vec::new();
@@ -214,7 +211,7 @@ impl World {
     }
 
     fn answer(&mut self, input: Input<ClientMessage>) {
-        self.queue.push(self.now + DELAY, Event::Input(self.incarnation, input));
+        self.queue.push(self.now + DELAY, (self.incarnation, input));
     }
 
     fn reply(&mut self, conn: Conn, id: u64, body: Body) {

@@ -16,8 +16,6 @@ use crate::wire::{Address, Fact, Outbox, What, fact::Subject};
 
 /// The size of a lease for the space quota (etcd `server/storage/quota.go`, `leaseOverhead`).
 const LEASE_BYTES: u64 = 64;
-/// Number of entries that are prefetched together before they are applied.
-const PREFETCH: usize = 16;
 
 impl Running {
     /// Applies the entries that were read from disk after a start. They are not reported, because
@@ -53,10 +51,7 @@ impl Running {
     /// Applies committed entries.
     #[inline(never)]
     pub(super) fn apply(&mut self, entries: &[Entry], out: &mut Outbox) {
-        for (number, entry) in entries.iter().enumerate() {
-            if number % PREFETCH == 0 && entries.len() > 1 {
-                self.prefetch(&entries[number..entries.len().min(number + PREFETCH)]);
-            }
+        for entry in entries {
             // The latency of a heartbeat says nothing about that of other writes.
             self.applied_heartbeat = entry.is_heartbeat();
             if !self.applied_heartbeat {
@@ -86,16 +81,6 @@ impl Running {
                 out.record(Fact { subject, what: What::Compacted { revision: *revision } });
             }
         }
-    }
-
-    /// Prefetches the places in the store that the next entries will write to. A large store
-    /// exceeds the CPU caches, so each access waits for memory. Starting the accesses together lets
-    /// these waits overlap.
-    fn prefetch(&mut self, entries: &[Entry]) {
-        let mutations = entries.iter().filter_map(|entry| entry.command.as_ref()).map(|command| &command.mutation);
-        self.store.prefetch(
-            mutations.filter_map(|mutation| if let Mutation::Txn(txn) = mutation { Some(&**txn) } else { None }),
-        );
     }
 
     /// Reports the revision that an entry created to the watchers and the observer. Its changes are

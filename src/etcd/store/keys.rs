@@ -8,11 +8,9 @@
 //! key at the last compaction is stored separately, if the key still has it or has changed since.
 
 use std::collections::VecDeque;
-use std::hash::BuildHasher;
 
 use super::leases::LeaseRef;
-use crate::base::digest::BuildStable;
-use crate::base::{Cause, Revision};
+use crate::base::{Cause, Revision, stable_hash};
 use crate::wire::etcd::{StoreKey, Value};
 
 /// One version of a key.
@@ -52,6 +50,11 @@ pub(super) struct Slot {
 impl Slot {
     pub fn new(key: StoreKey) -> Slot {
         Slot { key, number: 0, created: Revision::ZERO, lease: LeaseRef::NONE, position: 0 }
+    }
+
+    pub fn has_key(&self, key: &str) -> bool {
+        // Most callers pass the same allocation of the key, so its text needn't be read.
+        std::ptr::eq(&*self.key, key) || *self.key == *key
     }
 
     pub fn is_live(&self) -> bool {
@@ -273,97 +276,5 @@ impl Versions {
 }
 
 pub(super) fn hash_of(key: &str) -> u64 {
-    BuildStable.hash_one(key)
-}
-
-/// A hash table from keys to slots: open addressing with linear probing, 8 bytes per entry, at most
-/// three quarters full. The keys' texts are stored only in the slots.
-#[derive(Default)]
-pub(super) struct KeyIndex {
-    /// (lower half of the hash, slot number plus one). (_, 0) is a free entry.
-    places: Vec<(u32, u32)>,
-    len: usize,
-}
-
-impl KeyIndex {
-    /// The first entry that may hold a hash. Computed from the lower half of the hash.
-    fn home(&self, hash: u64) -> usize {
-        hash as u32 as usize & (self.places.len() - 1)
-    }
-
-    fn place(&self, key: &str, hash: u64, slots: &[Slot]) -> Option<usize> {
-        if self.places.is_empty() {
-            return None;
-        }
-        let mut at = self.home(hash);
-        loop {
-            let (tag, slot) = self.places[at];
-            if slot == 0 {
-                return None;
-            }
-            if tag == hash as u32 {
-                // Most callers pass the same allocation of the key, so comparing the pointers
-                // avoids reading the text.
-                let text: &str = &slots[slot as usize - 1].key;
-                if std::ptr::eq(text, key) || *text == *key {
-                    return Some(at);
-                }
-            }
-            at = (at + 1) & (self.places.len() - 1);
-        }
-    }
-
-    /// Reads the first entry that a search for this hash would read, which loads it into the cache.
-    pub fn first_entry(&self, hash: u64) -> u32 {
-        if self.places.is_empty() { 0 } else { self.places[self.home(hash)].1 }
-    }
-
-    pub fn get(&self, key: &str, hash: u64, slots: &[Slot]) -> Option<u32> {
-        self.place(key, hash, slots).map(|at| self.places[at].1 - 1)
-    }
-
-    /// Adds a key, which must not be in the table yet.
-    pub fn insert(&mut self, hash: u64, slot: u32) {
-        self.reserve(1);
-        self.insert_entry(hash, slot + 1);
-        self.len += 1;
-    }
-
-    /// Makes room for so many more keys.
-    pub fn reserve(&mut self, more: usize) {
-        if (self.len + more) * 4 > self.places.len() * 3 {
-            let grown = ((self.len + more) * 4).div_ceil(3).next_power_of_two().max(16);
-            let old = std::mem::replace(&mut self.places, vec![(0, 0); grown]);
-            for (tag, slot) in old.into_iter().filter(|(_, slot)| *slot > 0) {
-                self.insert_entry(u64::from(tag), slot);
-            }
-        }
-    }
-
-    fn insert_entry(&mut self, hash: u64, slot: u32) {
-        let mut at = self.home(hash);
-        while self.places[at].1 != 0 {
-            at = (at + 1) & (self.places.len() - 1);
-        }
-        self.places[at] = (hash as u32, slot);
-    }
-
-    /// Removes a key and moves later entries into the gap, so that searches still find them.
-    pub fn remove(&mut self, key: &str, hash: u64, slots: &[Slot]) {
-        let Some(mut gap) = self.place(key, hash, slots) else { return };
-        self.len -= 1;
-        self.places[gap] = (0, 0);
-        let mask = self.places.len() - 1;
-        let mut at = (gap + 1) & mask;
-        while self.places[at].1 != 0 {
-            let home = self.home(u64::from(self.places[at].0));
-            // An entry may move into the gap unless its first possible position lies between the
-            // gap and the entry.
-            if (at.wrapping_sub(home) & mask) >= (at.wrapping_sub(gap) & mask) {
-                self.places[gap] = std::mem::take(&mut self.places[at]);
-                gap = at;
-            }
-            at = (at + 1) & mask;
-        }
-    }
+    stable_hash(key)
 }

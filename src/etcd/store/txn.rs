@@ -3,7 +3,7 @@
 
 use smallvec::SmallVec;
 
-use super::{PrefetchedSlot, Store, Version, keys};
+use super::{Store, Version};
 use crate::base::{Cause, Revision};
 use crate::wire::etcd::{
     Answers, Compare, CompareResult, CompareTarget, EtcdError, KeyRange, LeaseId, Op, OpAnswer, PutOptions, StoreKey,
@@ -54,26 +54,6 @@ impl Store {
         });
         self.branches = branches;
         result
-    }
-
-    /// Prefetches the slots of transactions that are about to be applied, if they consist of a
-    /// single put.
-    pub fn prefetch<'a>(&mut self, txns: impl Iterator<Item = &'a Txn>) {
-        let puts = txns.filter_map(|txn| if let [Op::Put { key, .. }] = &*txn.then { Some(key) } else { None });
-        let keys: SmallVec<[&StoreKey; 16]> = puts.collect();
-        self.prefetched.clear();
-        self.prefetched.extend(keys.iter().rev().map(|key| PrefetchedSlot { hash: keys::hash_of(key), slot: None }));
-        // Read the index entries of all keys first and then all slots, so that the memory accesses
-        // overlap.
-        std::hint::black_box(
-            self.prefetched
-                .iter()
-                .map(|prefetched| self.by_key.first_entry(prefetched.hash))
-                .fold(0, u32::wrapping_add),
-        );
-        for (prefetched, key) in self.prefetched.iter_mut().rev().zip(keys) {
-            prefetched.slot = self.by_key.get(key, prefetched.hash, &self.versions.slots);
-        }
     }
 
     /// Evaluates the comparisons now and returns the resulting operations without them. For a

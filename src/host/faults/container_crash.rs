@@ -9,9 +9,9 @@ use crate::host::sim::SimHost;
 impl Effect for ContainerCrash {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {
         let mut victims = Vec::new();
-        for (machine, runtime) in &host.runtimes {
+        for (machine, runtime) in host.runtimes.iter() {
             for (identity, container) in runtime.running(&self.on.namespace, &self.on.workload) {
-                victims.push((identity.pod.clone(), *machine, container.clone()));
+                victims.push((identity.pod.clone(), machine, container.clone()));
             }
         }
         victims.sort();

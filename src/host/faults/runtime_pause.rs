@@ -25,7 +25,7 @@ impl Effect for RuntimePause {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {
         let Change { now, fault, cause, queue } = change;
         for id in &self.on {
-            if !host.machine(*id).powered || !host.runtimes.contains_key(id) {
+            if !host.machine(*id).powered || host.runtimes.get(id).is_none() {
                 continue;
             }
             let machine = host.machine(*id);

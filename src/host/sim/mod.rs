@@ -17,6 +17,7 @@ mod network;
 mod processes;
 #[doc(hidden)]
 pub mod run;
+mod runtimes;
 mod scheduler_alone;
 mod serving;
 mod shared_runtime;
@@ -97,7 +98,7 @@ pub struct SimHost {
     dialling: Map<Conn, network::Dialling>,
     pub(super) storage: Storage,
     /// The container runtimes of the worker nodes.
-    pub(super) runtimes: Map<MachineId, ContainerEngine>,
+    pub(super) runtimes: runtimes::Runtimes,
     /// The machine of each block of pod addresses.
     blocks: Vec<MachineId>,
     /// The machines of imported pods. Their addresses are not from the blocks of their machines.
@@ -170,11 +171,12 @@ impl SimHost {
         // Resources that no container uses need no limits.
         let uses = |resource: &Resource| plan.behaviours.values().any(|behaviour| behaviour.uses(*resource));
         let used: Vec<Resource> = Resource::ALL.into_iter().filter(uses).collect();
+        let times = std::sync::Arc::new(plan.runtime.clone());
         let runtime = |(block, node): (usize, &crate::engine::plan::NodePlan)| {
             let stream = seed.stream(&format!("container engine {}", node.shape.name));
             let disk = node.shape.disk().filter(|_| plan.timings.kubelet.has_image_disk);
             let store = ImageStore::new(&images, node.shape.platform()).or_disk(disk);
-            let runtime = ContainerEngine::new(node.machine, block as u32, plan.runtime.clone(), store, stream);
+            let runtime = ContainerEngine::new(node.machine, block as u32, times.clone(), store, stream);
             let limits = |resource: Resource| {
                 let (most, alarm) = plan.timings.kubelet.eviction.limits(&node.shape, resource);
                 (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
@@ -191,7 +193,7 @@ impl SimHost {
             connections: Connections::default(),
             dialling: Map::default(),
             storage: Storage::new(seed.stream("power loss"), seed.stream("damaged records")),
-            runtimes: plan.nodes.iter().enumerate().map(runtime).collect(),
+            runtimes: runtimes::Runtimes::new(plan.machines.len(), plan.nodes.iter().enumerate().map(runtime)),
             blocks: plan.nodes.iter().map(|node| node.machine).collect(),
             registry: Registry::new(
                 images,
@@ -322,7 +324,6 @@ impl SimHost {
     }
 
     fn wake_runtime(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
-        prefetch(self.machine(id));
         self.runtimes.get(&id).into_iter().for_each(ContainerEngine::prefetch);
         // An earlier wake-up has replaced this one, as in `wake_registry`.
         if self.machine(id).runtime_armed > now {
@@ -507,8 +508,13 @@ impl Host for SimHost {
         }
     }
 
-    fn prefetch(&self, address: Address) {
+    fn prefetch_process(&self, address: Address) {
         self.processes.prefetch(address);
+    }
+
+    fn prefetch_runtime(&self, machine: MachineId) {
+        prefetch(&self.machines[machine.0 as usize]);
+        self.runtimes.prefetch(machine);
     }
 
     fn may_start(&self, address: Address) -> bool {

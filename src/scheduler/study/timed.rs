@@ -39,7 +39,9 @@ pub struct TimedPod {
 }
 
 /// What happens to a pod.
+#[derive(Default)]
 pub enum Happening {
+    #[default]
     Arrived,
     /// No node has room. Holds the scheduler's message.
     Unschedulable(Name),

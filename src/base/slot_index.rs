@@ -1,0 +1,152 @@
+//! A hash table from keys to the numbers of the slots that hold them.
+//!
+//! The keys stay in the slots, so an entry takes eight bytes. A search reads one place of the table
+//! and one slot. Unlike with the tables of libraries, both can be prefetched.
+
+use super::prefetch;
+
+/// Open addressing with linear probing, at most three quarters full. The caller hashes the keys.
+#[derive(Default)]
+pub struct SlotIndex {
+    /// The length is 0 or a power of two.
+    entries: Vec<Entry>,
+    len: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Entry {
+    /// The lower half of the hash. With it, the table can grow without reading any key.
+    tag: u32,
+    slot: u32,
+}
+
+impl Entry {
+    const FREE: Entry = Entry { tag: 0, slot: u32::MAX };
+
+    fn is_free(self) -> bool {
+        self.slot == Entry::FREE.slot
+    }
+}
+
+impl SlotIndex {
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// The place to which a number wraps around.
+    #[inline]
+    fn wrap(&self, number: usize) -> usize {
+        number & self.entries.len().wrapping_sub(1)
+    }
+
+    #[inline]
+    fn place(&self, hash: u64, has_key: impl Fn(u32) -> bool) -> Option<usize> {
+        let tag = hash as u32;
+        let mut at = self.wrap(tag as usize);
+        loop {
+            let entry = self.entries.get(at).filter(|entry| !entry.is_free())?;
+            if entry.tag == tag && has_key(entry.slot) {
+                return Some(at);
+            }
+            at = self.wrap(at + 1);
+        }
+    }
+
+    /// The slot of a key. `has_key` says whether a slot holds it.
+    #[inline]
+    pub fn get(&self, hash: u64, has_key: impl Fn(u32) -> bool) -> Option<u32> {
+        self.place(hash, has_key).map(|at| self.entries[at].slot)
+    }
+
+    /// Begins to load one of the two things that a search for this hash will read.
+    #[inline]
+    pub fn prefetch<S>(&self, hash: u64, part: Part, slots: &[S]) {
+        match part {
+            Part::Entry => self.entries.get(self.wrap(hash as u32 as usize)).into_iter().for_each(prefetch),
+            Part::Slot => self.get(hash, |_| true).into_iter().for_each(|slot| prefetch(&slots[slot as usize])),
+        }
+    }
+
+    /// Adds a key, which must not be in the table yet.
+    pub fn insert(&mut self, hash: u64, slot: u32) {
+        assert!(slot != Entry::FREE.slot, "there are fewer than 2^32 slots");
+        self.reserve(1);
+        self.put(Entry { tag: hash as u32, slot });
+        self.len += 1;
+    }
+
+    /// Makes room for so many more keys.
+    pub fn reserve(&mut self, more: usize) {
+        if (self.len + more) * 4 > self.entries.len() * 3 {
+            let grown = ((self.len + more) * 4).div_ceil(3).next_power_of_two().max(8);
+            let old = std::mem::replace(&mut self.entries, vec![Entry::FREE; grown]);
+            old.into_iter().filter(|entry| !entry.is_free()).for_each(|entry| self.put(entry));
+        }
+    }
+
+    fn put(&mut self, entry: Entry) {
+        let mut at = self.wrap(entry.tag as usize);
+        while !self.entries[at].is_free() {
+            at = self.wrap(at + 1);
+        }
+        self.entries[at] = entry;
+    }
+
+    /// Removes the key in this slot. Panics if it is not in the table.
+    pub fn remove(&mut self, hash: u64, slot: u32) {
+        let mut gap = self.place(hash, |other| other == slot).expect("a filled slot is in the index");
+        self.len -= 1;
+        // Later entries move into the gap, so that searches still find them.
+        let mut at = self.wrap(gap + 1);
+        while !self.entries[at].is_free() {
+            // An entry may move unless its search begins after the gap.
+            if self.wrap(at.wrapping_sub(self.entries[at].tag as usize)) >= self.wrap(at.wrapping_sub(gap)) {
+                self.entries[gap] = self.entries[at];
+                gap = at;
+            }
+            at = self.wrap(at + 1);
+        }
+        self.entries[gap] = Entry::FREE;
+    }
+}
+
+/// What a search reads, in this order.
+#[derive(Clone, Copy)]
+pub enum Part {
+    Entry,
+    Slot,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Set;
+    use crate::base::random::Seed;
+
+    /// Each key is its own slot. The hashes collide often, also at the end of the table.
+    #[test]
+    fn finds_what_a_set_has_after_any_changes() {
+        let hash = |key: u32| u64::from((key % 23 * 3).wrapping_sub(9));
+        for keys in [3, 12, 100] {
+            let mut stream = Seed(keys).stream("index");
+            let (mut index, mut expected) = (SlotIndex::default(), Set::default());
+            for _ in 0..2000 {
+                let key = stream.below(keys) as u32;
+                if expected.remove(&key) {
+                    index.remove(hash(key), key);
+                } else {
+                    expected.insert(key);
+                    index.insert(hash(key), key);
+                }
+                assert_eq!(index.len(), expected.len());
+                for key in 0..keys as u32 {
+                    assert_eq!(index.get(hash(key), |slot| slot == key), expected.get(&key).copied());
+                }
+            }
+        }
+    }
+}
