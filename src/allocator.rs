@@ -19,7 +19,7 @@ use mimalloc::MiMalloc;
 const STEP: usize = 16;
 /// The number of small sizes. The largest is 1 KiB.
 const SIZES: usize = 64;
-/// The most blocks on a stack. A thread keeps at most 2 MB on all of them.
+/// The most blocks on a stack. A thread keeps at most 2.1 MB on all of them.
 const DEPTH: usize = 64;
 /// How long unused pages stay with the process, in milliseconds. With mimalloc's default of one
 /// second, a run gives pages back that the kernel soon has to clear for it again.
@@ -63,7 +63,7 @@ impl Stack {
     #[inline]
     fn pop(&self) -> Option<NonNull<u8>> {
         let block = NonNull::new(self.top.get())?;
-        // SAFETY: `push` wrote this pointer, and nobody else has used the block since.
+        // SAFETY: the stack has owned the block since `push` wrote this pointer.
         self.top.set(unsafe { block.cast::<*mut u8>().read() });
         self.depth.set(self.depth.get() - 1);
         Some(block)

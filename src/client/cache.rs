@@ -159,8 +159,12 @@ impl Cache {
         if self.pod_count == 0 {
             return None;
         }
+        Some(self.pods.get(self.pod_slots()))
+    }
+
+    fn pod_slots(&self) -> impl Iterator<Item = (Key, u32)> {
         let pods = self.slots.unordered().filter(|(stored, _)| stored.key.kind() == Kind::Pod);
-        Some(self.pods.get(pods.map(|(stored, slot)| (stored.key.clone(), slot))))
+        pods.map(|(stored, slot)| (stored.key.clone(), slot))
     }
 
     pub fn slots(&self) -> &ObjectSlots {
@@ -352,8 +356,7 @@ impl Cache {
             assert_eq!(stored.object.key(), stored.key, "slot {slot}");
             rebuilt.reindex(&stored.key, slot, None, Some(stored));
         }
-        let pods = self.slots.unordered().filter(|(stored, _)| stored.key.kind() == Kind::Pod);
-        let pods: BTreeMap<Key, u32> = pods.map(|(stored, slot)| (stored.key.clone(), slot)).collect();
+        let pods: BTreeMap<Key, u32> = self.pod_slots().collect();
         assert!(
             self.pod_count == rebuilt.pod_count && self.sorted(Kind::Pod).is_none_or(|sorted| *sorted == pods),
             "pods"

@@ -252,7 +252,7 @@ impl Store {
     }
 
     fn find(&self, key: &str) -> Option<u32> {
-        self.by_key.get(keys::hash_of(key), |slot| self.versions.slot(slot).has_key(key))
+        self.by_key.get(stable_hash(key), |slot| self.versions.slot(slot).has_key(key))
     }
 
     /// Finds or creates the slot of a key.
@@ -311,7 +311,7 @@ impl Store {
         revision: Revision,
         cause: Cause,
     ) {
-        let hash = keys::hash_of(key);
+        let hash = stable_hash(key);
         let slot = self.slot_of(key, hash);
         let live = Some(self.versions.slot(slot)).filter(|slot| slot.is_live());
         let (created, number) = live.map_or((revision, 1), |live| (live.created, live.number.saturating_add(1)));
@@ -336,7 +336,7 @@ impl Store {
             return false;
         }
         self.leases.detach(self.leases.id(at.lease), &at.key);
-        let hash = keys::hash_of(&at.key);
+        let hash = stable_hash(&at.key);
         self.change(slot, hash, snapshot::deletion(self.empty_value.clone(), revision, cause));
         true
     }
@@ -353,7 +353,7 @@ impl Store {
         })?;
         if is_empty {
             let key = self.versions.slot(at).key.clone();
-            self.by_key.remove(keys::hash_of(&key), at);
+            self.by_key.remove(stable_hash(&key), at);
             self.ordered.set(&key, None);
             self.versions.slots[at as usize].key = self.empty_key.clone();
             self.free.push(at);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Key, Stored};
+use crate::base::name::same_text;
 use crate::base::slot_index::Part;
 use crate::base::{LazyOrder, SlotIndex, stable_hash};
 
@@ -31,9 +32,7 @@ impl ObjectSlots {
 
     /// The slot of the object whose key has this text.
     pub fn find(&self, path: &str) -> Option<u32> {
-        // The holders of an object share the text of its key, so it rarely has to be read.
-        let has_path = |other: &str| std::ptr::eq(other, path) || other == path;
-        self.index.get(stable_hash(path), |slot| has_path(self[slot].key.path()))
+        self.index.get(stable_hash(path), |slot| same_text(self[slot].key.path(), path))
     }
 
     /// See [`SlotIndex::prefetch`]. `hash` is that of a key.

@@ -10,7 +10,8 @@
 use std::collections::VecDeque;
 
 use super::leases::LeaseRef;
-use crate::base::{Cause, Revision, stable_hash};
+use crate::base::name::same_text;
+use crate::base::{Cause, Revision};
 use crate::wire::etcd::{StoreKey, Value};
 
 /// One version of a key.
@@ -53,8 +54,7 @@ impl Slot {
     }
 
     pub fn has_key(&self, key: &str) -> bool {
-        // Most callers pass the same allocation of the key, so its text needn't be read.
-        std::ptr::eq(&*self.key, key) || *self.key == *key
+        same_text(&self.key, key)
     }
 
     pub fn is_live(&self) -> bool {
@@ -273,8 +273,4 @@ impl Versions {
         history.pop();
         Some((at, is_empty))
     }
-}
-
-pub(super) fn hash_of(key: &str) -> u64 {
-    stable_hash(key)
 }

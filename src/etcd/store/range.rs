@@ -4,8 +4,8 @@
 use std::cmp::Ordering;
 use std::ops::Bound;
 
+use super::Store;
 use super::keys::Version;
-use super::{Store, keys};
 use crate::base::{Revision, stable_hash};
 use crate::wire::etcd::{EtcdError, KeyRange, KeyValue, Range, RangeAnswer, Sort, SortTarget};
 
@@ -58,7 +58,7 @@ impl Store {
         let up_to = if revision == Revision::ZERO { self.revision } else { revision };
         let mut hash = 0;
         for (key, &slot) in self.ordered() {
-            let key = keys::hash_of(key);
+            let key = stable_hash(key);
             // These include the state at the compacted revision, but nothing before it.
             let mut versions: Vec<&Version> =
                 self.versions.back_from(slot).filter(|version| version.modified <= up_to).collect();
