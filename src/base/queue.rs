@@ -92,6 +92,13 @@ impl<T: Default> Queue<T> {
         self.near.take(slot)
     }
 
+    /// Whether the earliest item has the time of the last popped one. [`Queue::pop_item`] may then
+    /// remove it.
+    #[inline]
+    pub fn has_tie(&self) -> bool {
+        self.near.first() == Some(self.last.nanos())
+    }
+
     /// After [`Queue::next_time`]: the earliest item, and one of those that follow it soon.
     #[inline]
     pub fn soon(&self) -> [Option<&T>; 2] {
@@ -397,30 +404,57 @@ mod tests {
         assert!(popped.len() == 107 && popped.is_sorted(), "{popped:?}");
     }
 
+    /// A queue beside a plain heap, with which it must agree.
+    struct Compared {
+        queue: Queue<u64>,
+        heap: BinaryHeap<Reverse<(u64, u64)>>,
+        seed: u64,
+        now: u64,
+        pushed: u64,
+    }
+
+    impl Compared {
+        fn new(seed: u64) -> Compared {
+            Compared { queue: Queue::new(), heap: BinaryHeap::new(), seed, now: 0, pushed: 0 }
+        }
+
+        fn push(&mut self, at: u64) {
+            self.queue.push(Time::from_nanos(at), self.pushed);
+            self.heap.push(Reverse((at, self.pushed)));
+            self.pushed += 1;
+        }
+
+        fn pop(&mut self) {
+            if let Some(Reverse((at, number))) = self.heap.pop() {
+                assert_eq!(self.queue.pop(), Some((Time::from_nanos(at), number)), "seed {}", self.seed);
+                self.now = at;
+                let has_tie = self.heap.peek().is_some_and(|Reverse((next, _))| *next == at);
+                assert_eq!(self.queue.has_tie(), has_tie, "seed {}", self.seed);
+            }
+        }
+
+        /// Looking at the next time before a push must not change the order of the pops.
+        fn look(&mut self) {
+            let next = self.heap.peek().map(|Reverse((at, _))| Time::from_nanos(*at));
+            assert_eq!((self.queue.next_time(), self.queue.len()), (next, self.heap.len()), "seed {}", self.seed);
+        }
+    }
+
     /// Pushes and pops come in bursts, with times that are close to each other.
     #[test]
     fn bursts_are_popped_in_the_same_order_as_from_a_plain_heap() {
         for seed in 0..100 {
-            let mut stream = Seed(seed).stream("bursts");
-            let (mut queue, mut reference) = (Queue::new(), BinaryHeap::new());
-            let (mut now, mut pushed) = (0u64, 0u64);
+            let (mut stream, mut both) = (Seed(seed).stream("bursts"), Compared::new(seed));
             for _ in 0..200 {
                 let (count, digits) = ([1, 2, 40, 70][stream.index(4)], stream.below(7));
-                let (from, width) = (now + stream.below(1 << (6 * digits)), 1 << (stream.below(4) * stream.below(8)));
-                let pushes = stream.chance(0.55);
-                for _ in 0..count {
-                    if pushes {
-                        let at = from + stream.below(width);
-                        queue.push(Time::from_nanos(at), pushed);
-                        reference.push(Reverse((at, pushed)));
-                        pushed += 1;
-                    } else if let Some(Reverse((at, number))) = reference.pop() {
-                        assert_eq!(queue.pop(), Some((Time::from_nanos(at), number)), "seed {seed}");
-                        now = at;
-                    }
+                let from = both.now + stream.below(1 << (6 * digits));
+                let width = 1 << (stream.below(4) * stream.below(8));
+                if stream.chance(0.55) {
+                    (0..count).for_each(|_| both.push(from + stream.below(width)));
+                } else {
+                    (0..count).for_each(|_| both.pop());
                 }
-                let next = reference.peek().map(|Reverse((at, _))| Time::from_nanos(*at));
-                assert_eq!(queue.next_time(), next, "seed {seed}");
+                both.look();
             }
         }
     }
@@ -430,13 +464,12 @@ mod tests {
     #[test]
     fn pops_in_the_same_order_as_a_plain_heap() {
         for seed in 0..20 {
-            let mut stream = Seed(seed).stream("queue");
-            let (mut queue, mut reference) = (Queue::new(), BinaryHeap::new());
-            let (mut now, mut pushed) = (0u64, 0u64);
+            let (mut stream, mut both) = (Seed(seed).stream("queue"), Compared::new(seed));
             for phase in 0..60 {
                 // Grow beyond the sorted array's limit in one phase, shrink below it in the next.
                 let grows = phase % 2 == 0;
                 for _ in 0..1_000 {
+                    both.look();
                     if stream.chance(if grows { 0.7 } else { 0.25 }) {
                         // Produce many equal times, near and far.
                         let ahead = match stream.below(4) {
@@ -445,19 +478,10 @@ mod tests {
                             2 => stream.below(1_000) * 1_000,
                             _ => stream.below(1 << 40),
                         };
-                        // Looking at the next time before a push must not change the order of the
-                        // pops.
-                        let next = reference.peek().map(|Reverse((at, _))| Time::from_nanos(*at));
-                        assert_eq!(queue.next_time(), next, "seed {seed}");
-                        queue.push(Time::from_nanos(now + ahead), pushed);
-                        reference.push(Reverse((now + ahead, pushed)));
-                        pushed += 1;
-                    } else if let Some(Reverse((at, number))) = reference.pop() {
-                        assert_eq!(queue.next_time(), Some(Time::from_nanos(at)), "seed {seed}");
-                        assert_eq!(queue.pop(), Some((Time::from_nanos(at), number)), "seed {seed}");
-                        now = at;
+                        both.push(both.now + ahead);
+                    } else {
+                        both.pop();
                     }
-                    assert_eq!(queue.len(), reference.len());
                 }
             }
         }

@@ -12,6 +12,7 @@ mod directory;
 pub(super) mod gate;
 mod heartbeats;
 mod prefetch;
+mod ties;
 
 use std::hash::{Hash, Hasher};
 
@@ -19,6 +20,7 @@ pub use clock::Clock;
 pub use counting::Counting;
 pub use directory::Directory;
 pub use gate::Gate;
+use ties::Ties;
 
 use super::audit::Audit;
 use super::checks::history::History;
@@ -29,8 +31,7 @@ use super::event::{Event, Life, Pending, Queue, Shape, push};
 use super::host::Host;
 use super::recorder::Recorder;
 use crate::base::digest::{Digester, StableHasher};
-use crate::base::random::Seed;
-use crate::base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Stream, Time};
+use crate::base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Time};
 use crate::engine::plan::{Fault, FaultPlan};
 use crate::wire::etcd::Applied;
 use crate::wire::fact::{Fact, Subject, What};
@@ -167,7 +168,7 @@ pub struct Engine<A, H> {
     /// Each fault that has begun, with its resolved targets. The same targets recover when it ends.
     played: Vec<Option<FaultPlan>>,
     options: Options,
-    shuffle: Option<Stream>,
+    ties: Ties,
     /// Covers the events up to the last whole second, and those since then.
     trace: Digester,
     recent_trace: StableHasher,
@@ -220,7 +221,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             played: vec![None; faults.len()],
             faults,
             options,
-            shuffle: options.shuffle_ties.map(|ties| Seed(ties).stream("shuffle ties")),
+            ties: Ties::new(&addresses, options.shuffle_ties),
             trace: Digester::default(),
             recent_trace: StableHasher::default(),
             streams: Streams::new(options.check_full),
@@ -309,9 +310,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// Runs everything that is due up to and including `until`, or up to the first broken
     /// invariant.
     pub fn run_until(&mut self, until: Time) {
-        let mut ties = Vec::new();
-        while self.recorder.violations.is_empty()
-            && !self.counting.is_void()
+        let mut tied = Vec::new();
+        while self.goes_on()
             && let Some(next) = self.queue.next_time().filter(|next| *next <= until)
         {
             let reached = self.host.advance(next, &mut self.queue);
@@ -321,22 +321,19 @@ impl<A: Actors, H: Host> Engine<A, H> {
             self.prefetch();
             let pending = self.queue.pop_item();
             self.now = next;
-            if self.shuffle.is_none() {
-                self.deliver(pending);
-                continue;
-            }
-            ties.push(pending);
-            while self.queue.next_time() == Some(next) {
-                ties.push(self.queue.pop_item());
-            }
-            self.shuffle_ties(&mut ties);
-            for pending in ties.drain(..) {
+            if self.queue.has_tie() && !matches!(self.ties, Ties::AsQueued) {
+                self.deliver_ties(pending, &mut tied);
+            } else {
                 self.deliver(pending);
             }
         }
         if self.recorder.violations.is_empty() {
             self.now = self.now.max(until);
         }
+    }
+
+    fn goes_on(&self) -> bool {
+        self.recorder.violations.is_empty() && !self.counting.is_void()
     }
 
     /// Does one turn on a host that runs in real time: waits until the next event is due or an
@@ -349,35 +346,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
         while self.recorder.violations.is_empty() && self.queue.next_time().is_some_and(|next| next <= self.now) {
             let pending = self.queue.pop_item();
             self.deliver(pending);
-        }
-    }
-
-    /// Shuffles events, but keeps the order of events of the same source.
-    fn shuffle_ties(&mut self, ties: &mut [Pending]) {
-        if let (Some(stream), true) = (&mut self.shuffle, ties.len() > 1) {
-            let sources: Vec<_> = ties.iter().map(|pending| pending.event.source()).collect();
-            let mut order: Vec<usize> = (0..ties.len()).collect();
-            stream.shuffle(&mut order);
-            // The shuffle assigns places to sources. The events of each source fill its places in
-            // their original order.
-            let mut places: std::collections::BTreeMap<_, Vec<usize>> = std::collections::BTreeMap::new();
-            for (place, event) in order.iter().enumerate() {
-                places.entry(sources[*event]).or_default().push(place);
-            }
-            let mut target = vec![0; ties.len()];
-            let mut taken: std::collections::BTreeMap<_, usize> = std::collections::BTreeMap::new();
-            for (event, source) in sources.iter().enumerate() {
-                let nth = taken.entry(*source).or_insert(0);
-                target[event] = places[source][*nth];
-                *nth += 1;
-            }
-            for start in 0..target.len() {
-                while target[start] != start {
-                    let to = target[start];
-                    ties.swap(start, to);
-                    target.swap(start, to);
-                }
-            }
         }
     }
 

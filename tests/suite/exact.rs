@@ -125,6 +125,7 @@ fn a_hundred_seeds_have_the_same_record() {
             counted(crowded(&[&set]));
             counted(with_frequent_statuses(&[&set]));
             counted(under_load(&[&set]));
+            counted(with_equal_timers(seed / 10));
         }
     });
     compare_random_plans(seeds(100).div_ceil(2));
@@ -153,6 +154,20 @@ fn statuses_before_and_after_faults_and_steps_give_the_same_record() {
     ];
     // There are 720 renewals.
     for_each(&variants, |set| assert!(counted(with_frequent_statuses(&[set, "expectations=[]"])) > 1_200, "{set}"));
+}
+
+/// Processes that restart or thaw together have timers for the instants at which Raft ticks.
+fn with_equal_timers(seed: u64) -> Plan {
+    let kind = ["kill", "pause"][seed as usize % 2];
+    let faults = format!(r#"faults=[{{"at":"10s","for":"5s","{kind}":["apiserver-1","apiserver-2"]}}]"#);
+    let compaction = "cluster.timings.apiServer.compactionInterval=1s";
+    let (seed, nodes) = (format!("seed={seed}"), "cluster.nodes[0].count=10");
+    plan_of("bench-cluster", &[&seed, &faults, compaction, nodes, "workload=[]", "expectations=[]", "duration=7m"])
+}
+
+#[test]
+fn timers_for_the_same_instant_give_the_same_record() {
+    for_seeds(8, |seed| assert!(counted(with_equal_timers(seed)) > 50, "seed {seed}"));
 }
 
 #[test]
