@@ -32,6 +32,7 @@ mod replay;
 mod report;
 mod role;
 mod run;
+mod run_progress;
 mod schema;
 mod sweep;
 mod validate;

@@ -5,13 +5,12 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
 
 use super::compose::{Common, ComposeOptions};
 use super::files::FileOptions;
 use super::plain::PlainOptions;
+use super::run_progress::RunProgress;
 use super::{Outcome, print_errors, print_out, saved};
-use crate::base::Time;
 use crate::engine::audit::Audit;
 use crate::engine::record::Record;
 use crate::engine::{self, Options};
@@ -190,15 +189,8 @@ impl Run {
             check_full: self.check == "full",
             exact: self.exact,
         };
-        let total = plan.length();
-        let bar = self.bar(total.as_secs());
-        let mut show = |progress: sim::Progress| {
-            if let Some(bar) = &bar {
-                bar.set_position(progress.elapsed.as_secs());
-                let speed = progress.elapsed.as_secs_f64() / bar.elapsed().as_secs_f64().max(1e-6);
-                bar.set_message(format!("{} · {speed:.0}x real time", clock(Time::ZERO + progress.elapsed)));
-            }
-        };
+        let mut display = RunProgress::new(plan.length(), self.quiet || self.json);
+        let mut show = |progress| display.show(progress);
         let (record, logged) = match &self.audit_log {
             None => (sim::run(plan, options, &mut show), Ok(())),
             Some(path) => {
@@ -207,9 +199,7 @@ impl Run {
                 (record, logged)
             }
         };
-        if let Some(bar) = bar {
-            bar.finish_and_clear();
-        }
+        display.finish();
         let report = LazyCell::new(|| report::Report::new(&record));
         if let (Some(folder), Some(reserved)) = (&folder, reserved) {
             let drawn = figure.map(|figure| {
@@ -275,17 +265,6 @@ impl Run {
             print_out(&text);
         }
     }
-
-    /// The progress bar; `None` unless standard error is a terminal.
-    fn bar(&self, seconds: u64) -> Option<ProgressBar> {
-        if self.quiet || self.json || !std::io::stderr().is_terminal() {
-            return None;
-        }
-        let bar = ProgressBar::new(seconds);
-        let template = "{bar:40} {percent:>3}%  {msg}";
-        bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
-        Some(bar)
-    }
 }
 
 fn write_audit(path: &Path, audit: &Audit, record: &Record) -> Result<(), report::ReportError> {
@@ -304,10 +283,4 @@ fn colour() -> bool {
 
 pub(super) fn mebibytes(bytes: u64) -> String {
     format!("{} MiB", bytes.div_ceil(1 << 20))
-}
-
-/// Virtual time as minutes and seconds: `5:30`.
-fn clock(at: Time) -> String {
-    let seconds = at.nanos() / 1_000_000_000;
-    format!("{}:{:02}", seconds / 60, seconds % 60)
 }

@@ -2,6 +2,8 @@
 //! (`--exact`), except for the numbers of events and messages. All reports are made from the
 //! record.
 
+use std::path::Path;
+
 use clustersim::base::Duration;
 use clustersim::engine::Options;
 use clustersim::engine::plan::Plan;
@@ -10,6 +12,7 @@ use clustersim::host::sim;
 use clustersim::{import, scenario};
 use serde_json::Value;
 
+use crate::cli::{complaints, sim_in};
 use crate::runs::{for_each, for_seeds, seeds};
 use crate::swarm;
 
@@ -241,6 +244,17 @@ fn a_run_is_repeated_if_the_control_plane_fails_without_a_planned_fault() {
     let mut starts = 0;
     sim::run(plan.clone(), Options::default(), &mut |progress| starts += u32::from(progress.elapsed.as_secs() == 1));
     assert_eq!((starts, counted(plan)), (2, 0));
+}
+
+#[test]
+fn the_program_says_that_it_repeats_a_run() {
+    let stalls = r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#;
+    let is_noted = |more: &[&str]| {
+        let output = sim_in(Path::new("."), &[&["run", "node-failure", "--no-output"], more].concat());
+        complaints(&output).contains("The run starts again")
+    };
+    assert!(is_noted(&["--set", stalls]));
+    assert!(!is_noted(&[]) && !is_noted(&["--set", stalls, "--exact"]) && !is_noted(&["--set", stalls, "--quiet"]));
 }
 
 #[test]

@@ -1,0 +1,53 @@
+//! What `sim run` shows on standard error while it runs.
+
+use std::io::IsTerminal;
+
+use indicatif::{ProgressBar, ProgressStyle};
+
+use crate::base::Duration;
+use crate::host::sim::Progress;
+
+/// A progress bar on a terminal, and a note if the run starts again.
+pub struct RunProgress {
+    bar: ProgressBar,
+    is_quiet: bool,
+    elapsed: Duration,
+}
+
+impl RunProgress {
+    pub fn new(length: Duration, is_quiet: bool) -> RunProgress {
+        let is_shown = !is_quiet && std::io::stderr().is_terminal();
+        let bar = if is_shown { ProgressBar::new(length.as_secs()) } else { ProgressBar::hidden() };
+        let template = "{bar:40} {percent:>3}%  {msg}";
+        bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
+        RunProgress { bar, is_quiet, elapsed: Duration::ZERO }
+    }
+
+    pub fn show(&mut self, Progress { elapsed, .. }: Progress) {
+        let before = std::mem::replace(&mut self.elapsed, elapsed);
+        if elapsed <= before && !self.is_quiet {
+            self.bar.suspend(|| {
+                eprintln!(
+                    "note: at {}, the control plane needed heartbeats that were only counted. The run starts again \
+                     and plays them all; --exact does so at once.",
+                    clock(before)
+                );
+            });
+            self.bar.reset_elapsed();
+        }
+        if !self.bar.is_hidden() {
+            self.bar.set_position(elapsed.as_secs());
+            let speed = elapsed.as_secs_f64() / self.bar.elapsed().as_secs_f64().max(1e-6);
+            self.bar.set_message(format!("{} · {speed:.0}x real time", clock(elapsed)));
+        }
+    }
+
+    pub fn finish(self) {
+        self.bar.finish_and_clear();
+    }
+}
+
+/// Virtual time as minutes and seconds: `5:30`.
+fn clock(elapsed: Duration) -> String {
+    format!("{}:{:02}", elapsed.as_secs() / 60, elapsed.as_secs() % 60)
+}
