@@ -189,7 +189,7 @@ impl Run {
             check_full: self.check == "full",
             exact: self.exact,
         };
-        let mut display = RunProgress::new(plan.length(), self.quiet || self.json);
+        let mut display = RunProgress::new(plan.length(), self.quiet, self.json);
         let mut show = |progress| display.show(progress);
         let (record, logged) = match &self.audit_log {
             None => (sim::run(plan, options, &mut show), Ok(())),

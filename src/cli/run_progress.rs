@@ -15,8 +15,9 @@ pub struct RunProgress {
 }
 
 impl RunProgress {
-    pub fn new(length: Duration, is_quiet: bool) -> RunProgress {
-        let is_shown = !is_quiet && std::io::stderr().is_terminal();
+    /// `is_quiet` hides the bar and the note, `is_json` only the bar.
+    pub fn new(length: Duration, is_quiet: bool, is_json: bool) -> RunProgress {
+        let is_shown = !is_quiet && !is_json && std::io::stderr().is_terminal();
         let bar = if is_shown { ProgressBar::new(length.as_secs()) } else { ProgressBar::hidden() };
         let template = "{bar:40} {percent:>3}%  {msg}";
         bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
@@ -28,8 +29,8 @@ impl RunProgress {
         if elapsed <= before && !self.is_quiet {
             self.bar.suspend(|| {
                 eprintln!(
-                    "note: at {}, the control plane needed heartbeats that were only counted. The run starts again \
-                     and plays them all; --exact does so at once.",
+                    "note: at {}, the run needed state that is not kept while heartbeats are counted. The run starts \
+                     again and plays every heartbeat. Use --exact to skip the first attempt.",
                     clock(before)
                 );
             });

@@ -247,7 +247,7 @@ fn a_run_is_repeated_if_the_control_plane_fails_without_a_planned_fault() {
 }
 
 #[test]
-fn the_program_says_that_it_repeats_a_run() {
+fn the_program_reports_that_it_repeats_a_run() {
     let stalls = r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#;
     let is_noted = |more: &[&str]| {
         let output = sim_in(Path::new("."), &[&["run", "node-failure", "--no-output"], more].concat());

@@ -1,9 +1,10 @@
 //! The order of events that are due at the same instant.
 //!
-//! They are delivered first in, first out, except for the wake-ups of members, API servers and
-//! kubelets in a cluster with nodes. When these are queued depends on whether heartbeats were
-//! [counted](super::heartbeats), and their order must not. They follow the other queued events, in
-//! the order of the processes. Events that any of them adds for the same instant come later.
+//! Events are delivered first in, first out, with one exception in a simulated cluster with nodes.
+//! Heartbeats set timers in members, API servers and kubelets. [Counting](super::heartbeats)
+//! therefore changes when the wake-ups of these processes are queued, but it must not change their
+//! order. They follow the other queued events, in the order of the processes. A turn of heartbeats
+//! follows them. Events that any of these adds for the same instant come later.
 
 use std::collections::BTreeMap;
 
@@ -32,8 +33,8 @@ impl Ties {
 }
 
 impl<A: Actors, H: Host> Engine<A, H> {
-    /// Delivers `first` and the queued events of its instant. `tied` is empty, and only lends its
-    /// memory.
+    /// Delivers `first` and the queued events of its instant. `tied` is an empty buffer that is
+    /// reused.
     #[inline(never)]
     pub(super) fn deliver_ties(&mut self, first: Pending, tied: &mut Vec<Pending>) {
         tied.push(first);
@@ -53,7 +54,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 }
 
-/// The place of a late event among the others. `None` for an event that keeps its place.
+/// The sort key of an event. Events with `None` come first and keep their order.
 fn rank(event: &Event, directory: &Directory) -> Option<usize> {
     if let Event::Etcd(_, Input::Wake) | Event::Api(_, Input::Wake) | Event::Kubelet(_, Input::Wake) = event {
         return event.target().map(|address| directory.index(address));

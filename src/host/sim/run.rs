@@ -20,8 +20,8 @@ pub struct Progress {
 }
 
 /// Simulates the plan and returns its record. `progress` is called once per simulated second.
-/// It starts again from 0 if the run has to be repeated with [`Options::exact`], because the
-/// control plane failed without a planned fault.
+/// It starts again from 0 if the run has to be repeated with [`Options::exact`], for example
+/// because the control plane failed without a planned fault.
 ///
 /// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
 pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
