@@ -9,7 +9,7 @@ use clap::Args;
 use super::compose::{Common, ComposeOptions};
 use super::files::FileOptions;
 use super::plain::PlainOptions;
-use super::run_progress::RunProgress;
+use super::run_progress::{RunProgress, Shown};
 use super::{Outcome, print_errors, print_out, saved};
 use crate::engine::audit::Audit;
 use crate::engine::record::Record;
@@ -189,7 +189,12 @@ impl Run {
             check_full: self.check == "full",
             exact: self.exact,
         };
-        let mut display = RunProgress::new(plan.length(), self.quiet, self.json);
+        let shown = match (self.quiet, self.json) {
+            (true, _) => Shown::Nothing,
+            (false, true) => Shown::Notes,
+            (false, false) => Shown::BarAndNotes,
+        };
+        let mut display = RunProgress::new(plan.length(), shown);
         let mut show = |progress| display.show(progress);
         let (record, logged) = match &self.audit_log {
             None => (sim::run(plan, options, &mut show), Ok(())),

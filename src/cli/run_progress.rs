@@ -7,26 +7,33 @@ use indicatif::{ProgressBar, ProgressStyle};
 use crate::base::Duration;
 use crate::host::sim::Progress;
 
+/// How much of the progress is shown.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Shown {
+    Nothing,
+    Notes,
+    BarAndNotes,
+}
+
 /// A progress bar on a terminal, and a note if the run starts again.
 pub struct RunProgress {
     bar: ProgressBar,
-    is_quiet: bool,
+    shown: Shown,
     elapsed: Duration,
 }
 
 impl RunProgress {
-    /// `is_quiet` hides the bar and the note, `is_json` only the bar.
-    pub fn new(length: Duration, is_quiet: bool, is_json: bool) -> RunProgress {
-        let is_shown = !is_quiet && !is_json && std::io::stderr().is_terminal();
-        let bar = if is_shown { ProgressBar::new(length.as_secs()) } else { ProgressBar::hidden() };
+    pub fn new(length: Duration, shown: Shown) -> RunProgress {
+        let has_bar = shown == Shown::BarAndNotes && std::io::stderr().is_terminal();
+        let bar = if has_bar { ProgressBar::new(length.as_secs()) } else { ProgressBar::hidden() };
         let template = "{bar:40} {percent:>3}%  {msg}";
         bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
-        RunProgress { bar, is_quiet, elapsed: Duration::ZERO }
+        RunProgress { bar, shown, elapsed: Duration::ZERO }
     }
 
     pub fn show(&mut self, Progress { elapsed, .. }: Progress) {
         let before = std::mem::replace(&mut self.elapsed, elapsed);
-        if elapsed <= before && !self.is_quiet {
+        if elapsed <= before && self.shown != Shown::Nothing {
             self.bar.suspend(|| {
                 eprintln!(
                     "note: at {}, the run needed state that is not kept while heartbeats are counted. The run starts \
