@@ -35,6 +35,7 @@ struct Lack {
 /// [`Expectations::changed`] after it, and [`Expectations::finish`] at the end.
 pub struct Expectations {
     trackers: Vec<Tracker>,
+    /// Only for the workloads whose unavailable pods an expectation limits.
     lacks: Map<Key, Lack>,
     nodes: Vec<Key>,
     /// The numbers of the clients of each traffic source in the plan.
@@ -58,9 +59,13 @@ impl Expectations {
             };
             Tracker { expectation: expectation.clone(), from, until: until.min(end), verdict: None }
         };
+        let lack = |expectation: &Expectation| {
+            let Predicate::UnavailablePodMillis { workload, .. } = &expectation.predicate else { return None };
+            Some((workload.clone(), Lack::default()))
+        };
         Expectations {
             trackers: plan.expectations.iter().map(tracker).collect(),
-            lacks: Map::default(),
+            lacks: plan.expectations.iter().filter_map(lack).collect(),
             nodes: plan.nodes.iter().map(|node| Key::node(&node.shape.name)).collect(),
             clients,
             start: plan.start,
@@ -77,8 +82,8 @@ impl Expectations {
     /// have changed.
     pub fn changed(&mut self, now: Time, touched: &[Key], observer: &Observer, recorder: &Recorder) {
         for workload in touched {
+            let Some(lack) = self.lacks.get_mut(workload) else { continue };
             let tally = observer.tally(workload);
-            let lack = self.lacks.entry(workload.clone()).or_default();
             lack.total += u128::from(now.since(lack.since).nanos()) * u128::from(lack.missing);
             lack.since = now;
             lack.missing = tally.wanted.saturating_sub(tally.available);
@@ -132,16 +137,16 @@ impl Expectations {
             // since then.
             let at = if due { now.min(tracker.until) } else { now };
             let (holds, seen) = self.evaluate(&self.trackers[number].expectation.predicate, at, observer, recorder);
-            let seen = format!("{seen} at {:.3} s", at.since(self.start).as_secs_f64());
-            let tracker = &mut self.trackers[number];
-            tracker.verdict = match tracker.expectation.when {
-                When::By(_) | When::Within { .. } | When::AtEnd => due.then_some((holds, seen)),
-                When::Always { .. } if !holds => Some((false, seen)),
-                When::Never { .. } if holds => Some((false, seen)),
-                When::Eventually if holds => Some((true, seen)),
-                When::Always { .. } | When::Never { .. } => due.then_some((true, seen)),
-                When::Eventually => due.then_some((false, seen)),
+            let held = match tracker.expectation.when {
+                When::By(_) | When::Within { .. } | When::AtEnd => due.then_some(holds),
+                When::Always { .. } if !holds => Some(false),
+                When::Never { .. } if holds => Some(false),
+                When::Eventually if holds => Some(true),
+                When::Always { .. } | When::Never { .. } => due.then_some(true),
+                When::Eventually => due.then_some(false),
             };
+            self.trackers[number].verdict =
+                held.map(|held| (held, format!("{seen} at {:.3} s", at.since(self.start).as_secs_f64())));
         }
     }
 
@@ -205,7 +210,7 @@ impl Expectations {
                 (skew <= *max_skew, format!("skew {skew}"))
             }
             Predicate::UnavailablePodMillis { workload, at_most } => {
-                let lack = self.lacks.get(workload).copied().unwrap_or_default();
+                let lack = self.lacks[workload];
                 let total = lack.total + u128::from(now.since(lack.since).nanos()) * u128::from(lack.missing);
                 let millis = (total / 1_000_000) as u64;
                 (millis <= *at_most, format!("{}.{:03} pod-seconds", millis / 1000, millis % 1000))
