@@ -17,7 +17,7 @@ use crate::base::{Cause, Duration, Incarnation, Map, Name, Revision, Stream, Tim
 use crate::client::{EtcdClient, EtcdOutput};
 use crate::objects::{Key, Kind, Meta, Namespace, PerKind, Stored, Uid};
 use crate::wire::api::{Body, Reason, Scope, Verb, WatchEvent};
-use crate::wire::etcd::{Answer, EtcdError, KeyRange, Operation, Range, Response, WatchEvent as StoreEvent};
+use crate::wire::etcd::{Answer, EtcdError, KeyRange, Operation, Range, Response, Watch, WatchEvent as StoreEvent};
 use crate::wire::{
     Actor, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server, ServerMessage, Work,
     WorkId,
@@ -360,7 +360,9 @@ impl ApiServer {
         let Ok(Response { revision, result: Ok(Answer::Range(range)), .. }) = result else {
             return self.arm(now + RETRY_PERIOD, Timer::Fill(kind));
         };
-        let watch = self.etcd.watch(now, KeyRange::Prefix(kind.prefix().into()), revision, out);
+        // Unlike upstream, this watch needs no previous values, because the cache has them.
+        let watch = Watch::of(KeyRange::Prefix(kind.prefix().into()), revision.next());
+        let watch = self.etcd.watch_as(now, Watch { progress_notify: true, ..watch }, out);
         let state = self.kinds.get_mut(kind);
         state.cache.fill(&range.kvs, revision);
         state.watch = Some(watch);

@@ -7,9 +7,8 @@
 //! not below `floor`.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use crate::base::{Cause, Duration, Map, Name, Revision, Time, prefetch};
+use crate::base::{Cause, Duration, LazyOrder, Name, Revision, Time, prefetch};
 use crate::objects::{Key, Kind, ObjectSlots, ObjectsByKey, Stored};
 use crate::wire::api::Scope;
 use crate::wire::etcd::{KeyValue, WatchEvent};
@@ -46,8 +45,9 @@ impl CacheEvent {
 /// The cache of one kind.
 pub struct KindCache {
     objects: ObjectsByKey,
-    /// Pods by `spec.nodeName`, because each kubelet lists the pods of its node.
-    by_node: Map<Name, Vec<Key>>,
+    /// The node and the slot of each bound pod. Each kubelet lists the pods of its node, usually
+    /// only when it starts.
+    by_node: LazyOrder<(Name, u32), ()>,
     /// The latest events. A full ring drops its oldest event for a new one.
     ring: VecDeque<CacheEvent>,
     /// The number of events for which the ring has room. It follows the rate of events.
@@ -68,7 +68,7 @@ impl Default for KindCache {
     fn default() -> KindCache {
         KindCache {
             objects: ObjectsByKey::default(),
-            by_node: Map::default(),
+            by_node: LazyOrder::default(),
             ring: VecDeque::new(),
             capacity: RING_MIN,
             floor: Revision::ZERO,
@@ -108,7 +108,7 @@ impl KindCache {
         *self = KindCache { capacity, floor: revision, revision, filled: true, ..KindCache::default() };
         self.objects.reserve(kvs.len());
         for stored in kvs.iter().filter_map(stored) {
-            self.put(&stored.key.clone(), Some(stored));
+            self.objects.set(&stored.key.clone(), Some(stored));
         }
     }
 
@@ -132,7 +132,7 @@ impl KindCache {
         if revision == self.revision && self.objects.get(&key).is_some_and(|present| present.revision == revision) {
             return None;
         }
-        let old = self.put(&key, new.clone());
+        let old = self.put(&key, new.as_ref());
         if old.is_none() && new.is_none() {
             return None;
         }
@@ -168,8 +168,12 @@ impl KindCache {
         }
         while self.ring.len() >= self.capacity {
             let gone = self.ring.pop_front().expect("a full ring is not empty");
-            // Dropping an event usually frees its old version. Load that a few events ahead.
-            self.ring.get(2).and_then(|event| event.old.as_ref()).into_iter().for_each(Stored::prefetch);
+            // Dropping an event reads both of its versions. Load them a few events ahead.
+            self.ring
+                .get(2)
+                .into_iter()
+                .flat_map(|event| event.old.iter().chain(&event.new))
+                .for_each(Stored::prefetch);
             // A watch must start at the oldest event that is left, even if the revisions before it
             // belong to other kinds (`getAllEventsSinceLocked`).
             let oldest = self.ring.front().map_or(Revision::ZERO, |event| event.revision);
@@ -200,9 +204,12 @@ impl KindCache {
             return self.objects.get(&key).into_iter().filter(wanted).cloned().collect();
         }
         if let Some(node) = &scope.node {
-            let mut keys: Vec<&Key> = self.by_node.get(node).into_iter().flatten().collect();
-            keys.sort_unstable();
-            return keys.into_iter().filter_map(|key| self.objects.get(key)).filter(wanted).cloned().collect();
+            let slots = self.objects.slots();
+            let bound = slots.unordered().filter_map(|(stored, slot)| Some(((node_of(stored)?.clone(), slot), ())));
+            let on_node = self.by_node.get(bound).range((node.clone(), 0)..=(node.clone(), u32::MAX));
+            let mut pods: Vec<Stored> = on_node.map(|((_, slot), ())| &slots[*slot]).filter(wanted).cloned().collect();
+            pods.sort_unstable_by(|one, other| one.key.cmp(&other.key));
+            return pods;
         }
         match &scope.namespace {
             Some(namespace) if kind.namespaced() => {
@@ -214,26 +221,20 @@ impl KindCache {
         }
     }
 
-    /// Stores or removes an object and updates the index. Returns the previous version. All changes
-    /// of objects go through this function.
-    fn put(&mut self, key: &Key, new: Option<Stored>) -> Option<Stored> {
-        let node_of = |stored: &Option<Stored>| stored.as_ref().and_then(|stored| stored.object.as_pod()?.node.clone());
-        let new_node = node_of(&new);
-        let old = self.objects.set(key, new);
-        let old_node = node_of(&old);
-        if old_node != new_node {
-            if let Some(keys) = old_node.as_ref().and_then(|node| self.by_node.get_mut(node)) {
-                // Versions of an object share the text of its key, so other texts needn't be read.
-                let shared = keys.iter().position(|other| Arc::ptr_eq(other.path(), key.path()));
-                let place = shared.or_else(|| keys.iter().position(|other| other == key));
-                keys.swap_remove(place.expect("a bound pod is in the index"));
-            }
-            if let Some(node) = new_node {
-                self.by_node.entry(node).or_default().push(key.clone());
-            }
+    /// Stores or removes an object and updates the index. Returns the previous version.
+    fn put(&mut self, key: &Key, new: Option<&Stored>) -> Option<Stored> {
+        let (slot, old) = self.objects.set_in_slot(key, new.cloned())?;
+        let (from, to) = (old.as_ref().and_then(node_of), new.and_then(node_of));
+        if from != to {
+            from.into_iter().for_each(|node| self.by_node.set(&(node.clone(), slot), None));
+            to.into_iter().for_each(|node| self.by_node.set(&(node.clone(), slot), Some(&())));
         }
         old
     }
+}
+
+fn node_of(stored: &Stored) -> Option<&Name> {
+    stored.object.as_pod()?.node.as_ref()
 }
 
 /// A pod as etcd stores it, for tests.
@@ -242,7 +243,7 @@ pub(super) fn stored_pod(pod: crate::objects::Pod, revision: u64) -> KeyValue {
     let pod = crate::objects::Object::from(pod);
     KeyValue {
         key: pod.key().path().clone(),
-        value: crate::wire::etcd::Value::object(Arc::new(pod)),
+        value: crate::wire::etcd::Value::object(std::sync::Arc::new(pod)),
         create_revision: Revision(1),
         mod_revision: Revision(revision),
         version: 1,
@@ -310,6 +311,8 @@ mod tests {
         let deleted = cache.apply(Time::ZERO, &event("b", None, 14, true)).unwrap();
         assert_eq!(deleted.old.as_ref().unwrap().revision, Revision(12));
         assert_eq!(names(&cache, &Scope::on_node(&"n1".into())), [""; 0]);
+        cache.apply(Time::ZERO, &event("a", Some("n2"), 15, false));
+        assert_eq!(names(&cache, &Scope::on_node(&"n2".into())), ["a", "c"], "bound after the index was built");
     }
 
     #[test]

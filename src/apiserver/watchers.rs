@@ -147,12 +147,9 @@ impl Watchers {
             ids.extend(interest.by_name.get(event.key.name()).into_iter().flatten());
         }
         if !interest.by_node.is_empty() {
-            let node =
-                |stored: &Option<Stored>| stored.as_ref().and_then(|stored| stored.object.as_pod()?.node.clone());
-            let (old, new) = (node(&event.old), node(&event.new));
-            ids.extend(new.iter().filter_map(|node| interest.by_node.get(node)).flatten());
-            if old != new {
-                ids.extend(old.iter().filter_map(|node| interest.by_node.get(node)).flatten());
+            let [old, new] = [&event.old, &event.new].map(|version| version.as_ref()?.object.as_pod()?.node.as_ref());
+            for node in [new, old.filter(|_| old != new)].into_iter().flatten() {
+                ids.extend_from_slice(interest.by_node.get(node).map_or(&[], SmallVec::as_slice));
             }
         }
     }

@@ -5,6 +5,11 @@
 
 use super::prefetch;
 
+/// The hash of a key. For texts as long as keys, it is faster than `stable_hash`.
+pub fn key_hash(key: &str) -> u64 {
+    xxhash_rust::xxh3::xxh3_64(key.as_bytes())
+}
+
 /// Open addressing with linear probing, at most three quarters full. The caller hashes the keys.
 #[derive(Default)]
 pub struct SlotIndex {
@@ -62,12 +67,13 @@ impl SlotIndex {
         self.place(hash, has_key).map(|at| self.entries[at].slot)
     }
 
-    /// Begins to load one of the two things that a search for this hash will read.
+    /// Begins to load one of the two things that a search for this hash will read. The owner of the
+    /// slots loads a slot with `prefetch_slot`.
     #[inline]
-    pub fn prefetch<S>(&self, hash: u64, part: Part, slots: &[S]) {
+    pub fn prefetch(&self, hash: u64, part: Part, prefetch_slot: impl FnMut(u32)) {
         match part {
             Part::Entry => self.entries.get(self.wrap(hash as u32 as usize)).into_iter().for_each(prefetch),
-            Part::Slot => self.get(hash, |_| true).into_iter().for_each(|slot| prefetch(&slots[slot as usize])),
+            Part::Slot => self.get(hash, |_| true).into_iter().for_each(prefetch_slot),
         }
     }
 

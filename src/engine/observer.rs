@@ -41,9 +41,10 @@ const MAX_OWNERS: usize = 8;
 /// The pods of a top-level workload and their numbers.
 struct WorkloadPods {
     key: Key,
-    /// In no particular order, so that a change compares no keys.
-    pods: Vec<Key>,
-    order: LazyOrder<Key, ()>,
+    /// The slots of the pods in the truth. They are in no particular order, so that a change
+    /// compares no keys.
+    pods: Vec<u32>,
+    order: LazyOrder<Key, u32>,
     active: u64,
     ready: u64,
     /// The numbers in the workload's last [`What::Replicas`].
@@ -71,9 +72,9 @@ pub struct Observer {
     workloads: Vec<WorkloadPods>,
     /// The position of each top-level workload in `workloads`.
     numbers: Map<Key, u32>,
-    /// The workload that each pod counts towards. This does not change if the pod's owners are
-    /// deleted before the pod.
-    places: Map<Key, Place>,
+    /// The workload that each pod counts towards, by the pod's slot in the truth. This does not
+    /// change if the pod's owners are deleted before the pod.
+    places: Vec<Option<Place>>,
     /// The pods of a workload are created in batches, so the last search usually fits the next pod.
     /// It is valid until an object other than a pod changes.
     last_ancestry: Option<Ancestry>,
@@ -101,7 +102,6 @@ impl Observer {
     /// except for Leases, which produce no facts.
     pub fn preload(&mut self, at: Time, objects: &[Stored], recorder: &mut Recorder, out: &mut Outbox) {
         self.truth.reserve(objects.len());
-        self.places.reserve(objects.iter().filter(|stored| stored.key.kind() == Kind::Pod).count());
         for stored in objects.iter().filter(|stored| stored.key.kind() != Kind::Lease) {
             self.revision = self.revision.max(stored.revision);
             let commit = Commit { at, revision: stored.revision, cause: Cause::NONE };
@@ -194,9 +194,11 @@ impl Observer {
     /// The pods of a top-level workload, in key order. For a pod without a controller, that is the
     /// pod itself.
     pub fn pods<'a>(&'a self, workload: &Key) -> impl Iterator<Item = &'a Pod> {
-        let sorted = self.pods_of(workload).map(|of| of.order.get(of.pods.iter().map(|key| (key.clone(), ()))));
-        let keys = sorted.into_iter().flat_map(BTreeMap::keys);
-        keys.filter_map(|key| self.truth.get(key)?.object.as_pod()).chain(self.bare_pod(workload))
+        let slots = self.truth.slots();
+        let entry = |slot: &u32| (slots[*slot].key.clone(), *slot);
+        let sorted = self.pods_of(workload).map(|of| of.order.get(of.pods.iter().map(entry)));
+        let pods = sorted.into_iter().flat_map(BTreeMap::values).filter_map(|slot| slots[*slot].object.as_pod());
+        pods.chain(self.bare_pod(workload))
     }
 
     /// The restarts of a workload's containers since the start, also in pods that are gone.
@@ -211,7 +213,12 @@ impl Observer {
 
     /// The top-level workload of a pod. `None` if it has no controller.
     pub fn workload_of_pod(&self, pod: &Key) -> Option<&Key> {
-        self.places.get(pod).map(|place| &self.workloads[place.workload as usize].key)
+        let place = self.place(self.truth.slots().find(pod.path())?)?;
+        Some(&self.workloads[place.workload as usize].key)
+    }
+
+    fn place(&self, slot: u32) -> Option<Place> {
+        *self.places.get(slot as usize)?
     }
 
     /// All objects in key order. Large runs are faster if they use only [`Observer::truth`].
@@ -281,14 +288,15 @@ impl Observer {
     ) -> [Option<Key>; 2] {
         let object = new.as_ref().map(|stored| Arc::clone(&stored.object));
         // A pod is never the workload of another object, so the truth may be updated first.
-        let replaced = self.truth.set(key, new);
+        let (slot, replaced) = self.truth.set_in_slot(key, new).unzip();
+        let replaced = replaced.flatten();
         let (old, new) = (replaced.as_ref().map(|stored| &*stored.object), object.as_deref());
         let [was, is] = [old, new].map(|version| version.and_then(Object::as_pod));
         let [old_owner, new_owner] = [was, is].map(|pod| pod.and_then(|pod| pod.meta.controller()).map(|it| &it.uid));
         self.bare_pods += usize::from(is.is_some() && new_owner.is_none());
         self.bare_pods -= usize::from(was.is_some() && old_owner.is_none());
 
-        let place = old_owner.and_then(|_| self.places.get(key).copied());
+        let place = old_owner.and_then(|_| self.place(slot?));
         let before = place.map(|place| place.workload);
         let number = match before {
             Some(_) if is.is_none() || old_owner == new_owner => before,
@@ -322,29 +330,30 @@ impl Observer {
             counts.active += 1;
             counts.ready += u64::from(pod.is_ready());
         }
-        if before != after {
-            self.move_pod(key, place, after);
+        if let Some(slot) = slot.filter(|_| before != after) {
+            self.move_pod(key, slot, place, after);
         }
         let former = before.filter(|_| before != number).map(|before| self.workloads[before as usize].key.clone());
         [workload, former]
     }
 
     /// Removes a pod from the pods of one workload, and adds it to those of another.
-    fn move_pod(&mut self, key: &Key, from: Option<Place>, to: Option<u32>) {
+    fn move_pod(&mut self, key: &Key, slot: u32, from: Option<Place>, to: Option<u32>) {
         if let Some(place) = from {
             let workload = &mut self.workloads[place.workload as usize];
             workload.pods.swap_remove(place.index as usize);
             workload.order.set(key, None);
-            self.places.remove(key);
-            if let Some(moved) = workload.pods.get(place.index as usize) {
-                *self.places.get_mut(moved).expect("each pod of a workload has a place") = place;
+            self.places[slot as usize] = None;
+            if let Some(&moved) = workload.pods.get(place.index as usize) {
+                self.places[moved as usize] = Some(place);
             }
         }
         if let Some(number) = to {
             let workload = &mut self.workloads[number as usize];
-            self.places.insert(key.clone(), Place { workload: number, index: workload.pods.len() as u32 });
-            workload.pods.push(key.clone());
-            workload.order.set(key, Some(&()));
+            self.places.resize(self.places.len().max(slot as usize + 1), None);
+            self.places[slot as usize] = Some(Place { workload: number, index: workload.pods.len() as u32 });
+            workload.pods.push(slot);
+            workload.order.set(key, Some(&slot));
         }
     }
 

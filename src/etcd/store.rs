@@ -8,6 +8,7 @@
 //! Invariant: equal sequences of mutations give equal stores. Members that have applied the same
 //! entries can therefore be compared by a single number, [`Store::hash`].
 
+mod changes;
 mod counted;
 mod keys;
 mod leases;
@@ -23,10 +24,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::base::planted::{Bug, Planted};
-use crate::base::slot_index::Part;
+use crate::base::slot_index::{Part, key_hash};
 use crate::base::{Cause, LazyOrder, Revision, SlotIndex, stable_hash};
 use crate::wire::Member;
-use crate::wire::etcd::{Alarm, EtcdError, KeyRange, KeyValue, LeaseId, StoreKey, Value, WatchEvent};
+use crate::wire::etcd::{Alarm, EtcdError, KeyValue, LeaseId, StoreKey, Value};
+pub use changes::KeyChange;
 use counted::CountedRevisions;
 pub use counted::Rewrites;
 use keys::{Slot, Version, Versions};
@@ -189,35 +191,6 @@ impl Store {
         Ok(())
     }
 
-    /// The changes of these keys from revision `from` on, in order, with their previous versions.
-    /// Panics if `from` has been compacted.
-    pub fn events_since<'a>(&'a self, from: Revision, keys: &'a KeyRange) -> impl Iterator<Item = WatchEvent> + 'a {
-        self.changes_since(from, |key| keys.contains(key))
-    }
-
-    /// The changes of the wanted keys in the newest revision.
-    pub fn newest_events<'a>(&'a self, wanted: impl Fn(&str) -> bool + 'a) -> impl Iterator<Item = WatchEvent> + 'a {
-        self.changes_since(self.revision, wanted)
-    }
-
-    fn changes_since<'a>(
-        &'a self,
-        from: Revision,
-        wanted: impl Fn(&str) -> bool + 'a,
-    ) -> impl Iterator<Item = WatchEvent> + 'a {
-        assert!(
-            from > self.compacted,
-            "the history from revision {from} is gone: the store was compacted at {}",
-            self.compacted
-        );
-        let wanted = self.versions.since(from).filter(move |(slot, ..)| wanted(&slot.key));
-        wanted.map(|(slot, version, before)| WatchEvent {
-            kv: self.pair(slot, version),
-            deleted: version.number == 0,
-            previous: before.map(|before| self.pair(slot, before)),
-        })
-    }
-
     /// For a planted bug: continues counting from the newest revision of a living key.
     pub fn reuse_revisions(&mut self) {
         let living = (0..self.versions.slots.len() as u32)
@@ -248,11 +221,11 @@ impl Store {
     /// See [`SlotIndex::prefetch`]. `hash` is that of a key.
     #[inline]
     pub fn prefetch(&self, hash: u64, part: Part) {
-        self.by_key.prefetch(hash, part, &self.versions.slots);
+        self.by_key.prefetch(hash, part, |slot| self.versions.prefetch(slot));
     }
 
     fn find(&self, key: &str) -> Option<u32> {
-        self.by_key.get(stable_hash(key), |slot| self.versions.slot(slot).has_key(key))
+        self.by_key.get(key_hash(key), |slot| self.versions.slot(slot).has_key(key))
     }
 
     /// Finds or creates the slot of a key.
@@ -311,7 +284,7 @@ impl Store {
         revision: Revision,
         cause: Cause,
     ) {
-        let hash = stable_hash(key);
+        let hash = key_hash(key);
         let slot = self.slot_of(key, hash);
         let live = Some(self.versions.slot(slot)).filter(|slot| slot.is_live());
         let (created, number) = live.map_or((revision, 1), |live| (live.created, live.number.saturating_add(1)));
@@ -336,7 +309,7 @@ impl Store {
             return false;
         }
         self.leases.detach(self.leases.id(at.lease), &at.key);
-        let hash = stable_hash(&at.key);
+        let hash = key_hash(&at.key);
         self.change(slot, hash, snapshot::deletion(self.empty_value.clone(), revision, cause));
         true
     }
@@ -353,7 +326,7 @@ impl Store {
         })?;
         if is_empty {
             let key = self.versions.slot(at).key.clone();
-            self.by_key.remove(stable_hash(&key), at);
+            self.by_key.remove(key_hash(&key), at);
             self.ordered.set(&key, None);
             self.versions.slots[at as usize].key = self.empty_key.clone();
             self.free.push(at);

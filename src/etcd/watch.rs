@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use indexmap::IndexMap;
 
-use super::store::Store;
+use super::store::{KeyChange, Store};
 use crate::base::digest::BuildStable;
 use crate::base::planted::{Bug, Planted};
 use crate::base::{Cause, Map, Revision};
@@ -61,13 +61,13 @@ struct Watcher {
 }
 
 impl Watcher {
-    fn wants(&self, event: &WatchEvent) -> bool {
-        event.kv.mod_revision >= self.next && !(if event.deleted { self.watch.no_delete } else { self.watch.no_put })
+    fn wants(&self, change: &KeyChange<'_>) -> bool {
+        let is_filtered = if change.is_deletion() { self.watch.no_delete } else { self.watch.no_put };
+        change.revision() >= self.next && !is_filtered
     }
 
-    fn take(&mut self, event: &WatchEvent) {
-        let previous = if self.watch.previous_value { event.previous.clone() } else { None };
-        self.pending.push(WatchEvent { kv: event.kv.clone(), deleted: event.deleted, previous });
+    fn take(&mut self, change: &KeyChange<'_>) {
+        self.pending.push(if self.watch.previous_value { change.event() } else { change.event_without_previous() });
     }
 
     /// Moves the pending events into notices. Splits them into fragments if requested and necessary
@@ -168,11 +168,6 @@ impl Watchers {
         self.watchers.is_empty()
     }
 
-    /// Whether any watch covers this key.
-    pub fn covers(&self, key: &str) -> bool {
-        self.ranges.values().any(|keys| keys.contains(key)) || self.by_key.contains_key(key)
-    }
-
     /// Sets whether a connection is blocked. Its watchers then start to lag, and catch up from the
     /// history when it is writable again.
     pub fn set_blocked(&mut self, conn: Conn, blocked: bool) {
@@ -221,36 +216,32 @@ impl Watchers {
         !self.dirty.is_empty()
     }
 
-    /// Queues the changes of one revision for the synced watchers. `flush` sends them.
-    pub fn notify(&mut self, events: &[WatchEvent]) {
+    /// Queues a change of the newest revision for the synced watchers. `flush` sends it.
+    pub fn notify(&mut self, change: &KeyChange<'_>) {
         let Watchers { watchers, by_key, ranges, lagging, blocked, dirty, planted, .. } = self;
-        if watchers.is_empty() {
+        if change.is_deletion() && planted.has(Bug::DeletionNotWatched) {
             return;
         }
-        for event in events {
-            if event.deleted && planted.has(Bug::DeletionNotWatched) {
-                continue;
+        let mut queue = |id: &WatcherId| {
+            let watcher = watchers.get_mut(id).expect("the indexes list only existing watchers");
+            if lagging.contains(id) || !watcher.wants(change) {
+                return;
             }
-            let one = if by_key.is_empty() { None } else { by_key.get(&event.kv.key) }.into_iter().flatten();
-            let more = ranges.iter().filter(|(_, keys)| keys.contains(&event.kv.key)).map(|(id, _)| id);
-            for id in one.chain(more) {
-                let watcher = watchers.get_mut(id).expect("the indexes list only existing watchers");
-                if lagging.contains(id) || !watcher.wants(event) {
-                    continue;
-                }
-                if blocked.contains(&id.0) {
-                    // The watcher has received everything before this revision.
-                    watcher.next = event.kv.mod_revision;
-                    watcher.pending.clear();
-                    lagging.insert(*id);
-                    continue;
-                }
-                if watcher.pending.is_empty() {
-                    dirty.push(*id);
-                }
-                watcher.take(event);
+            if blocked.contains(&id.0) {
+                // The watcher has received everything before this revision.
+                watcher.next = change.revision();
+                watcher.pending.clear();
+                lagging.insert(*id);
+                return;
             }
-        }
+            if watcher.pending.is_empty() {
+                dirty.push(*id);
+            }
+            watcher.take(change);
+        };
+        let key = change.key();
+        by_key.get(key).into_iter().flatten().for_each(&mut queue);
+        ranges.iter().filter(|(_, keys)| keys.contains(key)).for_each(|(id, _)| queue(id));
     }
 
     /// Moves the events that `notify` has queued into one notice per watcher.
@@ -281,18 +272,18 @@ impl Watchers {
             let (mut last, mut revisions) = (Revision::ZERO, 0);
             let mut rest = None;
             let keys = watcher.watch.keys.clone();
-            for event in store.events_since(watcher.next, &keys) {
-                if !watcher.wants(&event) || (event.deleted && self.planted.has(Bug::DeletionNotWatched)) {
+            for change in store.changes_since(watcher.next).filter(|change| keys.contains(change.key())) {
+                if !watcher.wants(&change) || (change.is_deletion() && self.planted.has(Bug::DeletionNotWatched)) {
                     continue;
                 }
-                if event.kv.mod_revision > last {
-                    (last, revisions) = (event.kv.mod_revision, revisions + 1);
+                if change.revision() > last {
+                    (last, revisions) = (change.revision(), revisions + 1);
                     if revisions > REVISIONS_PER_PASS {
                         rest = Some(last);
                         break;
                     }
                 }
-                watcher.take(&event);
+                watcher.take(&change);
             }
             watcher.next = rest.unwrap_or(store.revision().next());
             watcher.push(id, self.max_bytes, notices);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{Key, Stored};
 use crate::base::name::same_text;
-use crate::base::slot_index::Part;
-use crate::base::{LazyOrder, SlotIndex, stable_hash};
+use crate::base::slot_index::{Part, key_hash};
+use crate::base::{LazyOrder, SlotIndex, prefetch};
 
 /// One version of each object, in numbered slots. An object keeps its slot until it is removed.
 #[derive(Default)]
@@ -32,13 +32,13 @@ impl ObjectSlots {
 
     /// The slot of the object whose key has this text.
     pub fn find(&self, path: &str) -> Option<u32> {
-        self.index.get(stable_hash(path), |slot| same_text(self[slot].key.path(), path))
+        self.index.get(key_hash(path), |slot| same_text(self[slot].key.path(), path))
     }
 
     /// See [`SlotIndex::prefetch`]. `hash` is that of a key.
     #[inline]
     pub fn prefetch(&self, hash: u64, part: Part) {
-        self.index.prefetch(hash, part, &self.slots);
+        self.index.prefetch(hash, part, |slot| prefetch(&self.slots[slot as usize]));
     }
 
     /// Adds an object whose key has no slot yet. Returns its slot.
@@ -47,7 +47,7 @@ impl ObjectSlots {
             self.slots.push(None);
             u32::try_from(self.slots.len() - 1).expect("there are fewer than 2^32 objects")
         });
-        self.index.insert(stable_hash(&stored.key), slot);
+        self.index.insert(key_hash(stored.key.path()), slot);
         self.slots[slot as usize] = Some(stored);
         slot
     }
@@ -59,7 +59,7 @@ impl ObjectSlots {
 
     pub fn remove(&mut self, slot: u32) -> Stored {
         let stored = self.slots[slot as usize].take().expect(FILLED);
-        self.index.remove(stable_hash(&stored.key), slot);
+        self.index.remove(key_hash(stored.key.path()), slot);
         self.free.push(slot);
         stored
     }
@@ -109,15 +109,17 @@ impl ObjectsByKey {
 
     /// Stores a version, or removes the object. Returns the previous version.
     pub fn set(&mut self, key: &Key, new: Option<Stored>) -> Option<Stored> {
+        self.set_in_slot(key, new)?.1
+    }
+
+    /// Like [`ObjectsByKey::set`], but also returns the slot that the object has or had. `None` if
+    /// there is neither version.
+    pub fn set_in_slot(&mut self, key: &Key, new: Option<Stored>) -> Option<(u32, Option<Stored>)> {
         self.order.set(key, new.as_ref());
         match (self.slots.find(key.path()), new) {
-            (Some(slot), Some(new)) => Some(self.slots.replace(slot, new)),
-            (Some(slot), None) => Some(self.slots.remove(slot)),
-            (None, Some(new)) => {
-                self.slots.add(new);
-                None
-            }
-            (None, None) => None,
+            (Some(slot), Some(new)) => Some((slot, Some(self.slots.replace(slot, new)))),
+            (Some(slot), None) => Some((slot, Some(self.slots.remove(slot)))),
+            (None, new) => Some((self.slots.add(new?), None)),
         }
     }
 

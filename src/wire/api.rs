@@ -115,12 +115,12 @@ impl Scope {
         Scope { node: Some(node.clone()), ..Scope::default() }
     }
 
+    #[inline]
     pub fn matches(&self, object: &Object) -> bool {
-        let meta = object.meta();
-        self.namespace.as_ref().is_none_or(|namespace| *namespace == meta.namespace)
-            && self.name.as_ref().is_none_or(|name| *name == meta.name)
+        self.namespace.as_ref().is_none_or(|namespace| *namespace == object.meta().namespace)
+            && self.name.as_ref().is_none_or(|name| *name == object.meta().name)
             && self.node.as_ref().is_none_or(|node| object.as_pod().is_some_and(|pod| pod.node.as_ref() == Some(node)))
-            && self.labels.as_ref().is_none_or(|labels| labels.matches(&meta.labels))
+            && self.labels.as_ref().is_none_or(|labels| labels.matches(&object.meta().labels))
     }
 }
 

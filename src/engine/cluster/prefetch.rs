@@ -5,8 +5,7 @@
 //! twice in all. Results don't depend on this.
 
 use super::Cluster;
-use crate::base::slot_index::Part;
-use crate::base::stable_hash;
+use crate::base::slot_index::{Part, key_hash};
 use crate::objects::Kind;
 use crate::wire::Message;
 use crate::wire::api::Verb;
@@ -35,7 +34,7 @@ impl Cluster {
             return;
         }
         let Some((kind, _)) = Kind::of_key(key) else { return };
-        let hash = stable_hash(key);
+        let hash = key_hash(key);
         for &part in parts {
             for member in self.etcd.iter().flatten() {
                 member.store().inspect(|store| store.prefetch(hash, part));

@@ -91,11 +91,12 @@ impl Running {
         let needs_changes = out.needs_changes(revision) || capped;
         let mut events = Vec::new();
         if needs_changes || !self.watchers.is_empty() {
-            events.extend(self.store.newest_events(|key| needs_changes || self.watchers.covers(key)));
-            self.watchers.notify(&events);
-        }
-        if !needs_changes {
-            events = Vec::new();
+            for change in self.store.changes_since(revision) {
+                self.watchers.notify(&change);
+                if needs_changes {
+                    events.push(change.event());
+                }
+            }
         }
         let (hash, cause) = (self.store.hash(), command.cause);
         out.applied(Applied { index: entry.index, revision, term: entry.term, cause, hash, capped, events });

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 
 use super::leases::LeaseRef;
 use crate::base::name::same_text;
-use crate::base::{Cause, Revision};
+use crate::base::{Cause, Revision, prefetch};
 use crate::wire::etcd::{StoreKey, Value};
 
 /// One version of a key.
@@ -133,6 +133,7 @@ impl History {
     }
 
     /// The changes from revision `from` on, with their positions.
+    #[inline]
     fn since(&self, from: Revision) -> impl Iterator<Item = (u64, &Change)> {
         let (mut first, mut last) = (0, self.len);
         // Check the last few changes first, because the newest revision is read after every applied
@@ -146,9 +147,7 @@ impl History {
                 if self.get(middle).version.modified < from { first = middle + 1 } else { last = middle }
             }
         }
-        let at = self.over + last;
-        let changes = self.chunks.range((at / CHUNK).min(self.chunks.len())..).flatten().skip(at % CHUNK);
-        (self.start + last as u64..).zip(changes)
+        (last..self.len).map(|nth| (self.start + nth as u64, self.get(nth)))
     }
 }
 
@@ -170,6 +169,12 @@ impl Versions {
 
     pub fn slot(&self, slot: u32) -> &Slot {
         &self.slots[slot as usize]
+    }
+
+    /// Begins to load what a write of the key reads.
+    pub fn prefetch(&self, slot: u32) {
+        prefetch(self.slot(slot));
+        self.bases.get(slot as usize).into_iter().for_each(prefetch);
     }
 
     /// The newest version of a key; `None` if the key doesn't exist.
@@ -203,6 +208,7 @@ impl Versions {
 
     /// The changes from revision `from` on, in order: the slot, the new version and the previous
     /// version.
+    #[inline]
     pub fn since(&self, from: Revision) -> impl Iterator<Item = (&Slot, &Version, Option<&Version>)> {
         self.history.since(from).map(|(position, change)| {
             let before = self.version(change.slot, change.earlier(position)).and_then(Version::live);

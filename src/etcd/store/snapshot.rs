@@ -5,7 +5,8 @@
 use super::keys::Version;
 use super::leases::LeaseRef;
 use super::{FIRST_REVISION, Store};
-use crate::base::{Cause, Revision, stable_hash};
+use crate::base::slot_index::key_hash;
+use crate::base::{Cause, Revision};
 use crate::wire::Member;
 use crate::wire::etcd::{Alarm, KeyValue, LeaseId, LeaseRecord, StoreSnapshot, Value};
 
@@ -90,14 +91,14 @@ impl Store {
             leases,
             alarms,
             hash: self.versions.since(Revision::ZERO).fold(self.hash, |hash, (slot, version, _)| {
-                hash.wrapping_sub(self.hash_of_change(stable_hash(&slot.key), version))
+                hash.wrapping_sub(self.hash_of_change(key_hash(&slot.key), version))
             }),
         }
     }
 
     /// Creates the slot and the version for a pair of a snapshot.
     fn restore(&mut self, kv: &KeyValue) -> (u32, Version) {
-        let slot = self.slot_of(&kv.key, stable_hash(&kv.key));
+        let slot = self.slot_of(&kv.key, key_hash(&kv.key));
         let lease = self.leases.add_reference(kv.lease);
         let version = Version {
             value: kv.value.clone(),

@@ -7,8 +7,8 @@ use super::*;
 use crate::base::random::Seed;
 use crate::base::{Duration, Stream};
 use crate::wire::etcd::{
-    Compare, CompareResult, CompareTarget, LeaseRecord, Op, OpAnswer, PutOptions, Range, RangeAnswer, Sort, SortTarget,
-    Txn,
+    Compare, CompareResult, CompareTarget, KeyRange, LeaseRecord, Op, OpAnswer, PutOptions, Range, RangeAnswer, Sort,
+    SortTarget, Txn,
 };
 
 type State = BTreeMap<String, KeyValue>;

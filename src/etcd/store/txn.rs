@@ -1,7 +1,7 @@
 //! Transactions. The comparisons choose a branch, and all operations of that branch together create
 //! at most one revision.
 
-use smallvec::SmallVec;
+use smallvec::{SmallVec, smallvec};
 
 use super::{Store, Version};
 use crate::base::{Cause, Revision};
@@ -37,13 +37,13 @@ impl Store {
     /// Applies a transaction. If it returns an error, nothing has changed. The results of the
     /// operations are collected only if `answers` is true.
     pub fn txn(&mut self, txn: &Txn, cause: Cause, answers: bool) -> Result<Answered, EtcdError> {
-        // A fast path: most transactions are a single put.
-        if let (true, [Op::Put { key, value, lease: LeaseId(0), options }]) = (txn.compares.is_empty(), &*txn.then)
+        // A fast path: most transactions are a single put, and their comparisons hold.
+        if let [Op::Put { key, value, lease: LeaseId(0), options }] = &*txn.then
             && *options == PutOptions::default()
+            && self.holds(txn)
         {
             self.put_key(key, Some(value), Some(LeaseId::default()), self.revision.next(), cause);
-            let put = answers.then_some(OpAnswer::Put { previous: None });
-            return Ok((true, put.into_iter().collect()));
+            return Ok((true, if answers { smallvec![OpAnswer::Put { previous: None }] } else { Answers::new() }));
         }
         let mut branches = std::mem::take(&mut self.branches);
         branches.clear();

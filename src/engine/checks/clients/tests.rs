@@ -65,7 +65,8 @@ impl Fixture {
 
     fn applied(&mut self, alter: impl Fn(&mut Applied)) -> u64 {
         let revision = self.store.revision();
-        let (hash, events) = (self.store.hash(), self.store.newest_events(|_| true).collect());
+        let events = self.store.changes_since(revision).map(|change| change.event()).collect();
+        let hash = self.store.hash();
         let mut applied = Applied {
             index: Index(revision.0),
             revision,
