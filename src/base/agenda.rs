@@ -29,10 +29,12 @@ impl Agenda {
 
     /// Removes a timer. Does nothing if there is no such timer.
     pub fn remove(&mut self, at: Time, id: u64) {
-        if let Ok(place) = self.entries.binary_search(&(at, id)) {
+        if self.entries.pop_front_if(|first| *first == (at, id)).is_none()
+            && let Ok(place) = self.entries.binary_search(&(at, id))
+        {
             self.entries.remove(place);
-            self.rewind();
         }
+        self.rewind();
     }
 
     /// The time of the earliest timer; `NEVER` if there is none.

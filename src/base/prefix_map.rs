@@ -1,5 +1,6 @@
 //! A small sorted map for keys that differ in their first bytes, such as the UIDs of a node's pods.
 
+use std::cell::Cell;
 use std::ops::Range;
 
 use super::{Name, prefetch};
@@ -24,11 +25,13 @@ pub struct PrefixMap<K, V> {
     /// The prefix of each entry. They are kept apart so that they fill few cache lines.
     prefixes: Vec<u32>,
     entries: Vec<Box<(K, V)>>,
+    /// Where the last search ended. A step usually looks up the same key several times.
+    last: Cell<usize>,
 }
 
 impl<K, V> Default for PrefixMap<K, V> {
     fn default() -> PrefixMap<K, V> {
-        PrefixMap { prefixes: Vec::new(), entries: Vec::new() }
+        PrefixMap { prefixes: Vec::new(), entries: Vec::new(), last: Cell::new(0) }
     }
 }
 
@@ -42,10 +45,20 @@ impl<K: Prefixed, V> PrefixMap<K, V> {
         start..start + self.prefixes[start..].iter().take_while(|other| **other == prefix).count()
     }
 
+    #[inline]
     fn search(&self, key: &K) -> Result<usize, usize> {
+        let last = self.last.get();
+        if self.prefixes.get(last) == Some(&key.prefix()) && self.entries[last].0 == *key {
+            return Ok(last);
+        }
+        self.scan(key)
+    }
+
+    fn scan(&self, key: &K) -> Result<usize, usize> {
         let Range { start, end } = self.alike(key);
         self.entries.get(start).into_iter().for_each(|entry| prefetch(&**entry));
         let found = self.entries[start..end].binary_search_by(|entry| entry.0.cmp(key));
+        self.last.set(start + found.unwrap_or_else(|at| at));
         found.map(|at| start + at).map_err(|at| start + at)
     }
 

@@ -218,11 +218,16 @@ impl SeriesCounter {
         (series.count <= 2).then(|| series.clone())
     }
 
+    /// When counts may be written next.
+    pub fn deadline(&self) -> Time {
+        self.next_refresh.min(self.next_finish)
+    }
+
     /// Returns the counts that are written periodically up to `now`, in order.
     pub fn advance(&mut self, now: Time) -> Vec<EventWrite> {
         let mut writes = Vec::new();
-        while self.next_refresh.min(self.next_finish) <= now {
-            let at = self.next_refresh.min(self.next_finish);
+        while self.deadline() <= now {
+            let at = self.deadline();
             let first = writes.len();
             let mut write = |series: &EventWrite| {
                 if series.count > 1 {

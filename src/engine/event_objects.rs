@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use crate::base::{Duration, Map, Name, Set, Time};
 use crate::client::event_correlator::{Correlator, EventWrite, SeriesCounter};
@@ -80,7 +81,7 @@ pub struct EventObjects {
     objects: Vec<EventObject>,
     newest: Time,
     /// The state of the components' processes, by the component's name.
-    correlators: Map<Address, Vec<(Name, Correlator)>>,
+    correlators: Map<Address, SmallVec<[(Name, Correlator); 1]>>,
     series: BTreeMap<Address, SeriesCounter>,
     /// Texts that many events share.
     texts: Set<Name>,
@@ -116,7 +117,6 @@ impl EventObjects {
         let write = if event.action.is_empty() {
             let components = self.correlators.entry(reporter).or_default();
             let known = components.iter().position(|(known, _)| *known == component).unwrap_or_else(|| {
-                components.reserve_exact(1);
                 components.push((component.clone(), Correlator::default()));
                 components.len() - 1
             });
@@ -157,7 +157,7 @@ impl EventObjects {
 
     /// Writes the counts that components write from time to time. Call this regularly.
     pub fn advance(&mut self, now: Time) {
-        for counter in self.series.values_mut() {
+        for counter in self.series.values_mut().filter(|counter| counter.deadline() <= now) {
             for EventWrite { id, at, last, count, message } in counter.advance(now) {
                 let written = self.objects.binary_search_by_key(&id, |object| object.first);
                 let place = written.expect("the first event of a series is always written");

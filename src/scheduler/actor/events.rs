@@ -11,7 +11,7 @@ use crate::wire::{InvolvedObject, ObjectEvent, Outbox};
 impl Scheduler {
     /// Binds a pod to a node. The event is reported when the API server has accepted the binding.
     pub(super) fn bind(&mut self, now: Time, pod: Key, uid: Uid, node: Name, out: &mut Outbox) {
-        let message = format!("Successfully assigned {}/{} to {node}", pod.namespace(), pod.name());
+        let message = ["Successfully assigned ", pod.namespace(), "/", pod.name(), " to ", &node].concat();
         let event = ObjectEvent::normal(self.about(&pod, &uid), "Scheduled", message).with_action("Binding");
         let verb = Verb::Bind { pod: pod.clone(), uid, node };
         self.session.send(now, CLIENT, verb, Token::Bind(pod, Box::new(event)), out);
