@@ -287,6 +287,7 @@ impl<T: Default> Far<T> {
         Far { buckets, filled: [0; LEVELS], levels: 0, base: 0, floor: 0, spare: Vec::new() }
     }
 
+    #[inline(always)]
     fn push(&mut self, key: u64, item: T) {
         let differs = (key ^ self.base) | (1 << (self.floor * DIGIT));
         let level = (63 - differs.leading_zeros() as usize) / DIGIT;
@@ -469,7 +470,6 @@ mod tests {
                 // Grow beyond the sorted array's limit in one phase, shrink below it in the next.
                 let grows = phase % 2 == 0;
                 for _ in 0..1_000 {
-                    both.look();
                     if stream.chance(if grows { 0.7 } else { 0.25 }) {
                         // Produce many equal times, near and far.
                         let ahead = match stream.below(4) {
@@ -482,6 +482,7 @@ mod tests {
                     } else {
                         both.pop();
                     }
+                    both.look();
                 }
             }
         }

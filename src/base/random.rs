@@ -56,6 +56,7 @@ impl Stream {
         self.0.set_word_pos(position.0.into());
     }
 
+    #[inline]
     pub fn next_u64(&mut self) -> u64 {
         self.0.next_u64()
     }
@@ -78,11 +79,13 @@ impl Stream {
     }
 
     /// Uniform in the open interval (0, 1), with a resolution of 53 bits.
+    #[inline]
     pub fn unit(&mut self) -> f64 {
         ((self.next_u64() >> 11) as f64 + 0.5) * (1.0 / (1u64 << 53) as f64)
     }
 
     /// True with probability `p`.
+    #[inline]
     pub fn chance(&mut self, p: f64) -> bool {
         p > 0.0 && (p >= 1.0 || self.unit() < p)
     }

@@ -450,6 +450,7 @@ impl Actors for Cluster {
         }
     }
 
+    #[inline(always)]
     fn step(&mut self, now: Time, event: Event, out: &mut Outbox) {
         const RUNNING: &str = "only running processes get input";
         match event {
@@ -485,6 +486,7 @@ impl Actors for Cluster {
         }
     }
 
+    #[inline(always)]
     fn deadline(&self, address: Address) -> Time {
         fn of<A: Actor>(actor: Option<&A>) -> Time {
             actor.map_or(Time::NEVER, Actor::deadline)
@@ -604,6 +606,7 @@ impl Actors for Cluster {
         recorder.violations = violations;
     }
 
+    #[inline(always)]
     fn message_sent(&mut self, now: Time, (from, conn): (Address, Conn), message: &Message, recorder: &mut Recorder) {
         self.prefetch_for(message);
         if let Message::Raft(message) = message {

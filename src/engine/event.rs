@@ -122,7 +122,7 @@ impl Event {
     }
 
     /// Creates an event for a message. Panics if the actor cannot receive messages of this type.
-    #[inline]
+    #[inline(always)]
     pub fn data(to: Address, conn: Conn, message: Message) -> Event {
         match (to, message) {
             (Address::Etcd(member), Message::Raft(message)) => {
@@ -165,7 +165,7 @@ impl Event {
     }
 
     /// The actor that receives this event; `None` for events of the engine and the host.
-    #[inline]
+    #[inline(always)]
     pub fn target(&self) -> Option<Address> {
         Some(match self {
             Event::Etcd(member, _) => Address::Etcd(*member),
@@ -185,7 +185,7 @@ impl Event {
     }
 
     /// The kind of the input and the number in it, without the payload.
-    #[inline]
+    #[inline(always)]
     pub fn shape(&self) -> Shape {
         match self {
             Event::Etcd(_, input) => Shape::of(input),
@@ -252,6 +252,7 @@ impl Shape {
         self.tag == 7
     }
 
+    #[inline(always)]
     fn of<M>(input: &Input<M>) -> Shape {
         let (tag, number) = match input {
             Input::Boot(boot) => (0, u64::from(boot.incarnation.0)),

@@ -5,6 +5,9 @@
 //! inputs for a frozen process. It also arms wake-ups: each actor has at most one in the queue,
 //! which is checked against `deadline()` when it is due. A deadline that was moved later therefore
 //! costs one extra check.
+//!
+//! The functions on the way from the queue to an actor and back are always inlined. The compiler
+//! would find them too large, but together they can share their branches on the kind of event.
 
 mod clock;
 mod counting;
@@ -412,6 +415,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.step(index, now, event, shape, cause);
     }
 
+    #[inline(always)]
     fn step(&mut self, index: usize, now: Time, event: Event, shape: Shape, cause: Cause) {
         let address = self.processes[index].address;
         self.events += 1;
@@ -440,6 +444,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     /// Performs the actor's effects in order. Applied revisions come last, so that facts are
     /// numbered in order.
+    #[inline(always)]
     fn perform(&mut self, address: Address) {
         let has_applied = self.out.has_applied();
         if has_applied {
@@ -448,15 +453,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 self.applied.iter().for_each(|applied| history.applied(applied));
             }
         }
-        if !self.out.is_empty() {
-            let mut effects = self.out.take_effects();
-            while let Some((cause, effect)) = effects.pop_front() {
-                match effect {
-                    Effect::Net(NetOp::Write(conn, message)) => self.write(address, conn, cause, message),
-                    effect => self.perform_other(address, cause, effect),
-                }
+        while let Some((cause, effect)) = self.out.pop() {
+            match effect {
+                Effect::Net(NetOp::Write(conn, message)) => self.write(address, conn, cause, message),
+                effect => self.perform_other(address, cause, effect),
             }
-            self.out.reuse(effects);
         }
         if self.out.has_events() {
             for (component, event) in self.out.drain_events() {
@@ -476,7 +477,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     /// Checks a message, and passes it to the host or to the gate.
-    #[inline]
+    #[inline(always)]
     fn write(&mut self, from: Address, conn: Conn, cause: Cause, message: Message) {
         self.messages += 1;
         self.counting.message_sent(self.now, from, &message);

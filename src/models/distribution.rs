@@ -77,11 +77,6 @@ impl Distribution {
         Duration::from_secs_f64(seconds)
     }
 
-    pub fn sample(&self, stream: &mut Stream) -> Duration {
-        let [value] = Distribution::finish([self.begin(stream)]);
-        value
-    }
-
     /// Computes the results of draws. Each stage is done for all of them, so that the processor can
     /// overlap their operations.
     #[inline]
@@ -98,15 +93,24 @@ impl Distribution {
 
     /// Takes the random numbers of a draw, but leaves slow computations to
     /// [`Distribution::finish`].
+    #[inline(always)]
     pub fn begin(&self, stream: &mut Stream) -> Draw {
-        let value = match self {
+        let mut part = self;
+        while let Distribution::Mixture { weight, first, second } = part {
+            part = if stream.chance(*weight) { first } else { second };
+        }
+        match part {
+            Distribution::LogNormal { median, sigma } => Draw { value: *median, spread: Some((*sigma, stream.unit())) },
+            other => Draw { value: other.sample(stream), spread: None },
+        }
+    }
+
+    pub fn sample(&self, stream: &mut Stream) -> Duration {
+        match self {
             Distribution::Constant(value) => *value,
             Distribution::Uniform { low, high } => stream.duration_between(*low, *high),
             Distribution::Normal { mean, deviation } => {
                 Duration::from_secs_f64(mean.as_secs_f64() + deviation.as_secs_f64() * stream.normal())
-            }
-            Distribution::LogNormal { median, sigma } => {
-                return Draw { value: *median, spread: Some((*sigma, stream.unit())) };
             }
             Distribution::Exponential { mean } => scaled(*mean, stream.exponential()),
             Distribution::Empirical(samples) => match samples.len() {
@@ -119,10 +123,10 @@ impl Distribution {
                     Duration::from_secs_f64(low + (high - low) * (place - below as f64))
                 }
             },
-            Distribution::Mixture { weight, first, second } => {
-                return if stream.chance(*weight) { first } else { second }.begin(stream);
+            Distribution::LogNormal { .. } | Distribution::Mixture { .. } => {
+                let [value] = Distribution::finish([self.begin(stream)]);
+                value
             }
-        };
-        Draw { value, spread: None }
+        }
     }
 }

@@ -190,6 +190,7 @@ impl Links {
     }
 
     /// Draws how long a message takes from one machine to another.
+    #[inline(always)]
     pub fn delay(&mut self, from: MachineId, to: MachineId) -> Duration {
         let ends = (from.min(to), from.max(to));
         let both = match self.delays.get_mut(&ends) {
@@ -344,7 +345,7 @@ impl<'a> Route<'a> {
 }
 
 /// Draws how long a segment waits to be sent again, if it is lost with this probability.
-#[inline]
+#[inline(always)]
 fn retransmissions(loss: f64, stream: &mut Stream) -> Duration {
     let (mut delay, mut again) = (Duration::ZERO, 0);
     while again < DOUBLINGS_MAX && stream.chance(loss) {

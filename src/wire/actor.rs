@@ -458,16 +458,10 @@ impl Outbox {
         self.effects.drain(..)
     }
 
-    /// Like [`Outbox::drain`], but the outbox can be used meanwhile. [`Outbox::reuse`] should
-    /// follow.
-    pub fn take_effects(&mut self) -> VecDeque<(Cause, Effect)> {
-        std::mem::take(&mut self.effects)
-    }
-
-    /// Takes back the emptied list of [`Outbox::take_effects`], to save its allocation.
-    pub fn reuse(&mut self, effects: VecDeque<(Cause, Effect)>) {
-        debug_assert!(effects.is_empty() && self.effects.is_empty());
-        self.effects = effects;
+    /// Removes and returns the first effect with its cause.
+    #[inline]
+    pub fn pop(&mut self) -> Option<(Cause, Effect)> {
+        self.effects.pop_front()
     }
 
     /// Moves the list of applied revisions into `applied`, replacing its contents, and leaves an

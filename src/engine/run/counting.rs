@@ -206,6 +206,7 @@ impl Counting {
 
     /// Looks for messages that depend on the log, the history, a bookmark, or the newest version of
     /// a Node or its Lease.
+    #[inline(always)]
     pub(super) fn message_sent(&mut self, now: Time, from: Address, message: &Message) {
         if self.from == Time::NEVER {
             return;

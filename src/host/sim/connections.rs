@@ -178,7 +178,7 @@ impl Connections {
     }
 
     /// The side of `address`, if that side is still open.
-    #[inline]
+    #[inline(always)]
     pub fn open_side(&self, conn: Conn, address: Address) -> Option<Side> {
         let connection = self.connections[self.place(conn)?].as_ref()?;
         connection.ends.iter().position(|end| end.address == address && end.state == EndState::Open)

@@ -473,6 +473,7 @@ impl Host for SimHost {
         }
     }
 
+    #[inline(always)]
     fn write(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
         match self.plain_arrival(now, from, conn, cause) {
             Some((at, to, incarnation)) => push(queue, at, Event::data(to, conn, message), incarnation, cause),
@@ -546,6 +547,7 @@ impl Host for SimHost {
         }
     }
 
+    #[inline(always)]
     fn delivers(&mut self, to: Address, conn: Conn, closes: bool) -> bool {
         match self.connections.open_side(conn, to) {
             Some(side) => {
