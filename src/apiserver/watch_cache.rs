@@ -169,11 +169,9 @@ impl KindCache {
         while self.ring.len() >= self.capacity {
             let gone = self.ring.pop_front().expect("a full ring is not empty");
             // Dropping an event reads both of its versions. Load them a few events ahead.
-            self.ring
-                .get(2)
-                .into_iter()
-                .flat_map(|event| event.old.iter().chain(&event.new))
-                .for_each(Stored::prefetch);
+            if let Some(event) = self.ring.get(2) {
+                event.old.iter().chain(&event.new).for_each(Stored::prefetch);
+            }
             // A watch must start at the oldest event that is left, even if the revisions before it
             // belong to other kinds (`getAllEventsSinceLocked`).
             let oldest = self.ring.front().map_or(Revision::ZERO, |event| event.revision);
@@ -313,6 +311,23 @@ mod tests {
         assert_eq!(names(&cache, &Scope::on_node(&"n1".into())), [""; 0]);
         cache.apply(Time::ZERO, &event("a", Some("n2"), 15, false));
         assert_eq!(names(&cache, &Scope::on_node(&"n2".into())), ["a", "c"], "bound after the index was built");
+    }
+
+    /// Deletions free slots for other pods, and the index is dropped between the rare lists.
+    #[test]
+    fn a_list_by_node_equals_a_filtered_list_of_all_pods() {
+        let (mut cache, mut stream) = (filled(), crate::base::random::Seed(1).stream("pods"));
+        let nodes = [None, Some("n1"), Some("n2")];
+        for revision in 11..8000 {
+            let (name, node) = (format!("pod-{}", stream.below(30)), nodes[stream.index(3)]);
+            cache.apply(Time::ZERO, &event(&name, node, revision, stream.chance(0.3)));
+            if revision % 4000 < 200 {
+                let scope = Scope::on_node(&"n1".into());
+                let all = cache.list(Kind::Pod, &Scope::all());
+                let expected = all.iter().filter(|pod| scope.matches(&pod.object)).map(|pod| pod.revision);
+                assert!(cache.list(Kind::Pod, &scope).iter().map(|pod| pod.revision).eq(expected), "at {revision}");
+            }
+        }
     }
 
     #[test]

@@ -5,7 +5,8 @@
 
 use super::prefetch;
 
-/// The hash of a key. For texts as long as keys, it is faster than `stable_hash`.
+/// The hash of a key. For texts as long as keys, it is faster than `stable_hash`. It must be
+/// the same in every process, because the hash of an etcd store includes it.
 pub fn key_hash(key: &str) -> u64 {
     xxhash_rust::xxh3::xxh3_64(key.as_bytes())
 }

@@ -35,7 +35,7 @@ struct Lack {
 /// [`Expectations::changed`] after it, and [`Expectations::finish`] at the end.
 pub struct Expectations {
     trackers: Vec<Tracker>,
-    /// Only for the workloads whose unavailable pods an expectation limits.
+    /// The shortfall of each workload that has an `UnavailablePodMillis` expectation.
     lacks: Map<Key, Lack>,
     nodes: Vec<Key>,
     /// The numbers of the clients of each traffic source in the plan.

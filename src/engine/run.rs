@@ -6,8 +6,8 @@
 //! which is checked against `deadline()` when it is due. A deadline that was moved later therefore
 //! costs one extra check.
 //!
-//! The functions on the way from the queue to an actor and back are always inlined. The compiler
-//! would find them too large, but together they can share their branches on the kind of event.
+//! The functions that deliver an event or send a message are always inlined. The compiler doesn't
+//! do that by itself, and it saves about 4 % of a large run.
 
 mod clock;
 mod counting;

@@ -105,6 +105,8 @@ impl Distribution {
         }
     }
 
+    /// Draws a duration. [`Distribution::begin`] handles log-normal distributions and mixtures, and
+    /// calls this function only for the others.
     pub fn sample(&self, stream: &mut Stream) -> Duration {
         match self {
             Distribution::Constant(value) => *value,
