@@ -231,7 +231,8 @@ impl KindCache {
     }
 }
 
-fn node_of(stored: &Stored) -> Option<&Name> {
+/// The node to which a pod is bound. `None` for other objects.
+pub fn node_of(stored: &Stored) -> Option<&Name> {
     stored.object.as_pod()?.node.as_ref()
 }
 

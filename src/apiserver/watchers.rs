@@ -9,7 +9,7 @@ use crate::objects::{Kind, Stored};
 use crate::wire::Conn;
 use crate::wire::api::{Scope, WatchEvent};
 
-use super::watch_cache::CacheEvent;
+use super::watch_cache::{CacheEvent, node_of};
 
 /// A client's watch.
 #[derive(Debug)]
@@ -147,7 +147,7 @@ impl Watchers {
             ids.extend(interest.by_name.get(event.key.name()).into_iter().flatten());
         }
         if !interest.by_node.is_empty() {
-            let [old, new] = [&event.old, &event.new].map(|version| version.as_ref()?.object.as_pod()?.node.as_ref());
+            let [old, new] = [&event.old, &event.new].map(|version| version.as_ref().and_then(node_of));
             for node in [new, old.filter(|_| old != new)].into_iter().flatten() {
                 ids.extend_from_slice(interest.by_node.get(node).map_or(&[], SmallVec::as_slice));
             }
