@@ -8,15 +8,15 @@
 //! is first added to the quota's usage (`quota`).
 //!
 //! Lists and watches are served from a watch cache, which one etcd watch per kind keeps up to date
-//! (`watch_cache`, `watchers`). A consistent list waits until the cache has reached etcd's
-//! revision. Until every kind has been listed, the server is not ready and answers 503.
+//! (`watch_cache`, `event_ring`, `watchers`). A consistent list waits until the cache has reached
+//! etcd's revision. Until every kind has been listed, the server is not ready and answers 503.
 //!
 //! Not modelled: authentication and authorization, priority and fairness, server-side apply and
 //! managed fields, dry runs, paged lists, webhooks, node ports.
 //!
 //! Invariants:
 //! - Each watcher gets the events of a kind once and in the order of their revisions
-//!   (`watch_cache`).
+//!   (`event_ring`).
 //! - If a write is answered with an object, that object is in etcd.
 //! - If the outcome of a write is unknown, the server answers with 504 or 500, never with an error
 //!   that means that the write has failed.
@@ -24,6 +24,7 @@
 mod admission;
 mod compaction;
 mod creator;
+mod event_ring;
 mod eviction;
 mod limit_ranger;
 mod patch;
@@ -35,6 +36,7 @@ mod tests;
 mod transaction;
 mod watch_cache;
 mod watchers;
+mod watches;
 mod write;
 
 pub use creator::Creator;

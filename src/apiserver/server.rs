@@ -1,4 +1,4 @@
-//! The API server's actor: start-up, connections, reads and watches.
+//! The API server's actor: start-up, connections and reads.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -11,12 +11,12 @@ use super::quota::Quotas;
 use super::recent_conditions::RecentConditions;
 use super::transaction::Write;
 use super::watch_cache::{self, KindCache};
-use super::watchers::{Watcher, WatcherId, Watchers, seen_by};
+use super::watchers::{WatcherId, Watchers};
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Incarnation, Map, Name, Revision, Stream, Time, stable_hash};
+use crate::base::{Cause, Duration, Incarnation, Map, Name, Revision, Set, Stream, Time, stable_hash};
 use crate::client::{EtcdClient, EtcdOutput};
 use crate::objects::{Key, Kind, Meta, Namespace, PerKind, Stored, Uid};
-use crate::wire::api::{Body, Reason, Scope, Verb, WatchEvent};
+use crate::wire::api::{Body, Reason, Scope, Verb};
 use crate::wire::etcd::{Answer, EtcdError, KeyRange, Operation, Range, Response, Watch, WatchEvent as StoreEvent};
 use crate::wire::{
     Actor, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server, ServerMessage, Work,
@@ -50,10 +50,12 @@ pub struct ApiServer {
     incarnation: Incarnation,
     pub(super) stream: Stream,
     pub(super) etcd: EtcdClient<Token>,
-    kinds: PerKind<KindState>,
+    pub(super) kinds: PerKind<KindState>,
     ready: bool,
-    clients: Map<Conn, Client>,
-    watchers: Watchers,
+    pub(super) clients: Set<Conn>,
+    /// The clients that accept no messages.
+    pub(super) blocked_since: Map<Conn, Time>,
+    pub(super) watchers: Watchers,
     /// Reads that wait for an answer from etcd.
     reads: Map<u64, Read>,
     /// Lists that wait until the cache has reached a revision.
@@ -61,7 +63,7 @@ pub struct ApiServer {
     /// Whether the timer that checks `waiting` is armed.
     freshness_timer_armed: bool,
     /// Large lists that the server's machine is still processing.
-    heavy: Map<WorkId, (Asker, Body)>,
+    pub(super) heavy: Map<WorkId, (Asker, Kind, Body)>,
     pub(super) writes: Map<u64, Write>,
     pub(super) quotas: Quotas,
     pub(super) next_number: u64,
@@ -72,23 +74,19 @@ pub struct ApiServer {
     timers: BinaryHeap<Reverse<(Time, Timer)>>,
     /// The timers of bookmarks, sorted. They are most timers, and are armed almost in this order.
     bookmarks: VecDeque<(Time, Timer)>,
-    /// See [`ApiServer::with_bookmarks_in`].
-    bookmark_spans: Arc<[std::ops::Range<Time>]>,
+    /// See [`ApiServer::eventful_only_in`].
+    pub(super) eventful: Arc<[std::ops::Range<Time>]>,
     outputs: Vec<EtcdOutput<Token>>,
-    concerned: Vec<WatcherId>,
+    pub(super) concerned: Vec<WatcherId>,
 }
 
 #[derive(Default)]
-struct KindState {
-    cache: KindCache,
+pub(super) struct KindState {
+    pub cache: KindCache,
     /// The id of the etcd watch that updates the cache.
     watch: Option<u64>,
-}
-
-/// A client's connection.
-#[derive(Default)]
-struct Client {
-    blocked_since: Option<Time>,
+    /// See [`ApiServer::expect_watch`].
+    pub watch_expected_until: Time,
 }
 
 /// The recipient of an answer: connection and id of the request, and the request's cause.
@@ -154,7 +152,8 @@ impl ApiServer {
             etcd: EtcdClient::new(members, etcd_stream),
             kinds,
             ready: false,
-            clients: Map::default(),
+            clients: Set::default(),
+            blocked_since: Map::default(),
             watchers: Watchers::default(),
             reads: Map::default(),
             waiting: Vec::new(),
@@ -169,7 +168,7 @@ impl ApiServer {
             compaction: Compaction::default(),
             timers: BinaryHeap::new(),
             bookmarks: VecDeque::new(),
-            bookmark_spans: Arc::new([Time::ZERO..Time::NEVER]),
+            eventful: Arc::new([Time::ZERO..Time::NEVER]),
             outputs: Vec::new(),
             concerned: Vec::new(),
         }
@@ -210,15 +209,16 @@ impl ApiServer {
 
     /// Accounts for a node status that is not played. `is_receiver` is true for the server to which
     /// the kubelet is connected.
-    pub fn count_status(&mut self, now: Time, node: &Key, revision: Revision, is_receiver: bool) {
+    pub fn count_status(&mut self, now: Time, revision: Revision, is_receiver: bool) {
         self.etcd.count_heartbeats(usize::from(is_receiver));
-        self.kinds.get_mut(Kind::Node).cache.count_event(now, node, revision);
+        self.kinds.get_mut(Kind::Node).cache.count_event(now, revision);
     }
 
-    /// Leaves out the periodic bookmarks, except in these times, which must be in order. A client
-    /// needs them only if it loses its connection.
-    pub fn with_bookmarks_in(self, bookmark_spans: Arc<[std::ops::Range<Time>]>) -> ApiServer {
-        ApiServer { bookmark_spans, ..self }
+    /// Assumes that clients lose connections only in these times, which must be in order. Outside
+    /// of them, the server sends no periodic bookmarks, and stores the events of a busy kind only
+    /// if it expects a watch. A watch that needs a missing event ends with an `InternalError`.
+    pub fn eventful_only_in(self, eventful: Arc<[std::ops::Range<Time>]>) -> ApiServer {
+        ApiServer { eventful, ..self }
     }
 }
 
@@ -237,23 +237,20 @@ impl Actor for ApiServer {
                 self.fire(now, out);
             }
             Some(Input::Accepted(conn, _)) => {
-                self.clients.insert(conn, Client::default());
+                self.clients.insert(conn);
             }
             Some(Input::Data(conn, ServerMessage::Client(request))) => self.request(now, conn, *request, out),
             Some(Input::Closed(conn, _)) => self.drop_client(conn),
-            Some(Input::Blocked(conn)) => {
-                if let Some(client) = self.clients.get_mut(&conn) {
-                    client.blocked_since = Some(now);
-                    self.arm(now + BLOCKED_LIMIT, Timer::Blocked(conn));
-                }
+            Some(Input::Blocked(conn)) if self.clients.contains(&conn) => {
+                self.blocked_since.insert(conn, now);
+                self.arm(now + BLOCKED_LIMIT, Timer::Blocked(conn));
             }
             Some(Input::Writable(conn)) => {
-                if let Some(client) = self.clients.get_mut(&conn) {
-                    client.blocked_since = None;
-                }
+                self.blocked_since.remove(&conn);
             }
             Some(Input::Done(work)) => {
-                if let Some((client, body)) = self.heavy.remove(&work) {
+                if let Some((client, kind, body)) = self.heavy.remove(&work) {
+                    self.expect_watch(now, kind);
                     self.reply(client, client.cause, body, out);
                 }
             }
@@ -338,7 +335,7 @@ impl ApiServer {
                 Timer::Fill(kind) => self.fill(now, kind, out),
                 Timer::Namespaces => self.create_namespaces(now, out),
                 Timer::Bookmark(id) => self.bookmark(now, id, out),
-                Timer::WatchEnds(id) => self.end_watch(id, out),
+                Timer::WatchEnds(id) => self.end_watch(now, id, out),
                 Timer::Blocked(conn) => self.check_blocked(now, conn, out),
                 Timer::Freshness => {
                     self.freshness_timer_armed = false;
@@ -381,7 +378,7 @@ impl ApiServer {
         state.watch = None;
         state.cache.invalidate();
         for id in self.watchers.of_kind(kind) {
-            self.end_watch(id, out);
+            self.end_watch(now, id, out);
         }
         self.fill(now, kind, out);
     }
@@ -422,23 +419,7 @@ impl ApiServer {
 
     fn store_events(&mut self, now: Time, watch: u64, events: &[StoreEvent], out: &mut Outbox) {
         let Some(kind) = self.kind_of(watch) else { return };
-        let cache = &mut self.kinds.get_mut(kind).cache;
-        for event in events {
-            let Some(event) = cache.apply(now, event) else { continue };
-            self.watchers.concerned(event, &mut self.concerned);
-            for id in &self.concerned {
-                let watcher = self.watchers.get_mut(*id).expect("an indexed watcher exists");
-                // The watcher started at a later revision and must not get older events.
-                if event.revision <= watcher.from {
-                    continue;
-                }
-                if let Some(seen) = seen_by(event, &watcher.scope) {
-                    watcher.sent = event.revision;
-                    out.because(event.because());
-                    out.write(watcher.conn, response(watcher.id, Body::Watch(seen)));
-                }
-            }
-        }
+        self.dispatch(now, kind, events, out);
         if kind == Kind::Namespace && !self.ready {
             self.check_ready(out);
         }
@@ -479,7 +460,7 @@ impl ApiServer {
     // Requests.
 
     pub(super) fn reply(&self, client: Asker, cause: Cause, body: Body, out: &mut Outbox) {
-        if self.clients.contains_key(&client.conn) {
+        if self.clients.contains(&client.conn) {
             out.because(cause);
             out.write(client.conn, response(client.id, body));
         }
@@ -502,7 +483,7 @@ impl ApiServer {
                 let range = Range::one(key.path().clone());
                 self.read(now, client, range, request.verb, out);
             }
-            Verb::List { kind, ref scope, fresh: false } => self.list(client, kind, scope, out),
+            Verb::List { kind, ref scope, fresh: false } => self.list(now, client, kind, scope, out),
             Verb::List { kind, .. } => {
                 // Only the revision in the answer's header matters, so the request counts a single
                 // key.
@@ -577,7 +558,7 @@ impl ApiServer {
             let Verb::List { kind, scope, .. } = &read.verb else { unreachable!("only lists wait") };
             let cache = self.cache(*kind);
             if cache.is_filled() && cache.revision() >= *revision {
-                self.list(read.client, *kind, scope, out);
+                self.list(now, read.client, *kind, scope, out);
                 return false;
             }
             if expired && read.since + FRESHNESS_LIMIT <= now {
@@ -601,7 +582,7 @@ impl ApiServer {
         self.waiting = waiting;
     }
 
-    fn list(&mut self, client: Asker, kind: Kind, scope: &Scope, out: &mut Outbox) {
+    fn list(&mut self, now: Time, client: Asker, kind: Kind, scope: &Scope, out: &mut Outbox) {
         let cache = self.cache(kind);
         if !cache.is_filled() {
             return self.reply(client, client.cause, Body::Error(unavailable()), out);
@@ -612,106 +593,17 @@ impl ApiServer {
         if objects > HEAVY_LIST {
             out.because(client.cause);
             let work = out.compute(Work::List { objects: objects as u32 });
-            self.heavy.insert(work, (client, body));
+            self.heavy.insert(work, (client, kind, body));
         } else {
+            self.expect_watch(now, kind);
             self.reply(client, client.cause, body, out);
         }
     }
 
-    // Watches.
-
-    #[expect(clippy::too_many_arguments, reason = "a watch request has this many parts")]
-    fn watch(
-        &mut self,
-        now: Time,
-        client: Asker,
-        kind: Kind,
-        scope: Scope,
-        from: Revision,
-        timeout: Duration,
-        out: &mut Outbox,
-    ) {
-        let cache = self.cache(kind);
-        if !cache.is_filled() {
-            return self.reply(client, client.cause, Body::Error(unavailable()), out);
-        }
-        let write = |out: &mut Outbox, event| out.write(client.conn, response(client.id, Body::Watch(event)));
-        let mut sent = from;
-        if from == Revision::ZERO {
-            sent = cache.revision();
-            for stored in cache.list(kind, &scope) {
-                out.because(stored.because());
-                write(out, WatchEvent::Added(stored));
-            }
-        } else if let Some(events) = cache.since(from) {
-            for event in events {
-                if let Some(seen) = seen_by(event, &scope) {
-                    out.because(event.because());
-                    write(out, seen);
-                    sent = event.revision;
-                }
-            }
-        } else {
-            let why = format!("too old resource version: {from} ({})", cache.floor());
-            return write(out, WatchEvent::End(Some(ApiError::new(Reason::Expired, why))));
-        }
-        let from = from.max(cache.revision());
-        let timeout = if timeout == Duration::ZERO {
-            self.stream.duration_between(self.config.min_request_timeout, self.config.min_request_timeout * 2)
-        } else {
-            timeout
-        };
-        let until = now + timeout;
-        let id = self.watchers.add(Watcher { conn: client.conn, id: client.id, kind, scope, from, sent, until });
-        if until != Time::NEVER {
-            self.arm(until, Timer::WatchEnds(id));
-        }
-        self.arm_bookmark(now, id, until);
-    }
-
-    /// Plans the next periodic bookmark of a watch that ends at `until`.
-    fn arm_bookmark(&mut self, now: Time, id: WatcherId, until: Time) {
-        let (period, spans) = (self.config.bookmark_period, &self.bookmark_spans);
-        let Some(span) = spans.get(spans.partition_point(|span| span.end <= now + period)) else { return };
-        let at = span.start.next_tick(now + period, period);
-        if at < until {
-            self.arm(at, Timer::Bookmark(id));
-        }
-    }
-
-    /// Sends a bookmark with the cache's revision if the client hasn't seen that revision yet.
-    fn send_bookmark(&mut self, id: WatcherId, out: &mut Outbox) {
-        let Some(watcher) = self.watchers.get_mut(id) else { return };
-        let revision = self.kinds.get(watcher.kind).expect("the kind is served").cache.revision();
-        let blocked = self.clients.get(&watcher.conn).is_none_or(|client| client.blocked_since.is_some());
-        if revision > watcher.sent && !blocked {
-            watcher.sent = revision;
-            // Whether there is a new revision to report depends on heartbeats, too.
-            let cause = out.cause();
-            out.because(Cause::HEARTBEAT);
-            out.write(watcher.conn, response(watcher.id, Body::Watch(WatchEvent::Bookmark(revision))));
-            out.because(cause);
-        }
-    }
-
-    fn bookmark(&mut self, now: Time, id: WatcherId, out: &mut Outbox) {
-        if let Some(until) = self.watchers.get(id).map(|watcher| watcher.until) {
-            self.send_bookmark(id, out);
-            self.arm_bookmark(now, id, until);
-        }
-    }
-
-    /// Ends a watch. A last bookmark tells the client from which revision to continue.
-    fn end_watch(&mut self, id: WatcherId, out: &mut Outbox) {
-        self.send_bookmark(id, out);
-        if let Some(watcher) = self.watchers.remove(id) {
-            out.write(watcher.conn, response(watcher.id, Body::Watch(WatchEvent::End(None))));
-        }
-    }
+    // Connections.
 
     fn check_blocked(&mut self, now: Time, conn: Conn, out: &mut Outbox) {
-        let since = self.clients.get(&conn).and_then(|client| client.blocked_since);
-        if since.is_some_and(|since| since + BLOCKED_LIMIT <= now) {
+        if self.blocked_since.get(&conn).is_some_and(|since| *since + BLOCKED_LIMIT <= now) {
             out.close(conn);
             self.drop_client(conn);
         }
@@ -719,6 +611,7 @@ impl ApiServer {
 
     fn drop_client(&mut self, conn: Conn) {
         self.clients.remove(&conn);
+        self.blocked_since.remove(&conn);
         self.watchers.remove_conn(conn);
         self.waiting.retain(|(_, read)| read.client.conn != conn);
     }
@@ -728,7 +621,7 @@ pub(super) fn response(id: u64, body: Body) -> Message {
     Message::ApiResponse(Box::new(ApiResponse { id, body }))
 }
 
-fn unavailable() -> ApiError {
+pub(super) fn unavailable() -> ApiError {
     let why = "the server is currently unable to handle the request";
     ApiError { retry_after: Some(RETRY_AFTER), ..ApiError::new(Reason::ServiceUnavailable, why) }
 }

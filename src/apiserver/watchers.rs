@@ -9,7 +9,8 @@ use crate::objects::{Kind, Stored};
 use crate::wire::Conn;
 use crate::wire::api::{Scope, WatchEvent};
 
-use super::watch_cache::{CacheEvent, node_of};
+use super::event_ring::CacheEvent;
+use super::watch_cache::node_of;
 
 /// A client's watch.
 #[derive(Debug)]
@@ -141,10 +142,10 @@ impl Watchers {
     /// and new node, and those that select neither a name nor a node.
     pub fn concerned(&self, event: &CacheEvent, ids: &mut Vec<WatcherId>) {
         ids.clear();
-        let Some(interest) = self.interests.get(&event.key.kind()) else { return };
+        let Some(interest) = self.interests.get(&event.key().kind()) else { return };
         ids.extend_from_slice(&interest.others);
         if !interest.by_name.is_empty() {
-            ids.extend(interest.by_name.get(event.key.name()).into_iter().flatten());
+            ids.extend(interest.by_name.get(event.key().name()).into_iter().flatten());
         }
         if !interest.by_node.is_empty() {
             let [old, new] = [&event.old, &event.new].map(|version| version.as_ref().and_then(node_of));
@@ -181,7 +182,7 @@ mod tests {
         let labels = Labels::from([("app".into(), app.into())]);
         let meta = Meta { labels: Shared::new(labels), ..Meta::named("default", "web") };
         let kv = stored_pod(Pod { meta, node: node.map(Name::new), ..Pod::default() }, revision);
-        cache.apply(Time::ZERO, &StoreEvent { kv, deleted, previous: None }).expect("a new event").clone()
+        cache.apply(&StoreEvent { kv, deleted, previous: None }).expect("a new event")
     }
 
     fn watcher(conn: u64, id: u64, scope: Scope) -> Watcher {

@@ -90,7 +90,7 @@ pub struct Cluster {
     /// record stays small.
     sample_every: Duration,
     next_sample: Time,
-    /// The times in which API servers send periodic bookmarks.
+    /// See [`ApiServer::eventful_only_in`].
     pub(super) eventful: Arc<[Range<Time>]>,
 }
 
@@ -366,7 +366,7 @@ impl Actors for Cluster {
             Address::Api(number) => {
                 let actor =
                     ApiServer::new(timings.apiserver.clone(), number, self.plan.first_members(), stream("server"));
-                *slot(&mut self.servers, number.0) = Some(Box::new(actor.with_bookmarks_in(self.eventful.clone())));
+                *slot(&mut self.servers, number.0) = Some(Box::new(actor.eventful_only_in(self.eventful.clone())));
             }
             Address::Manager(replica) => {
                 let mut config = timings.controllers.clone();

@@ -205,8 +205,8 @@ pub enum WatchEvent {
     Deleted(#[serde(with = "super::codec::stored")] Stored),
     /// All events up to this revision have been sent.
     Bookmark(Revision),
-    /// The stream ends. With `Expired` the client must list again; with `None` the watch reached
-    /// its timeout and can be resumed.
+    /// The stream ends. After an error, such as `Expired`, the client must list again. With `None`
+    /// the watch reached its timeout and can be resumed.
     End(Option<ApiError>),
 }
 

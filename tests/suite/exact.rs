@@ -221,6 +221,14 @@ fn renewals_are_counted_under_sustained_load() {
     for_each(&variants, |set| assert!(counted(under_load(&[set])) > 700, "{set}"));
 }
 
+/// Without faults, neither etcd nor the API servers keep the past. Lost segments make followers
+/// and watches late.
+#[test]
+fn watches_that_are_renewed_under_load_give_the_same_record() {
+    let sets = ["faults=[]", "workload[0].copies=300", "duration=8m", "cluster.disk=nvme", "cluster.network.loss=0.2%"];
+    assert!(counted(under_load(&sets)) > 4_000);
+}
+
 #[test]
 fn nodes_that_are_replaced_give_the_same_record() {
     let step = r#"steps=[{"at":"10s","replaceNodes":{"selector":"pool=general","surge":1,"provisioningDelay":"5s"}}]"#;

@@ -144,8 +144,8 @@ impl Cluster {
         let first = self.observer.revision().next();
         self.count_in_etcd(now, Kind::Node, rewrites, recorder);
         for (server, number) in self.servers.iter_mut().flatten().zip(1..) {
-            for ((receiver, node), revision) in statuses.iter().zip(first.0..) {
-                server.count_status(now + HEARTBEAT_WAIT, &node.key, Revision(revision), *receiver == Server(number));
+            for ((receiver, _), revision) in statuses.iter().zip(first.0..) {
+                server.count_status(now + HEARTBEAT_WAIT, Revision(revision), *receiver == Server(number));
             }
         }
         true
