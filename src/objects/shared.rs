@@ -3,6 +3,7 @@
 use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -65,17 +66,35 @@ impl<'de> Deserialize<'de> for Rest {
 }
 
 /// A list that objects or versions of an object share until one of them changes it, for example
-/// conditions or owners. An empty list takes one word.
+/// conditions or owners. An empty list takes one word. The hash is computed once.
 #[derive(Clone)]
-pub struct List<T>(Option<Arc<Vec<T>>>);
+pub struct List<T>(Option<Arc<Items<T>>>);
+
+struct Items<T> {
+    items: Vec<T>,
+    /// 0 until the hash has been computed.
+    hash: AtomicU64,
+}
+
+impl<T> From<Vec<T>> for Items<T> {
+    fn from(items: Vec<T>) -> Items<T> {
+        Items { items, hash: AtomicU64::new(0) }
+    }
+}
+
+impl<T: Clone> Clone for Items<T> {
+    fn clone(&self) -> Items<T> {
+        self.items.clone().into()
+    }
+}
 
 impl<T: Clone> List<T> {
     /// Releases the unused capacity.
     pub fn shrink_to_fit(&mut self) {
-        if let Some(items) = &mut self.0
-            && items.capacity() > items.len()
+        if let Some(list) = &mut self.0
+            && list.items.capacity() > list.items.len()
         {
-            Arc::make_mut(items).shrink_to_fit();
+            Arc::make_mut(list).items.shrink_to_fit();
         }
     }
 
@@ -100,19 +119,21 @@ impl<T> Deref for List<T> {
     type Target = Vec<T>;
 
     fn deref(&self) -> &Vec<T> {
-        self.0.as_deref().unwrap_or(const { &Vec::new() })
+        self.0.as_ref().map_or(const { &Vec::new() }, |list| &list.items)
     }
 }
 
 impl<T: Clone> DerefMut for List<T> {
     fn deref_mut(&mut self) -> &mut Vec<T> {
-        Arc::make_mut(self.0.get_or_insert_default())
+        let list = Arc::make_mut(self.0.get_or_insert_with(|| Arc::new(Vec::new().into())));
+        *list.hash.get_mut() = 0;
+        &mut list.items
     }
 }
 
 impl<T> From<Vec<T>> for List<T> {
     fn from(items: Vec<T>) -> List<T> {
-        List((!items.is_empty()).then(|| Arc::new(items)))
+        List((!items.is_empty()).then(|| Arc::new(items.into())))
     }
 }
 
@@ -144,7 +165,13 @@ impl<T: Eq> Eq for List<T> {}
 
 impl<T: Hash> Hash for List<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (**self).hash(state);
+        let Some(list) = self.0.as_ref().filter(|list| !list.items.is_empty()) else { return state.write_u64(0) };
+        let mut hash = list.hash.load(Ordering::Relaxed);
+        if hash == 0 {
+            hash = stable_hash(&list.items);
+            list.hash.store(hash, Ordering::Relaxed);
+        }
+        state.write_u64(hash);
     }
 }
 
@@ -252,5 +279,23 @@ impl<T: Serialize> Serialize for Shared<T> {
 impl<'de, T: Deserialize<'de> + Hash> Deserialize<'de> for Shared<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Shared<T>, D::Error> {
         T::deserialize(deserializer).map(Shared::new)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hash_of_a_list_follows_its_changes() {
+        let fresh = |items: &[u8]| stable_hash(&List::from(items.to_vec()));
+        let mut list = List::from(vec![1u8]);
+        assert_eq!(stable_hash(&list), fresh(&[1]));
+        list.push(2);
+        assert_eq!(stable_hash(&list), fresh(&[1, 2]));
+        let shared = list.clone();
+        list.clear();
+        assert_eq!([&list, &shared].map(stable_hash), [fresh(&[]), fresh(&[1, 2])]);
+        assert_ne!(fresh(&[1]), fresh(&[1, 2]));
     }
 }
