@@ -15,7 +15,7 @@ use super::limit_ranger;
 use super::server::{Asker, Token, etcd_error};
 use super::watch_cache;
 use super::write::{self, Outcome};
-use crate::base::{Cause, Name, Revision, Time};
+use crate::base::{Cause, Name, Revision, Time, shrink_if_sparse};
 use crate::objects::{Key, Kind, LimitRange, Object, Stored};
 use crate::wire::api::{Body, Reason, Scope, Verb};
 use crate::wire::etcd::{
@@ -414,6 +414,7 @@ impl ApiServer {
 
     fn finish(&mut self, number: u64, cause: Cause, body: Body, out: &mut Outbox) {
         let write = self.writes.remove(&number).expect("the write is in progress");
+        shrink_if_sparse(&mut self.writes);
         if let Some(client) = write.client {
             let cause = if write.cause.is_heartbeat() { write.cause } else { cause };
             self.reply(client, cause, body, out);

@@ -45,3 +45,12 @@ pub type Map<K, V> = std::collections::HashMap<K, V, digest::BuildStable>;
 /// A hash set with the same property as [`Map`].
 #[expect(clippy::disallowed_types, reason = "the hasher is the same in every process")]
 pub type Set<K> = std::collections::HashSet<K, digest::BuildStable>;
+
+/// Shrinks a map that a burst has left almost empty. Otherwise, its few entries would be spread
+/// over more memory than the processor's cache holds.
+#[inline]
+pub fn shrink_if_sparse<K: Eq + std::hash::Hash, V>(map: &mut Map<K, V>) {
+    if map.capacity() > 16 * (map.len() + 4) {
+        map.shrink_to(2 * (map.len() + 4));
+    }
+}

@@ -100,9 +100,9 @@ impl<T: Default> Queue<T> {
     }
 
     /// After [`Queue::next_time`]: the earliest item, and one of those that follow it soon.
-    #[inline]
+    #[inline(always)]
     pub fn soon(&self) -> [Option<&T>; 2] {
-        [self.near.get(0), self.near.get(1).or_else(|| self.far.any_of_first())]
+        [self.near.get(0), if self.near.len() > 1 { self.near.get(1) } else { self.far.any_of_first() }]
     }
 
     /// Moves the earliest items into the sorted array if it is empty.

@@ -25,7 +25,7 @@ use super::backoff::Backoff;
 use super::cache::{Cache, Change};
 use super::limiter::TokenBucket;
 use super::reflector::Reflector;
-use crate::base::{Agenda, Cause, Duration, Map, Revision, Stream, Time, prefetch};
+use crate::base::{Agenda, Cause, Duration, Map, Revision, Stream, Time, prefetch, shrink_if_sparse};
 use crate::objects::{Kind, Stored};
 use crate::wire::api::{ApiRequest, ApiResponse, Body, Reason, Scope, Verb, WatchEvent};
 use crate::wire::{Address, ApiError, ClientMessage, CloseReason, Conn, Input, KeepAlive, Message, Outbox};
@@ -565,6 +565,7 @@ impl<T> Session<T> {
         if self.requests.is_empty() && self.requests.capacity() < 4 {
             self.requests = Map::default();
         }
+        shrink_if_sparse(&mut self.requests);
         let cause = match &result {
             Ok(Reply::Object(stored)) if is_write(&request.verb) => stored.because(),
             _ => request.cause,

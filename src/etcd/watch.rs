@@ -67,6 +67,10 @@ impl Watcher {
     }
 
     fn take(&mut self, change: &KeyChange<'_>) {
+        // Most responses have one event, and a growing vector would begin with room for four.
+        if self.pending.capacity() == 0 {
+            self.pending = Vec::with_capacity(1);
+        }
         self.pending.push(if self.watch.previous_value { change.event() } else { change.event_without_previous() });
     }
 

@@ -89,7 +89,7 @@ impl Running {
         let revision = self.store.revision();
         let capped = self.store.is_raised(Alarm::NoSpace);
         let needs_changes = out.needs_changes(revision) || capped;
-        let mut events = Vec::new();
+        let mut events = Vec::with_capacity(usize::from(needs_changes));
         if needs_changes || !self.watchers.is_empty() {
             for change in self.store.changes_since(revision) {
                 self.watchers.notify(&change);

@@ -180,8 +180,8 @@ impl Connections {
     /// The side of `address`, if that side is still open.
     #[inline(always)]
     pub fn open_side(&self, conn: Conn, address: Address) -> Option<Side> {
-        let connection = self.connections[self.place(conn)?].as_ref()?;
-        connection.ends.iter().position(|end| end.address == address && end.state == EndState::Open)
+        let [first, second] = &self.connections[self.place(conn)?].as_ref()?.ends;
+        if first.is_open_at(address) { Some(0) } else { second.is_open_at(address).then_some(1) }
     }
 
     /// The connections of a process, sorted by number.
@@ -239,6 +239,11 @@ impl Connections {
 }
 
 impl End {
+    #[inline(always)]
+    fn is_open_at(&self, address: Address) -> bool {
+        self.address == address && self.state == EndState::Open
+    }
+
     /// Whether this end is open, and no earlier silence can still close it.
     pub fn is_undisturbed(&self) -> bool {
         self.state == EndState::Open && !self.closing && (!self.was_silent || !self.checking && self.held.is_empty())
