@@ -12,8 +12,10 @@ const FIRST_LEVEL: i32 = 0;
 #[inline]
 pub fn prefetch<T: ?Sized>(value: &T) {
     let start = std::ptr::from_ref(value).cast::<u8>();
-    let skew = start.addr() % CACHE_LINE;
-    for line in 0..(skew + size_of_val(value)).div_ceil(CACHE_LINE) {
-        branches::prefetch_read_data::<u8, FIRST_LEVEL>(start.wrapping_sub(skew).wrapping_add(line * CACHE_LINE));
+    let load = |offset| branches::prefetch_read_data::<u8, FIRST_LEVEL>(start.wrapping_add(offset));
+    // The offsets don't depend on the address, so the compiler can unroll the loop.
+    if let Some(last) = size_of_val(value).checked_sub(1) {
+        (0..last.div_ceil(CACHE_LINE)).for_each(|line| load(line * CACHE_LINE));
+        load(last);
     }
 }

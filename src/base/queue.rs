@@ -26,7 +26,8 @@
 
 use super::time::Time;
 
-/// A queue of pending events with payloads `T`.
+/// A queue of pending events with payloads `T`. Default values of `T` may be forgotten instead of
+/// dropped.
 pub struct Queue<T> {
     near: Near<T>,
     far: Far<T>,
@@ -153,7 +154,8 @@ impl<T: Default> Near<T> {
     fn insert(&mut self, key: u64, item: T) {
         let slot = match self.free.pop() {
             Some(slot) => {
-                self.slots[slot as usize] = item;
+                // The default owns nothing, so skip its drop.
+                std::mem::forget(std::mem::replace(&mut self.slots[slot as usize], item));
                 slot
             }
             None => {

@@ -461,8 +461,8 @@ impl Outbox {
     /// Removes and returns the first effect with its cause.
     #[inline]
     pub fn pop(&mut self) -> Option<(Cause, Effect)> {
-        if self.effects.is_empty() {
-            // This moves the ring buffer back to its start, which is in the processor's cache.
+        if self.effects.is_empty() && self.effects.capacity() > 64 {
+            // This moves a large ring buffer back to its start, which is in the processor's cache.
             self.effects.clear();
         }
         self.effects.pop_front()

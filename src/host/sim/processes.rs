@@ -22,17 +22,17 @@ impl Processes {
 
     #[inline]
     pub(in crate::host) fn get(&self, address: &Address) -> Option<&Process> {
-        let (found, process) = self.all.get(self.directory.find(*address)?)?;
-        (found == address).then_some(process)
+        let (found, process) = self.all.get(self.directory.index(*address))?;
+        found.is(*address).then_some(process)
     }
 
     pub(super) fn prefetch(&self, address: Address) {
-        self.directory.find(address).and_then(|index| self.all.get(index)).into_iter().for_each(crate::base::prefetch);
+        self.all.get(self.directory.index(address)).into_iter().for_each(crate::base::prefetch);
     }
 
     pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut Process> {
-        let (found, process) = self.all.get_mut(self.directory.find(*address)?)?;
-        (found == address).then_some(process)
+        let (found, process) = self.all.get_mut(self.directory.index(*address))?;
+        found.is(*address).then_some(process)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &Process)> {
