@@ -199,10 +199,7 @@ impl Links {
         };
         let delays = &mut both[usize::from(from > to)];
         let route = || Route::of(&self.network, &self.places, from, to);
-        if slows_of(&self.slows, from, to).next().is_none() {
-            return delays.next(route);
-        }
-        route().draw(slows_of(&self.slows, from, to), delays.stream(route()))
+        if self.slows.is_empty() { delays.next(route) } else { maybe_slowed(delays, route(), &self.slows, from, to) }
     }
 
     /// The same for a heartbeat of a node on its way to an API server or back.
@@ -215,7 +212,7 @@ impl Links {
     /// Draws what an unreliable link does to the next message that doesn't rely on one connection.
     /// `None` if the link is reliable.
     pub fn passage(&mut self, from: MachineId, to: MachineId) -> Option<Passage> {
-        if self.unreliable.iter().all(|bad| !crosses(&bad.from, &bad.to, false, from, to)) {
+        if !self.is_unreliable(from, to) {
             return None;
         }
         let stream = self.passage_streams.entry((from, to)).or_insert_with(|| stream_of(self.seed, "fates", from, to));
@@ -251,6 +248,21 @@ impl Links {
         self.are_good[distance(&self.places, one, other)]
             && self.cut(one, other).or(self.cut(other, one)).is_none()
             && slows_of(&self.slows, one, other).next().is_none()
+    }
+
+    /// Whether messages from one machine to another meet neither a cut nor an unreliable link.
+    #[inline(always)]
+    pub fn is_clear(&self, from: MachineId, to: MachineId) -> bool {
+        self.is_cut_free() && self.is_reliable() || !self.is_disturbed(from, to)
+    }
+
+    #[inline(never)]
+    fn is_disturbed(&self, from: MachineId, to: MachineId) -> bool {
+        self.cut(from, to).is_some() || self.is_unreliable(from, to)
+    }
+
+    fn is_unreliable(&self, from: MachineId, to: MachineId) -> bool {
+        self.unreliable.iter().any(|bad| crosses(&bad.from, &bad.to, false, from, to))
     }
 
     pub fn is_cut_free(&self) -> bool {
@@ -314,6 +326,15 @@ fn add_link(
 ) -> &mut Box<[Delays; 2]> {
     let direction = |(from, to)| Delays::new(stream_of(seed, "network", from, to));
     links.entry((low, high)).or_insert_with(|| Box::new([(low, high), (high, low)].map(direction)))
+}
+
+/// Draws a delay while some links are slow.
+#[inline(never)]
+fn maybe_slowed(delays: &mut Delays, route: Route<'_>, slows: &[Slow], from: MachineId, to: MachineId) -> Duration {
+    if slows_of(slows, from, to).next().is_none() {
+        return delays.next(|| route);
+    }
+    route.draw(slows_of(slows, from, to), delays.stream(route))
 }
 
 fn slows_of(slows: &[Slow], from: MachineId, to: MachineId) -> impl Iterator<Item = &Slow> {

@@ -114,9 +114,9 @@ pub struct Life {
 /// The names by which a scenario refers to a workload: its own, and that of the CronJob that
 /// created it. Its Jobs are called `NAME-NUMBER`. The number is a Unix time in minutes.
 pub fn names(workload: &str) -> impl Iterator<Item = &str> {
-    let is_number = |text: &str| text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_digit());
-    let above = workload.rsplit_once('-').filter(|(_, number)| is_number(number)).map(|(name, _)| name);
-    [workload].into_iter().chain(above)
+    let is_number = |suffix: &str| suffix.starts_with('-') && suffix.bytes().skip(1).all(|byte| byte.is_ascii_digit());
+    let parts = workload.len().checked_sub("-12345678".len()).and_then(|at| workload.split_at_checked(at));
+    std::iter::once(workload).chain(parts.filter(|(_, suffix)| is_number(suffix)).map(|(name, _)| name))
 }
 
 /// The behaviours of a run's workloads, and the numbers of their pods.

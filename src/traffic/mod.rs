@@ -16,7 +16,7 @@ mod retries;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::base::{Cause, Duration, Histogram, Stream, Time};
+use crate::base::{Cause, Duration, Histogram, Map, Stream, Time};
 use crate::objects::pod::PodIp;
 use crate::wire::fact::{Fact, Subject, What};
 use crate::wire::{Actor, Address, CloseReason, Conn, HttpResponse, Input, KeepAlive, Message, Outbox};
@@ -139,9 +139,10 @@ pub struct Client {
     retrier: Retrier,
     connections: Connections,
     attempts: u64,
-    in_flight: BTreeMap<Conn, Attempt>,
+    in_flight: Map<Conn, Attempt>,
     /// (deadline, connection, number of the attempt), the earliest first, since all attempts have
-    /// the same timeout.
+    /// the same timeout. Those of ended attempts stay: their wake-ups record buckets, and decide
+    /// the order of events after a freeze.
     deadlines: VecDeque<(Time, Conn, u64)>,
     /// Failed requests by the time and number of their next attempt.
     repeated: BTreeMap<(Time, u64), Request>,
@@ -163,7 +164,7 @@ impl Client {
             connections: Connections::new(config.keep_alive, streams.connections),
             config,
             attempts: 0,
-            in_flight: BTreeMap::new(),
+            in_flight: Map::default(),
             deadlines: VecDeque::new(),
             repeated: BTreeMap::new(),
             troubled: 0,
@@ -370,8 +371,8 @@ impl Actor for Client {
         // After the last request, the last second is still to be recorded.
         let next = self.schedule.next().min(retry);
         let is_over = next == Time::NEVER && self.in_flight.is_empty();
-        let last = self.buckets.first_key_value().filter(|_| is_over).map_or(Time::NEVER, |(start, _)| *start + BUCKET);
-        timeout.min(next).min(last)
+        let last = if is_over { self.buckets.keys().next() } else { None };
+        timeout.min(next).min(last.map_or(Time::NEVER, |start| *start + BUCKET))
     }
 }
 

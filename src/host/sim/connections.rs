@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 
-use crate::base::{Cause, Duration, Time};
+use crate::base::{Cause, Duration, Map, Time};
 use crate::wire::{Address, CloseReason, Conn, KeepAlive, MachineId, Message};
 
 /// One side of a connection: 0 is the side that dialled, 1 the side that accepted.
@@ -120,7 +120,7 @@ pub struct Connections {
     connections: Vec<Option<Connection>>,
     free: Vec<u32>,
     /// Empty entries are kept, because clients open a connection per request.
-    by_process: BTreeMap<Address, BTreeMap<Conn, Side>>,
+    by_process: BTreeMap<Address, Map<Conn, Side>>,
 }
 
 impl Connections {
@@ -186,7 +186,10 @@ impl Connections {
 
     /// The connections of a process, sorted by number.
     pub fn of(&self, address: Address) -> Vec<(Conn, Side)> {
-        self.by_process.get(&address).into_iter().flatten().map(|(conn, side)| (*conn, *side)).collect()
+        let conns = self.by_process.get(&address).into_iter().flatten();
+        let mut sorted: Vec<_> = conns.map(|(conn, side)| (*conn, *side)).collect();
+        sorted.sort_unstable();
+        sorted
     }
 
     /// The latest fault that silenced this connection.
@@ -195,8 +198,8 @@ impl Connections {
         connection.map_or(Cause::NONE, Connection::silenced_by)
     }
 
-    /// The connections of a process, each with the latest fault that silenced it and the peer's
-    /// machine.
+    /// The connections of a process in any order, each with the latest fault that silenced it and
+    /// the peer's machine.
     pub fn silences_of(&self, address: Address) -> impl Iterator<Item = (Conn, Cause, MachineId)> {
         self.by_process.get(&address).into_iter().flatten().filter_map(|(conn, side)| {
             let connection = self.connections[self.place(*conn)?].as_ref()?;
@@ -229,6 +232,7 @@ impl Connections {
         let over = connection.ends.iter().all(|end| end.state != EndState::Open);
         if let Some(conns) = self.by_process.get_mut(&address) {
             conns.remove(&conn);
+            crate::base::shrink_if_sparse(conns);
         }
         if over {
             let place = std::mem::take(&mut self.places[conn.0 as usize]) - 1;
@@ -240,8 +244,8 @@ impl Connections {
 
 impl End {
     #[inline(always)]
-    fn is_open_at(&self, address: Address) -> bool {
-        self.address == address && self.state == EndState::Open
+    pub fn is_open_at(&self, address: Address) -> bool {
+        self.address.is(address) && self.state == EndState::Open
     }
 
     /// Whether this end is open, and no earlier silence can still close it.

@@ -54,9 +54,8 @@ impl SimHost {
     pub(super) fn net(&mut self, now: Time, from: Address, cause: Cause, op: NetOp, queue: &mut Queue) {
         match op {
             NetOp::Dial(conn, to, keep_alive) => {
-                self.dialling
-                    .insert(conn, Dialling { from, to, keep_alive, began: now, tries: 0, cause, silence: Cause::NONE });
-                self.dial_again(now, conn, queue);
+                let dial = Dialling { from, to, keep_alive, began: now, tries: 0, cause, silence: Cause::NONE };
+                self.dial(now, conn, dial, queue);
             }
             NetOp::Write(conn, message) => self.write_message(now, from, conn, cause, message, queue),
             NetOp::Close(conn) => self.close(now, from, conn, cause, queue),
@@ -68,9 +67,15 @@ impl SimHost {
         }
     }
 
-    /// Tries to dial once. The SYN arrives, is refused, or is lost.
+    /// Repeats a dial, unless it was given up.
     pub(super) fn dial_again(&mut self, now: Time, conn: Conn, queue: &mut Queue) {
-        let Some(mut dial) = self.dialling.remove(&conn) else { return };
+        if let Some(dial) = self.dialling.remove(&conn) {
+            self.dial(now, conn, dial, queue);
+        }
+    }
+
+    /// Tries to dial once. The SYN arrives, is refused, or is lost.
+    fn dial(&mut self, now: Time, conn: Conn, mut dial: Dialling, queue: &mut Queue) {
         let process = &self.processes[&dial.from];
         let here = process.machine;
         if !process.up {
@@ -232,12 +237,12 @@ impl SimHost {
         cause: Cause,
     ) -> Option<(Time, Address, Incarnation)> {
         let [first, second] = &mut self.connections.get(conn)?.ends;
-        let (own, peer) = if first.address == from { (first, second) } else { (second, first) };
+        let (own, peer) = if first.address.is(from) { (first, second) } else { (second, first) };
         let process = self.processes.get(&peer.address)?;
-        let is_plain = (own.address, own.state, peer.state) == (from, EndState::Open, EndState::Open)
+        let is_plain = own.is_open_at(from)
+            && peer.state == EndState::Open
             && !cause.is_heartbeat()
-            && self.links.is_cut_free()
-            && self.links.is_reliable()
+            && self.links.is_clear(own.machine, peer.machine)
             && self.machines[peer.machine.0 as usize].runs()
             && !process.holds.any(Hold::Still);
         if !is_plain {
@@ -452,8 +457,10 @@ impl SimHost {
     }
 
     fn close(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, queue: &mut Queue) {
-        self.dialling.remove(&conn);
-        let Some(side) = self.connections.open_side(conn, from) else { return };
+        let Some(side) = self.connections.open_side(conn, from) else {
+            self.dialling.remove(&conn);
+            return;
+        };
         self.close_peer(now, conn, side, CloseReason::Fin, cause, queue);
         self.connections.end(conn, side, EndState::Closed);
     }
