@@ -460,7 +460,9 @@ impl Running {
         self.flush_watches(out);
         self.plan_watch_pass();
         out.because(input_cause);
-        self.record_membership(out);
+        if !(self.membership_changed.is_empty() && self.raft.configuration().removed.is_empty()) {
+            self.record_membership(out);
+        }
     }
 
     fn perform(&mut self, ready: &mut Ready, input_cause: Cause, out: &mut Outbox) {

@@ -9,23 +9,28 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::base::{Index, Map, Revision, Term};
-use crate::etcd::EtcdMember;
 use crate::etcd::raft::{Raft, Role};
+use crate::etcd::{EtcdMember, MemberStatus};
 use crate::wire::Member;
 use crate::wire::raft::{Body, Configuration, Entry, Message};
 
-/// Number of entries and of committed terms that are kept. This is far more than a log holds
-/// between two snapshots.
+/// The minimum number of entries and of committed terms that are kept. This is far more than a log
+/// holds between two snapshots.
 const REMEMBERED: usize = 100_000;
+/// The number of older ones that are removed together.
+const SURPLUS: usize = 10_000;
 
 /// The state of all members after their last steps, and what is known about entries, votes and
 /// terms across members.
 #[derive(Default)]
 pub struct Members {
-    seen: Map<Member, Box<MemberState>>,
+    /// Indexed by member number.
+    seen: Vec<Option<Box<MemberState>>>,
     /// Every entry that has been in a log, with the term of the entry before it.
-    entries: BTreeMap<(Index, Term), (Option<Term>, Entry)>,
-    committed: BTreeMap<Index, Term>,
+    entries: Map<(Index, Term), (Option<Term>, Entry)>,
+    committed: Map<Index, Term>,
+    /// The highest index in `committed`, with its term.
+    last_committed: Option<(Index, Term)>,
     leaders: BTreeMap<Term, Member>,
     votes: Map<(Member, Term), Member>,
     /// The configuration that each membership change created, by the index of the change.
@@ -71,7 +76,21 @@ impl MemberState {
 impl Members {
     /// A member has started.
     pub fn started(&mut self, member: Member) {
-        self.seen.entry(member).or_default().checked = false;
+        self.slot(member).get_or_insert_default().checked = false;
+    }
+
+    fn seen(&self, member: Member) -> Option<&MemberState> {
+        self.seen.get(usize::from(member.0))?.as_deref()
+    }
+
+    #[inline]
+    fn slot(&mut self, member: Member) -> &mut Option<Box<MemberState>> {
+        let at = usize::from(member.0);
+        if self.seen.len() <= at {
+            std::hint::cold_path();
+            self.seen.resize_with(at + 1, || None);
+        }
+        &mut self.seen[at]
     }
 
     /// The etcd cluster was restored from a snapshot. The old cluster's logs no longer matter.
@@ -91,16 +110,18 @@ impl Members {
             }
             _ => return,
         };
-        let seen = match self.seen.get_mut(&from) {
-            Some(seen) => seen,
-            None => self.seen.entry(from).or_default(),
-        };
+        let seen = self.slot(from).get_or_insert_default();
         seen.sent_term = seen.sent_term.max(term);
         if let Some(whom) = whom {
-            let first = *self.votes.entry((from, term)).or_insert(whom);
-            if first != whom {
-                violations.push(format!("{from} voted in term {term} for {first}, and then for {whom}"));
-            }
+            self.voted(from, term, whom, violations);
+        }
+    }
+
+    #[cold]
+    fn voted(&mut self, member: Member, term: Term, whom: Member, violations: &mut Vec<String>) {
+        let first = *self.votes.entry((member, term)).or_insert(whom);
+        if first != whom {
+            violations.push(format!("{member} voted in term {term} for {first}, and then for {whom}"));
         }
     }
 
@@ -108,16 +129,21 @@ impl Members {
     pub fn step_done(&mut self, me: Member, member: &EtcdMember, violations: &mut Vec<String>) {
         let (Some(raft), Some(status)) = (member.raft(), member.status()) else { return };
         // Most steps change nothing that is checked here.
-        if let Some(seen) = self.seen.get(&me).filter(|seen| seen.checked)
+        if let Some(seen) = self.seen(me).filter(|seen| seen.checked)
             && (seen.term, seen.role, seen.commit) == (status.term, Some(status.role), status.commit)
             && (seen.applied, seen.compacted, seen.stable) == (status.applied, status.compacted, status.stable)
             && (seen.offset, seen.last()) == (raft.log_offset(), status.last_index)
-            && seen.term_at(status.last_index) == raft.entry_term(status.last_index)
+            && seen.terms.back().is_none_or(|term| *term == raft.last_term())
             && status.compacted <= status.revision
         {
             return;
         }
-        let mut seen = self.seen.remove(&me).unwrap_or_default();
+        self.check_changes(me, raft, &status, violations);
+    }
+
+    #[inline(never)]
+    fn check_changes(&mut self, me: Member, raft: &Raft, status: &MemberStatus, violations: &mut Vec<String>) {
+        let mut seen = self.slot(me).take().unwrap_or_default();
         if !seen.checked {
             self.first_step(me, raft, &mut seen, violations);
         }
@@ -155,8 +181,7 @@ impl Members {
         self.check_entries(me, raft, from, &mut seen, violations);
         seen.stable = status.stable;
         // Invariant 9. This comes before the commit check, which needs the new configuration.
-        let configuration_before = (seen.configuration != *raft.configuration()).then(|| seen.configuration.clone());
-        self.check_configuration(me, raft, status.applied, &mut seen, violations);
+        let configuration_before = self.check_configuration(me, raft, status.applied, &mut seen, violations);
         // Invariants 5, 8 and 10: members commit the same entries, and only those that are durable
         // on a quorum.
         let first = seen.commit.max(raft.log_offset());
@@ -169,6 +194,7 @@ impl Members {
                 )),
                 None => {
                     self.committed.insert(index, of);
+                    self.last_committed = self.last_committed.max(Some((index, of)));
                     let enough = |configuration: &Configuration| self.has_quorum(configuration, me, &seen, index, of);
                     if !enough(&seen.configuration) && !configuration_before.as_ref().is_some_and(enough) {
                         violations
@@ -188,10 +214,10 @@ impl Members {
             if first != me {
                 violations.push(format!("two leaders in term {term}: {first} and {me}"));
             }
-            if let Some((index, of)) = self.committed.last_key_value()
-                && *of <= term
-                && *index > raft.log_offset()
-                && raft.entry_term(*index) != Some(*of)
+            if let Some((index, of)) = self.last_committed
+                && of <= term
+                && index > raft.log_offset()
+                && raft.entry_term(index) != Some(of)
             {
                 violations
                     .push(format!("{me} leads term {term} without index {index} of term {of}, which was committed"));
@@ -199,17 +225,14 @@ impl Members {
         }
         (seen.term, seen.role, seen.commit) = (term, Some(role), commit);
         (seen.applied, seen.compacted) = (status.applied, status.compacted);
-        self.seen.insert(me, seen);
-        while self.entries.len() > REMEMBERED {
-            self.entries.pop_first();
-        }
-        while self.committed.len() > REMEMBERED {
-            self.committed.pop_first();
-        }
+        *self.slot(me) = Some(seen);
+        forget_oldest(&mut self.entries);
+        forget_oldest(&mut self.committed);
     }
 
     /// Checks a member after its first step since it started. Invariant 6: the term that it had
     /// sent in messages must have survived.
+    #[cold]
     fn first_step(&mut self, me: Member, raft: &Raft, seen: &mut MemberState, violations: &mut Vec<String>) {
         let is_new = raft.last_index() == Index::ZERO && raft.term() == Term::default();
         if is_new {
@@ -302,7 +325,7 @@ impl Members {
     }
 
     /// Invariant 9: the quorums before and after a change intersect, and all members agree on the
-    /// membership.
+    /// membership. Returns the member's earlier configuration if it has changed.
     fn check_configuration(
         &mut self,
         me: Member,
@@ -310,9 +333,9 @@ impl Members {
         applied: Index,
         seen: &mut MemberState,
         violations: &mut Vec<String>,
-    ) {
+    ) -> Option<Configuration> {
         if applied == seen.applied {
-            return;
+            return None;
         }
         let new = raft.configuration();
         let is_change = |index: &u64| raft.entry(Index(*index)).is_some_and(|entry| entry.change.is_some());
@@ -355,9 +378,7 @@ impl Members {
                 violations.push(format!("{me} went from voters {:?} to {:?} in one step", old.voters, new.voters));
             }
         }
-        if seen.configuration != *new {
-            seen.configuration.clone_from(new);
-        }
+        (seen.configuration != *new).then(|| std::mem::replace(&mut seen.configuration, new.clone()))
     }
 
     /// Invariants 8 and 10: whether a quorum of this configuration holds the entry durably.
@@ -370,10 +391,34 @@ impl Members {
         term: Term,
     ) -> bool {
         let holds = |member: &&Member| {
-            let seen = if **member == me { Some(own) } else { self.seen.get(member).map(|seen| &**seen) };
+            let seen = if **member == me { Some(own) } else { self.seen(**member) };
             seen.is_some_and(|seen| seen.holds_durably(index, term))
         };
         let majority = |voters: &[Member]| voters.is_empty() || voters.iter().filter(holds).count() > voters.len() / 2;
         !configuration.voters.is_empty() && majority(&configuration.voters) && majority(&configuration.outgoing)
+    }
+}
+
+/// Keeps the [`REMEMBERED`] highest keys, once a map has [`SURPLUS`] more.
+fn forget_oldest<K: Copy + Ord, V>(map: &mut Map<K, V>) {
+    if map.len() >= REMEMBERED + SURPLUS {
+        let mut keys: Vec<K> = map.keys().copied().collect();
+        let oldest = *keys.select_nth_unstable(map.len() - REMEMBERED).1;
+        map.retain(|key, _| *key >= oldest);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_oldest_entries_are_forgotten() {
+        let mut map: Map<usize, ()> = (1..REMEMBERED + SURPLUS).map(|key| (key, ())).collect();
+        forget_oldest(&mut map);
+        assert!(map.contains_key(&1));
+        map.insert(REMEMBERED + SURPLUS, ());
+        forget_oldest(&mut map);
+        assert_eq!((map.len(), map.keys().min()), (REMEMBERED, Some(&(SURPLUS + 1))));
     }
 }

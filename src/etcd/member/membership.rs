@@ -193,6 +193,7 @@ impl Running {
     }
 
     /// Records the membership changes since the last call. Exits if this member has been removed.
+    #[cold]
     pub(super) fn record_membership(&mut self, out: &mut Outbox) {
         for Configuration { voters, outgoing, learners, .. } in std::mem::take(&mut self.membership_changed) {
             let subject = Subject::Actor(Address::Etcd(self.me));

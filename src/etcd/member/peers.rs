@@ -76,7 +76,16 @@ impl Running {
     /// removed member is answered with `Gone`, and a `Gone` ends this member. For an unknown
     /// member, this opens a connection for the responses; the change that added it has not been
     /// applied here yet.
+    #[inline(always)]
     pub(super) fn handle_outside_raft(&mut self, conn: Conn, message: &raft::Message, out: &mut Outbox) -> bool {
+        let is_ordinary = self.raft.configuration().removed.is_empty()
+            && !matches!(message.body, raft::Body::Gone)
+            && self.links.iter().any(|link| link.member == message.from);
+        !is_ordinary && self.handle_changed_membership(conn, message, out)
+    }
+
+    #[cold]
+    fn handle_changed_membership(&mut self, conn: Conn, message: &raft::Message, out: &mut Outbox) -> bool {
         let from = message.from;
         if matches!(message.body, raft::Body::Gone) {
             self.leave(out);
@@ -136,7 +145,16 @@ impl Running {
 
     /// Sends a message over the open connection. If the connection was just lost, this dials again
     /// at once, and messages wait for the new connection, as in rafthttp's streams.
+    #[inline(always)]
     pub(super) fn send(&mut self, message: raft::Message, out: &mut Outbox) {
+        match self.open_link(message.to) {
+            Some(conn) => out.write(conn, Message::Raft(Box::new(message))),
+            None => self.send_without_open_link(message, out),
+        }
+    }
+
+    #[inline(never)]
+    fn send_without_open_link(&mut self, message: raft::Message, out: &mut Outbox) {
         let to = message.to;
         let Some(link) = self.links.iter_mut().find(|link| link.member == to) else {
             return self.raft.report_unreachable(to);
@@ -145,7 +163,6 @@ impl Running {
             link.dial(out);
         }
         match link.state {
-            State::Open(conn) => out.write(conn, Message::Raft(Box::new(message))),
             State::Dialling(_) if link.waiting.len() < WAITING_MAX => link.waiting.push(message),
             _ => self.raft.report_unreachable(to),
         }

@@ -52,8 +52,11 @@ pub fn tally(configuration: &Configuration, planted: Planted, vote: impl Fn(Memb
     let mut result = Tally::Won;
     for half in halves(configuration) {
         let needed = majority(half.len(), planted);
-        let granted = half.iter().filter(|member| vote(**member) == Some(true)).count();
-        let open = half.iter().filter(|member| vote(**member).is_none()).count();
+        let (mut granted, mut open) = (0, 0);
+        for vote in half.iter().map(|member| vote(*member)) {
+            granted += usize::from(vote == Some(true));
+            open += usize::from(vote.is_none());
+        }
         if granted + open < needed {
             return Tally::Lost;
         }

@@ -72,6 +72,7 @@ impl Raft {
     /// Updates the list of peers after a change of the configuration. The state of remaining
     /// members is kept.
     pub(super) fn update_peers(&mut self) {
+        self.is_voter = self.configuration.votes(self.config.me);
         let last = self.log.last_index();
         let mut before = std::mem::take(&mut self.peers);
         for member in self.configuration.members() {

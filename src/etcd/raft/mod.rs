@@ -160,6 +160,8 @@ pub struct Raft {
     snapshot: Option<Arc<Snapshot>>,
     /// The other members, including learners, sorted.
     peers: Vec<Progress>,
+    /// Whether this member is a voter in the configuration.
+    is_voter: bool,
     /// Whether this member's own vote counts in the current (pre-)election. A real vote counts only
     /// when it is durable.
     own_vote: bool,
@@ -256,6 +258,7 @@ impl Raft {
             restore: snapshot.clone(),
             snapshot,
             peers: Vec::new(),
+            is_voter: false,
             own_vote: false,
             reads: Reads::default(),
             pending_change: Index::ZERO,
@@ -308,6 +311,10 @@ impl Raft {
 
     pub fn last_index(&self) -> Index {
         self.log.last_index()
+    }
+
+    pub fn last_term(&self) -> Term {
+        self.log.last_term()
     }
 
     /// Whether the leadership is being transferred. Proposals are rejected during this time.
@@ -378,7 +385,7 @@ impl Raft {
     pub fn deadline(&self) -> Time {
         match self.role {
             Role::Leader => self.ticks.time_of(self.last_tick + 1),
-            _ if !self.configuration.votes(self.config.me) => Time::NEVER,
+            _ if !self.is_voter => Time::NEVER,
             _ => self.ticks.time_of(self.election_since + self.election_timeout),
         }
     }
@@ -518,7 +525,12 @@ impl Raft {
         // By now, the entries of the previous `Ready` have been applied.
         self.leave_joint();
         if std::mem::take(&mut self.append_due) && self.role == Role::Leader {
-            (0..self.peers.len()).for_each(|peer| self.replicate_to(peer, false));
+            let (next, commit) = (self.log.last_index().next(), self.log.committed());
+            for at in 0..self.peers.len() {
+                if self.peers[at].next != next || self.peers[at].sent_commit < commit {
+                    self.replicate_to(at, false);
+                }
+            }
         }
         hand_over(&mut self.delayed_messages, &mut ready.messages);
         ready.restore = self.restore.take();
@@ -590,6 +602,7 @@ impl Raft {
         Persist { snapshot, release, hard_state: Some(hard_state), entries, is_heartbeat }
     }
 
+    #[inline]
     fn begin(&mut self, now: Time, cause: Cause) {
         (self.now, self.cause) = (now, cause);
         self.ticks.observe(now, self.deadline());
@@ -654,13 +667,15 @@ impl Raft {
     }
 
     fn peer(&self, member: Member) -> Option<usize> {
-        self.peers.binary_search_by_key(&member, |peer| peer.member).ok()
+        self.peers.iter().position(|peer| peer.member == member)
     }
 
+    #[inline(always)]
     fn send(&mut self, to: Member, body: Body) {
         self.send_in(self.term, self.cause, to, body);
     }
 
+    #[inline(always)]
     fn send_in(&mut self, term: Term, cause: Cause, to: Member, body: Body) {
         self.messages.push((cause, Message { from: self.config.me, to, term, body }));
     }

@@ -111,6 +111,7 @@ impl Raft {
     /// Requests a snapshot for a follower that needs entries which are no longer in the log. Skips
     /// followers that don't respond, because a snapshot is large (etcd-io/raft
     /// `maybeSendSnapshot`).
+    #[cold]
     fn request_snapshot(&mut self, at: usize) {
         if self.peers[at].recently_active {
             self.peers[at].send_snapshot(self.log.committed());
@@ -186,12 +187,20 @@ impl Raft {
         let ours = self.log.term(candidate) == Some(self.term) || self.config.planted.has(Bug::OlderTermCommitted);
         if ours && self.log.commit_to(candidate) {
             self.append_due = true;
-            for (from, context) in std::mem::take(&mut self.reads.postponed) {
-                self.lead_read(from, context);
+            if !self.reads.postponed.is_empty() {
+                self.lead_postponed_reads();
             }
         }
     }
 
+    #[cold]
+    fn lead_postponed_reads(&mut self) {
+        for (from, context) in std::mem::take(&mut self.reads.postponed) {
+            self.lead_read(from, context);
+        }
+    }
+
+    #[cold]
     pub(super) fn handle_snapshot(&mut self, from: Member, snapshot: Arc<Snapshot>) {
         if snapshot.index > self.log.committed() {
             if self.log.term(snapshot.index) == Some(snapshot.term) {

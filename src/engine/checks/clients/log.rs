@@ -99,8 +99,10 @@ impl Log {
     /// The version of a key at a revision; `None` if the key has not existed before.
     pub fn at(&self, key: Key, revision: Revision) -> Option<&Version> {
         let versions = self.keys.get(&key)?;
-        let count = versions.partition_point(|version| version.revision <= revision);
-        versions[..count].last()
+        let is_old_enough = |version: &Version| version.revision <= revision;
+        // Most responses are about one of the two newest versions.
+        let recent = versions.iter().rev().take(2).find(|version| is_old_enough(version));
+        recent.or_else(|| versions[..versions.partition_point(is_old_enough)].last())
     }
 
     pub fn value(&self, key: Key, revision: Revision) -> Option<Written> {

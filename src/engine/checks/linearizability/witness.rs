@@ -40,7 +40,7 @@ pub fn linearization(
         let steps = item.operation.branch(succeeded);
         !steps.iter().any(|step| matches!(step, Step::Write(..))) && !deleted(item.id)
     };
-    items.sort_by_key(|item| (item.revision, saw(item), item.called));
+    items.sort_by_cached_key(|item| (item.revision, saw(item), item.called));
     let mut state: BTreeMap<Key, Written> = initial.clone();
     let mut last_call = 0;
     for item in &items {
