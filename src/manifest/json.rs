@@ -224,8 +224,13 @@ impl<'a> Lines<'a> {
     pub fn place(&self, offset: usize) -> Place {
         let offset = offset.min(self.text.len());
         let line = self.starts.partition_point(|start| *start <= offset).max(1);
-        let column = self.characters_before(offset) - self.characters_before(self.starts[line - 1]) + 1;
-        Place { line: line as u32, column: column as u32 }
+        let start = self.starts[line - 1];
+        let before = if offset - start < BLOCK {
+            characters(&self.text.as_bytes()[start..offset])
+        } else {
+            self.characters_before(offset) - self.characters_before(start)
+        };
+        Place { line: line as u32, column: before as u32 + 1 }
     }
 
     fn characters_before(&self, offset: usize) -> usize {
