@@ -95,6 +95,8 @@ fn panel(canvas: &mut Canvas, left: f64, title: &str, clusters: &[Cluster], valu
             let text = number(value(cluster));
             match start {
                 Start::Running => canvas.text(x + 9.0, y + 15.0, &text).size(18.0).draw(),
+                // The first label would overlap the axis labels.
+                Start::Empty if x < left + 20.0 => canvas.text(x + 4.0, y - 30.0, &text).size(18.0).draw(),
                 Start::Empty => canvas.text(x + 6.0, y - 20.0, &text).size(18.0).centre().draw(),
             };
         }
