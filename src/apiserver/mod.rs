@@ -8,8 +8,9 @@
 //! is first added to the quota's usage (`quota`).
 //!
 //! Lists and watches are served from a watch cache, which one etcd watch per kind keeps up to date
-//! (`watch_cache`, `event_ring`, `watchers`). A consistent list waits until the cache has reached
-//! etcd's revision. Until every kind has been listed, the server is not ready and answers 503.
+//! (`watch_cache`, `event_ring`). `watches` handles watch requests, and `watchers` finds the
+//! watches that an event concerns. A consistent list waits until the cache has reached etcd's
+//! revision. Until every kind has been listed, the server is not ready and answers 503.
 //!
 //! Not modelled: authentication and authorization, priority and fairness, server-side apply and
 //! managed fields, dry runs, paged lists, webhooks, node ports.
