@@ -271,14 +271,35 @@ fn a_node_under_pressure_keeps_its_pods_and_gets_no_new_ones() {
     );
 }
 
+/// Sends requests to the shop's API from 10 s until `end`. Returns how many were sent and failed.
+fn requests(rate: u32, kept_connections: u32, end: u64, setting: String) -> (u64, u64) {
+    let mut source = json!({ "service": "api", "namespace": "shop", "rate": format!("{rate}/s"), "start": "10s" });
+    source["keepAlive"] = json!(kept_connections);
+    let sets = [format!("duration={end}s"), format!("traffic=[{source}]"), setting];
+    let mut run = start(&recorded(SHOP, &Options::default()), &sets);
+    at(&mut run, end);
+    run.engine.recorder.traffic[&0]
+}
+
 #[test]
 fn requests_reach_imported_pods() {
-    let traffic = json!([{ "service": "api", "namespace": "shop", "rate": "5/s", "start": "10s" }]);
-    let expectations = json!([{ "atEnd": true, "failedRequests": { "traffic": 0, "atMost": "0%" } }]);
-    let sets = ["duration=40s".to_owned(), format!("traffic={traffic}"), format!("expectations={expectations}")];
-    let mut run = start(&recorded(SHOP, &Options::default()), &sets);
-    at(&mut run, 40);
-    assert!(run.finish().expectations[0].held);
+    let (sent, failed) = requests(5, 0, 40, "faults=[]".to_owned());
+    assert!(sent > 100 && failed == 0, "{failed} of {sent}");
+}
+
+#[test]
+fn the_connections_of_an_imported_pod_end_with_it() {
+    let steps = json!([{ "at": "15s", "scale": { "workload": "api", "namespace": "shop", "replicas": 0 } }]);
+    let (sent, failed) = requests(20, 4, 100, format!("steps={steps}"));
+    assert!(failed > sent / 2, "{failed} of {sent}");
+}
+
+#[test]
+fn an_imported_pod_does_not_answer_after_a_power_loss() {
+    // At this rate, the pod is working on a request when its machine fails.
+    let faults = json!([{ "at": "11s", "powerLoss": { "nodes": ["general-a-7xk2p"] } }]);
+    let (sent, failed) = requests(3000, 0, 13, format!("faults={faults}"));
+    assert!(failed > sent / 8, "{failed} of {sent}");
 }
 
 fn named<'a>(all: &'a mut [Value], kind: &str, start: &str) -> &'a mut Value {

@@ -8,10 +8,9 @@
 //! cost no events before that. Messages to a silent peer are held here. If the silence ends in
 //! time, they are sent when TCP would retransmit them.
 
-use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 
-use crate::base::{Cause, Duration, Map, Time};
+use crate::base::{Cause, Duration, Time};
 use crate::wire::{Address, CloseReason, Conn, KeepAlive, MachineId, Message};
 
 /// One side of a connection: 0 is the side that dialled, 1 the side that accepted.
@@ -111,19 +110,33 @@ impl Connection {
     }
 }
 
+/// An open end of a connection in the list of its machine.
+#[derive(Clone, Copy)]
+struct Socket {
+    conn: Conn,
+    side: Side,
+    address: Address,
+}
+
 /// All connections.
-#[derive(Default)]
 pub struct Connections {
     /// For each connection number, the connection's index in `connections` plus one. 0 means that
     /// the connection is closed or was never opened. The outbox assigns the numbers in order.
     places: Vec<u32>,
     connections: Vec<Option<Connection>>,
     free: Vec<u32>,
-    /// Empty entries are kept, because clients open a connection per request.
-    by_process: BTreeMap<Address, Map<Conn, Side>>,
+    /// The open ends on each machine, in any order.
+    sockets: Vec<Vec<Socket>>,
+    /// For each of `connections`: the positions of its open ends in `sockets`.
+    positions: Vec<[usize; 2]>,
 }
 
 impl Connections {
+    pub fn new(machines: usize) -> Connections {
+        let sockets = vec![Vec::new(); machines];
+        Connections { places: Vec::new(), connections: Vec::new(), free: Vec::new(), sockets, positions: Vec::new() }
+    }
+
     pub fn open(&mut self, conn: Conn, dialler: (Address, MachineId, KeepAlive), accepter: (Address, MachineId)) {
         let end = |address, machine, keep_alive| {
             let silence = Silence {
@@ -152,17 +165,20 @@ impl Connections {
         // Both ends of a stream between etcd members have the same keep-alive.
         let accepted = if dialler.2 == KeepAlive::ETCD_PEER { KeepAlive::ETCD_PEER } else { ACCEPTED_KEEP_ALIVE };
         let ends = [end(dialler.0, dialler.1, dialler.2), end(accepter.0, accepter.1, accepted)];
-        for (side, end) in ends.iter().enumerate() {
-            self.by_process.entry(end.address).or_default().insert(conn, side);
-        }
         let at = conn.0 as usize;
         if self.places.len() <= at {
             self.places.resize(at + 1, 0);
         }
         let place = self.free.pop().unwrap_or_else(|| {
             self.connections.push(None);
+            self.positions.push([0; 2]);
             self.connections.len() as u32 - 1
         });
+        for (side, end) in ends.iter().enumerate() {
+            let sockets = &mut self.sockets[end.machine.0 as usize];
+            self.positions[place as usize][side] = sockets.len();
+            sockets.push(Socket { conn, side, address: end.address });
+        }
         self.connections[place as usize] = Some(Connection { ends });
         self.places[at] = place + 1;
     }
@@ -184,10 +200,13 @@ impl Connections {
         if first.is_open_at(address) { Some(0) } else { second.is_open_at(address).then_some(1) }
     }
 
-    /// The connections of a process, sorted by number.
-    pub fn of(&self, address: Address) -> Vec<(Conn, Side)> {
-        let conns = self.by_process.get(&address).into_iter().flatten();
-        let mut sorted: Vec<_> = conns.map(|(conn, side)| (*conn, *side)).collect();
+    fn sockets_of(&self, address: Address, machine: MachineId) -> impl Iterator<Item = &Socket> {
+        self.sockets[machine.0 as usize].iter().filter(move |socket| socket.address.is(address))
+    }
+
+    /// The connections of a process or pod on this machine, sorted by number.
+    pub fn of(&self, address: Address, machine: MachineId) -> Vec<(Conn, Side)> {
+        let mut sorted: Vec<_> = self.sockets_of(address, machine).map(|socket| (socket.conn, socket.side)).collect();
         sorted.sort_unstable();
         sorted
     }
@@ -200,22 +219,25 @@ impl Connections {
 
     /// The connections of a process in any order, each with the latest fault that silenced it and
     /// the peer's machine.
-    pub fn silences_of(&self, address: Address) -> impl Iterator<Item = (Conn, Cause, MachineId)> {
-        self.by_process.get(&address).into_iter().flatten().filter_map(|(conn, side)| {
+    pub fn silences_of(&self, address: Address, machine: MachineId) -> impl Iterator<Item = (Conn, Cause, MachineId)> {
+        self.sockets_of(address, machine).filter_map(|Socket { conn, side, .. }| {
             let connection = self.connections[self.place(*conn)?].as_ref()?;
             Some((*conn, connection.silenced_by(), connection.ends[1 - side].machine))
         })
     }
 
-    /// The addresses from `first` to `last` that have connections.
-    pub fn processes(&self, first: Address, last: Address) -> Vec<Address> {
-        let connected = self.by_process.range(first..=last).filter(|(_, conns)| !conns.is_empty());
-        connected.map(|(address, _)| *address).collect()
+    /// The pods of a machine that have connections, sorted by address.
+    pub fn pods_on(&self, machine: MachineId) -> Vec<Address> {
+        let addresses = self.sockets[machine.0 as usize].iter().map(|socket| socket.address);
+        let mut pods: Vec<Address> = addresses.filter(|address| matches!(address, Address::Pod(_))).collect();
+        pods.sort_unstable();
+        pods.dedup();
+        pods
     }
 
     /// All connections, sorted by number.
     pub fn all(&self) -> Vec<Conn> {
-        let mut all: Vec<Conn> = self.by_process.values().flat_map(|conns| conns.keys().copied()).collect();
+        let mut all: Vec<Conn> = self.sockets.iter().flatten().map(|socket| socket.conn).collect();
         all.sort_unstable();
         all.dedup();
         all
@@ -223,21 +245,30 @@ impl Connections {
 
     /// Closes one end. The connection is deleted when both ends are closed.
     pub fn end(&mut self, conn: Conn, side: Side, state: EndState) {
-        let Some(connection) = self.get(conn) else { return };
+        let Some(place) = self.place(conn) else { return };
+        let connection = self.connections[place].as_mut().expect("the place of a connection is filled");
         let end = &mut connection.ends[side];
-        end.state = state;
+        let was_open = std::mem::replace(&mut end.state, state) == EndState::Open;
         end.held.clear();
         end.held_in_buffer = 0;
-        let address = end.address;
+        let machine = end.machine;
         let over = connection.ends.iter().all(|end| end.state != EndState::Open);
-        if let Some(conns) = self.by_process.get_mut(&address) {
-            conns.remove(&conn);
-            crate::base::shrink_if_sparse(conns);
+        if was_open {
+            self.remove_socket(machine, self.positions[place][side]);
         }
         if over {
-            let place = std::mem::take(&mut self.places[conn.0 as usize]) - 1;
-            self.connections[place as usize] = None;
-            self.free.push(place);
+            self.places[conn.0 as usize] = 0;
+            self.connections[place] = None;
+            self.free.push(place as u32);
+        }
+    }
+
+    fn remove_socket(&mut self, machine: MachineId, position: usize) {
+        let sockets = &mut self.sockets[machine.0 as usize];
+        sockets.swap_remove(position);
+        if let Some(&Socket { conn, side, .. }) = sockets.get(position) {
+            let place = self.place(conn).expect("a connection with an open end exists");
+            self.positions[place][side] = position;
         }
     }
 }

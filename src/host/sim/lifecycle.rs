@@ -84,8 +84,8 @@ impl SimHost {
         self.registry.abort(now, id);
         self.forget_runtime_pauses(now, id, queue);
         self.arm_registry(queue);
-        for address in self.pods_on(id) {
-            self.end_connections_of(now, address, in_order, cause, queue);
+        for address in self.connections.pods_on(id) {
+            self.end_connections_of(now, address, id, in_order, cause, queue);
         }
         for address in self.processes_on(id) {
             SimHost::push_life(queue, now, address, Life::Stop, cause);
@@ -131,16 +131,10 @@ impl SimHost {
         self.arm_runtime(id, queue);
     }
 
-    /// The pods of a machine that have connections.
-    fn pods_on(&self, machine: MachineId) -> Vec<Address> {
-        let Some((first, last)) = self.pod_addresses(machine) else { return Vec::new() };
-        self.connections.processes(first, last)
-    }
-
     /// Called when a process stops answering. Queues the checks by which its peers and the load
     /// balancer notice that.
     pub(in crate::host) fn fell_silent(&mut self, now: Time, address: Address, cause: Cause, queue: &mut Queue) {
-        for (conn, _) in self.connections.of(address) {
+        for (conn, _) in self.connections.of(address, self.processes[&address].machine) {
             if let Some(connection) = self.connections.get(conn) {
                 connection.fall_silent(cause);
             }

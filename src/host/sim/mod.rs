@@ -190,7 +190,7 @@ impl SimHost {
                 addresses.iter().map(|(address, machine)| (*address, process(*machine))).collect(),
             ),
             links: Links::new(plan.network.clone(), &places, seed),
-            connections: Connections::default(),
+            connections: Connections::new(plan.machines.len()),
             dialling: Map::default(),
             storage: Storage::new(seed.stream("power loss"), seed.stream("damaged records")),
             runtimes: runtimes::Runtimes::new(plan.machines.len(), plan.nodes.iter().enumerate().map(runtime)),
@@ -536,12 +536,13 @@ impl Host for SimHost {
         process.healthy = false;
         process.condemned = false;
         process.holds.end_all(now, Hold::Still);
-        let machine = &self.machines[process.machine.0 as usize];
+        let id = process.machine;
+        let machine = &self.machines[id.0 as usize];
         let kernel_lives = machine.powered || machine.shut_down;
         self.storage.stopped(address, kernel_lives);
         // Drop the process's dials, so that none opens a connection for the next incarnation.
         self.dialling.retain(|_, dial| !dial.is_from(address));
-        self.end_connections_of(now, address, kernel_lives, cause, queue);
+        self.end_connections_of(now, address, id, kernel_lives, cause, queue);
         if matches!(address, Address::Api(_)) {
             self.queue_health_check(now, address, queue);
         }

@@ -208,7 +208,7 @@ impl SimHost {
         }
         let here = self.processes[&client].machine;
         let dialled = self.dialling.iter().filter(|(_, dial)| dial.is_from(client));
-        let open = self.connections.silences_of(client);
+        let open = self.connections.silences_of(client, here);
         let silences =
             dialled.map(|(conn, dial)| (*conn, dial.silence)).chain(open.map(|(conn, cause, there)| {
                 (conn, cause.or(self.machine_unreachable(here, there).unwrap_or_default()))
@@ -531,11 +531,12 @@ impl SimHost {
         &mut self,
         now: Time,
         address: Address,
+        machine: MachineId,
         powered: bool,
         cause: Cause,
         queue: &mut Queue,
     ) {
-        for (conn, side) in self.connections.of(address) {
+        for (conn, side) in self.connections.of(address, machine) {
             if powered {
                 self.close_peer(now, conn, side, CloseReason::Reset, cause, queue);
                 self.connections.end(conn, side, EndState::Gone);
@@ -551,21 +552,13 @@ impl SimHost {
 
     /// Resets the connections of pods on this machine that no longer serve requests.
     pub(super) fn reset_dead_pods(&mut self, now: Time, machine: MachineId, cause: Cause, queue: &mut Queue) {
-        let Some((first, last)) = self.pod_addresses(machine) else { return };
-        for address in self.connections.processes(first, last) {
+        for address in self.connections.pods_on(machine) {
             let Address::Pod(ip) = address else { continue };
             if self.runtimes[&machine].serving(ip, now, &self.workloads).is_none() {
-                self.end_connections_of(now, address, true, cause, queue);
+                self.end_connections_of(now, address, machine, true, cause, queue);
             }
         }
         self.end_requests(now, machine, queue);
-    }
-
-    /// The first and the last pod address of a worker node.
-    pub(super) fn pod_addresses(&self, machine: MachineId) -> Option<(Address, Address)> {
-        let Address::Kubelet(node) = self.machines[machine.0 as usize].kubelet? else { return None };
-        let first = 10 << 24 | node.0 << 8;
-        Some((Address::Pod(PodIp(first)), Address::Pod(PodIp(first | 255))))
     }
 
     /// Queues the health check by which the load balancer will notice a change of this API server.
