@@ -205,6 +205,8 @@ impl Run {
             }
         };
         display.finish();
+        // The process ends next. Freeing the record of a million pods would take seconds.
+        let record = std::mem::ManuallyDrop::new(record);
         let report = LazyCell::new(|| report::Report::new(&record));
         if let (Some(folder), Some(reserved)) = (&folder, reserved) {
             let drawn = figure.map(|figure| {

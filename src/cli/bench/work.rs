@@ -172,6 +172,10 @@ impl Work {
         cost.counted_renewals += record.counts.counted_renewals;
         cost.held &= record.held();
         cost.digest = record.digest.to_string();
+        if self.seeds.is_none() {
+            // As in `sim run`, the process ends next.
+            std::mem::forget(record);
+        }
         Ok(())
     }
 }
