@@ -12,7 +12,7 @@ mod ahead;
 use self::ahead::Delays;
 use super::distribution::Distribution;
 use crate::base::random::Seed;
-use crate::base::{Cause, Duration, Map, Name, Stream, Time};
+use crate::base::{Cause, Duration, Map, Name, Stream, Time, prefetch};
 use crate::wire::MachineId;
 
 /// One-way latencies by the distance between two machines. The values are our choice; the etcd.io
@@ -142,6 +142,10 @@ struct UnreliableLink {
     how: Unreliable,
 }
 
+/// The link between two machines, in both directions.
+#[derive(Clone, Copy, Default)]
+pub struct Link(u32);
+
 /// The links between all machines, with their current disturbances.
 pub struct Links {
     network: Network,
@@ -149,9 +153,10 @@ pub struct Links {
     are_good: [bool; 5],
     /// The region, zone and rack of each machine, as numbers.
     places: Vec<[u32; 3]>,
-    /// Both directions of each link, because most messages are answered. The lower machine and its
-    /// direction come first. Boxed, so that a large table fits the processor's cache.
-    delays: Map<(MachineId, MachineId), Box<[Delays; 2]>>,
+    /// The links that have been used, by their machines. The lower machine comes first.
+    used: Map<(MachineId, MachineId), Link>,
+    /// For each [`Link`]: the direction from the lower machine, and the one to it.
+    delays: Vec<[Delays; 2]>,
     /// Separate streams for the heartbeats of nodes, so that their number doesn't change other
     /// delays.
     heartbeat_streams: Map<(MachineId, MachineId), Box<Stream>>,
@@ -179,7 +184,8 @@ impl Links {
             are_good: network.are_good(),
             network,
             places,
-            delays: Map::default(),
+            used: Map::default(),
+            delays: Vec::new(),
             heartbeat_streams: Map::default(),
             passage_streams: Map::default(),
             seed,
@@ -189,15 +195,37 @@ impl Links {
         }
     }
 
+    pub fn between(&mut self, one: MachineId, other: MachineId) -> Link {
+        let (low, high) = (one.min(other), one.max(other));
+        self.used.get(&(low, high)).copied().unwrap_or_else(|| self.add_link(low, high))
+    }
+
+    #[cold]
+    fn add_link(&mut self, low: MachineId, high: MachineId) -> Link {
+        let link = Link(u32::try_from(self.delays.len()).expect("a run uses fewer than 2^32 links"));
+        let direction = |(from, to)| Delays::new(stream_of(self.seed, "network", from, to));
+        self.delays.push([(low, high), (high, low)].map(direction));
+        self.used.insert((low, high), link);
+        link
+    }
+
+    /// Begins to load the next delays of a link.
+    #[inline]
+    pub fn prefetch(&self, link: Link) {
+        prefetch(&self.delays[link.0 as usize]);
+    }
+
     /// Draws how long a message takes from one machine to another.
-    #[inline(always)]
     pub fn delay(&mut self, from: MachineId, to: MachineId) -> Duration {
-        let ends = (from.min(to), from.max(to));
-        let both = match self.delays.get_mut(&ends) {
-            Some(both) => both,
-            None => add_link(&mut self.delays, self.seed, ends),
-        };
-        let delays = &mut both[usize::from(from > to)];
+        let link = self.between(from, to);
+        self.delay_on(link, from, to)
+    }
+
+    /// The same without a search. `link` must be the one between these machines.
+    #[inline(always)]
+    pub fn delay_on(&mut self, link: Link, from: MachineId, to: MachineId) -> Duration {
+        debug_assert_eq!(link.0, self.between(from, to).0);
+        let delays = &mut self.delays[link.0 as usize][usize::from(from > to)];
         let route = || Route::of(&self.network, &self.places, from, to);
         if self.slows.is_empty() { delays.next(route) } else { maybe_slowed(delays, route(), &self.slows, from, to) }
     }
@@ -316,16 +344,6 @@ impl Links {
 
 fn stream_of(seed: Seed, purpose: &str, from: MachineId, to: MachineId) -> Stream {
     seed.stream(&format!("{purpose} {} -> {}", from.0, to.0))
-}
-
-#[cold]
-fn add_link(
-    links: &mut Map<(MachineId, MachineId), Box<[Delays; 2]>>,
-    seed: Seed,
-    (low, high): (MachineId, MachineId),
-) -> &mut Box<[Delays; 2]> {
-    let direction = |(from, to)| Delays::new(stream_of(seed, "network", from, to));
-    links.entry((low, high)).or_insert_with(|| Box::new([(low, high), (high, low)].map(direction)))
 }
 
 /// Draws a delay while some links are slow.

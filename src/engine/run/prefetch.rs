@@ -4,7 +4,7 @@ use super::{Actors, Engine};
 use crate::base::prefetch;
 use crate::engine::event::{Event, HostEvent, Pending};
 use crate::engine::host::Host;
-use crate::wire::{Address, MachineId, NodeId};
+use crate::wire::{Address, Conn, MachineId, NodeId};
 
 /// With fewer processes, the state of all nodes stays in the cache.
 const MANY_PROCESSES: usize = 64;
@@ -58,6 +58,15 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if !matches!((&next, &later), (Due::Other, Due::Other)) {
             self.prefetch_for(next);
             self.prefetch_for(later);
+        }
+    }
+
+    /// Begins to load a connection that may be one of a kubelet, before a message is checked and
+    /// sent on it.
+    #[inline(always)]
+    pub(super) fn prefetch_connection(&self, from: Address, conn: Conn) {
+        if matches!(from, Address::Api(_) | Address::Kubelet(_)) && self.processes.len() >= MANY_PROCESSES {
+            self.host.prefetch_connection(conn);
         }
     }
 

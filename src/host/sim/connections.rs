@@ -10,7 +10,8 @@
 
 use std::ops::{Deref, DerefMut};
 
-use crate::base::{Cause, Duration, Time};
+use crate::base::{Cause, Duration, Time, prefetch};
+use crate::models::network::Link;
 use crate::wire::{Address, CloseReason, Conn, KeepAlive, MachineId, Message};
 
 /// One side of a connection: 0 is the side that dialled, 1 the side that accepted.
@@ -118,11 +119,19 @@ struct Socket {
     address: Address,
 }
 
+/// What the number of a connection leads to. The link is here and not in the connection, so that
+/// both can be loaded at once.
+#[derive(Clone, Copy, Default)]
+struct Number {
+    /// The index in `connections` plus one. 0: the connection is closed or was never opened.
+    place: u32,
+    link: Link,
+}
+
 /// All connections.
 pub struct Connections {
-    /// For each connection number, the connection's index in `connections` plus one. 0 means that
-    /// the connection is closed or was never opened. The outbox assigns the numbers in order.
-    places: Vec<u32>,
+    /// The outbox assigns the numbers in order.
+    numbers: Vec<Number>,
     connections: Vec<Option<Connection>>,
     free: Vec<u32>,
     /// The open ends on each machine, in any order.
@@ -134,10 +143,16 @@ pub struct Connections {
 impl Connections {
     pub fn new(machines: usize) -> Connections {
         let sockets = vec![Vec::new(); machines];
-        Connections { places: Vec::new(), connections: Vec::new(), free: Vec::new(), sockets, positions: Vec::new() }
+        Connections { numbers: Vec::new(), connections: Vec::new(), free: Vec::new(), sockets, positions: Vec::new() }
     }
 
-    pub fn open(&mut self, conn: Conn, dialler: (Address, MachineId, KeepAlive), accepter: (Address, MachineId)) {
+    pub fn open(
+        &mut self,
+        conn: Conn,
+        link: Link,
+        dialler: (Address, MachineId, KeepAlive),
+        accepter: (Address, MachineId),
+    ) {
         let end = |address, machine, keep_alive| {
             let silence = Silence {
                 keep_alive,
@@ -166,8 +181,8 @@ impl Connections {
         let accepted = if dialler.2 == KeepAlive::ETCD_PEER { KeepAlive::ETCD_PEER } else { ACCEPTED_KEEP_ALIVE };
         let ends = [end(dialler.0, dialler.1, dialler.2), end(accepter.0, accepter.1, accepted)];
         let at = conn.0 as usize;
-        if self.places.len() <= at {
-            self.places.resize(at + 1, 0);
+        if self.numbers.len() <= at {
+            self.numbers.resize(at + 1, Number::default());
         }
         let place = self.free.pop().unwrap_or_else(|| {
             self.connections.push(None);
@@ -180,17 +195,30 @@ impl Connections {
             sockets.push(Socket { conn, side, address: end.address });
         }
         self.connections[place as usize] = Some(Connection { ends });
-        self.places[at] = place + 1;
+        self.numbers[at] = Number { place: place + 1, link };
     }
 
     /// The index of a connection. `None` if it is closed or was never opened.
     fn place(&self, conn: Conn) -> Option<usize> {
-        Some(self.places.get(conn.0 as usize)?.checked_sub(1)? as usize)
+        Some(self.numbers.get(conn.0 as usize)?.place.checked_sub(1)? as usize)
     }
 
     pub fn get(&mut self, conn: Conn) -> Option<&mut Connection> {
         let place = self.place(conn)?;
         self.connections[place].as_mut()
+    }
+
+    #[inline(always)]
+    pub fn with_link(&mut self, conn: Conn) -> Option<(&mut Connection, Link)> {
+        let link = self.numbers.get(conn.0 as usize)?.link;
+        Some((self.get(conn)?, link))
+    }
+
+    /// Begins to load a connection. Returns its link.
+    #[inline]
+    pub fn prefetch(&self, conn: Conn) -> Option<Link> {
+        prefetch(&self.connections[self.place(conn)?]);
+        Some(self.numbers[conn.0 as usize].link)
     }
 
     /// The side of `address`, if that side is still open.
@@ -257,7 +285,7 @@ impl Connections {
             self.remove_socket(machine, self.positions[place][side]);
         }
         if over {
-            self.places[conn.0 as usize] = 0;
+            self.numbers[conn.0 as usize].place = 0;
             self.connections[place] = None;
             self.free.push(place as u32);
         }

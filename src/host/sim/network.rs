@@ -1,7 +1,7 @@
 //! Dials, messages and closed connections between processes. `silence.rs` has the timeouts by which
 //! processes notice that a peer does not answer.
 
-use super::connections::{EndState, Side};
+use super::connections::{Connection, EndState, Side};
 use super::holds::Hold;
 use super::{SimHost, Unanswered};
 use crate::base::random::Seed;
@@ -10,7 +10,7 @@ use crate::engine::Queue;
 use crate::engine::event::{Event, HostEvent, push};
 use crate::engine::plan::Heartbeats;
 use crate::models::container_engine::block_of;
-use crate::models::network::SYN_RETRANSMISSION;
+use crate::models::network::{Link, SYN_RETRANSMISSION};
 use crate::objects::pod::PodIp;
 use crate::proxy::{Choice, NodeTable};
 use crate::wire::{
@@ -85,7 +85,8 @@ impl SimHost {
         let (target, cause) = self.resolve(now, here, dial.to, light);
         let cause = cause.or(dial.cause);
         let Some((target, there)) = target else {
-            let at = now + self.dial_delay(light, here, here);
+            let link = self.links.between(here, here);
+            let at = now + self.delay(light, link, here, here);
             self.push_input(queue, at, dial.from, Input::Refused(conn), cause);
             return;
         };
@@ -102,8 +103,9 @@ impl SimHost {
             SimHost::push_host(queue, next, HostEvent::DialAgain(conn), dial.cause);
             return;
         }
-        let arrives = now + self.dial_delay(light, here, there);
-        let back = arrives + self.dial_delay(light, there, here);
+        let link = self.links.between(here, there);
+        let arrives = now + self.delay(light, link, here, there);
+        let back = arrives + self.delay(light, link, there, here);
         let listens = match target {
             Address::Pod(ip) => {
                 self.runtimes.get(&there).is_some_and(|engine| engine.serving(ip, now, &self.workloads).is_some())
@@ -118,7 +120,7 @@ impl SimHost {
             self.push_input(queue, back, dial.from, Input::Refused(conn), behind.or(cause));
             return;
         }
-        self.connections.open(conn, (dial.from, here, dial.keep_alive), (target, there));
+        self.connections.open(conn, link, (dial.from, here, dial.keep_alive), (target, there));
         let connection = self.connections.get(conn).expect("the connection was opened above");
         connection.ends[0].for_heartbeats = light;
         if let Address::Traffic(_) = dial.from {
@@ -138,8 +140,8 @@ impl SimHost {
         cause.is_heartbeat() && self.plan.heartbeats == Heartbeats::Light
     }
 
-    fn dial_delay(&mut self, light: bool, from: MachineId, to: MachineId) -> Duration {
-        if light { self.links.heartbeat_delay(from, to) } else { self.links.delay(from, to) }
+    fn delay(&mut self, light: bool, link: Link, from: MachineId, to: MachineId) -> Duration {
+        if light { self.links.heartbeat_delay(from, to) } else { self.links.delay_on(link, from, to) }
     }
 
     /// The process behind an address, with its machine. `None` if there is none; the dial is then
@@ -236,7 +238,7 @@ impl SimHost {
         conn: Conn,
         cause: Cause,
     ) -> Option<(Time, Address, Incarnation)> {
-        let [first, second] = &mut self.connections.get(conn)?.ends;
+        let (Connection { ends: [first, second] }, link) = self.connections.with_link(conn)?;
         let (own, peer) = if first.address.is(from) { (first, second) } else { (second, first) };
         let process = self.processes.get(&peer.address)?;
         let is_plain = own.is_open_at(from)
@@ -248,7 +250,7 @@ impl SimHost {
         if !is_plain {
             return None;
         }
-        let at = peer.arrival(now + self.links.delay(own.machine, peer.machine));
+        let at = peer.arrival(now + self.links.delay_on(link, own.machine, peer.machine));
         if delays_heartbeats(from, peer.address) {
             self.busy_until = self.busy_until.max(at);
         }
@@ -292,7 +294,8 @@ impl SimHost {
             // it. Its kernel answers with a reset (RFC 9293, 3.5.2). If the way back is cut, the
             // reset arrives with a later retransmission.
             let light = self.weighs_nothing(cause);
-            let back = now + self.dial_delay(light, here, there) + self.dial_delay(light, there, here);
+            let link = self.links.between(here, there);
+            let back = now + self.delay(light, link, here, there) + self.delay(light, link, there, here);
             let answer_arrives = self.links.cut(there, here).is_none();
             let connection = self.connections.get(conn).expect("the connection exists");
             let reason = connection.silenced_by();
@@ -328,7 +331,7 @@ impl SimHost {
         queue: &mut Queue,
     ) {
         let light = self.weighs_nothing(cause);
-        let connection = self.connections.get(conn).expect("the connection exists");
+        let (connection, link) = self.connections.with_link(conn).expect("the connection exists");
         let (here, there, to) =
             (connection.ends[1 - peer].machine, connection.ends[peer].machine, connection.ends[peer].address);
         let is_own = connection.ends[0].for_heartbeats;
@@ -347,7 +350,7 @@ impl SimHost {
             let incarnation = self.processes[&to].incarnation;
             return push(queue, at, Event::data(to, conn, message), incarnation, cause);
         }
-        let delay = self.dial_delay(light, here, there);
+        let delay = self.delay(light, link, here, there);
         if let Message::Raft(raft) = &message
             && !self.links.is_reliable()
             && let Some(passage) = self.links.passage(here, there)
