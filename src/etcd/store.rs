@@ -71,6 +71,13 @@ pub struct Store {
     planted: Planted,
 }
 
+/// The hash of a key, and its slot if it has one.
+#[derive(Clone, Copy)]
+struct Search {
+    hash: u64,
+    slot: Option<u32>,
+}
+
 impl Default for Store {
     fn default() -> Store {
         Store::new()
@@ -225,15 +232,21 @@ impl Store {
     }
 
     fn find(&self, key: &str) -> Option<u32> {
-        self.by_key.get(key_hash(key), |slot| self.versions.slot(slot).has_key(key))
+        self.search(key).slot
     }
 
-    /// Finds or creates the slot of a key.
-    fn slot_of(&mut self, key: &StoreKey, hash: u64) -> u32 {
-        let slots = &mut self.versions.slots;
-        if let Some(slot) = self.by_key.get(hash, |slot| slots[slot as usize].has_key(key)) {
+    #[inline]
+    fn search(&self, key: &str) -> Search {
+        let hash = key_hash(key);
+        Search { hash, slot: self.by_key.get(hash, |slot| self.versions.slot(slot).has_key(key)) }
+    }
+
+    /// The slot that a search for this key has found, or else a new one.
+    fn slot_of(&mut self, key: &StoreKey, Search { hash, slot }: Search) -> u32 {
+        if let Some(slot) = slot {
             return slot;
         }
+        let slots = &mut self.versions.slots;
         let slot = match self.free.pop() {
             Some(slot) => {
                 slots[slot as usize].key = key.clone();
@@ -279,13 +292,13 @@ impl Store {
     fn put_key(
         &mut self,
         key: &StoreKey,
+        search: Search,
         value: Option<&Value>,
         lease: Option<LeaseId>,
         revision: Revision,
         cause: Cause,
     ) {
-        let hash = key_hash(key);
-        let slot = self.slot_of(key, hash);
+        let slot = self.slot_of(key, search);
         let live = Some(self.versions.slot(slot)).filter(|slot| slot.is_live());
         let (created, number) = live.map_or((revision, 1), |live| (live.created, live.number.saturating_add(1)));
         let old_lease = live.map_or(LeaseId::default(), |live| self.leases.id(live.lease));
@@ -299,7 +312,7 @@ impl Store {
         }
         let version =
             Version { value, modified: revision, created, cause, number, lease: self.leases.add_reference(lease) };
-        self.change(slot, hash, version);
+        self.change(slot, search.hash, version);
     }
 
     /// Deletes the key of a slot. Returns false if it doesn't exist.

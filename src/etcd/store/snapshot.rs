@@ -98,7 +98,7 @@ impl Store {
 
     /// Creates the slot and the version for a pair of a snapshot.
     fn restore(&mut self, kv: &KeyValue) -> (u32, Version) {
-        let slot = self.slot_of(&kv.key, key_hash(&kv.key));
+        let slot = self.slot_of(&kv.key, self.search(&kv.key));
         let lease = self.leases.add_reference(kv.lease);
         let version = Version {
             value: kv.value.clone(),

@@ -4,6 +4,7 @@
 use smallvec::{SmallVec, smallvec};
 
 use super::{Store, Version};
+use crate::base::name::same_text;
 use crate::base::{Cause, Revision};
 use crate::wire::etcd::{
     Answers, Compare, CompareResult, CompareTarget, EtcdError, KeyRange, LeaseId, Op, OpAnswer, PutOptions, StoreKey,
@@ -40,9 +41,13 @@ impl Store {
         // A fast path: most transactions are a single put, and their comparisons hold.
         if let [Op::Put { key, value, lease: LeaseId(0), options }] = &*txn.then
             && *options == PutOptions::default()
-            && self.holds(txn)
+            && let search = self.search(key)
+            && txn.compares.iter().all(|compare| match &compare.keys {
+                KeyRange::One(one) if same_text(one, key) => self.holds_in(compare, search.slot),
+                _ => self.compare_holds(compare),
+            })
         {
-            self.put_key(key, Some(value), Some(LeaseId::default()), self.revision.next(), cause);
+            self.put_key(key, search, Some(value), Some(LeaseId::default()), self.revision.next(), cause);
             return Ok((true, if answers { smallvec![OpAnswer::Put { previous: None }] } else { Answers::new() }));
         }
         let mut branches = std::mem::take(&mut self.branches);
@@ -92,13 +97,19 @@ impl Store {
     fn compare_holds(&self, compare: &Compare) -> bool {
         let (mut found, mut all) = (false, true);
         self.for_each_slot(&compare.keys, |slot| {
-            if let Some(version) = self.versions.live(slot) {
+            if self.versions.live(slot).is_some() {
                 found = true;
-                // A version stores a short reference to its lease, so look up the id.
-                all = all && holds(compare, Some((version, self.leases.id(version.lease))));
+                all = all && self.holds_in(compare, Some(slot));
             }
         });
         if found { all } else { holds(compare, None) }
+    }
+
+    /// Whether a comparison holds for the key in a slot, or for a key without one.
+    fn holds_in(&self, compare: &Compare, slot: Option<u32>) -> bool {
+        let version = slot.and_then(|slot| self.versions.live(slot));
+        // A version stores a short reference to its lease, so look up the id.
+        holds(compare, version.map(|version| (version, self.leases.id(version.lease))))
     }
 
     /// Evaluates all comparisons, including nested ones, against the state before the transaction
@@ -149,6 +160,7 @@ impl Store {
                     let PutOptions { ignore_value, ignore_lease, .. } = options;
                     self.put_key(
                         key,
+                        self.search(key),
                         (!ignore_value).then_some(value),
                         (!ignore_lease).then_some(*lease),
                         execution.revision,
