@@ -523,9 +523,9 @@ impl Actors for Cluster {
                 self.checks.controllers.changed(now, old, new, &mut recorder.violations);
             }
             self.expectations.advance(now, &self.observer, recorder);
-            let touched = self.observer.committed(now, &applied, recorder, out);
+            self.observer.committed(now, &applied, recorder, out);
             recorder.violations.append(&mut self.observer.take_violations());
-            self.expectations.changed(now, &touched, &self.observer, recorder);
+            self.expectations.changed(now, &self.observer, recorder);
         }
     }
 

@@ -61,7 +61,10 @@ impl<'r> Reasons<'r> {
         let mut groups: BTreeMap<(Option<Key>, String, String), WaitingPods> = BTreeMap::new();
         let observer = self.observer;
         // They are few. A run may end with a million available pods.
-        let pods = observer.truth().select(|it| it.object.as_pod().is_some_and(|pod| self.waits(&it.key, pod)));
+        let has_min_ready = observer.has_min_ready_seconds();
+        let waits =
+            |key: &Key, pod: &Pod| self.waits(pod, has_min_ready.then(|| observer.workload_of_pod(key)).flatten());
+        let pods = observer.truth().select(|it| it.object.as_pod().is_some_and(|pod| waits(&it.key, pod)));
         for (key, pod) in pods.into_iter().filter_map(|stored| Some((&stored.key, stored.object.as_pod()?))) {
             let workload = observer.workload_of_pod(key);
             let Some(Reason { state, why, since }) = self.of_pod(key, pod, workload) else { continue };
@@ -92,8 +95,8 @@ impl<'r> Reasons<'r> {
     }
 
     /// Whether a pod is neither available nor has ended.
-    fn waits(&self, key: &Key, pod: &Pod) -> bool {
-        let min_ready = || self.observer.workload_of_pod(key).map_or(0, |workload| self.min_ready_seconds(workload));
+    fn waits(&self, pod: &Pod, workload: Option<&Key>) -> bool {
+        let min_ready = || workload.map_or(0, |workload| self.min_ready_seconds(workload));
         !pod.status.phase.is_terminal() && (pod.meta.is_deleting() || !pod.is_available(min_ready(), self.now))
     }
 

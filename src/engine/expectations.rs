@@ -78,10 +78,9 @@ impl Expectations {
         self.judge(|tracker| tracker.until < now, now, observer, recorder);
     }
 
-    /// Evaluates the expectations after a change at `now`. `touched` contains the workloads that
-    /// have changed.
-    pub fn changed(&mut self, now: Time, touched: &[Key], observer: &Observer, recorder: &Recorder) {
-        for workload in touched {
+    /// Evaluates the expectations after a change at `now`.
+    pub fn changed(&mut self, now: Time, observer: &Observer, recorder: &Recorder) {
+        for workload in observer.touched() {
             let Some(lack) = self.lacks.get_mut(workload) else { continue };
             let tally = observer.tally(workload);
             lack.total += u128::from(now.since(lack.since).nanos()) * u128::from(lack.missing);
@@ -130,7 +129,11 @@ impl Expectations {
             }
             let due = due(tracker);
             let inside = tracker.from <= now && now <= tracker.until;
-            if tracker.verdict.is_some() || !(due || inside) {
+            let is_watched = match tracker.expectation.when {
+                When::By(_) | When::Within { .. } | When::AtEnd => false,
+                When::Always { .. } | When::Never { .. } | When::Eventually => inside,
+            };
+            if tracker.verdict.is_some() || !(due || is_watched) {
                 continue;
             }
             // If the interval has ended, report its end as the time. The state has not changed

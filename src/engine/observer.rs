@@ -47,8 +47,32 @@ struct WorkloadPods {
     order: LazyOrder<Key, u32>,
     active: u64,
     ready: u64,
+    declared: Declared,
     /// The numbers in the workload's last [`What::Replicas`].
     recorded: Option<Tally>,
+}
+
+/// What the object of a workload says. With this copy, the change of a pod needn't read the object.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+struct Declared {
+    replicas: u64,
+    min_ready_seconds: u64,
+    available: u64,
+}
+
+impl Declared {
+    fn of(stored: Option<&Stored>) -> Declared {
+        let Some(parts) = stored.and_then(|stored| stored.object.workload()) else { return Declared::default() };
+        Declared { replicas: parts.replicas, min_ready_seconds: parts.min_ready_seconds, available: parts.available }
+    }
+}
+
+impl WorkloadPods {
+    fn count(&self) -> Tally {
+        let Declared { replicas, min_ready_seconds, available } = self.declared;
+        let available = if min_ready_seconds == 0 { self.ready } else { available.min(self.ready) };
+        Tally { wanted: replicas, current: self.active, ready: self.ready, available }
+    }
 }
 
 /// The position of a pod in [`Observer::workloads`] and in [`WorkloadPods::pods`].
@@ -91,10 +115,9 @@ pub struct Observer {
     /// Whether `requested` has changed since the last call of [`Observer::take_requests_changed`].
     requests_changed: bool,
     revision: Revision,
+    /// The numbers of the [`Observer::touched`] workloads.
+    touched: Vec<u32>,
 }
-
-/// The workloads whose pods a revision has changed. Their expectations must be evaluated again.
-pub type Touched = Vec<Key>;
 
 impl Observer {
     /// Sets the store's contents at the start of an `"initial": "running"` run. `objects` has
@@ -111,7 +134,10 @@ impl Observer {
         let mut workloads: Vec<Key> = with_pods.chain(self.workload_keys()).collect();
         workloads.sort();
         workloads.dedup();
-        self.retally(at, &workloads, Cause::NONE, self.revision, recorder, out);
+        for workload in workloads {
+            let number = self.number_of(&workload);
+            self.retally(at, number, Cause::NONE, recorder, out);
+        }
     }
 
     /// The workloads that belong to no other workload.
@@ -123,23 +149,36 @@ impl Observer {
         self.truth.select(is_top).into_iter().map(|stored| stored.key.clone()).collect()
     }
 
-    /// Handles a revision that the first member has applied. Returns the workloads that it changed.
-    pub fn committed(&mut self, at: Time, applied: &Applied, recorder: &mut Recorder, out: &mut Outbox) -> Touched {
+    /// Handles a revision that the first member has applied.
+    pub fn committed(&mut self, at: Time, applied: &Applied, recorder: &mut Recorder, out: &mut Outbox) {
         self.revision = applied.revision;
-        let mut touched = Vec::new();
+        let mut touched = std::mem::take(&mut self.touched);
+        touched.clear();
         for event in &applied.events {
             let Some(key) = Key::from_path(&event.kv.key) else { continue };
             if key.kind() == Kind::Lease {
                 continue;
             }
             let commit = Commit { at, revision: applied.revision, cause: applied.cause };
-            let changed = self.change(commit, &key, stored(&key, event), recorder, out);
-            touched.extend(changed.into_iter().flatten());
+            let new = stored(&key, event);
+            if key.kind() == Kind::Pod {
+                self.change_pod(commit, &key, new, recorder, out).into_iter().flatten().for_each(|it| touched.push(it));
+            } else if let Some(workload) = self.change_other(commit, &key, new, recorder, out) {
+                touched.push(self.number_of(&workload));
+            }
         }
-        touched.sort();
+        touched.sort_by_key(|number| &self.workloads[*number as usize].key);
         touched.dedup();
-        self.retally(at, &touched, Cause::revision(applied.revision), applied.revision, recorder, out);
-        touched
+        for &number in &touched {
+            self.retally(at, number, Cause::revision(applied.revision), recorder, out);
+        }
+        self.touched = touched;
+    }
+
+    /// The workloads that the last [`Observer::committed`] has changed, in key order. Their
+    /// expectations must be evaluated again.
+    pub fn touched(&self) -> impl Iterator<Item = &Key> {
+        self.touched.iter().map(|number| &self.workloads[*number as usize].key)
     }
 
     /// Accounts for revisions of heartbeats that are not played. Returns the last one.
@@ -171,6 +210,11 @@ impl Observer {
                 Tally { wanted: 0, current, ready, available: ready }
             }
         }
+    }
+
+    /// Whether the pods of any workload must be ready for a while before they are available.
+    pub fn has_min_ready_seconds(&self) -> bool {
+        self.workloads.iter().any(|workload| workload.declared.min_ready_seconds > 0)
     }
 
     fn pods_of(&self, workload: &Key) -> Option<&WorkloadPods> {
@@ -251,18 +295,23 @@ impl Observer {
     }
 
     /// Handles the change of one object: records facts, and updates the indexes and the truth.
-    /// Returns the affected workloads. There are two if the pod's owner has changed.
-    fn change(
+    fn change(&mut self, commit: Commit, key: &Key, new: Option<Stored>, recorder: &mut Recorder, out: &mut Outbox) {
+        if key.kind() == Kind::Pod {
+            self.change_pod(commit, key, new, recorder, out);
+        } else {
+            self.change_other(commit, key, new, recorder, out);
+        }
+    }
+
+    /// Returns the affected workload.
+    fn change_other(
         &mut self,
         commit: Commit,
         key: &Key,
         new: Option<Stored>,
         recorder: &mut Recorder,
         out: &mut Outbox,
-    ) -> [Option<Key>; 2] {
-        if key.kind() == Kind::Pod {
-            return self.change_pod(commit, key, new, recorder, out);
-        }
+    ) -> Option<Key> {
         self.last_ancestry = None;
         let old = self.truth.get(key).map(|stored| &*stored.object);
         let object = new.as_ref().map(|stored| &*stored.object);
@@ -274,10 +323,14 @@ impl Observer {
             let cron_job = self.truth.get(top).and_then(|stored| stored.object.as_cron_job());
             self.runs.change(commit.at, top, old, object, cron_job);
         }
+        if let Some(&number) = workload.as_ref().and_then(|_| self.numbers.get(key)) {
+            self.workloads[number as usize].declared = Declared::of(new.as_ref());
+        }
         self.truth.set(key, new);
-        [workload, None]
+        workload
     }
 
+    /// Returns the numbers of the affected workloads. There are two if the owner has changed.
     fn change_pod(
         &mut self,
         commit: Commit,
@@ -285,7 +338,7 @@ impl Observer {
         new: Option<Stored>,
         recorder: &mut Recorder,
         out: &mut Outbox,
-    ) -> [Option<Key>; 2] {
+    ) -> [Option<u32>; 2] {
         let object = new.as_ref().map(|stored| Arc::clone(&stored.object));
         // A pod is never the workload of another object, so the truth may be updated first.
         let (slot, replaced) = self.truth.set_in_slot(key, new).unzip();
@@ -302,18 +355,18 @@ impl Observer {
             Some(_) if is.is_none() || old_owner == new_owner => before,
             _ => is.or(was).and_then(|pod| self.find_workload(key, &pod.meta)),
         };
-        let workload = number.map(|number| self.workloads[number as usize].key.clone());
-        let facts = describe(old, new, commit.revision, workload.as_ref(), &mut self.transitions);
+        let workload = number.map(|number| &self.workloads[number as usize].key);
+        let facts = describe(old, new, commit.revision, workload, &mut self.transitions);
         record(commit, key, facts, recorder, out);
 
         if let Some((was, is)) = was.zip(is) {
-            self.check_bound_once(key, was, is, commit.revision);
             // Most pods never restart, and then the old statuses needn't be read.
             let restarts =
                 Some(is.restarts()).filter(|&now| now > 0).map_or(0, |now| now.saturating_sub(was.restarts()));
             if restarts > 0 {
-                *self.restarts.entry(workload.as_ref().unwrap_or(key).clone()).or_default() += restarts;
+                *self.restarts.entry(workload.unwrap_or(key).clone()).or_default() += restarts;
             }
+            self.check_bound_once(key, was, is, commit.revision);
         }
         if !was.zip(is).is_some_and(|(was, is)| was.occupies_the_same_as(is)) {
             was.into_iter().for_each(|pod| self.count(pod, -1));
@@ -333,8 +386,7 @@ impl Observer {
         if let Some(slot) = slot.filter(|_| before != after) {
             self.move_pod(key, slot, place, after);
         }
-        let former = before.filter(|_| before != number).map(|before| self.workloads[before as usize].key.clone());
-        [workload, former]
+        [number, before.filter(|_| before != number)]
     }
 
     /// Removes a pod from the pods of one workload, and adds it to those of another.
@@ -377,8 +429,16 @@ impl Observer {
         }
         let number = u32::try_from(self.workloads.len()).expect("a run has fewer than 2^32 workloads");
         self.numbers.insert(workload.clone(), number);
-        let (key, order) = (workload.clone(), LazyOrder::default());
-        self.workloads.push(WorkloadPods { key, pods: Vec::new(), order, active: 0, ready: 0, recorded: None });
+        let (key, order, declared) = (workload.clone(), LazyOrder::default(), Declared::of(self.truth.get(workload)));
+        self.workloads.push(WorkloadPods {
+            key,
+            pods: Vec::new(),
+            order,
+            active: 0,
+            ready: 0,
+            declared,
+            recorded: None,
+        });
         number
     }
 
@@ -429,36 +489,21 @@ impl Observer {
         (top != *key || key.kind().template_path().is_some()).then_some(top)
     }
 
-    /// Recounts the pods of these workloads and records a fact for each changed count.
-    fn retally(
-        &mut self,
-        at: Time,
-        workloads: &[Key],
-        cause: Cause,
-        revision: Revision,
-        recorder: &mut Recorder,
-        out: &mut Outbox,
-    ) {
-        for workload in workloads {
-            let number = self.number_of(workload) as usize;
-            let tally = self.count_workload(&self.workloads[number]);
-            if self.workloads[number].recorded.replace(tally) == Some(tally) {
-                continue;
-            }
+    /// Recounts the pods of a workload, and records a fact if the counts have changed.
+    fn retally(&mut self, at: Time, number: u32, cause: Cause, recorder: &mut Recorder, out: &mut Outbox) {
+        let workload = &mut self.workloads[number as usize];
+        debug_assert_eq!(workload.declared, Declared::of(self.truth.get(&workload.key)));
+        let tally = workload.count();
+        if workload.recorded.replace(tally) != Some(tally) {
             let Tally { wanted, current, ready, available } = tally;
-            let id = out.next_fact_id();
-            let what = What::Replicas { revision, wanted, current, ready, available };
-            recorder.record(at, id, cause, Fact { subject: Subject::Object(workload.clone()), what });
+            let what = What::Replicas { revision: self.revision, wanted, current, ready, available };
+            recorder.record(
+                at,
+                out.next_fact_id(),
+                cause,
+                Fact { subject: Subject::Object(workload.key.clone()), what },
+            );
         }
-    }
-
-    fn count_workload(&self, workload: &WorkloadPods) -> Tally {
-        let parts = self.truth.get(&workload.key).and_then(|stored| stored.object.workload());
-        let (wanted, min_ready, status_available) =
-            parts.map_or((0, 0, 0), |parts| (parts.replicas, parts.min_ready_seconds, parts.available));
-        let mut tally = Tally { wanted, current: workload.active, ready: workload.ready, available: 0 };
-        tally.available = if min_ready == 0 { tally.ready } else { status_available.min(tally.ready) };
-        tally
     }
 }
 

@@ -116,6 +116,6 @@ fn store(run: &mut Run, out: &mut Outbox, now: Time, object: Arc<Object>, cause:
     let stored = Stored::new(Revision(cluster.observer.revision().0 + 1), cause, object);
     cluster.expectations.advance(now, &cluster.observer, recorder);
     cluster.observer.stored(now, &stored, recorder, out);
-    cluster.expectations.changed(now, &[], &cluster.observer, recorder);
+    cluster.expectations.changed(now, &cluster.observer, recorder);
     Cause::revision(stored.revision)
 }
