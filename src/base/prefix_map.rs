@@ -36,9 +36,8 @@ impl<K, V> Default for PrefixMap<K, V> {
 }
 
 impl<K: Prefixed, V> PrefixMap<K, V> {
-    /// The places of the entries that have the prefix of this key.
-    fn alike(&self, key: &K) -> Range<usize> {
-        let prefix = key.prefix();
+    /// The places of the entries that have this prefix.
+    fn alike(&self, prefix: u32) -> Range<usize> {
         // A scan loads its cache lines in parallel. A binary search would wait for each in turn.
         // A sum of `u32` is vectorised twice as wide as `count`.
         let start = self.prefixes.iter().map(|other| u32::from(*other < prefix)).sum::<u32>() as usize;
@@ -55,7 +54,7 @@ impl<K: Prefixed, V> PrefixMap<K, V> {
     }
 
     fn scan(&self, key: &K) -> Result<usize, usize> {
-        let Range { start, end } = self.alike(key);
+        let Range { start, end } = self.alike(key.prefix());
         self.entries.get(start).into_iter().for_each(|entry| prefetch(&**entry));
         let found = self.entries[start..end].binary_search_by(|entry| entry.0.cmp(key));
         self.last.set(start + found.unwrap_or_else(|at| at));
@@ -105,10 +104,8 @@ impl<K: Prefixed, V> PrefixMap<K, V> {
         self.entries.iter().map(|entry| (&entry.0, &entry.1))
     }
 
-    /// The entries from `first` on that have its prefix.
-    pub fn alike_from(&self, first: K) -> impl Iterator<Item = (&K, &V)> {
-        let alike = &self.entries[self.alike(&first)];
-        alike[alike.partition_point(|entry| entry.0 < first)..].iter().map(|entry| (&entry.0, &entry.1))
+    pub fn with_prefix(&self, prefix: u32) -> impl Iterator<Item = (&K, &V)> {
+        self.entries[self.alike(prefix)].iter().map(|entry| (&entry.0, &entry.1))
     }
 
     pub fn keys(&self) -> impl Iterator<Item = &K> {
@@ -144,8 +141,8 @@ mod tests {
         for value in 0..1000 {
             let key = Name::from((0..stream.below(7)).map(|_| ['a', 'é'][stream.index(2)]).collect::<String>());
             assert_eq!(map.get(&key), tree.get(&key));
-            let alike = tree.range(key.clone()..).filter(|(other, _): &(&Name, _)| other.prefix() == key.prefix());
-            assert!(map.alike_from(key.clone()).eq(alike));
+            let alike = tree.iter().filter(|(other, _): &(&Name, _)| other.prefix() == key.prefix());
+            assert!(map.with_prefix(key.prefix()).eq(alike));
             if stream.chance(0.3) {
                 assert_eq!(map.remove(&key), tree.remove(&key));
             } else {

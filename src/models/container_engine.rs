@@ -19,8 +19,7 @@ mod images;
 mod past;
 mod pause;
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use past::Past;
@@ -33,7 +32,7 @@ use super::presets;
 use super::registry::Registry;
 use super::shared_daemon::{Sharing, Verb};
 use super::workload::{Role, Workloads, names};
-use crate::base::{Cause, Duration, Incarnation, Map, Name, PrefixMap, Stream, Time};
+use crate::base::{Cause, Duration, Incarnation, Map, Name, PrefixMap, Prefixed, Stream, Time};
 use crate::objects::Uid;
 use crate::objects::pod::PodIp;
 use crate::wire::MachineId;
@@ -108,7 +107,7 @@ pub struct ContainerEngine {
     begun: Vec<(u64, Verb, Duration)>,
     sequence: u64,
     /// When each of the daemon's workers will be free.
-    workers: BinaryHeap<Reverse<Time>>,
+    workers: [Time; presets::DAEMON_PARALLELISM],
     frozen: Option<Time>,
     pause: pause::PauseState,
     /// Whether the disk is full, so that nothing can be written.
@@ -239,7 +238,7 @@ impl ContainerEngine {
             shared_pending: BTreeMap::new(),
             begun: Vec::new(),
             sequence: 0,
-            workers: (0..presets::DAEMON_PARALLELISM).map(|_| Reverse(Time::ZERO)).collect(),
+            workers: [Time::ZERO; presets::DAEMON_PARALLELISM],
             frozen: None,
             pause: pause::PauseState::default(),
             full: false,
@@ -390,7 +389,7 @@ impl ContainerEngine {
         self.begun.clear();
         self.pause.reset();
         self.usage.clear();
-        self.workers = (0..presets::DAEMON_PARALLELISM).map(|_| Reverse(Time::ZERO)).collect();
+        self.workers.fill(Time::ZERO);
         self.frozen = None;
     }
 
@@ -409,8 +408,7 @@ impl ContainerEngine {
             .into_iter()
             .map(|((at, number), what)| ((at + frozen_for, number), what))
             .collect();
-        self.workers =
-            self.workers.drain().map(|Reverse(at)| Reverse(if at > since { at + frozen_for } else { at })).collect();
+        self.delay_workers(since, frozen_for);
         for process in self.containers.values_mut().filter_map(|container| container.process.as_mut()) {
             if process.ready_at > since {
                 process.ready_at += frozen_for;
@@ -422,6 +420,11 @@ impl ContainerEngine {
                 **kill = Kill { due: kill.due + frozen_for, itself: (kill.itself.0 + frozen_for, kill.itself.1) };
             }
         }
+    }
+
+    /// The workers that were busy at `since` are free that much later.
+    fn delay_workers(&mut self, since: Time, delay: Duration) {
+        self.workers.iter_mut().filter(|free| **free > since).for_each(|free| *free += delay);
     }
 
     /// The first container that answers requests to this address. `None` if none does.
@@ -540,9 +543,9 @@ impl ContainerEngine {
             self.begun.push((self.sequence, verb, takes));
             return;
         }
-        let Reverse(free) = self.workers.pop().expect("the daemon has at least one worker");
-        let at = free.max(now) + takes;
-        self.workers.push(Reverse(at));
+        let free = self.workers.iter_mut().min().expect("the daemon has at least one worker");
+        let at = now.max(*free) + takes;
+        *free = at;
         self.push(now, at, pending);
     }
 
@@ -717,7 +720,7 @@ impl ContainerEngine {
     }
 
     fn of<'a>(&'a self, pod: &'a Uid) -> impl Iterator<Item = (&'a ContainerId, &'a Container)> {
-        self.containers.alike_from(first_of(pod)).take_while(move |(id, _)| id.pod == *pod)
+        self.containers.with_prefix(pod.prefix()).filter(move |(id, _)| id.pod == *pod)
     }
 
     /// Creates a container and removes the previous attempt's exited container. The kubelet's
@@ -790,8 +793,4 @@ impl Requester {
     fn answer(self, event: ContainerEvent) -> Answer {
         Answer { asked: Some(self.incarnation), cause: self.cause, event }
     }
-}
-
-fn first_of(pod: &Uid) -> ContainerId {
-    ContainerId { pod: pod.clone(), index: 0, attempt: 0 }
 }

@@ -21,7 +21,8 @@ pub struct Machine {
     pub frozen: Option<Time>,
     /// The number of times that the machine has been booted.
     pub boot: Incarnation,
-    pub disk: Disk,
+    /// Boxed, because it is large, and most machines never use it.
+    pub disk: Box<Disk>,
     pub cores: Cores,
     /// The numbers and causes of syncs that wait for a stalled disk, in order.
     pub waiting: Vec<(u64, Cause)>,
@@ -60,7 +61,7 @@ impl Machine {
             shutdown: None,
             frozen: None,
             boot: Incarnation(1),
-            disk,
+            disk: Box::new(disk),
             cores: Cores::new(machine.cores, WorkTimes::default()),
             waiting: Vec::new(),
             slowed: Vec::new(),

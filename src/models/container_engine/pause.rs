@@ -9,8 +9,6 @@
 //! Not modelled: layers are still unpacked during a pause, and a daemon that all machines share
 //! (`profile`) keeps working. Their results are reported after the pause.
 
-use std::cmp::Reverse;
-
 use super::{Answer, ContainerEngine, KILLED, Pending, Requester};
 use crate::base::{Incarnation, Time};
 use crate::models::registry::Registry;
@@ -106,8 +104,7 @@ impl ContainerEngine {
         self.pause.paused = false;
         let since = self.pause.paused_at;
         let paused_for = self.frozen.unwrap_or(now).since(since);
-        self.workers =
-            self.workers.drain().map(|Reverse(at)| Reverse(if at > since { at + paused_for } else { at })).collect();
+        self.delay_workers(since, paused_for);
         self.release(now);
         for (requester, op) in std::mem::take(&mut self.pause.unread) {
             if asks == Some(requester.incarnation) {
