@@ -10,8 +10,7 @@ use std::sync::OnceLock;
 use crate::base::{Cause, LazyOrder, Map, Name, Revision, Set};
 use crate::objects::service::SERVICE_NAME_LABEL;
 use crate::objects::{
-    Deployment, EndpointSlice, Job, Key, Kind, Node, Object, ObjectSlots, PerKind, Pod, ReplicaSet, Service, Stored,
-    Uid,
+    Deployment, EndpointSlice, Job, Key, Kind, Node, Object, ObjectSlots, Pod, ReplicaSet, Service, Stored, Uid,
 };
 use crate::wire::api::Scope;
 
@@ -51,8 +50,9 @@ type Slots = Vec<u32>;
 #[derive(Default)]
 pub struct Cache {
     slots: ObjectSlots,
-    /// All kinds but pods, which are many and rarely listed.
-    by_kind: PerKind<BTreeMap<Key, u32>>,
+    /// All kinds but pods, which are many and rarely listed. Each kubelet has two caches, which a
+    /// place for every kind would make several times as large.
+    by_kind: Map<Kind, BTreeMap<Key, u32>>,
     pods: LazyOrder<Key, u32>,
     pod_count: usize,
     /// Built on first use. Kubelets and schedulers never need them.
@@ -148,12 +148,12 @@ impl Cache {
 
     /// The number of objects of a kind.
     pub fn count(&self, kind: Kind) -> usize {
-        if kind == Kind::Pod { self.pod_count } else { self.by_kind.get(kind).map_or(0, BTreeMap::len) }
+        if kind == Kind::Pod { self.pod_count } else { self.by_kind.get(&kind).map_or(0, BTreeMap::len) }
     }
 
     fn sorted(&self, kind: Kind) -> Option<&BTreeMap<Key, u32>> {
         if kind != Kind::Pod {
-            return self.by_kind.get(kind);
+            return self.by_kind.get(&kind);
         }
         // A kubelet lists its pods once, usually before it has any. An index would outlive that.
         if self.pod_count == 0 {
@@ -307,7 +307,7 @@ impl Cache {
         if kind == Kind::Pod {
             (self.pods, self.pod_count) = (LazyOrder::default(), count);
         } else {
-            *self.by_kind.get_mut(kind) = order.into_iter().collect();
+            self.by_kind.insert(kind, order.into_iter().collect());
         }
         self.unchecked = usize::MAX / 2;
         self.check_sometimes();
@@ -321,9 +321,9 @@ impl Cache {
                 self.pods.set(key, new.map(|_| &slot));
                 self.pod_count = self.pod_count + usize::from(new.is_some()) - usize::from(old.is_some());
             } else if new.is_some() {
-                self.by_kind.get_mut(key.kind()).insert(key.clone(), slot);
+                self.by_kind.entry(key.kind()).or_default().insert(key.clone(), slot);
             } else {
-                self.by_kind.get_mut(key.kind()).remove(key);
+                self.by_kind.entry(key.kind()).or_default().remove(key);
             }
         }
         self.reindex_terms(slot, old, new);
@@ -348,10 +348,8 @@ impl Cache {
     /// Rebuilds the indexes and compares them. Panics if they differ.
     pub fn check(&self) {
         let mut rebuilt = Cache::default();
-        // A kind without behaviour keeps its index when its last object is gone.
-        for (kind, _) in self.by_kind.iter() {
-            rebuilt.by_kind.get_mut(kind);
-        }
+        // A kind keeps its index when its last object is gone.
+        rebuilt.by_kind.extend(self.by_kind.keys().map(|kind| (*kind, BTreeMap::new())));
         for (stored, slot) in self.slots.unordered() {
             assert_eq!(stored.object.key(), stored.key, "slot {slot}");
             rebuilt.reindex(&stored.key, slot, None, Some(stored));
@@ -362,9 +360,7 @@ impl Cache {
             "pods"
         );
         self.slots.check();
-        // A kind without behaviour may have an empty index or none.
-        let has_objects = |(_, keys): &(Kind, &BTreeMap<Key, u32>)| !keys.is_empty();
-        assert!(self.by_kind.iter().filter(has_objects).eq(rebuilt.by_kind.iter().filter(has_objects)), "by kind");
+        assert!(self.by_kind == rebuilt.by_kind, "by kind");
         assert!(self.terms.get().is_none_or(|terms| *terms == self.build_terms()), "by node, controller and service");
     }
 

@@ -79,17 +79,18 @@ pub struct Informers<'a> {
 /// at the `deadline`, and sends requests with `send`. `T` identifies a request in the actor's own
 /// terms.
 pub struct Session<T> {
-    config: SessionConfig,
+    server: Address,
+    timeout: Duration,
     for_heartbeats: bool,
     cache: Cache,
     /// See [`Session::drop_objects`].
     keeps_objects: bool,
-    /// Boxed, because few inputs draw, and a kubelet with two sessions is prefetched as a whole.
+    /// What few inputs need is boxed, because a kubelet with two sessions is prefetched as a whole.
     stream: Box<Stream>,
     started: bool,
     synced: bool,
     link: Link,
-    dial_backoff: Backoff,
+    dial_backoff: Box<Backoff>,
     /// Connections that `stop` closed and on which something may still arrive.
     retired: Vec<Conn>,
     next_id: u64,
@@ -154,7 +155,8 @@ impl<T> Session<T> {
         Session {
             limiters: config.limits.iter().map(limiter).collect(),
             reflectors: config.reflect.iter().map(|(kind, scope)| Reflector::new(*kind, scope.clone())).collect(),
-            config,
+            server: config.server,
+            timeout: config.timeout,
             for_heartbeats: false,
             cache: Cache::default(),
             keeps_objects: true,
@@ -162,7 +164,7 @@ impl<T> Session<T> {
             started: false,
             synced: false,
             link: Link::Idle,
-            dial_backoff: Backoff::reflector(),
+            dial_backoff: Box::new(Backoff::reflector()),
             retired: Vec::new(),
             next_id: 1,
             requests: Map::default(),
@@ -191,8 +193,13 @@ impl<T> Session<T> {
         (self.cache, self.keeps_objects) = (Cache::default(), false);
     }
 
-    /// Begins to load the lists that most inputs read.
-    pub fn prefetch(&self) {
+    /// Begins to load what this input will probably read.
+    pub fn prefetch(&self, input: &Input<ClientMessage>) {
+        if let Input::Data(_, response) = input
+            && let Body::Watch(WatchEvent::Added(stored) | WatchEvent::Modified(stored)) = &response.body
+        {
+            self.cache.slots().prefetch_newest(&stored.key);
+        }
         prefetch(&*self.limiters);
         prefetch(&*self.reflectors);
     }
@@ -256,7 +263,7 @@ impl<T> Session<T> {
     /// Sends a request through limiter number `limiter`, as soon as the limiter admits it. The
     /// request carries the outbox's current cause.
     pub fn send(&mut self, now: Time, limiter: usize, verb: Verb, token: T, out: &mut Outbox) {
-        self.send_within(now, limiter, verb, self.config.timeout, token, out);
+        self.send_within(now, limiter, verb, self.timeout, token, out);
     }
 
     /// Like `send`, but with its own timeout (0: none).
@@ -413,7 +420,7 @@ impl<T> Session<T> {
         if self.for_heartbeats {
             out.because(Cause::HEARTBEAT);
         }
-        self.link = Link::Dialing(out.dial(self.config.server, KeepAlive::HTTP2));
+        self.link = Link::Dialing(out.dial(self.server, KeepAlive::HTTP2));
         out.because(cause);
     }
 
@@ -585,8 +592,8 @@ impl<T> Session<T> {
             {
                 let id = self.next_id;
                 self.next_id += 1;
-                if matches!(verb, Verb::List { .. }) && self.config.timeout != Duration::ZERO {
-                    self.timers.insert(now + self.config.timeout, id);
+                if matches!(verb, Verb::List { .. }) && self.timeout != Duration::ZERO {
+                    self.timers.insert(now + self.timeout, id);
                 }
                 out.because(reflector.cause());
                 out.write(conn, Message::ApiRequest(Box::new(ApiRequest { id, verb })));

@@ -42,7 +42,7 @@ impl Kubelet {
     /// Must be called after every change of a session or of a part other than the heartbeat.
     pub(super) fn summarise(&mut self) {
         let Some(active) = &mut self.active else { return };
-        let shutdown = active.shutdown.as_ref().map_or(Time::NEVER, Shutdown::deadline);
+        let shutdown = active.shutdown.as_deref().map_or(Time::NEVER, Shutdown::deadline);
         let sessions = self.session.deadline().min(self.heartbeats.deadline());
         active.rest.deadline = sessions.min(active.pods.deadline()).min(active.evictions.deadline()).min(shutdown);
         active.rest.polls = active.shutdown.is_some() || active.pods.is_preempting();

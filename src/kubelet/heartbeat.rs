@@ -133,7 +133,7 @@ struct StatusLoop {
     /// The kubelet was paused so long that the next pass takes the runtime for down.
     stale: bool,
     /// For the times at which an unchanged status is sent.
-    stream: Stream,
+    stream: Box<Stream>,
     /// A pass is waiting for the container runtime's version. It stops waiting at `next`.
     waits_for_runtime: bool,
     /// A version of the Node that is ready and shows what this kubelet reported last, and its size
@@ -188,7 +188,7 @@ impl Heartbeat {
                 waits_for_runtime: false,
                 agrees_with: None,
                 withheld: None,
-                stream,
+                stream: Box::new(stream),
             },
             runtime_ready: false,
             has_started: false,

@@ -265,13 +265,16 @@ pub struct Kubelet {
     active: Option<Active>,
 }
 
+// Each step in a large cluster loads a whole kubelet from memory. Box what few steps need.
+const _: () = assert!(size_of::<Kubelet>() <= 2304);
+
 /// The parts of a kubelet whose loops run.
 struct Active {
     heartbeat: Heartbeat,
     pods: PodManager,
     runtime: RuntimeHealth,
     evictions: eviction::EvictionManager,
-    shutdown: Option<shutdown::Shutdown>,
+    shutdown: Option<Box<shutdown::Shutdown>>,
     /// Whether the API session is open. A kubelet that starts during the run opens it after the
     /// container runtime has answered the first list request.
     connected: bool,
@@ -368,7 +371,7 @@ impl Actor for Kubelet {
             self.boot(now, incarnation, out);
         }
         let pause = now.since(self.deadline());
-        self.session.prefetch();
+        self.session.prefetch(&input);
         self.active.iter().for_each(|active| active.pods.workers.prefetch());
         let mut outputs = Vec::new();
         let is_of_watch = matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));
@@ -426,7 +429,7 @@ impl Actor for Kubelet {
                 ContainerEvent::ShuttingDown => {
                     env.node_event(false, "Shutdown", "Shutdown manager detected shutdown event");
                     heartbeat.report_now(&env);
-                    *shutdown = Some(shutdown::Shutdown::new(pods, &env));
+                    *shutdown = Some(Box::new(shutdown::Shutdown::new(pods, &env)));
                 }
                 ContainerEvent::UsageHigh => evictions.usage_high(&env),
                 ContainerEvent::Usage { usage } => {

@@ -46,7 +46,7 @@ const ATTRIBUTED_FOR: Duration = Duration::from_secs(120);
 pub(super) struct RuntimeHealth {
     /// Relists happen at this time and every period after it. The other loops have the same phase.
     origin: Time,
-    outage: Option<Outage>,
+    outage: Option<Box<Outage>>,
     /// The sync loop is blocked from the first time to the second.
     blocked: (Time, Time),
     /// The machine is about to shut down.
@@ -96,7 +96,8 @@ impl RuntimeHealth {
             _ => (first > self.origin).then(|| first - STATUS_CHECK_PERIOD),
         };
         let relisted = now.next_tick(self.origin, config.pleg_relist_period) - config.pleg_relist_period;
-        self.outage = Some(Outage { cause, since: now, checked, relisted, until: Time::NEVER, up: Time::NEVER });
+        self.outage =
+            Some(Box::new(Outage { cause, since: now, checked, relisted, until: Time::NEVER, up: Time::NEVER }));
         self.blocked = if self.sync_loop_blocked(now) {
             (now, Time::NEVER)
         } else {

@@ -41,6 +41,13 @@ impl ObjectSlots {
         self.index.prefetch(hash, part, |slot| prefetch(&self.slots[slot as usize]));
     }
 
+    /// Begins to load what a change of this object reads, provided that it is the newest object or
+    /// a new one.
+    pub fn prefetch_newest(&self, key: &Key) {
+        self.prefetch(key_hash(key.path()), Part::Entry);
+        prefetch(&self.slots[self.slots.len().saturating_sub(1)..]);
+    }
+
     /// Adds an object whose key has no slot yet. Returns its slot.
     pub fn add(&mut self, stored: Stored) -> u32 {
         let slot = self.free.pop().unwrap_or_else(|| {
