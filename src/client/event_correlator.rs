@@ -8,7 +8,7 @@
 //!
 //! Both are state of a process and are lost when it ends.
 
-use crate::base::{Duration, Map, Name, Time, stable_hash};
+use crate::base::{Duration, Map, Name, Time, prefetch, stable_hash};
 use crate::wire::ObjectEvent;
 
 /// Entries of each cache. The oldest one is forgotten first (`maxLruCacheEntries`).
@@ -112,6 +112,8 @@ impl Correlator {
     /// Handles an event that was reported at `now`. `id` must be new. `None` if the event is not
     /// written because there have been too many about its object.
     pub fn report(&mut self, now: Time, id: Time, event: &ObjectEvent) -> Option<EventWrite> {
+        prefetch(&*self.tags);
+        prefetch(&self.notes[self.notes.len().saturating_sub(1)..]);
         let report = Report::new(now, id, event);
         if self.caches.is_none() && self.is_surely_new(&report) {
             self.tags.push(report.tag());

@@ -74,14 +74,18 @@ impl EventObject {
     }
 }
 
+/// The correlators of a process, by the component's name.
+type Correlators = SmallVec<[(Name, Correlator); 1]>;
+
 /// Receives the events that components report, and keeps the Event objects.
 #[derive(Default)]
 pub struct EventObjects {
     /// Sorted by [`EventObject::first`].
     objects: Vec<EventObject>,
     newest: Time,
-    /// The state of the components' processes, by the component's name.
-    correlators: Map<Address, SmallVec<[(Name, Correlator); 1]>>,
+    /// The state of the components' processes: the kubelets by node, and the others.
+    kubelets: Vec<Correlators>,
+    others: Map<Address, Correlators>,
     series: BTreeMap<Address, SeriesCounter>,
     /// Texts that many events share.
     texts: Set<Name>,
@@ -97,7 +101,7 @@ impl EventObjects {
 
     /// A process has started. It knows nothing of its earlier events.
     pub fn started(&mut self, now: Time, process: Address) {
-        self.correlators.remove(&process);
+        self.correlators(process).clear();
         if matches!(process, Address::Scheduler(_)) {
             self.series.insert(process, SeriesCounter::new(now));
         }
@@ -105,8 +109,17 @@ impl EventObjects {
 
     /// A process has ended.
     pub fn stopped(&mut self, process: Address) {
-        self.correlators.remove(&process);
+        self.correlators(process).clear();
         self.series.remove(&process);
+    }
+
+    fn correlators(&mut self, process: Address) -> &mut Correlators {
+        let Address::Kubelet(node) = process else { return self.others.entry(process).or_default() };
+        let node = node.0 as usize;
+        if self.kubelets.len() <= node {
+            self.kubelets.resize_with(node + 1, Correlators::new);
+        }
+        &mut self.kubelets[node]
     }
 
     /// Handles an event that a component has reported.
@@ -115,7 +128,7 @@ impl EventObjects {
         let first = now.max(self.newest + Duration::from_nanos(1));
         self.newest = first;
         let write = if event.action.is_empty() {
-            let components = self.correlators.entry(reporter).or_default();
+            let components = self.correlators(reporter);
             let known = components.iter().position(|(known, _)| *known == component).unwrap_or_else(|| {
                 components.push((component.clone(), Correlator::default()));
                 components.len() - 1
