@@ -601,7 +601,12 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 process.state = State::Up;
                 // Deliver the held-back inputs first, in their order. Timers run late, as after
                 // SIGCONT.
-                for pending in std::mem::take(&mut process.waiting) {
+                for mut pending in std::mem::take(&mut process.waiting) {
+                    // With any of them, a client finds that its requests have timed out. A step has
+                    // one cause, so an input without one shares that of the timeouts.
+                    if let Some(conn) = self.actors.gives_up(self.processes[index].clock.show(self.now), address) {
+                        pending.cause = pending.cause.or(self.host.left_unanswered_by(address, conn));
+                    }
                     self.deliver(pending);
                 }
                 self.arm(index);

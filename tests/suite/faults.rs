@@ -87,6 +87,28 @@ fn a_frozen_pod_answers_its_requests_when_it_resumes() {
     assert_eq!(failed, 0);
 }
 
+#[test]
+fn the_timeouts_of_a_frozen_client_come_from_the_freeze_whatever_it_receives_first() {
+    let sets = [
+        r#"faults=[{ "at": "2m", "for": "5s", "freeze": { "nodes": ["worker-1"] } }]"#,
+        r#"traffic[0].from={ "nodes": ["worker-1"] }"#,
+        // With this latency, messages are on their way when the freeze begins.
+        r#"cluster.network={ "betweenZones": { "constant": "40ms" } }"#,
+        "duration=130s",
+        "expectations=[]",
+    ];
+    let mut checked = 0;
+    for seed in 1..=5 {
+        let facts = runs::play("node-failure", seed, &sets, Options::default()).facts;
+        let freeze = facts.iter().find(|entry| matches!(entry.fact.what, What::FaultInjected { .. })).unwrap();
+        for entry in facts.iter().filter(|entry| matches!(entry.fact.what, What::Traffic { timeout: 1.., .. })) {
+            assert_eq!(entry.cause, Some(freeze.id), "seed {seed}");
+            checked += 1;
+        }
+    }
+    assert!(checked >= 3, "{checked}");
+}
+
 /// Start, end and target of each power loss.
 fn losses(record: &Record) -> Vec<(Time, Time, String)> {
     let faults = record.scenario.faults.iter();
