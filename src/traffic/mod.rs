@@ -63,6 +63,10 @@ const AFTER_FAILURE: Duration = Duration::from_millis(1);
 /// The time that one bucket covers.
 const BUCKET: Duration = Duration::from_secs(1);
 
+fn bucket_start(at: Time) -> Time {
+    Time::from_nanos(at.nanos() - at.nanos() % BUCKET.nanos())
+}
+
 /// Counts of the requests that were sent in one second.
 #[derive(Default)]
 struct Bucket {
@@ -141,8 +145,7 @@ pub struct Client {
     attempts: u64,
     in_flight: Map<Conn, Attempt>,
     /// (deadline, connection, number of the attempt), the earliest first, since all attempts have
-    /// the same timeout. Those of ended attempts stay: their wake-ups record buckets, and decide
-    /// the order of events after a freeze.
+    /// the same timeout. Those of ended attempts stay if their wake-ups may record a bucket.
     deadlines: VecDeque<(Time, Conn, u64)>,
     /// Failed requests by the time and number of their next attempt.
     repeated: BTreeMap<(Time, u64), Request>,
@@ -206,8 +209,7 @@ impl Client {
 
     /// The bucket for a request that was sent at this time.
     fn bucket(&mut self, sent: Time) -> &mut Bucket {
-        let start = Time::from_nanos(sent.nanos() - sent.nanos() % BUCKET.nanos());
-        self.buckets.entry(start).or_default()
+        self.buckets.entry(bucket_start(sent)).or_default()
     }
 
     fn answered(&mut self, now: Time, conn: Conn) {
@@ -264,15 +266,27 @@ impl Client {
     /// The connection of a request that the client will no longer wait for.
     pub fn gives_up(&self, now: Time) -> Option<Conn> {
         let mut due = self.deadlines.iter().take_while(|(deadline, ..)| *deadline <= now);
-        let is_open = |conn: &Conn, number: u64| self.in_flight.get(conn).is_some_and(|open| open.number == number);
-        due.find(|(_, conn, number)| is_open(conn, *number)).map(|(_, conn, _)| *conn)
+        due.find(|(_, conn, number)| self.is_open(*conn, *number)).map(|(_, conn, _)| *conn)
+    }
+
+    fn is_open(&self, conn: Conn, attempt: u64) -> bool {
+        self.in_flight.get(&conn).is_some_and(|open| open.number == attempt)
+    }
+
+    /// Drops the first deadlines while a wake-up at them would find nothing to do.
+    fn skip_idle_deadlines(&mut self, now: Time) {
+        let next_record = self.buckets.keys().next().copied().unwrap_or_else(|| bucket_start(now)) + BUCKET;
+        while self.deadlines.front().is_some_and(|&(at, conn, number)| at < next_record && !self.is_open(conn, number))
+        {
+            self.deadlines.pop_front();
+        }
     }
 
     /// Ends the attempts whose deadline has passed.
     fn expire(&mut self, now: Time, out: &mut Outbox) {
         while let Some((_, conn, number)) = self.deadlines.front().copied().filter(|(deadline, ..)| *deadline <= now) {
             self.deadlines.pop_front();
-            if self.in_flight.get(&conn).is_some_and(|attempt| attempt.number == number) {
+            if self.is_open(conn, number) {
                 out.close(conn);
                 self.connections.closed(conn);
                 self.failed(now, conn, out.cause(), Failure::Timeout);
@@ -363,6 +377,7 @@ impl Actor for Client {
         out.because(Cause::NONE);
         self.send_due(now, out);
         self.flush(now, out);
+        self.skip_idle_deadlines(now);
     }
 
     fn deadline(&self) -> Time {
