@@ -117,8 +117,9 @@ struct Requests<T>(VecDeque<(u64, Pending<T>)>);
 
 impl<T> Requests<T> {
     fn place(&self, id: u64) -> Option<usize> {
-        match self.0.front() {
-            Some((first, _)) if *first == id => Some(0),
+        match (self.0.front(), self.0.back()) {
+            (Some((first, _)), _) if *first == id => Some(0),
+            (_, Some((last, _))) if *last == id => Some(self.0.len() - 1),
             _ => self.0.binary_search_by_key(&id, |(id, _)| *id).ok(),
         }
     }

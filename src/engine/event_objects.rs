@@ -23,6 +23,9 @@ use crate::wire::{Address, InvolvedObject, ObjectEvent};
 /// The API server deletes an Event object after this time without a write (`--event-ttl`).
 pub const TIME_TO_LIVE: Duration = Duration::from_secs(3600);
 
+/// The most places that [`EventObjects::search`] remembers.
+const FOUND_MAX: usize = 100;
+
 /// An Event object with everything that was written to it.
 ///
 /// A run keeps about five per pod. The component, reason and action have few different values, and
@@ -83,6 +86,9 @@ pub struct EventObjects {
     /// Sorted by [`EventObject::first`].
     objects: Vec<EventObject>,
     newest: Time,
+    /// Where objects were found recently. Several events in a row update the same object, and
+    /// a search among millions waits for memory a dozen times.
+    found: Map<Time, usize>,
     /// The state of the components' processes: the kubelets by node, and the others.
     kubelets: Vec<Correlators>,
     others: Map<Address, Correlators>,
@@ -141,11 +147,7 @@ impl EventObjects {
         // Messages about containers are the same for all pods of a workload.
         let message = if event.about.field_path.is_empty() { message } else { self.shared(message) };
         let version = EventVersion { at, last, count, message };
-        let place = match self.objects.last() {
-            Some(last) if last.first >= id => self.objects.binary_search_by_key(&id, |object| object.first),
-            _ => Err(self.objects.len()),
-        };
-        match place {
+        match self.search(id) {
             Ok(place) => self.objects[place].updates.push(version),
             Err(place) => {
                 let ObjectEvent { mut about, warning, reason, action, .. } = event;
@@ -166,6 +168,21 @@ impl EventObjects {
                 self.objects.insert(place, object);
             }
         }
+    }
+
+    /// The place of an Event object, or else the place at which it belongs.
+    fn search(&mut self, id: Time) -> Result<usize, usize> {
+        if self.objects.last().is_none_or(|last| last.first < id) {
+            return Err(self.objects.len());
+        }
+        // An insertion may have moved the object.
+        if let Some(&place) = self.found.get(&id).filter(|place| self.objects[**place].first == id) {
+            return Ok(place);
+        }
+        if self.found.len() == FOUND_MAX {
+            self.found.clear();
+        }
+        self.objects.binary_search_by_key(&id, |object| object.first).inspect(|place| _ = self.found.insert(id, *place))
     }
 
     /// Writes the counts that components write from time to time. Call this regularly.
@@ -248,6 +265,16 @@ mod tests {
         let reasons: Vec<&str> = objects.all().iter().map(|object| object.reason.as_str()).collect();
         assert_eq!(reasons, ["Pulled", "Created", "Started"]);
         assert!(objects.all().is_sorted_by(|earlier, later| earlier.first < later.first));
+    }
+
+    #[test]
+    fn an_object_is_found_after_another_was_inserted_before_it() {
+        let mut objects = EventObjects::default();
+        for _ in 0..2 {
+            report(&mut objects, 10, KUBELET, event("BackOff", "waiting"));
+        }
+        objects.objects.insert(0, EventObject { first: Time::from_secs(5), ..objects.objects[0].clone() });
+        assert_eq!(objects.search(Time::from_secs(10)), Ok(1));
     }
 
     #[test]

@@ -26,8 +26,8 @@ const CHECKPOINTS_MAX: usize = 65_536;
 struct FactsByRevision {
     /// The facts of the revisions that were added in order.
     ascending: Vec<FactId>,
-    /// These revisions, by their number divided by 64.
-    runs: Map<u64, Run>,
+    /// These revisions, in order.
+    runs: Vec<Run>,
     newest: Revision,
     /// The revisions that were added out of order: initial objects, and writes after a restore.
     others: Map<Revision, FactId>,
@@ -35,6 +35,8 @@ struct FactsByRevision {
 
 /// 64 successive revisions.
 struct Run {
+    /// The first revision of the run, divided by 64.
+    number: u64,
     /// A bit for each revision that has a fact.
     present: u64,
     /// The position of the first of these facts.
@@ -44,8 +46,11 @@ struct Run {
 impl FactsByRevision {
     fn insert(&mut self, revision: Revision, fact: FactId) {
         if self.newest < revision {
-            let run = self.runs.entry(revision.0 / 64).or_insert(Run { present: 0, first: self.ascending.len() });
-            run.present |= 1 << (revision.0 % 64);
+            let (number, bit) = (revision.0 / 64, 1 << (revision.0 % 64));
+            match self.runs.last_mut().filter(|last| last.number == number) {
+                Some(last) => last.present |= bit,
+                None => self.runs.push(Run { number, present: bit, first: self.ascending.len() }),
+            }
             self.ascending.push(fact);
             self.newest = revision;
         } else if let Some(at) = self.position(revision) {
@@ -60,8 +65,14 @@ impl FactsByRevision {
     }
 
     fn position(&self, revision: Revision) -> Option<usize> {
-        let bit = 1 << (revision.0 % 64);
-        let run = self.runs.get(&(revision.0 / 64)).filter(|run| run.present & bit != 0)?;
+        let (number, bit) = (revision.0 / 64, 1 << (revision.0 % 64));
+        // The numbers differ, so the run is at most this far from the end.
+        let distance = self.runs.last()?.number.checked_sub(number)?;
+        let runs = &self.runs[(self.runs.len() as u64 - 1).saturating_sub(distance) as usize..];
+        let run = &runs[runs.binary_search_by_key(&number, |run| run.number).ok()?];
+        if run.present & bit == 0 {
+            return None;
+        }
         Some(run.first + (run.present & (bit - 1)).count_ones() as usize)
     }
 }
@@ -288,11 +299,11 @@ mod tests {
     #[test]
     fn revisions_resolve_to_their_newest_fact_in_any_order_of_insertion() {
         let (mut facts, mut expected) = (FactsByRevision::default(), Map::default());
-        let revisions = (5..200).step_by(3).chain(1..50).chain(20..30).chain(190..210);
+        let revisions = (5..200).step_by(3).chain(1..50).chain(20..30).chain(190..210).chain([400, 700, 701]);
         for (revision, fact) in revisions.map(Revision).zip((1..).map(FactId)) {
             facts.insert(revision, fact);
             expected.insert(revision, fact);
-            for revision in (0..220).map(Revision) {
+            for revision in (0..800).map(Revision) {
                 assert_eq!(facts.get(revision), expected.get(&revision).copied(), "revision {revision}");
             }
         }
