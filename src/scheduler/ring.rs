@@ -60,13 +60,15 @@ impl Ring {
                 checked += wanted;
                 continue;
             }
-            for (slot, sum) in slots.iter().zip(sums) {
-                checked += 1;
-                feasible.extend((*sum != REJECTED).then_some(*slot));
-                if feasible.len() == enough {
-                    break;
-                }
+            // Without a branch per node, which the processor could not predict.
+            let (mut fitting, mut count) = ([0; CHUNK], 0);
+            for (index, sum) in sums.iter().enumerate() {
+                fitting[count] = index;
+                count += usize::from(*sum != REJECTED);
             }
+            let wanted = count.min(enough - feasible.len());
+            feasible.extend(fitting[..wanted].iter().map(|index| slots[*index]));
+            checked += if feasible.len() == enough { fitting[wanted - 1] + 1 } else { slots.len() };
         }
         let end = order.len().min(start + checked);
         let wrapped = start + checked - end;
