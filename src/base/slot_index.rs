@@ -3,8 +3,8 @@
 //! The keys stay in the slots, so an entry takes eight bytes. A search reads one place of the table
 //! and one slot. Unlike with the tables of libraries, both can be prefetched.
 //!
-//! A large table also notes its recent results in a small one. Each of its own places is on another
-//! page of memory, and the processor forgets the address of a page sooner than its contents.
+//! A large table also notes its recent results in a small one. Successive searches usually read
+//! different pages of memory, and the processor forgets where a page is sooner than its contents.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -16,7 +16,7 @@ pub fn key_hash(key: &str) -> u64 {
     xxhash_rust::xxh3::xxh3_64(key.as_bytes())
 }
 
-/// From this number of entries, a table notes its recent results.
+/// From this number of places, a table notes its recent results.
 const LARGE: usize = 8192;
 const RECENT: usize = 256;
 

@@ -50,8 +50,8 @@ type Slots = Vec<u32>;
 #[derive(Default)]
 pub struct Cache {
     slots: ObjectSlots,
-    /// All kinds but pods, which are many and rarely listed. Each kubelet has two caches, which a
-    /// place for every kind would make several times as large.
+    /// All kinds but pods, which are many and rarely listed. A map, because an array over all
+    /// kinds would make each kubelet's two caches several times as large.
     by_kind: Map<Kind, BTreeMap<Key, u32>>,
     pods: LazyOrder<Key, u32>,
     pod_count: usize,

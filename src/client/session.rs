@@ -85,7 +85,7 @@ pub struct Session<T> {
     cache: Cache,
     /// See [`Session::drop_objects`].
     keeps_objects: bool,
-    /// What few inputs need is boxed, because a kubelet with two sessions is prefetched as a whole.
+    /// Rarely used fields are boxed, because a kubelet is prefetched with its two sessions.
     stream: Box<Stream>,
     started: bool,
     synced: bool,

@@ -60,10 +60,10 @@ impl<'r> Reasons<'r> {
     fn all(mut self) -> Vec<WaitingPods> {
         let mut groups: BTreeMap<(Option<Key>, String, String), WaitingPods> = BTreeMap::new();
         let observer = self.observer;
-        // They are few. A run may end with a million available pods.
         let has_min_ready = observer.has_min_ready_seconds();
         let waits =
             |key: &Key, pod: &Pod| self.waits(pod, has_min_ready.then(|| observer.workload_of_pod(key)).flatten());
+        // They are few. A run may end with a million available pods.
         let pods = observer.truth().select(|it| it.object.as_pod().is_some_and(|pod| waits(&it.key, pod)));
         for (key, pod) in pods.into_iter().filter_map(|stored| Some((&stored.key, stored.object.as_pod()?))) {
             let workload = observer.workload_of_pod(key);

@@ -52,7 +52,7 @@ struct WorkloadPods {
     recorded: Option<Tally>,
 }
 
-/// What the object of a workload says. With this copy, the change of a pod needn't read the object.
+/// The counts that a workload's object declares. With them, a pod's change needn't read the object.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 struct Declared {
     replicas: u64,

@@ -119,8 +119,8 @@ struct Socket {
     address: Address,
 }
 
-/// What the number of a connection leads to. The link is here and not in the connection, so that
-/// both can be loaded at once.
+/// The place and the link of a connection. The link is here and not in the connection, so that both
+/// can be loaded at once.
 #[derive(Clone, Copy, Default)]
 struct Number {
     /// The index in `connections` plus one. 0: the connection is closed or was never opened.
