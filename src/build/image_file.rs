@@ -210,9 +210,7 @@ fn survey(mut layer: Box<dyn Read>) -> std::io::Result<(u64, Tree)> {
     let whole = Cursor::new(start[..length].to_vec()).chain(layer);
     let unpacked: Box<dyn Read> = match start {
         [0x1f, 0x8b, ..] => Box::new(flate2::read::MultiGzDecoder::new(whole)),
-        [0x28, 0xb5, 0x2f, 0xfd] => {
-            Box::new(ruzstd::decoding::StreamingDecoder::new(whole).map_err(std::io::Error::other)?)
-        }
+        [0x28, 0xb5, 0x2f, 0xfd] => Box::new(zstd::Decoder::new(whole)?),
         _ => Box::new(whole),
     };
     let mut archive = tar::Archive::new(unpacked);

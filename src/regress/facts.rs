@@ -12,14 +12,13 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use ruzstd::decoding::StreamingDecoder;
-use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde::{Deserialize, Serialize};
 
 use crate::base::Duration;
 use crate::base::digest::Digester;
 use crate::engine::digest;
 use crate::engine::record::{Entry, Record};
+use crate::report::saved::pack;
 use crate::report::story;
 use crate::wire::fact::What;
 
@@ -138,16 +137,15 @@ impl<'r> Facts<'r> {
             complete: self.complete && count == self.points.len(),
             kept: Kept { words: words.words, sentences, reasons },
         };
-        let mut bytes = vec![VERSION];
-        let mut serializer = rmp_serde::Serializer::new(&mut bytes).with_struct_map();
-        saved.serialize(&mut serializer).expect("facts can be serialized");
-        compress_to_vec(bytes.as_slice(), CompressionLevel::Fastest)
+        let mut file = Vec::new();
+        pack(VERSION, &saved, &mut file).expect("facts can be written to memory");
+        file
     }
 
     /// Reads the content of a file. The error says why it can't be used.
     pub fn unpack(file: &[u8]) -> Result<Facts<'static>, String> {
         let mut bytes = Vec::new();
-        let decoder = StreamingDecoder::new(file).map_err(|error| error.to_string())?;
+        let decoder = zstd::Decoder::new(file).map_err(|error| error.to_string())?;
         decoder.take(MOST_BYTES).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
         let Saved { points, complete, kept } = match bytes.split_first() {
             Some((2, body)) => rmp_serde::from_slice(body).map_err(|error| error.to_string())?,

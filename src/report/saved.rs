@@ -13,11 +13,9 @@
 mod format2;
 
 use std::fs;
-use std::io::{self, Read};
+use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
-use ruzstd::decoding::StreamingDecoder;
-use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde::Serialize;
 
 use super::files::{ReportError, write_whole};
@@ -27,30 +25,56 @@ use crate::engine::record::Record;
 pub const FILE: &str = "record.bin.zst";
 /// The version that is written. It is the first byte inside the frame.
 pub const VERSION: u8 = 3;
+/// The fastest of zstd's usual levels.
+const LEVEL: i32 = 1;
 
 /// Saves a record, completely or not at all.
 pub fn save(record: &Record, path: &Path) -> Result<(), ReportError> {
     let dir = path.parent().unwrap_or(Path::new("."));
     let name = path.file_name().map_or_else(|| FILE.to_string(), |name| name.to_string_lossy().into_owned());
-    write_whole(dir, &name, |path| {
-        let mut bytes = vec![VERSION];
-        let mut serializer = rmp_serde::Serializer::new(&mut bytes).with_struct_map();
-        record.serialize(&mut serializer).map_err(io::Error::other)?;
-        fs::write(path, compress_to_vec(bytes.as_slice(), CompressionLevel::Fastest))
-    })
+    write_whole(dir, &name, |path| pack(VERSION, record, fs::File::create(path)?))
+}
+
+/// Writes a zstd frame with a checksum. It holds `version` and `value`, in MessagePack with names.
+pub(crate) fn pack(version: u8, value: &impl Serialize, output: impl Write) -> io::Result<()> {
+    let mut encoder = zstd::Encoder::new(output, LEVEL)?;
+    encoder.include_checksum(true)?;
+    let mut buffer = BufWriter::new(encoder);
+    buffer.write_all(&[version])?;
+    // The kind of an I/O error shows whether the disk is full.
+    rmp_serde::encode::write_named(&mut buffer, value).map_err(|error| match error {
+        rmp_serde::encode::Error::InvalidValueWrite(error) => error.into(),
+        other => io::Error::other(other),
+    })?;
+    buffer.into_inner()?.finish().map(drop)
 }
 
 /// Reads a record of any released version.
 pub fn read(path: &Path) -> Result<Record, ReportError> {
     let malformed = |why: String| ReportError::Malformed { path: path.to_path_buf(), why };
     let file = fs::read(path).map_err(|source| ReportError::Read { path: path.to_path_buf(), source })?;
-    let mut bytes = Vec::new();
-    let mut decoder = StreamingDecoder::new(file.as_slice()).map_err(|error| malformed(error.to_string()))?;
-    decoder.read_to_end(&mut bytes).map_err(|error| malformed(error.to_string()))?;
+    let bytes = zstd::decode_all(file.as_slice()).map_err(|error| malformed(error.to_string()))?;
     match bytes.split_first() {
         Some((3, body)) => rmp_serde::from_slice(body).map_err(|error| malformed(error.to_string())),
         Some((2, body)) => format2::read(body).map_err(|error| malformed(error.to_string())),
         Some((version, _)) => Err(malformed(format!("it has version {version}, this program reads versions 2 and 3"))),
         None => Err(malformed("it is empty".to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::random::Seed;
+    use crate::report::synthetic::Full;
+
+    #[test]
+    fn an_error_of_the_output_keeps_its_kind() {
+        let mut stream = Seed(1).stream("numbers");
+        // The short list reaches the output only when the frame ends.
+        for length in [100, 100_000] {
+            let numbers: Vec<u64> = (0..length).map(|_| stream.next_u64()).collect();
+            assert_eq!(pack(1, &numbers, Full).unwrap_err().kind(), io::ErrorKind::StorageFull, "{length}");
+        }
     }
 }

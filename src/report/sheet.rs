@@ -47,25 +47,13 @@ fn io_error(error: csv::Error) -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::synthetic::Full;
 
     #[test]
     fn rows_are_lines_and_hold_no_formulas() {
         let rows = [["time", "what"], ["1.5", "=1+1, or\nmore"], ["-2", "a \"b\""]];
         let expected = "time,what\n1.5,\"'=1+1, or\\nmore\"\n-2,\"a \"\"b\"\"\"\n";
         assert_eq!(String::from_utf8(to_bytes(rows)).unwrap(), expected);
-    }
-
-    /// A writer that fails as if the disk were full.
-    struct Full;
-
-    impl Write for Full {
-        fn write(&mut self, _: &[u8]) -> io::Result<usize> {
-            Err(io::ErrorKind::StorageFull.into())
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
     }
 
     #[test]
