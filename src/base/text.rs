@@ -6,7 +6,9 @@ use std::borrow::Cow;
 /// line and runs no escape sequence. This includes characters that end a line or override the
 /// direction of writing, which can make text look like other text.
 pub fn printable(text: &str) -> Cow<'_, str> {
-    if !text.chars().any(is_control) {
+    // Tables have millions of cells. Without an early exit, the compiler checks many bytes at once.
+    let is_plain = text.bytes().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~'));
+    if is_plain || !text.chars().any(is_control) {
         return Cow::Borrowed(text);
     }
     let mut shown = String::with_capacity(text.len() + 8);
@@ -92,6 +94,7 @@ mod tests {
             ("plain, ünïcode ✓ \\n", "plain, ünïcode ✓ \\n"),
             ("\u{1b}[2Jcleared", "\\u001b[2Jcleared"),
             ("\u{1b}]0;title\u{7}", "\\u001b]0;title\\u0007"),
+            ("delete\u{7f}", "delete\\u007f"),
             ("\u{9b}31m", "\\u009b31m"),
             ("line\nbreak\r\tx", "line\\nbreak\\r\\tx"),
             ("\u{202e}gpj.exe", "\\u202egpj.exe"),

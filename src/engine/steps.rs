@@ -129,8 +129,9 @@ pub type HeldPods<'o> = BTreeMap<Key, (&'o PodDisruptionBudget, Vec<&'o str>)>;
 pub fn pods_left<'o>(drain: &Drain, observer: &'o Observer) -> (HeldPods<'o>, Vec<&'o str>) {
     let objects = || observer.objects().values().map(|stored| &*stored.object);
     let pods = || objects().filter_map(|object| object.as_pod()).filter(|pod| pod.node.as_ref() == Some(&drain.node));
+    let budgets: Vec<&PodDisruptionBudget> = objects().filter_map(|object| object.as_pod_disruption_budget()).collect();
     let budget_of = |pod: &Pod| -> Option<&PodDisruptionBudget> {
-        objects().filter_map(|object| object.as_pod_disruption_budget()).find(|budget| {
+        budgets.iter().copied().find(|budget| {
             budget.meta.namespace == pod.meta.namespace
                 && budget.status.disruptions_allowed == 0
                 && budget.selects(&pod.meta.labels)

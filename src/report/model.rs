@@ -36,6 +36,10 @@ pub struct Model<'r> {
     /// For each fact, the index of the first fact in its chain of causes: a fault, a step, or a
     /// fact without a cause.
     roots: Vec<u32>,
+    /// For each workload, the indexes of its pods.
+    pods_by_workload: Vec<Vec<usize>>,
+    /// The beginning and the number of each fault, sorted.
+    fault_starts: Vec<(Time, usize)>,
     node_index: Map<&'r str, usize>,
 }
 
@@ -249,18 +253,23 @@ impl<'r> Model<'r> {
             })
             .collect();
         let node_index = nodes.iter().enumerate().map(|(at, node)| (node.name, at)).collect();
+        let workloads = top_level_workloads(record);
+        let mut fault_starts: Vec<_> = scenario.faults.iter().map(|fault| fault.at).zip(0..).collect();
+        fault_starts.sort_unstable();
         let mut model = Model {
             record,
             start: scenario.start,
             end: record.facts.last().map_or(scenario.end, |entry| entry.at.max(scenario.end)),
             pods: Vec::new(),
             nodes,
-            workloads: top_level_workloads(record),
+            pods_by_workload: vec![Vec::new(); workloads.len()],
+            workloads,
             traffic: Vec::new(),
             reactions: Vec::new(),
             failed_requests: Vec::new(),
             steps: origin::steps(record),
             roots: roots(record),
+            fault_starts,
             node_index,
         };
         model.read_facts();
@@ -282,6 +291,17 @@ impl<'r> Model<'r> {
 
     pub fn faults(&self) -> &'r [FaultInfo] {
         &self.record.scenario.faults
+    }
+
+    /// The number of the last fault that began at or before this time.
+    pub fn last_fault_by(&self, at: Time) -> Option<usize> {
+        let begun = self.fault_starts.partition_point(|&(start, _)| start <= at);
+        self.fault_starts[..begun].last().map(|&(_, number)| number)
+    }
+
+    /// The pods of a workload, in order of creation.
+    pub fn pods_of(&self, workload: usize) -> impl Iterator<Item = &Pod<'r>> + Clone {
+        self.pods_by_workload[workload].iter().map(|&pod| &self.pods[pod])
     }
 
     /// The nodes that a fault affects. Its targets are names of nodes, kubelets or zones.
@@ -315,7 +335,7 @@ impl<'r> Model<'r> {
     fn read_facts(&mut self) {
         let record = self.record;
         let mut pod_of: Map<&'r Key, usize> = Map::default();
-        let workload_of: BTreeMap<&'r Key, usize> =
+        let workload_of: Map<&'r Key, usize> =
             self.workloads.iter().enumerate().map(|(at, workload)| (workload.key, at)).collect();
         let mut traffic: BTreeMap<&'r Key, BTreeMap<Time, Bucket>> = BTreeMap::new();
         for (index, entry) in record.facts.iter().enumerate() {
@@ -366,6 +386,9 @@ impl<'r> Model<'r> {
                     if let What::Created { uid, owner, .. } = what {
                         let workload = owner.as_ref().and_then(|owner| workload_of.get(owner).copied());
                         pod_of.insert(key, self.pods.len());
+                        if let Some(workload) = workload {
+                            self.pods_by_workload[workload].push(self.pods.len());
+                        }
                         self.pods.push(Pod::new(key, uid, workload, at));
                     } else if let Some(&pod) = pod_of.get(key) {
                         self.pod_fact(pod, index, at, what);

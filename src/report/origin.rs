@@ -72,6 +72,17 @@ impl Model<'_> {
         }
     }
 
+    /// The fault or step that is held responsible for a fact. If the chain of causes names neither,
+    /// that is the last fault before the fact.
+    pub fn responsible(&self, fact: usize) -> Origin {
+        match self.origin(fact) {
+            Origin::Start | Origin::Unknown => {
+                self.last_fault_by(self.record.facts[fact].at).map_or(Origin::Unknown, Origin::Fault)
+            }
+            known @ (Origin::Fault(_) | Origin::Step(_)) => known,
+        }
+    }
+
     /// When a fault or step began. For failures without one, the start of the run.
     pub fn began(&self, origin: Origin) -> Time {
         match origin {

@@ -12,14 +12,15 @@
 //! What clients saw is in [`Recovery::requests`]: the failed requests to the Service that has the
 //! name of the workload. Those to other Services have rows of their own.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod harm;
+
+use std::collections::BTreeMap;
 
 use super::failures::{self, ByOrigin, Failures};
 use super::model::{Model, Pod, Replicas, path_name};
 use super::origin::Origin;
 use crate::base::{Duration, Time};
 use crate::engine::record::FaultInfo;
-use crate::objects::Key;
 use crate::wire::fact::{Subject, What};
 
 /// How long a workload must have all its replicas before it counts as ready again. The value is our
@@ -86,24 +87,21 @@ fn take_requests(model: &Model, row: &Recovery, failed: &mut ByOrigin) -> Option
 
 fn of_faults(model: &Model) -> Vec<Recovery> {
     let mut rows = Vec::new();
-    for (number, fault) in model.faults().iter().enumerate() {
+    for ((number, fault), harm) in model.faults().iter().enumerate().zip(harm::by_fault(model)) {
         if fault.at > model.end {
             continue;
         }
         let origin = Origin::Fault(number);
-        let hit = affected(model, number, fault);
         let before = rows.len();
-        for workload in 0..model.workloads.len() {
+        for (&workload, pods) in &harm.workloads {
             let mut row = Recovery { workload: Some(workload), ..Recovery::new(origin, fault.at, None) };
-            let pods: Vec<usize> =
-                hit.iter().copied().filter(|&pod| model.pods[pod].workload == Some(workload)).collect();
-            count_replacements(model, &mut row, &pods);
+            count_replacements(model, &mut row, pods.iter().map(|&pod| &model.pods[pod]));
             measure_shortfall(model, &mut row);
             // Every run of a Job lacks its pods while they start.
             let is_usual =
                 model.workloads[workload].key.kind().is_finite() && !has_long_shortfall(model, workload, &row);
             if !pods.is_empty() || row.unavailable > 0 && !is_usual {
-                row.detected = loss_detected(model, workload, number, fault);
+                row.detected = harm.detected(model, workload, fault.at);
                 rows.push(row);
             }
         }
@@ -138,9 +136,7 @@ fn of_steps(model: &Model) -> Vec<Recovery> {
     let row = |((origin, workload), first)| {
         let began = model.began(origin);
         let mut row = Recovery { workload: Some(workload), ..Recovery::new(origin, began, None) };
-        let pods: Vec<usize> =
-            (0..model.pods.len()).filter(|&pod| model.pods[pod].workload == Some(workload)).collect();
-        count_replacements(model, &mut row, &pods);
+        count_replacements(model, &mut row, model.pods_of(workload));
         // Replicas that the step itself added are not missing before they start.
         row.at = first;
         measure_shortfall(model, &mut row);
@@ -182,58 +178,6 @@ impl Recovery {
     }
 }
 
-/// Whether a fault or step caused a fact. If the chain of causes names neither, the last fault
-/// before the fact is held responsible.
-fn charged(model: &Model, origin: Origin, fact: usize) -> bool {
-    match model.origin(fact) {
-        Origin::Start | Origin::Unknown => {
-            let at = model.record.facts[fact].at;
-            let last = model
-                .faults()
-                .iter()
-                .enumerate()
-                .filter(|(_, other)| other.at <= at)
-                .max_by_key(|(number, other)| (other.at, *number));
-            last.is_some_and(|(number, _)| origin == Origin::Fault(number))
-        }
-        known => known == origin,
-    }
-}
-
-/// The pods that a fault affects: those on an affected node, and those with a container that exited
-/// because of the fault.
-fn affected(model: &Model, number: usize, fault: &FaultInfo) -> Vec<usize> {
-    let nodes = model.nodes_hit(fault);
-    let hit = |pod: &Pod| {
-        pod.bound.is_some_and(|(bound, node)| bound <= fault.at && nodes.binary_search(&node).is_ok())
-            && pod.alive_at(fault.at)
-            || pod.exits.iter().any(|&exit| model.fault_of(exit) == Some(number))
-    };
-    model.pods.iter().enumerate().filter(|(_, pod)| hit(pod)).map(|(index, _)| index).collect()
-}
-
-/// When the control plane noticed that a workload had lost something that it needs: one of its pods
-/// is not ready, or the node of one is not Ready.
-fn loss_detected(model: &Model, workload: usize, number: usize, fault: &FaultInfo) -> Option<Time> {
-    let pods = || model.pods.iter().filter(|pod| pod.workload == Some(workload));
-    let keys: BTreeSet<&Key> = pods().map(|pod| pod.key).collect();
-    let nodes: BTreeSet<&str> = pods()
-        .filter(|pod| pod.alive_at(fault.at))
-        .filter_map(|pod| pod.bound.map(|(_, node)| model.nodes[node].name))
-        .collect();
-    let is_loss = |&&index: &&usize| {
-        let entry = &model.record.facts[index];
-        let Subject::Object(key) = &entry.fact.subject else { return false };
-        let needed = match &entry.fact.what {
-            What::NodeReady { .. } => nodes.contains(key.name()),
-            What::PodReady { .. } => keys.contains(key),
-            _ => false,
-        };
-        needed && entry.at >= fault.at && charged(model, Origin::Fault(number), index)
-    };
-    model.reactions.iter().find(is_loss).map(|&index| model.record.facts[index].at)
-}
-
 /// When the control plane first noticed a fault that hurt no workload: an affected node is not
 /// Ready, a target is given up as silent, a new leader replaces an affected one, or there is any
 /// other reaction that the fault caused.
@@ -246,9 +190,6 @@ fn detected(model: &Model, number: usize, fault: &FaultInfo) -> Option<Time> {
     let targets_are = |prefix: &str| fault.targets.iter().any(|target| target.starts_with(prefix));
     let reacts = |&&index: &&usize| {
         let entry = &model.record.facts[index];
-        if entry.at < fault.at {
-            return false;
-        }
         match model.root(index) {
             What::FaultInjected { fault: by, .. } => return *by as usize == number,
             What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. } => return false,
@@ -262,26 +203,25 @@ fn detected(model: &Model, number: usize, fault: &FaultInfo) -> Option<Time> {
             _ => false,
         }
     };
-    model.reactions.iter().find(reacts).map(|&index| model.record.facts[index].at)
+    let earlier = model.reactions.partition_point(|&index| model.record.facts[index].at < fault.at);
+    model.reactions[earlier..].iter().find(reacts).map(|&index| model.record.facts[index].at)
 }
 
 /// Fills `evicted`, `evicted_last`, `lost` and `replaced`.
-fn count_replacements(model: &Model, row: &mut Recovery, pods: &[usize]) {
+fn count_replacements<'m>(model: &Model, row: &mut Recovery, pods: impl Iterator<Item = &'m Pod<'m>>) {
     let mut evictions: Vec<Time> = pods
-        .iter()
-        .filter_map(|&pod| model.pods[pod].deleted)
-        .filter(|deleted| deleted.at >= row.at && charged(model, row.origin, deleted.fact))
+        .filter_map(|pod| pod.deleted)
+        .filter(|deleted| deleted.at >= row.at && model.responsible(deleted.fact) == row.origin)
         .map(|deleted| deleted.at)
         .collect();
     evictions.sort_unstable();
     row.lost = evictions.len();
     row.evicted = evictions.first().copied();
     row.evicted_last = evictions.last().copied();
-    let Some(first) = row.evicted else { return };
+    let (Some(first), Some(workload)) = (row.evicted, row.workload) else { return };
     let mut successors: Vec<Time> = model
-        .pods
-        .iter()
-        .filter(|pod| pod.workload == row.workload && pod.created >= first)
+        .pods_of(workload)
+        .filter(|pod| pod.created >= first)
         .filter_map(|pod| pod.bound.map(|(at, _)| at))
         .collect();
     successors.sort_unstable();
@@ -339,7 +279,7 @@ fn shortfalls(model: &Model, steps: &[Replicas], row: &Recovery) -> Vec<Span> {
             // worse.
             let worse = index > 0 && step.shortfall() > steps[index - 1].shortfall();
             if ours.is_none() || (worse && ours == Some(false)) {
-                ours = Some(charged(model, row.origin, step.fact));
+                ours = Some(model.responsible(step.fact) == row.origin);
             }
         } else {
             ours = Some(false);

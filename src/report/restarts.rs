@@ -7,6 +7,7 @@ use super::Report;
 use super::model::{Model, path_name};
 use super::picture::{count, grouped};
 use super::text::{Line, listed};
+use crate::base::Map;
 use crate::engine::record::Entry;
 use crate::objects::{Key, Phase};
 use crate::wire::fact::{Subject, What};
@@ -83,7 +84,7 @@ pub(super) fn taken(all: &mut All, workload: &Key) -> String {
 /// The restarts and OOM kills per workload, without the restarts that a fault caused.
 pub(super) fn of<'r>(model: &Model<'r>) -> All<'r> {
     let mut all: BTreeMap<&Key, Restarts> = BTreeMap::new();
-    let mut owners: BTreeMap<&Key, &Key> = BTreeMap::new();
+    let mut owners: Map<&Key, &Key> = Map::default();
     for entry in &model.record.facts {
         let Subject::Object(pod) = &entry.fact.subject else { continue };
         match &entry.fact.what {
@@ -142,8 +143,8 @@ pub(super) struct Evicted<'r> {
 /// empty if the pods exceeded limits of their own.
 pub(super) fn evictions<'r>(model: &Model<'r>) -> BTreeMap<&'r str, Evicted<'r>> {
     let mut nodes: BTreeMap<&str, Evicted> = BTreeMap::new();
-    let mut owners: BTreeMap<&Key, &Key> = BTreeMap::new();
-    let mut bound: BTreeMap<&Key, &str> = BTreeMap::new();
+    let mut owners: Map<&Key, &Key> = Map::default();
+    let mut bound: Map<&Key, &str> = Map::default();
     let events = model.record.events.iter().filter(|event| *event.reason == "Evicted");
     let messages: BTreeMap<&Key, &str> =
         events.map(|event| (&event.about.key, event.created.message.as_str())).collect();

@@ -1,7 +1,7 @@
 //! The lines of the summary about roll-outs that were not finished when the run ended, or when
 //! another one replaced them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::{Model, path_name};
 use super::text::{Line, listed, tenths};
@@ -116,7 +116,7 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
     }
 }
 
-/// Whether the workload has a line here, which also says why it lacks pods.
-pub(super) fn is_unfinished(report: &Report, workload: &Key) -> bool {
-    report.model.record.ending.rollouts.iter().any(|rollout| rollout.workload == *workload)
+/// The workloads that have a line here, which also says why they lack pods.
+pub(super) fn unfinished<'r>(report: &Report<'r>) -> BTreeSet<&'r Key> {
+    report.model.record.ending.rollouts.iter().map(|rollout| &rollout.workload).collect()
 }

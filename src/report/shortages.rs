@@ -1,11 +1,14 @@
 //! The lines of the summary about workloads that lacked pods when the run ended, with the reason.
 
+use std::collections::BTreeSet;
+
 use super::model::{Workload, path_name};
 use super::picture::{count, grouped};
 use super::text::{Line, listed};
 use super::{Report, restarts, rollouts, waiting};
 use crate::base::{Duration, Time};
 use crate::engine::record::WaitingPods;
+use crate::objects::Key;
 
 /// More workloads than this share a line.
 const FEW: usize = 2;
@@ -19,9 +22,9 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     let had_all = |workload: &&Workload| workload.steps.iter().any(|step| step.wanted > 0 && step.shortfall() == 0);
     let lacks = |workload: &&Workload| workload.steps.last().is_some_and(|last| last.shortfall() > 0);
     let wants_pods = |workload: &&Workload| workload.steps.iter().any(|step| step.wanted > 0);
-    let (later, never): (Vec<&Workload>, Vec<&Workload>) = servers()
-        .filter(|workload| wants_pods(workload) && !rollouts::is_unfinished(report, workload.key))
-        .partition(had_all);
+    let unfinished = rollouts::unfinished(report);
+    let (later, never): (Vec<&Workload>, Vec<&Workload>) =
+        servers().filter(|workload| wants_pods(workload) && !unfinished.contains(workload.key)).partition(had_all);
     let later: Vec<&Workload> = later.into_iter().filter(lacks).collect();
     let mut because = |workload: &Workload| {
         let (why, restarts) = (waiting::of_workload(record, workload.key), restarts::taken(restarts, workload.key));
@@ -54,11 +57,11 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     }
     // The reasons that no line has yet: of the workloads that share one, and of pods that belong to
     // a Job or to nothing.
-    let shared: Vec<&Workload> =
-        [never, later].into_iter().filter(|workloads| workloads.len() > FEW).flatten().collect();
+    let shared = [never, later].into_iter().filter(|workloads| workloads.len() > FEW).flatten();
+    let shared: BTreeSet<&Key> = shared.map(|workload| workload.key).collect();
     let is_left = |group: &&WaitingPods| match &group.workload {
         Some(workload) if workload.kind().is_finite() => !is_starting(group, model.end),
-        Some(workload) => shared.iter().any(|short| short.key == workload),
+        Some(workload) => shared.contains(workload),
         None => !is_starting(group, model.end),
     };
     let why = waiting::words(record.ending.waiting.iter().filter(is_left), model.start);

@@ -164,6 +164,27 @@ fn a_pod_that_a_drain_evicts_is_not_charged_to_the_fault_of_its_node() {
 }
 
 #[test]
+fn each_workload_notices_each_fault_through_its_own_nodes_and_pods() {
+    let mut story = Story::new("two faults", 3, 300);
+    let [cache, db, web] = ["cache", "db", "web"].map(|name| story.deployment(0, name));
+    story.pod(100, None, &web, "web-1", 0);
+    story.pod(100, None, &db, "db-1", 1);
+    let cache_pod = story.pod(100, None, &cache, "cache-1", 2);
+    let first = story.fault(50_000, "power loss", &["worker-1", "worker-2"], None);
+    story.node_ready(90_000, Some(first), 1, "Unknown");
+    story.node_ready(95_000, Some(first), 0, "Unknown");
+    // This fault hits no node, and the record doesn't name it as a cause.
+    story.fault(100_000, "kill", &["etcd-1"], None);
+    story.pod_ready(110_000, None, &cache_pod, false);
+    story.replicas(110_000, None, &cache, 1, 0, 0);
+    let record = story.record(etcd_samples(1_000..1_000));
+    let report = Report::new(&record);
+    let rows: Vec<_> = report.recovery.iter().map(|row| (row.fault(), row.workload, row.detected)).collect();
+    let row = |fault, workload, detected| (Some(fault), Some(workload), Some(at(detected)));
+    assert_eq!(rows, [row(0, 1, 90_000), row(0, 2, 95_000), row(1, 0, 110_000)]);
+}
+
+#[test]
 fn ready_again_waits_for_ten_steady_seconds_and_down_counts_the_time_with_none() {
     let mut story = Story::new("flapping", 1, 300);
     let web = story.deployment(0, "web");

@@ -16,9 +16,9 @@ use crate::base::text::printable;
 use crate::base::{Duration, Time};
 use crate::engine::ending::NOT_CREATED;
 use crate::engine::plan::APPLY_WORKLOAD;
-use crate::engine::record::UnfinishedStep;
+use crate::engine::record::{Entry, UnfinishedStep};
 use crate::objects::Key;
-use crate::wire::fact::{Subject, What};
+use crate::wire::fact::{Fact, Subject, What};
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
@@ -300,20 +300,21 @@ fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
 
 /// Adds one line per fault after which nodes were no longer Ready.
 fn nodes_lost(model: &Model, lines: &mut Vec<Line>) {
+    let not_ready = |&index: &usize| match &model.record.facts[index] {
+        Entry { at, fact: Fact { subject: Subject::Object(node), what: What::NodeReady { .. } }, .. } => {
+            Some((*at, node.name(), model.fault_of(index)))
+        }
+        _ => None,
+    };
+    let not_ready: Vec<(Time, &str, Option<usize>)> = model.reactions.iter().filter_map(not_ready).collect();
     for (number, fault) in model.faults().iter().enumerate() {
         let next = model.faults().iter().map(|other| other.at).filter(|&at| at > fault.at).min().unwrap_or(Time::NEVER);
-        let hit = model.nodes_hit(fault);
+        let hit: BTreeSet<&str> = model.nodes_hit(fault).into_iter().map(|node| model.nodes[node].name).collect();
+        let mut seen = BTreeSet::new();
         let mut lost: Vec<(Time, &str)> = Vec::new();
-        for &index in &model.reactions {
-            let entry = &model.record.facts[index];
-            let What::NodeReady { .. } = &entry.fact.what else { continue };
-            let Subject::Object(key) = &entry.fact.subject else { continue };
-            let known = match model.fault_of(index) {
-                Some(by) => by == number,
-                None => entry.at < next && hit.iter().any(|&node| model.nodes[node].name == key.name()),
-            };
-            if entry.at >= fault.at && known && lost.iter().all(|&(_, name)| name != key.name()) {
-                lost.push((entry.at, key.name()));
+        for &(at, name, by) in not_ready.iter().filter(|(at, ..)| *at >= fault.at) {
+            if by.map_or_else(|| at < next && hit.contains(name), |by| by == number) && seen.insert(name) {
+                lost.push((at, name));
             }
         }
         let Some(&(first, name)) = lost.first() else { continue };

@@ -1,5 +1,7 @@
 //! What a sweep keeps of each run.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::figure::Source;
@@ -173,15 +175,19 @@ fn requests(report: &Report) -> Vec<Requests> {
 /// Merges the rows of faults that were drawn together into one per workload.
 fn added_up(rows: impl Iterator<Item = Row>) -> Vec<Row> {
     let mut all: Vec<Row> = Vec::new();
+    let mut places = BTreeMap::new();
     for row in rows {
-        let same =
-            |other: &&mut Row| other.drawn && other.description == row.description && other.workload == row.workload;
-        match all.iter_mut().find(same).filter(|_| row.drawn) {
+        if !row.drawn {
+            all.push(row);
+            continue;
+        }
+        let place = *places.entry((row.description.clone(), row.workload.clone())).or_insert(all.len());
+        match all.get_mut(place) {
             Some(sum) => {
                 sum.unavailable += row.unavailable;
                 sum.down += row.down;
             }
-            None if row.drawn => all.push(Row {
+            None => all.push(Row {
                 detected: None,
                 evicted: None,
                 evicted_last: None,
@@ -189,7 +195,6 @@ fn added_up(rows: impl Iterator<Item = Row>) -> Vec<Row> {
                 ready_again: None,
                 ..row
             }),
-            None => all.push(row),
         }
     }
     all

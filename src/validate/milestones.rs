@@ -37,8 +37,7 @@ pub fn of(record: &Record) -> Vec<(Milestone, u64)> {
     let first_fault = model.faults().iter().map(|fault| fault.at).min().unwrap_or(Time::NEVER);
     for (number, workload) in model.workloads.iter().enumerate() {
         let name = model.workload_name(number);
-        let pods: Vec<_> =
-            model.pods.iter().filter(|pod| pod.workload == Some(number) && pod.created < first_fault).collect();
+        let pods: Vec<_> = model.pods_of(number).filter(|pod| pod.created < first_fault).collect();
         let bound = || pods.iter().filter_map(|pod| pod.bound.map(|(at, _)| at));
         let order = number * 10;
         add(0, order, format!("{name}: first pod bound"), Unit::Time, since_start(bound().min()));

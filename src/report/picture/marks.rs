@@ -69,11 +69,16 @@ fn lasts(step: &Step) -> bool {
 
 /// Shades the time of each fault over the height of a panel.
 pub fn bands(report: &Report, panel: &Panel, canvas: &mut Canvas) {
-    for fault in
-        report.model.faults().iter().filter(|fault| report.window.overlaps(fault.at, fault.end(report.model.end)))
-    {
-        let (from, until) = (panel.x(fault.at), panel.x(fault.end(report.model.end)));
-        canvas.rect(from, panel.top, until.max(from + 1.0), panel.bottom, palette::FAULT_BAND);
+    let spans = report.model.faults().iter().map(|fault| (fault.at, fault.end(report.model.end)));
+    let mut spans: Vec<(Time, Time)> = spans.filter(|&(from, until)| report.window.overlaps(from, until)).collect();
+    spans.sort_unstable();
+    // Hundreds of faults can overlap. Each place is painted once.
+    let mut painted = 0.0_f64;
+    for (from, until) in spans {
+        let left = panel.x(from);
+        let right = panel.x(until).max(left + 1.0);
+        canvas.rect(left.max(painted), panel.top, right, panel.bottom, palette::FAULT_BAND);
+        painted = painted.max(right);
     }
 }
 

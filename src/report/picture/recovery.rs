@@ -97,18 +97,16 @@ pub fn draw(report: &Report) -> Canvas {
 /// The workloads with the greatest losses, or the largest ones if there were no losses.
 fn shown(report: &Report) -> Vec<usize> {
     let model = &report.model;
-    let lost = |workload: usize| -> u128 {
-        report
-            .recovery
-            .iter()
-            .filter(|row| row.workload == Some(workload))
-            .map(|row| row.unavailable + row.lost as u128)
-            .sum()
-    };
+    let mut lost = vec![0; model.workloads.len()];
+    for row in &report.recovery {
+        if let Some(workload) = row.workload {
+            lost[workload] += row.unavailable + row.lost as u128;
+        }
+    }
     let size = |workload: usize| model.workloads[workload].steps.iter().map(|step| step.wanted).max().unwrap_or(0);
     let mut order: Vec<usize> =
         (0..model.workloads.len()).filter(|&workload| !model.workloads[workload].steps.is_empty()).collect();
-    order.sort_by_key(|&workload| (std::cmp::Reverse((lost(workload), size(workload))), workload));
+    order.sort_by_cached_key(|&workload| (std::cmp::Reverse((lost[workload], size(workload))), workload));
     order.truncate(MOST_PANELS);
     order
 }
@@ -157,12 +155,13 @@ fn replicas(canvas: &mut Canvas, panel: &Panel, steps: &[Replicas], most: f64) {
 fn marks(report: &Report, canvas: &mut Canvas, panel: &Panel, workload: usize) -> Stagger {
     let model = &report.model;
     let mut marks: Vec<(Time, String, Colour)> = Vec::new();
+    let rows: Vec<&Recovery> = report.recovery.iter().filter(|row| row.workload == Some(workload)).collect();
     // A fault and its time share a label.
     for (number, fault) in model.faults().iter().enumerate().filter(|(_, fault)| fault.at <= model.end) {
         let text =
             if model.faults().len() <= 6 { shorten(&fault.description, 60) } else { format!("fault {}", number + 1) };
         marks.push((fault.at, format!("{text}  {}", instant(report, fault.at)), palette::FAULT));
-        for row in report.recovery.iter().filter(|row| row.fault() == Some(number) && row.workload == Some(workload)) {
+        for row in rows.iter().filter(|row| row.fault() == Some(number)) {
             marks.extend(reactions(report, row).into_iter().map(|(at, text)| (at, text, palette::TEXT)));
         }
     }
