@@ -94,7 +94,7 @@ fn panel(canvas: &mut Canvas, left: f64, title: &str, clusters: &[Cluster], valu
             canvas.rect(x - 5.0, y - 5.0, x + 5.0, y + 5.0, colour);
             let text = number(value(cluster));
             match start {
-                Start::Running => canvas.text(x + 9.0, y + 15.0, &text).size(18.0).draw(),
+                Start::Running => canvas.text(x + 9.0, (y + 15.0).min(BOTTOM - 12.0), &text).size(18.0).draw(),
                 // The first label would overlap the axis labels.
                 Start::Empty if x < left + 20.0 => canvas.text(x + 4.0, y - 30.0, &text).size(18.0).draw(),
                 Start::Empty => canvas.text(x + 6.0, y - 20.0, &text).size(18.0).centre().draw(),
