@@ -286,8 +286,10 @@ pub(super) fn event_message(message: &str) -> String {
 /// preemption.
 pub(super) fn message(nodes: usize, rejections: &[(Slot, Rejection)], preemption: Option<&Preemption>) -> String {
     let mut reasons: BTreeMap<Text, u64> = BTreeMap::new();
-    for reason in rejections.iter().flat_map(|(_, rejection)| &rejection.reasons) {
-        *reasons.entry(reason.clone()).or_insert(0) += 1;
+    for alike in rejections.chunk_by(|(_, one), (_, other)| one.reasons == other.reasons) {
+        for reason in &alike[0].1.reasons {
+            *reasons.entry(reason.clone()).or_insert(0) += alike.len() as u64;
+        }
     }
     let text = failure_message(nodes, &reasons);
     match preemption.map(post_filter_message) {

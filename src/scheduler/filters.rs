@@ -2,19 +2,20 @@
 //! with the pods that are nominated to it (upstream `framework/runtime/framework.go`,
 //! RunPreFilterPlugins and RunFilterPluginsWithNominatedPods).
 
+use smallvec::smallvec;
+
 use super::nodes::{NodeInfo, Slot};
-use super::plugins::{Code, Cycle, Filter, PluginId, PreFilter, Verdict};
+use super::plugins::{Code, Cycle, Filter, PluginId, PreFilter, Reasons, Verdict};
 use super::pods::PodInfo;
 use super::profile::Profile;
 use super::tables::Table;
-use crate::objects::Text;
 
 /// Why a node is not feasible, from the first plugin that rejected it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rejection {
     pub plugin: PluginId,
     pub code: Code,
-    pub reasons: Vec<Text>,
+    pub reasons: Reasons,
     /// The node was not checked, because a plugin had restricted the candidates to other nodes.
     pub in_pre_filter: bool,
 }
@@ -56,7 +57,12 @@ impl<'a> Filters<'a> {
                 }
                 PreFilter::Reject(reason) => {
                     let code = Code::UnschedulableAndUnresolvable;
-                    return Err(Rejection { plugin: plugin.id(), code, reasons: vec![reason], in_pre_filter: true });
+                    return Err(Rejection {
+                        plugin: plugin.id(),
+                        code,
+                        reasons: smallvec![reason],
+                        in_pre_filter: true,
+                    });
                 }
             }
         }
@@ -106,7 +112,7 @@ impl<'a> Filters<'a> {
     pub fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
         if self.narrowed.as_ref().is_some_and(|nodes| !nodes.contains(&slot)) {
             let (plugin, code) = (PluginId::NodeAffinity, Code::UnschedulableAndUnresolvable);
-            let reasons = vec!["node(s) didn't satisfy plugin(s) [NodeAffinity]".into()];
+            let reasons = smallvec!["node(s) didn't satisfy plugin(s) [NodeAffinity]".into()];
             return Some(Rejection { plugin, code, reasons, in_pre_filter: true });
         }
         self.rejects(self.cycle.snapshot.nodes().info(slot))

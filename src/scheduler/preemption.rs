@@ -11,10 +11,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use smallvec::smallvec;
+
 use super::decide::failure_message;
 use super::filters::{Filters, Rejection};
 use super::nodes::{NodeInfo, Slot};
-use super::plugins::Code;
+use super::plugins::{Code, Reasons};
 use super::pods::PodInfo;
 use crate::base::{Name, Stream, Time};
 use crate::objects::condition::ConditionStatus;
@@ -111,28 +113,23 @@ pub fn preempt(
     let snapshot = filters.cycle.snapshot;
     let mut reasons: BTreeMap<Text, u64> = BTreeMap::new();
     let mut candidates: Vec<Candidate> = Vec::new();
-    let mut examined = 0;
-    let no_pod_has_lower_priority =
-        snapshot.lowest_priority().is_none_or(|lowest| lowest >= filters.cycle.pod.shape.priority);
-    for slot in may_help.iter().cycle().skip(start).take(may_help.len()) {
-        if candidates.len() >= enough && candidates.iter().any(|candidate| candidate.violations == 0) {
-            break;
+    if snapshot.lowest_priority().is_some_and(|lowest| lowest < filters.cycle.pod.shape.priority) {
+        for slot in may_help.iter().cycle().skip(start).take(may_help.len()) {
+            if candidates.len() >= enough && candidates.iter().any(|candidate| candidate.violations == 0) {
+                break;
+            }
+            match dry_run(filters, snapshot.nodes().info(*slot)) {
+                Ok(candidate) => candidates.push(candidate),
+                Err(why) => why.into_iter().for_each(|reason| *reasons.entry(reason).or_insert(0) += 1),
+            }
         }
-        examined += 1;
-        let found = if no_pod_has_lower_priority {
-            Err(vec![NO_VICTIMS.into()])
-        } else {
-            dry_run(filters, snapshot.nodes().info(*slot))
-        };
-        match found {
-            Ok(candidate) => candidates.push(candidate),
-            Err(why) => why.into_iter().for_each(|reason| *reasons.entry(reason).or_insert(0) += 1),
-        }
+    } else if !may_help.is_empty() {
+        reasons.insert(NO_VICTIMS.into(), may_help.len() as u64);
     }
     let nodes = snapshot.nodes().len();
     if candidates.is_empty() {
-        if examined < nodes {
-            *reasons.entry("Preemption is not helpful for scheduling".into()).or_insert(0) += (nodes - examined) as u64;
+        if may_help.len() < nodes {
+            reasons.insert("Preemption is not helpful for scheduling".into(), (nodes - may_help.len()) as u64);
         }
         let message = failure_message(nodes, &reasons);
         return Preemption { eligible: true, message, ..Preemption::default() };
@@ -181,12 +178,12 @@ fn is_being_preempted(pod: &Pod) -> bool {
 
 /// Determines the victims on one node (`SelectVictimsOnNode`), or the reasons why evictions don't
 /// help.
-fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<Candidate, Vec<Text>> {
+fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<Candidate, Reasons> {
     let cycle = filters.cycle;
     let mut lower_priority: Vec<PodInfo> =
         node.pods.iter().filter(|other| other.shape.priority < cycle.pod.shape.priority).cloned().collect();
     if lower_priority.is_empty() {
-        return Err(vec![NO_VICTIMS.into()]);
+        return Err(smallvec![NO_VICTIMS.into()]);
     }
     let mut copy = node.clone();
     for pod in &lower_priority {
@@ -226,7 +223,7 @@ fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<Candidate, Vec<
         // The pod fits without any eviction, so the node should not have been rejected. Upstream
         // reports an error and does not use the node.
         Ok(candidate) if candidate.victims.is_empty() => {
-            Err(vec![format!("expected at least one victim pod on node {:?}", node.name.as_str()).into()])
+            Err(smallvec![format!("expected at least one victim pod on node {:?}", node.name.as_str()).into()])
         }
         other => other,
     }

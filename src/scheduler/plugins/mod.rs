@@ -32,6 +32,8 @@ mod volume_zone;
 use std::fmt;
 use std::sync::Arc;
 
+use smallvec::{SmallVec, smallvec};
+
 use super::nodes::{NodeInfo, NodeTable, Slot};
 use super::pods::PodInfo;
 use super::profile::Arguments;
@@ -94,8 +96,11 @@ impl PluginSet {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Verdict {
     Fits,
-    Rejected { code: Code, reasons: Vec<Text> },
+    Rejected { code: Code, reasons: Reasons },
 }
+
+/// Why a node is rejected. A pod that fits nowhere gets such a list for every node.
+pub type Reasons = SmallVec<[Text; 2]>;
 
 /// Whether evicting pods from the node might help (`Unschedulable`) or not
 /// (`UnschedulableAndUnresolvable`).
@@ -111,11 +116,11 @@ impl Verdict {
     }
 
     pub(super) fn unschedulable(reason: impl Into<Text>) -> Verdict {
-        Verdict::Rejected { code: Code::Unschedulable, reasons: vec![reason.into()] }
+        Verdict::Rejected { code: Code::Unschedulable, reasons: smallvec![reason.into()] }
     }
 
     pub(super) fn unresolvable(reason: impl Into<Text>) -> Verdict {
-        Verdict::Rejected { code: Code::UnschedulableAndUnresolvable, reasons: vec![reason.into()] }
+        Verdict::Rejected { code: Code::UnschedulableAndUnresolvable, reasons: smallvec![reason.into()] }
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::{Code, Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Score, Verdict};
+use super::{Code, Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Reasons, Score, Verdict};
 use crate::base::{Name, maths};
 use crate::objects::{Node, Text};
 use crate::scheduler::columns::Resource;
@@ -143,6 +143,15 @@ fn resources(amounts: &Amounts) -> impl Iterator<Item = (&str, i64)> {
     fixed.into_iter().chain(amounts.scalars.iter().map(|(name, amount)| (name.as_str(), *amount)))
 }
 
+/// The reason for a resource that a node lacks. The usual ones need no allocation.
+fn insufficient(name: &str) -> Text {
+    match name {
+        "cpu" => "Insufficient cpu".into(),
+        "memory" => "Insufficient memory".into(),
+        other => format!("Insufficient {other}").into(),
+    }
+}
+
 fn amount(amounts: &Amounts, name: &str) -> i64 {
     match name {
         "cpu" => amounts.cpu,
@@ -154,7 +163,7 @@ fn amount(amounts: &Amounts, name: &str) -> i64 {
 
 impl Filter for Fit<'_> {
     fn verdict(&self, node: &NodeInfo) -> Verdict {
-        let mut reasons: Vec<Text> = Vec::new();
+        let mut reasons = Reasons::new();
         let mut code = Code::Unschedulable;
         if node.pod_count + 1 > node.allowed_pods {
             reasons.push("Too many pods".into());
@@ -163,7 +172,7 @@ impl Filter for Fit<'_> {
             for (name, request) in resources(&self.0) {
                 let allocatable = amount(&node.allocatable, name);
                 if request > 0 && request > allocatable - amount(&node.requested, name) {
-                    reasons.push(format!("Insufficient {name}").into());
+                    reasons.push(insufficient(name));
                     if request > allocatable {
                         code = Code::UnschedulableAndUnresolvable;
                     }

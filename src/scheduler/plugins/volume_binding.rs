@@ -3,7 +3,7 @@
 //! assumes the bindings for the chosen node and writes them before it binds the pod.
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
-use crate::objects::{Object, Text};
+use crate::objects::Object;
 use crate::scheduler::nodes::NodeInfo;
 use crate::scheduler::pods::PodInfo;
 use crate::scheduler::queue::ClusterEvent;
@@ -82,7 +82,7 @@ fn has_inline_volume_of(pod: &PodInfo, driver: &str) -> bool {
 impl Filter for State<'_> {
     fn verdict(&self, node: &NodeInfo) -> Verdict {
         let (conflicts, _) = self.volumes.find(&self.claims, node.node());
-        let reasons: Vec<Text> = [
+        let reasons: super::Reasons = [
             // The text of v1.34 (k/k PR 129887). Earlier versions reported "had volume node
             // affinity conflict".
             (conflicts.of_affinity, "node(s) didn't match PersistentVolume's node affinity"),
