@@ -10,7 +10,8 @@ use std::sync::OnceLock;
 use crate::base::{Cause, LazyOrder, Map, Name, Revision, Set};
 use crate::objects::service::SERVICE_NAME_LABEL;
 use crate::objects::{
-    Deployment, EndpointSlice, Job, Key, Kind, Node, Object, ObjectSlots, Pod, ReplicaSet, Service, Stored, Uid,
+    Deployment, EndpointSlice, Job, Key, Kind, LabelIndex, Labels, Meta, Node, Object, ObjectSlots, Pairs, Pod,
+    ReplicaSet, Service, Stored, Uid,
 };
 use crate::wire::api::Scope;
 
@@ -61,7 +62,7 @@ pub struct Cache {
     unchecked: usize,
 }
 
-/// The indexes by node, controller and service.
+/// The indexes by node, controller, referent and label.
 #[derive(Default, PartialEq)]
 struct Terms {
     /// Sorted by slot. These entries are rarely read, and to keep them in key order, each binding
@@ -69,16 +70,27 @@ struct Terms {
     pods_by_node: Map<Name, Vec<u32>>,
     /// Objects by the UID of their managing controller.
     by_controller: Map<Uid, Slots>,
-    /// EndpointSlices by the key of their service.
-    slices_by_service: Map<Key, Slots>,
+    /// EndpointSlices, autoscalers and volumes by the key of their [`referent`].
+    by_referent: Map<Key, Slots>,
+    /// Built on first use. Only Services, budgets and autoscalers need it.
+    pods_by_label: OnceLock<LabelIndex<u32>>,
 }
 
 impl Terms {
     fn update(&mut self, objects: &ObjectSlots, slot: u32, old: Option<&Object>, new: Option<&Object>) {
         update(objects, &mut self.by_controller, slot, old.and_then(controller), new.and_then(controller));
         self.update_node(slot, old.and_then(node), new.and_then(node));
-        let (old, new) = (old.and_then(service), new.and_then(service));
-        update(objects, &mut self.slices_by_service, slot, old.as_ref(), new.as_ref());
+        let referents = [old, new].map(|object| object.and_then(referent));
+        update(objects, &mut self.by_referent, slot, referents[0].as_ref(), referents[1].as_ref());
+        self.update_labels(slot, old.and_then(pod_meta), new.and_then(pod_meta));
+    }
+
+    fn update_labels(&mut self, slot: u32, old: Option<&Meta>, new: Option<&Meta>) {
+        let Some(index) = self.pods_by_label.get_mut() else { return };
+        if old.map(|old| &old.labels) != new.map(|new| &new.labels) {
+            old.into_iter().for_each(|old| index.remove(&old.namespace, &old.labels, &slot));
+            new.into_iter().for_each(|new| index.insert(&new.namespace, &new.labels, &slot));
+        }
     }
 
     fn update_node(&mut self, slot: u32, old: Option<&Name>, new: Option<&Name>) {
@@ -197,6 +209,21 @@ impl Cache {
         pods.into_iter()
     }
 
+    /// The pods of a namespace whose labels `selects` accepts, in key order. It must reject all
+    /// labels that lack one of the `required` pairs.
+    pub fn pods_selected<'p>(
+        &self,
+        namespace: &str,
+        required: impl Pairs<'p>,
+        selects: impl Fn(&Labels) -> bool,
+    ) -> Vec<(&Key, &Stored)> {
+        let index = self.terms().pods_by_label.get_or_init(|| self.build_label_index());
+        let candidates = self.resolve(index.candidates(namespace, required));
+        let mut pods: Vec<_> = candidates.filter(|(_, stored)| selects(&stored.object.meta().labels)).collect();
+        pods.sort_unstable_by_key(|(key, _)| *key);
+        pods
+    }
+
     /// Objects of `kind` whose managing controller has this uid, in key order.
     pub fn controlled_by<'a>(&'a self, owner: &Uid, kind: Kind) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
         self.resolve(self.terms().by_controller.get(owner).into_iter().flatten())
@@ -205,7 +232,21 @@ impl Cache {
 
     /// The EndpointSlices of a service, in key order.
     pub fn slices_of<'a>(&'a self, service: &Key) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
-        self.resolve(self.terms().slices_by_service.get(service).into_iter().flatten())
+        self.referring_to(service)
+    }
+
+    /// The HorizontalPodAutoscalers of a workload, in key order.
+    pub fn autoscalers_of<'a>(&'a self, workload: &Key) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
+        self.referring_to(workload)
+    }
+
+    /// The PersistentVolumes that refer to this claim, then those that refer to none.
+    pub fn volumes_open_to<'a>(&'a self, claim: &Key) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
+        self.referring_to(claim).chain(self.referring_to(&no_claim()))
+    }
+
+    fn referring_to<'a>(&'a self, key: &Key) -> impl Iterator<Item = (&'a Key, &'a Stored)> + use<'a> {
+        self.resolve(self.terms().by_referent.get(key).map_or(&[][..], Vec::as_slice).iter())
     }
 
     fn resolve<'a>(&'a self, slots: impl Iterator<Item = &'a u32>) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
@@ -345,6 +386,14 @@ impl Cache {
         terms
     }
 
+    fn build_label_index(&self) -> LabelIndex<u32> {
+        let mut index = LabelIndex::default();
+        for (meta, slot) in self.slots.unordered().filter_map(|(it, slot)| Some((pod_meta(&it.object)?, slot))) {
+            index.insert(&meta.namespace, &meta.labels, &slot);
+        }
+        index
+    }
+
     /// Rebuilds the indexes and compares them. Panics if they differ.
     pub fn check(&self) {
         let mut rebuilt = Cache::default();
@@ -361,7 +410,13 @@ impl Cache {
         );
         self.slots.check();
         assert!(self.by_kind == rebuilt.by_kind, "by kind");
-        assert!(self.terms.get().is_none_or(|terms| *terms == self.build_terms()), "by node, controller and service");
+        if let Some(terms) = self.terms.get() {
+            let mut rebuilt = self.build_terms();
+            if terms.pods_by_label.get().is_some() {
+                rebuilt.pods_by_label = self.build_label_index().into();
+            }
+            assert!(*terms == rebuilt, "by node, controller, referent and label");
+        }
     }
 
     /// Calls [`Cache::check`] in debug builds, but only after as many changes as there are objects.
@@ -384,9 +439,24 @@ fn node(object: &Object) -> Option<&Name> {
     object.as_pod()?.node.as_ref()
 }
 
-fn service(object: &Object) -> Option<Key> {
-    let meta = &object.as_endpoint_slice()?.meta;
-    Some(Key::new(Kind::Service, &meta.namespace, meta.label(SERVICE_NAME_LABEL)?))
+/// The Service of an EndpointSlice, the workload of an autoscaler, or the claim of a volume.
+fn referent(object: &Object) -> Option<Key> {
+    if let Some(EndpointSlice { meta, .. }) = object.as_endpoint_slice() {
+        Some(Key::new(Kind::Service, &meta.namespace, meta.label(SERVICE_NAME_LABEL)?))
+    } else if let Some(volume) = object.as_persistent_volume() {
+        Some(volume.spec.claim_ref.as_ref().map_or_else(no_claim, |claim| claim.key()))
+    } else {
+        object.as_horizontal_pod_autoscaler()?.target()
+    }
+}
+
+/// Stands for the claim of a volume that has none.
+fn no_claim() -> Key {
+    Key::new(Kind::PersistentVolumeClaim, "", "")
+}
+
+fn pod_meta(object: &Object) -> Option<&Meta> {
+    Some(&object.as_pod()?.meta)
 }
 
 /// Moves an object from one index entry to another.
@@ -425,7 +495,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::objects::{Labels, Meta, OwnerReference, Shared};
+    use crate::objects::{HorizontalPodAutoscaler, OwnerReference, Shared};
 
     fn stored(revision: u64, object: impl Into<Object>) -> Stored {
         Stored::new(Revision(revision), Cause::NONE, Arc::new(object.into()))
@@ -488,6 +558,47 @@ mod tests {
         cache.put(stored(3, slice("web-2", "other")));
         assert_eq!(names(cache.slices_of(&Key::new(Kind::Service, "shop", "web"))), ["web-1"]);
         assert_eq!(names(cache.slices_of(&Key::new(Kind::Service, "shop", "other"))), ["web-2"]);
+        cache.check();
+    }
+
+    #[test]
+    fn selected_pods_follow_their_labels_and_are_in_key_order() {
+        let app = |app: &str| Labels::from([(Name::new("app"), Name::new(app))]);
+        let pod = |name: &str, of: &str| {
+            let meta = Meta { labels: Shared::new(app(of)), ..Meta::named("shop", name) };
+            Pod { meta, ..Pod::default() }
+        };
+        let selected = |cache: &Cache, of: &str| names(cache.pods_selected("shop", &app(of), |_| true).into_iter());
+        let mut cache = Cache::default();
+        cache.put(stored(1, pod("c", "web")));
+        cache.put(stored(2, pod("b", "web")));
+        assert_eq!(selected(&cache, "web"), ["b", "c"]);
+        cache.put(stored(3, pod("a", "web")));
+        cache.put(stored(4, pod("b", "db")));
+        cache.remove(&stored(5, pod("c", "web")));
+        assert_eq!([selected(&cache, "web"), selected(&cache, "db")], [["a"], ["b"]]);
+        assert_eq!(
+            names(cache.pods_selected("shop", &Labels::new(), |labels| *labels != app("web")).into_iter()),
+            ["b"]
+        );
+        cache.check();
+    }
+
+    #[test]
+    fn autoscalers_are_found_by_their_target() {
+        let autoscaler = |name: &str, workload: &str| {
+            let mut autoscaler = HorizontalPodAutoscaler { meta: Meta::named("shop", name), ..Default::default() };
+            let target = &mut autoscaler.spec.scale_target_ref;
+            (target.api_version, target.kind, target.name) = ("apps/v1".into(), "Deployment".into(), workload.into());
+            autoscaler
+        };
+        let of = |cache: &Cache, name: &str| names(cache.autoscalers_of(&Key::new(Kind::Deployment, "shop", name)));
+        let mut cache = Cache::default();
+        cache.put(stored(1, autoscaler("second", "web")));
+        cache.put(stored(2, autoscaler("first", "web")));
+        assert_eq!(of(&cache, "web"), ["first", "second"]);
+        cache.put(stored(3, autoscaler("first", "db")));
+        assert_eq!([of(&cache, "web"), of(&cache, "db")], [["second"], ["first"]]);
         cache.check();
     }
 

@@ -14,11 +14,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Answers, Controller, Items, Requests, SyncResult};
-use crate::base::{Duration, Name, Time};
+use crate::base::{Duration, Map, Time};
 use crate::client::{Cache, Change};
 use crate::objects::disruption::{PodDisruptionBudgetSpec, PodDisruptionBudgetStatus};
 use crate::objects::workload::IntOrString;
-use crate::objects::{Key, Kind, Labels, OwnerReference, Pod, PodDisruptionBudget, Uid};
+use crate::objects::{
+    Key, Kind, LabelSelector, OwnerReference, Pod, PodDisruptionBudget, PodsByLabel, SelectorIndex, Shared, Uid,
+};
 use crate::wire::ObjectEvent;
 use crate::wire::api::{Part, Verb};
 
@@ -30,8 +32,14 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(120);
 pub struct DisruptionController {
     /// Budgets, pods, and all workloads.
     watches: Vec<Kind>,
-    /// The pods that each budget selects, by namespace and budget.
-    budgets: BTreeMap<Name, BTreeMap<Key, BTreeSet<Key>>>,
+    budgets: Map<Key, Membership>,
+    by_selector: SelectorIndex<Key>,
+}
+
+/// The selector of a budget and the pods that match it.
+struct Membership {
+    selector: Option<Shared<LabelSelector>>,
+    pods: BTreeSet<Key>,
 }
 
 impl DisruptionController {
@@ -39,39 +47,41 @@ impl DisruptionController {
     pub fn new(served: &[Kind]) -> DisruptionController {
         let workloads = served.iter().copied().filter(|kind| kind.template_path().is_some());
         let watches = [Kind::PodDisruptionBudget, Kind::Pod].into_iter().chain(workloads).collect();
-        DisruptionController { watches, budgets: BTreeMap::new() }
+        DisruptionController { watches, budgets: Map::default(), by_selector: SelectorIndex::default() }
     }
 
     fn budget_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Key>) {
-        let namespace = change.key.namespace();
-        let Some(budget) = budget_of(cache, &change.key) else {
-            if let Some(budgets) = self.budgets.get_mut(namespace) {
-                budgets.remove(&change.key);
+        let (key, namespace) = (&change.key, change.key.namespace());
+        let Some(budget) = budget_of(cache, key) else { return self.forget(key) };
+        if self.budgets.get(key).is_none_or(|known| known.selector != budget.spec.selector) {
+            self.forget(key);
+            let mut membership = Membership { selector: budget.spec.selector.clone(), pods: BTreeSet::new() };
+            if let Some(selector) = &membership.selector {
+                let pods = cache.pods_selected(namespace, selector.required(), |labels| selector.matches(labels));
+                membership.pods.extend(pods.into_iter().map(|(key, _)| key.clone()));
+                self.by_selector.insert(namespace, selector.required(), key);
             }
-            return;
-        };
-        let of = |stored: &Option<crate::objects::Stored>| {
-            stored
-                .as_ref()
-                .and_then(|stored| stored.object.as_pod_disruption_budget())
-                .map(|budget| budget.spec.clone())
-        };
-        let known = self.budgets.get(namespace).is_some_and(|budgets| budgets.contains_key(&change.key));
-        if !known || of(&change.old) != of(&change.new) {
-            let selected = |labels: &Labels| budget.selects(labels);
-            let pods = cache.list_in(Kind::Pod, namespace).filter(|(_, stored)| selected(&stored.object.meta().labels));
-            let pods = pods.map(|(key, _)| key.clone()).collect();
-            self.budgets.entry(namespace.into()).or_default().insert(change.key.clone(), pods);
+            self.budgets.insert(key.clone(), membership);
         }
-        items.add(change.key.clone());
+        items.add(key.clone());
     }
 
-    fn pod_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Key>) {
-        let Some(budgets) = self.budgets.get_mut(change.key.namespace()) else { return };
-        let labels = change.new.as_ref().map(|stored| &stored.object.meta().labels);
-        for (key, pods) in budgets {
-            let Some(budget) = budget_of(cache, key) else { continue };
-            let belongs = labels.is_some_and(|labels| budget.selects(labels));
+    fn forget(&mut self, budget: &Key) {
+        if let Some(selector) = self.budgets.remove(budget).and_then(|known| known.selector) {
+            self.by_selector.remove(budget.namespace(), selector.required(), budget);
+        }
+    }
+
+    fn pod_changed(&mut self, change: &Change, items: &mut Items<Key>) {
+        if self.by_selector.is_empty() {
+            return;
+        }
+        let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().map(|it| &it.object.meta().labels));
+        let versions = [old.filter(|_| old != new), new].into_iter().flatten();
+        let candidates = versions.flat_map(|labels| self.by_selector.candidates(change.key.namespace(), labels));
+        for key in candidates.collect::<BTreeSet<&Key>>() {
+            let Some(Membership { selector: Some(selector), pods }) = self.budgets.get_mut(key) else { continue };
+            let belongs = new.is_some_and(|labels| selector.matches(labels));
             let belonged = if belongs { !pods.insert(change.key.clone()) } else { pods.remove(&change.key) };
             if belongs || belonged {
                 items.add(key.clone());
@@ -177,14 +187,9 @@ fn status(
 
 /// The budget with the status that this controller writes when the cluster has these pods.
 /// `workloads` has the pods' owners.
-pub fn finished<'a>(
-    budget: &PodDisruptionBudget,
-    pods: impl Iterator<Item = &'a Pod>,
-    workloads: &Cache,
-    now: Time,
-) -> PodDisruptionBudget {
-    let is_selected = |pod: &&Pod| pod.meta.namespace == budget.meta.namespace && budget.selects(&pod.meta.labels);
-    let selected: Vec<&Pod> = pods.filter(is_selected).collect();
+pub fn finished(budget: &PodDisruptionBudget, pods: &PodsByLabel, workloads: &Cache, now: Time) -> PodDisruptionBudget {
+    let candidates = budget.spec.selector.iter().flat_map(|it| pods.candidates(&budget.meta.namespace, it.required()));
+    let selected: Vec<&Pod> = candidates.filter(|pod| budget.selects(&pod.meta.labels)).collect();
     PodDisruptionBudget { status: status(now, budget, &selected, workloads).0, ..budget.clone() }
 }
 
@@ -211,7 +216,7 @@ impl Controller for DisruptionController {
     fn items_for(&mut self, _now: Time, change: &Change, cache: &Cache, items: &mut Items<Key>) {
         match change.kind() {
             Kind::PodDisruptionBudget => self.budget_changed(change, cache, items),
-            Kind::Pod => self.pod_changed(change, cache, items),
+            Kind::Pod => self.pod_changed(change, items),
             // Workloads are only read, to find the expected number of pods.
             _ => {}
         }
@@ -221,7 +226,7 @@ impl Controller for DisruptionController {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let budget =
             stored.object.as_pod_disruption_budget().expect("an item of this controller is a PodDisruptionBudget");
-        let members = self.budgets.get(key.namespace()).and_then(|budgets| budgets.get(key));
+        let members = self.budgets.get(key).map(|membership| &membership.pods);
         let pods: Vec<&Pod> = members.into_iter().flatten().filter_map(|pod| cache.pod(pod)).collect();
         if pods.is_empty() {
             out.event(ObjectEvent::normal(stored, "NoPods", "No matching pods found"));
@@ -254,7 +259,8 @@ impl Controller for DisruptionController {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::objects::{Condition, LabelSelector, Meta, Object, Phase, ReplicaSet, Shared, Stored};
+    use crate::base::Name;
+    use crate::objects::{Condition, Labels, Meta, Object, Phase, ReplicaSet, Stored};
 
     fn labels() -> Labels {
         Labels::from([("app".into(), "web".into())])
@@ -336,6 +342,37 @@ mod tests {
         let (found, _) = status(Time::from_secs(9), &budget(percent("10%"), None), &pods, &Cache::default());
         assert_eq!(found.disruptions_allowed, 0);
         assert_eq!(found.conditions[0].reason, "InsufficientPods");
+    }
+
+    #[test]
+    fn a_change_of_a_pod_queues_the_budgets_that_select_or_selected_it() {
+        let (set, mut cache) = owner(1);
+        let mut controller = DisruptionController::new(&[]);
+        let mut revision = crate::base::Revision(1);
+        let mut write = |object: Object| {
+            revision = revision.next();
+            let change = cache.put(Stored::new(revision, crate::base::Cause::NONE, Arc::new(object))).unwrap();
+            let mut items = Items::default();
+            controller.items_for(Time::ZERO, &change, &cache, &mut items);
+            let size = |key: &Key| format!("{}:{}", key.name(), controller.budgets[key].pods.len());
+            items.due.iter().map(|(key, ..)| size(key)).collect::<Vec<_>>()
+        };
+        let app = |app: &str| Labels::from([("app".into(), app.into())]);
+        let selecting = |name: &str, labels: Option<Labels>| {
+            let mut budget = PodDisruptionBudget { meta: Meta::named("default", name), ..budget(None, None) };
+            budget.spec.selector = labels.map(|labels| Shared::new(LabelSelector::of(labels)));
+            Object::from(budget)
+        };
+        let mut pod = pod("web-0", true, &set);
+        assert_eq!(write(selecting("web", Some(app("web")))), ["web:0"]);
+        assert_eq!(write(selecting("db", Some(app("db")))), ["db:0"]);
+        assert_eq!(write(pod.clone().into()), ["web:1"]);
+        assert_eq!(write(selecting("all", Some(Labels::new()))), ["all:1"]);
+        assert_eq!(write(selecting("none", None)), ["none:0"]);
+        pod.meta.labels = Shared::new(app("db"));
+        assert_eq!(write(pod.clone().into()), ["all:1", "db:1", "web:0"]);
+        assert_eq!(write(selecting("db", Some(app("other")))), ["db:0"]);
+        assert_eq!(write(pod.into()), ["all:1"]);
     }
 
     #[test]

@@ -17,7 +17,8 @@ use crate::base::{Duration, Map, Name, Revision, Time};
 use crate::client::{Cache, Change, Reply};
 use crate::objects::service::{EndpointConditions, SERVICE_NAME_LABEL, ServicePort, TargetRef, selects};
 use crate::objects::{
-    Endpoint, EndpointSlice, Key, Kind, Labels, Meta, Node, Object, OwnerReference, Pod, Rest, Service, Shared, Stored,
+    Endpoint, EndpointSlice, Key, Kind, Labels, Meta, Node, Object, OwnerReference, Pod, PodsByLabel, Rest,
+    SelectorIndex, Service, Shared, Stored,
 };
 use crate::wire::api::{DeleteOptions, Part, Reason, Verb};
 
@@ -34,9 +35,7 @@ pub struct EndpointSliceController {
     workers: usize,
     /// The selector and the pods of each service.
     services: BTreeMap<Key, Membership>,
-    /// Services by (namespace, label, value) of the first pair in their selector. With this index,
-    /// a pod finds its services without a scan.
-    by_pair: Map<(Name, Name, Name), BTreeSet<Key>>,
+    by_selector: SelectorIndex<Key>,
     /// The revision of each slice that this controller wrote last, or `None` if it deleted the
     /// slice. It must not act on a cache that is older.
     written: Map<Key, BTreeMap<Key, Option<Revision>>>,
@@ -56,37 +55,26 @@ impl EndpointSliceController {
         EndpointSliceController {
             workers,
             services: BTreeMap::new(),
-            by_pair: Map::default(),
+            by_selector: SelectorIndex::default(),
             written: Map::default(),
             failures: Map::default(),
         }
     }
 
     fn service_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Key>) {
-        let pair_of = |key: &Key, selector: &Labels| {
-            selector.first_key_value().map(|(label, value)| (Name::new(key.namespace()), label.clone(), value.clone()))
-        };
+        let namespace = change.key.namespace();
         let selector =
             change.new.as_ref().and_then(|stored| stored.object.as_service()).map(|service| &service.spec.selector);
         if selector != self.services.get(&change.key).map(|membership| &membership.selector) {
-            if let Some(before) = self.services.remove(&change.key)
-                && let Some(pair) = pair_of(&change.key, &before.selector)
-                && let Some(services) = self.by_pair.get_mut(&pair)
-            {
-                services.remove(&change.key);
+            if let Some(before) = self.services.remove(&change.key) {
+                self.by_selector.remove(namespace, &before.selector, &change.key);
             }
             if let Some(selector) = selector {
-                let matching = |stored: &Stored| selects(selector, &stored.object.meta().labels);
-                let pods = match selector.is_empty() {
-                    true => BTreeSet::new(),
-                    false => cache
-                        .list_in(Kind::Pod, change.key.namespace())
-                        .filter(|(_, stored)| matching(stored))
-                        .map(|(key, _)| key.clone())
-                        .collect(),
-                };
-                if let Some(pair) = pair_of(&change.key, selector) {
-                    self.by_pair.entry(pair).or_default().insert(change.key.clone());
+                let mut pods = BTreeSet::new();
+                if !selector.is_empty() {
+                    let selected = cache.pods_selected(namespace, selector, |labels| selects(selector, labels));
+                    pods.extend(selected.into_iter().map(|(key, _)| key.clone()));
+                    self.by_selector.insert(namespace, selector, &change.key);
                 }
                 self.services.insert(change.key.clone(), Membership { selector: selector.clone(), pods });
             }
@@ -95,7 +83,7 @@ impl EndpointSliceController {
     }
 
     fn pod_changed(&mut self, change: &Change, items: &mut Items<Key>) {
-        if self.by_pair.is_empty() {
+        if self.by_selector.is_empty() {
             return;
         }
         let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().and_then(|it| it.object.as_pod()));
@@ -112,21 +100,15 @@ impl EndpointSliceController {
             return;
         }
         for version in [old.filter(|_| relabelled), new].into_iter().flatten() {
-            for (label, value) in version.meta.labels.iter() {
-                let Some(services) = self.by_pair.get(&(version.meta.namespace.clone(), label.clone(), value.clone()))
-                else {
-                    continue;
+            for service in self.by_selector.candidates(&version.meta.namespace, &version.meta.labels) {
+                let Some(membership) = self.services.get_mut(service) else { continue };
+                let belongs = new.is_some_and(|new| selects(&membership.selector, &new.meta.labels));
+                let belonged = match belongs {
+                    true => !membership.pods.insert(change.key.clone()),
+                    false => membership.pods.remove(&change.key),
                 };
-                for service in services {
-                    let Some(membership) = self.services.get_mut(service) else { continue };
-                    let belongs = new.is_some_and(|new| selects(&membership.selector, &new.meta.labels));
-                    let belonged = match belongs {
-                        true => !membership.pods.insert(change.key.clone()),
-                        false => membership.pods.remove(&change.key),
-                    };
-                    if belongs || belonged {
-                        items.add(service.clone());
-                    }
+                if belongs || belonged {
+                    items.add(service.clone());
                 }
             }
         }
@@ -292,11 +274,12 @@ impl Controller for EndpointSliceController {
 /// name.
 pub fn first_slices<'a>(
     service: &Service,
-    pods: impl Iterator<Item = &'a Pod>,
+    pods: &PodsByLabel,
     node: impl Fn(&Name) -> Option<&'a Node>,
 ) -> Vec<Arc<Object>> {
     let mut wanted = Wanted::new();
-    for pod in pods.filter(|pod| selects(&service.spec.selector, &pod.meta.labels)) {
+    let selector = &service.spec.selector;
+    for pod in pods.candidates(&service.meta.namespace, selector).filter(|pod| selects(selector, &pod.meta.labels)) {
         if let Some(endpoint) = endpoint(service, pod, &node) {
             add_endpoint(&mut wanted, service, pod, endpoint);
         }
@@ -331,7 +314,7 @@ fn endpoint<'a>(service: &Service, pod: &Pod, node: impl Fn(&Name) -> Option<&'a
 
 /// The endpoints of a service by their ports, then by pod UID. All endpoints of a slice have the
 /// same ports.
-type Wanted = BTreeMap<Ports, BTreeMap<Name, Endpoint>>;
+type Wanted = BTreeMap<Ports, Map<Name, Endpoint>>;
 
 /// The number of each port of the service in a pod. `None` if the pod has no port with the name
 /// that the service targets.
@@ -412,7 +395,7 @@ fn fill(
     slices: &[(&Stored, &EndpointSlice)],
     fates: &mut [Fate],
     ports: &serde_json::Value,
-    mut wanted: BTreeMap<Name, Endpoint>,
+    mut wanted: Map<Name, Endpoint>,
 ) -> Vec<Vec<Endpoint>> {
     /// The index of the slice, its new endpoints, and whether they differ from the old ones.
     struct Draft(usize, Vec<Endpoint>, bool);
@@ -428,7 +411,8 @@ fn fill(
         let changed = endpoints != slice.endpoints;
         drafts.push(Draft(index, endpoints, changed));
     }
-    let mut rest: Vec<Endpoint> = wanted.into_values().collect();
+    let by_uid: BTreeMap<Name, Endpoint> = wanted.into_iter().collect();
+    let mut rest: Vec<Endpoint> = by_uid.into_values().collect();
     for Draft(_, endpoints, _) in drafts.iter_mut().filter(|Draft(.., changed)| *changed) {
         let room = MAX_ENDPOINTS.saturating_sub(endpoints.len()).min(rest.len());
         endpoints.extend(rest.drain(..room));
@@ -538,7 +522,7 @@ mod tests {
             pod(3, serde_json::json!({"name": "http", "containerPort": 8080})),
             pod(4, serde_json::json!({"name": "web", "containerPort": 8080})),
         ];
-        let slices = first_slices(&service, pods.iter(), |_| None);
+        let slices = first_slices(&service, &PodsByLabel::new(pods.iter()), |_| None);
         let ports_and_pods = |object: &Arc<Object>| {
             let slice = object.as_endpoint_slice().expect("an EndpointSlice");
             let ports = slice.rest.get("ports").and_then(serde_json::Value::as_array).expect("a slice has ports");

@@ -11,7 +11,7 @@ use crate::engine::imported::{ObjectName, Unhealthy};
 use crate::kubelet::{MIRROR, is_mirror};
 use crate::objects::imported::UNHEALTHY;
 use crate::objects::pod::SchedulingGate;
-use crate::objects::{Conditions, ContainerState, Key, Kind, Object, Phase, Pod, Stored};
+use crate::objects::{Conditions, ContainerState, Key, Kind, Object, Phase, Pod, PodsByLabel, Stored};
 
 /// The scheduling gate of a pod that waits for devices.
 const DEVICES_GATE: &str = "clustersim.io/devices";
@@ -105,10 +105,10 @@ pub fn cross_check(state: &mut State) {
     for object in state.objects.values().filter(|object| object.pod_spec().is_some()) {
         cache.put(Stored::new(Revision::ZERO, Cause::NONE, Arc::new(object.clone())));
     }
+    let pods = PodsByLabel::new(cache.list(Kind::Pod).filter_map(|(_, stored)| stored.object.as_pod()));
     for (key, object) in &mut state.objects {
         if let Object::PodDisruptionBudget(budget) = object {
-            let pods = cache.list_in(Kind::Pod, key.namespace()).filter_map(|(_, stored)| stored.object.as_pod());
-            let computed = disruption::finished(budget, pods, &cache, state.now);
+            let computed = disruption::finished(budget, &pods, &cache, state.now);
             let (real, own) = (budget.status.disruptions_allowed, computed.status.disruptions_allowed);
             if real != own {
                 state.notes.add(

@@ -18,6 +18,7 @@ pub mod imported;
 pub mod int_or_string;
 pub mod key;
 pub mod kinds;
+mod label_index;
 pub mod merge_key;
 pub mod meta;
 pub mod object;
@@ -49,6 +50,7 @@ pub use kinds::{
     horizontal_pod_autoscaler as autoscaler, job, lease, limit_range, namespace, node, persistent_volume_claim, pod,
     resource_quota,
 };
+pub use label_index::{LabelIndex, Pairs, PodsByLabel, SelectorIndex};
 pub use lease::LeaseSpec;
 pub use meta::{Labels, Meta, OwnerReference, Uid};
 pub use node::{NodeSpec, NodeStatus, Taint, TaintEffect};

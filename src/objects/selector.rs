@@ -48,6 +48,12 @@ impl LabelSelector {
         self.match_labels.is_empty() && self.match_expressions.is_empty()
     }
 
+    /// The labels that every match has, with their values.
+    pub fn required(&self) -> impl Iterator<Item = (&Name, &Name)> {
+        let one_of = self.match_expressions.iter().filter(|one| one.operator == Operator::In && one.values.len() == 1);
+        self.match_labels.iter().chain(one_of.map(|one| (&one.key, &one.values[0])))
+    }
+
     pub fn matches(&self, labels: &Labels) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
             && self.match_expressions.iter().all(|requirement| requirement.matches(labels))

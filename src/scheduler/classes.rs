@@ -4,22 +4,24 @@
 //!
 //! Topology spreading and inter-pod affinity need to know how many matching pods run on which node.
 //! With classes, this takes one match per class (about one per ReplicaSet) and one step per node
-//! with such pods, instead of one match per pod.
+//! with such pods, instead of one match per pod. Indexes of labels leave out most other classes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::nodes::Slot;
 use crate::base::{Map, Name, stable_hash};
 use crate::objects::scheduling::{PodAffinity, PodAffinityTerm};
-use crate::objects::selector::Operator;
-use crate::objects::{Affinity, LabelSelector, Labels, Pod, Shared};
+use crate::objects::{Affinity, LabelIndex, LabelSelector, Labels, Pod, SelectorIndex, Shared};
+
+/// Stands for the namespaces that a term selects by their labels. No namespace has this name.
+const ANY_NAMESPACE: &str = "*";
 
 /// A pod affinity or anti-affinity term, after resolving its namespaces.
 #[derive(Clone, Debug)]
 pub struct Term {
     pub topology_key: Name,
     selector: Option<LabelSelector>,
-    namespaces: Vec<Name>,
+    namespaces: BTreeSet<Name>,
     namespace_selector: Option<LabelSelector>,
 }
 
@@ -29,7 +31,7 @@ impl Term {
         Term {
             topology_key: term.topology_key.clone(),
             selector: term.label_selector.clone(),
-            namespaces: if own { vec![owner_namespace.clone()] } else { term.namespaces.clone() },
+            namespaces: term.namespaces.iter().chain(own.then_some(owner_namespace)).cloned().collect(),
             namespace_selector: term.namespace_selector.clone(),
         }
     }
@@ -89,9 +91,22 @@ impl Terms {
         terms
     }
 
-    pub fn topology_keys(&self) -> impl Iterator<Item = &Name> {
+    fn all(&self) -> impl Iterator<Item = &Term> {
         let weighted = self.preferred.iter().map(|(_, term)| term);
-        self.required.iter().chain(&self.required_anti).chain(weighted).map(|term| &term.topology_key)
+        self.required.iter().chain(&self.required_anti).chain(weighted)
+    }
+
+    pub fn topology_keys(&self) -> impl Iterator<Item = &Name> {
+        self.all().map(|term| &term.topology_key)
+    }
+
+    /// The selector of each term, with each namespace in which it applies.
+    fn selectors(&self) -> impl Iterator<Item = (&str, &LabelSelector)> {
+        self.all().flat_map(|term| {
+            let any = term.namespace_selector.as_ref().map(|_| ANY_NAMESPACE);
+            let namespaces = term.namespaces.iter().map(Name::as_str).chain(any);
+            namespaces.filter_map(|namespace| Some((namespace, term.selector.as_ref()?)))
+        })
     }
 }
 
@@ -133,11 +148,9 @@ pub type ClassId = u32;
 pub struct Classes {
     classes: Vec<Class>,
     by_key: Map<ClassKey, ClassId>,
-    by_namespace: BTreeMap<Name, Vec<ClassId>>,
-    /// Classes by (namespace, label, value). A selector that requires a label only checks the
-    /// classes with that label.
-    by_label: Map<(Name, Name, Name), Vec<ClassId>>,
-    with_terms: Vec<ClassId>,
+    by_label: LabelIndex<ClassId>,
+    /// The classes with affinity terms, by the selector of each term.
+    by_term: SelectorIndex<ClassId>,
     free: Vec<ClassId>,
 }
 
@@ -145,38 +158,29 @@ impl Classes {
     /// The classes in a namespace that the selector may match. Contains all matching classes and
     /// possibly others.
     pub fn candidates(&self, namespace: &Name, selector: &LabelSelector) -> impl Iterator<Item = &Class> {
-        let one_of =
-            selector.match_expressions.iter().filter(|one| one.operator == Operator::In && one.values.len() == 1);
-        let mut pairs = selector.match_labels.iter().chain(one_of.map(|one| (&one.key, &one.values[0])));
-        let first = pairs.next();
-        let ids = |(label, value): (&Name, &Name)| {
-            self.by_label
-                .get(&(namespace.clone(), label.clone(), value.clone()))
-                .map_or(&[] as &[ClassId], Vec::as_slice)
-        };
-        let ids = match first {
-            // Use the label with the fewest classes. Copies of a workload may share
-            // `pod-template-hash`, but not their names.
-            Some(first) => {
-                pairs.map(&ids).fold(ids(first), |least, other| if other.len() < least.len() { other } else { least })
-            }
-            None => self.by_namespace.get(namespace).map_or(&[] as &[ClassId], Vec::as_slice),
-        };
-        ids.iter().map(|id| &self.classes[*id as usize])
+        self.by_label.candidates(namespace, selector.required()).map(|id| &self.classes[*id as usize])
     }
 
-    pub fn all(&self) -> impl Iterator<Item = &Class> {
-        self.by_namespace.values().flatten().map(|id| &self.classes[*id as usize])
+    /// The same for a term of the pod to be placed. Each class comes once.
+    pub fn candidates_of(&self, term: &Term) -> Vec<&Class> {
+        let Some(selector) = &term.selector else { return Vec::new() };
+        if term.namespace_selector.is_some() {
+            return self.classes.iter().filter(|class| !class.nodes.is_empty()).collect();
+        }
+        term.namespaces.iter().flat_map(|namespace| self.candidates(namespace, selector)).collect()
     }
 
-    /// The classes whose pods have affinity or anti-affinity to other pods.
-    pub fn with_terms(&self) -> impl Iterator<Item = &Class> {
-        self.with_terms.iter().map(|id| &self.classes[*id as usize])
+    /// The classes with a term that may match a pod, each once and with all its terms.
+    pub fn with_terms_about(&self, namespace: &Name, labels: &Labels) -> impl Iterator<Item = (&Class, &Terms)> {
+        let ids =
+            [namespace.as_str(), ANY_NAMESPACE].into_iter().flat_map(|place| self.by_term.candidates(place, labels));
+        let classes = ids.copied().collect::<BTreeSet<ClassId>>().into_iter().map(|id| &self.classes[id as usize]);
+        classes.filter_map(|class| Some((class, class.terms.as_ref()?)))
     }
 
     /// Whether any pod has affinity or anti-affinity to other pods.
     pub fn has_terms(&self) -> bool {
-        !self.with_terms.is_empty()
+        !self.by_term.is_empty()
     }
 
     pub fn add(&mut self, pod: &Pod, has_pod_affinity: bool, slot: Slot) -> ClassId {
@@ -187,12 +191,9 @@ impl Classes {
                 let terms = has_pod_affinity.then(|| Terms::of(pod.spec.affinity.as_ref(), &pod.meta.namespace));
                 let class = Class { key: key.clone(), terms, nodes: BTreeMap::new() };
                 let id = self.free.pop().unwrap_or(self.classes.len() as ClassId);
-                self.by_namespace.entry(key.namespace.clone()).or_default().push(id);
-                for (label, value) in key.labels.iter() {
-                    self.by_label.entry((key.namespace.clone(), label.clone(), value.clone())).or_default().push(id);
-                }
-                if class.terms.is_some() {
-                    self.with_terms.push(id);
+                self.by_label.insert(&key.namespace, &key.labels, &id);
+                for (namespace, selector) in class.terms.iter().flat_map(Terms::selectors) {
+                    self.by_term.insert(namespace, selector.required(), &id);
                 }
                 if id as usize == self.classes.len() {
                     self.classes.push(class);
@@ -215,24 +216,11 @@ impl Classes {
             class.nodes.remove(&slot);
         }
         if class.nodes.is_empty() {
-            let key = class.key.clone();
-            self.by_key.remove(&key);
-            if let Some(ids) = self.by_namespace.get_mut(&key.namespace) {
-                ids.retain(|other| *other != id);
-                if ids.is_empty() {
-                    self.by_namespace.remove(&key.namespace);
-                }
+            self.by_key.remove(&class.key);
+            self.by_label.remove(&class.key.namespace, &class.key.labels, &id);
+            for (namespace, selector) in class.terms.iter().flat_map(Terms::selectors) {
+                self.by_term.remove(namespace, selector.required(), &id);
             }
-            for (label, value) in key.labels.iter() {
-                let pair = (key.namespace.clone(), label.clone(), value.clone());
-                if let Some(ids) = self.by_label.get_mut(&pair) {
-                    ids.retain(|other| *other != id);
-                    if ids.is_empty() {
-                        self.by_label.remove(&pair);
-                    }
-                }
-            }
-            self.with_terms.retain(|other| *other != id);
             self.free.push(id);
         }
     }

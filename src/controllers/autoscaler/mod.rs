@@ -20,11 +20,11 @@ mod tests;
 #[cfg(test)]
 mod upstream_cases;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Answers, Controller, Items, Requests, SyncResult, decided};
-use crate::base::{Duration, KubernetesVersion, Time};
+use crate::base::{Duration, KubernetesVersion, Map, Name, Time};
 use crate::client::{Cache, Change};
 use crate::objects::autoscaler::{AutoscalerStatus, Metric, MetricKind};
 use crate::objects::{HorizontalPodAutoscaler, Key, Kind, Object, Pod, Stored};
@@ -50,6 +50,8 @@ pub struct AutoscalerController {
     settings: Settings,
     endpoints: Endpoints,
     states: BTreeMap<Key, State>,
+    /// For each namespace, the autoscalers that have ended a sync since its last change.
+    sleepers: Map<Name, BTreeSet<Key>>,
     /// Whether autoscalers can have their own tolerance (feature gate HPAConfigurableTolerance).
     has_tolerances: bool,
     /// The longest sleep, in syncs. 1: the controller polls.
@@ -90,6 +92,7 @@ impl AutoscalerController {
             settings: Settings::default(),
             endpoints: Endpoints::default(),
             states: BTreeMap::new(),
+            sleepers: Map::default(),
             has_tolerances: version >= KubernetesVersion::V1_35,
             longest_sleep: LONGEST_SLEEP,
         }
@@ -107,22 +110,21 @@ impl AutoscalerController {
         autoscaler.spec.metrics.iter().map(|metric| measure(&pipeline, metric, pods, now)).collect()
     }
 
-    /// Decides about a target of this size.
+    /// Decides about a target with these pods and this size.
     fn decide(
         &self,
         stored: &Stored,
-        (target, size): (&Key, Size),
+        (pods, size): (&[&Pod], Size),
         cache: &Cache,
         memory: &mut Memory,
         now: Time,
     ) -> Decision {
         let autoscaler = autoscaler(stored);
-        let pods = pods_of(target, cache);
-        let measured = self.measure(autoscaler, &pods, cache, now);
+        let measured = self.measure(autoscaler, pods, cache, now);
         let problem = rivals(autoscaler, cache);
         let behavior = autoscaler.spec.behavior.as_ref().filter(|_| self.has_tolerances);
         let settings = &behavior.map_or(self.settings, |behavior| self.settings.with_tolerances_of(behavior));
-        let view = View { autoscaler, size, pods: &pods, measured: &measured, problem, settings, now };
+        let view = View { autoscaler, size, pods, measured: &measured, problem, settings, now };
         decide(&view, memory)
     }
 
@@ -146,7 +148,7 @@ impl AutoscalerController {
             state.memory.propose(now - PERIOD, last);
         }
         state.size = size;
-        let decision = self.decide(stored, (&target.key, size), cache, &mut state.memory, now);
+        let decision = self.decide(stored, (&pods_of(&target.key, cache), size), cache, &mut state.memory, now);
         let rows = rows::of(autoscaler(stored), &decision, size);
         if rows != state.recorded {
             for what in &rows {
@@ -206,6 +208,7 @@ impl AutoscalerController {
     fn finish(&mut self, now: Time, key: &Key, count: u64, out: &mut Requests<Key>) -> SyncResult<Progress> {
         if let Some(state) = self.states.get_mut(key) {
             (state.synced, state.next) = (now, now + PERIOD * count);
+            self.sleepers.entry(key.namespace().into()).or_default().insert(key.clone());
         }
         out.enqueue_after(key.clone(), PERIOD * count);
         SyncResult::Done
@@ -214,11 +217,12 @@ impl AutoscalerController {
     /// The number of the next sync that may change something, counted from 1.
     fn idle_syncs(&mut self, now: Time, stored: &Stored, cache: &Cache) -> u64 {
         let Some(state) = self.states.get(&stored.key) else { return 1 };
-        let Some(target) = target_of(autoscaler(stored)) else { return 1 };
+        let Some(target) = autoscaler(stored).target() else { return 1 };
+        let pods = pods_of(&target, cache);
         let mut memory = state.memory.clone();
         let most = state.patience.min(self.longest_sleep);
         let changes = |count: &u64| {
-            let decision = self.decide(stored, (&target, state.size), cache, &mut memory, now + PERIOD * *count);
+            let decision = self.decide(stored, (&pods, state.size), cache, &mut memory, now + PERIOD * *count);
             let is_quiet = decision.rescale.is_none() && decision.warnings.is_empty();
             !is_quiet || decision.status != autoscaler(stored).status
         };
@@ -232,12 +236,12 @@ impl AutoscalerController {
 
     /// Wakes the autoscalers of a namespace that sleep for more than one sync.
     fn wake(&mut self, now: Time, namespace: &str, items: &mut Items<Key>) {
-        let first = Key::new(Kind::HorizontalPodAutoscaler, namespace, "");
-        for (key, state) in self.states.range_mut(first..).take_while(|(key, _)| key.namespace() == namespace) {
+        for key in self.sleepers.remove(namespace).into_iter().flatten() {
+            let Some(state) = self.states.get_mut(&key) else { continue };
             let next = now.next_tick(state.synced + PERIOD, PERIOD);
             if next < state.next {
                 (state.next, state.patience) = (next, 1);
-                items.add_after(key.clone(), next.since(now));
+                items.add_after(key, next.since(now));
             }
         }
     }
@@ -290,7 +294,7 @@ impl Controller for AutoscalerController {
     fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
         let Some(stored) = cache.get(key) else { return SyncResult::Done };
         let reference = &autoscaler(stored).spec.scale_target_ref;
-        match target_of(autoscaler(stored)) {
+        match autoscaler(stored).target() {
             Some(target) => {
                 out.send(Verb::Get { key: target, fresh: true });
                 SyncResult::Await(Progress::Reading)
@@ -333,7 +337,7 @@ impl Controller for AutoscalerController {
                         }
                     }
                     Err(error) if error.reason == Reason::Conflict && tries < TRIES => {
-                        let target = target_of(autoscaler(stored));
+                        let target = autoscaler(stored).target();
                         if let Some(target) = target {
                             out.send(Verb::Get { key: target, fresh: true });
                             return SyncResult::Await(Progress::Rereading { decision, tries });
@@ -365,26 +369,18 @@ fn autoscaler(stored: &Stored) -> &HorizontalPodAutoscaler {
     stored.object.as_horizontal_pod_autoscaler().expect("the keys of this controller are those of its kind")
 }
 
-/// The key of the workload that an autoscaler scales. `None` if its kind can't be scaled.
-fn target_of(autoscaler: &HorizontalPodAutoscaler) -> Option<Key> {
-    let target = &autoscaler.spec.scale_target_ref;
-    let kind = Kind::find(&target.api_version, &target.kind).filter(|kind| kind.is_scalable())?;
-    Some(Key::new(kind, &autoscaler.meta.namespace, &target.name))
-}
-
 /// The pods that the selector of a workload matches, including those of an update.
-fn pods_of<'a>(target: &'a Key, cache: &'a Cache) -> Vec<&'a Pod> {
+fn pods_of<'a>(target: &Key, cache: &'a Cache) -> Vec<&'a Pod> {
     let workload = cache.get(target).and_then(|stored| stored.object.workload());
     let Some(selector) = workload.and_then(|workload| workload.selector) else { return Vec::new() };
-    let pods = cache.list_in(Kind::Pod, target.namespace()).filter_map(|(_, stored)| stored.object.as_pod());
-    pods.filter(|pod| selector.matches(&pod.meta.labels)).collect()
+    let pods = cache.pods_selected(target.namespace(), selector.required(), |labels| selector.matches(labels));
+    pods.into_iter().filter_map(|(_, stored)| stored.object.as_pod()).collect()
 }
 
 /// Refuses to scale a workload that several autoscalers have as their target.
 fn rivals(autoscaler: &HorizontalPodAutoscaler, cache: &Cache) -> Option<(&'static str, String)> {
-    let (namespace, target) = (&autoscaler.meta.namespace, target_of(autoscaler)?);
-    let all = cache.list_in(Kind::HorizontalPodAutoscaler, namespace);
-    let same = all.filter(|(_, stored)| target_of(self::autoscaler(stored)).as_ref() == Some(&target));
+    let (namespace, target) = (&autoscaler.meta.namespace, autoscaler.target()?);
+    let same = cache.autoscalers_of(&target);
     let names: Vec<String> = same.take(2).map(|(key, _)| format!("{namespace}/{}", key.name())).collect();
     let message = || format!("pods of {target} are controlled by more than one HPA (e.g. [{}])", names.join(" "));
     (names.len() > 1).then(|| ("AmbiguousSelector", message()))

@@ -114,7 +114,10 @@ impl Binder {
         delayed: bool,
     ) -> Option<(&'a Stored, &'a PersistentVolume)> {
         let mut by_modes: BTreeMap<usize, Vec<&PersistentVolume>> = BTreeMap::new();
-        for (key, _) in cache.list(Kind::PersistentVolume) {
+        let claim_key = Key::new(Kind::PersistentVolumeClaim, &claim.meta.namespace, &claim.meta.name);
+        // The binder may have freed a volume that the cache still shows as taken.
+        let written = self.unobserved.keys().filter(|key| key.kind() == Kind::PersistentVolume);
+        for key in cache.volumes_open_to(&claim_key).map(|(key, _)| key).chain(written).collect::<BTreeSet<&Key>>() {
             if let Some((_, volume)) =
                 self.volume(cache, key.name()).filter(|(_, volume)| volume.has_all_modes_of(claim))
             {

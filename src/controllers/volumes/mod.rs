@@ -23,7 +23,7 @@ use super::adapter::{Adapter, ErasedController};
 use super::{Config, Requests};
 use crate::base::{Duration, Map, Time};
 pub use ephemeral::claims as ephemeral_claims;
-pub use start::{attachments, next_changes};
+pub use start::{Backlog, attachments};
 
 /// Operations that storage drivers are working on, with the time at which each will be done.
 struct DriverOperations<K> {

@@ -1,7 +1,7 @@
 //! The objects that the volume controllers leave when they have nothing more to do. The simulation
 //! uses them for a cluster that has been running before the run begins.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::attach::{is_attached_by, is_shared, new_attachment};
 use super::binder::{Binder, bound, can_bind, class_of, is_delayed};
@@ -11,21 +11,42 @@ use crate::client::Cache;
 use crate::objects::volume::VolumePhase;
 use crate::objects::{Key, Kind, Object, PersistentVolume, PersistentVolumeClaim, Pod, VolumeAttachment};
 
-/// The next objects that the controllers would change or create. Empty when they have nothing more
-/// to do.
-pub fn next_changes(cache: &Cache) -> Vec<Object> {
-    let volumes = cache.list(Kind::PersistentVolume).filter_map(|(_, stored)| stored.object.as_persistent_volume());
-    let unclaimed = |volume: &&PersistentVolume| {
-        volume.status.phase == Some(VolumePhase::Pending)
-            && volume.spec.claim_ref.as_ref().is_none_or(|reference| reference.uid.is_empty())
-    };
-    let now_available: Vec<Object> = volumes.filter(unclaimed).map(|volume| available(volume).into()).collect();
-    if !now_available.is_empty() {
-        return now_available;
+/// The work that the volume controllers have left in a cache. No step helps an earlier claim, so
+/// one pass over the claims is enough.
+pub struct Backlog {
+    /// New volumes without a claim, after they have become available.
+    available: Vec<Object>,
+    /// The claims that may need another step, in key order.
+    claims: VecDeque<Key>,
+}
+
+impl Backlog {
+    pub fn of(cache: &Cache) -> Backlog {
+        let volumes = cache.list(Kind::PersistentVolume).filter_map(|(_, stored)| stored.object.as_persistent_volume());
+        let unclaimed = |volume: &&PersistentVolume| {
+            volume.status.phase == Some(VolumePhase::Pending)
+                && volume.spec.claim_ref.as_ref().is_none_or(|reference| reference.uid.is_empty())
+        };
+        Backlog {
+            available: volumes.filter(unclaimed).map(|volume| available(volume).into()).collect(),
+            claims: cache.list(Kind::PersistentVolumeClaim).map(|(key, _)| key.clone()).collect(),
+        }
     }
-    let claims =
-        cache.list(Kind::PersistentVolumeClaim).filter_map(|(_, stored)| stored.object.as_persistent_volume_claim());
-    claims.filter(|claim| !claim.is_fully_bound()).find_map(|claim| bind(claim, cache)).unwrap_or_default()
+
+    /// The next objects that the controllers would change or create, if there are any. The caller
+    /// stores them in the cache before the next call.
+    pub fn next_changes(&mut self, cache: &Cache) -> Option<Vec<Object>> {
+        if !self.available.is_empty() {
+            return Some(std::mem::take(&mut self.available));
+        }
+        loop {
+            let claim = cache.get(self.claims.front()?).and_then(|stored| stored.object.as_persistent_volume_claim());
+            match claim.filter(|claim| !claim.is_fully_bound()).and_then(|claim| bind(claim, cache)) {
+                None => self.claims.pop_front(),
+                changes => return changes,
+            };
+        }
+    }
 }
 
 fn available(volume: &PersistentVolume) -> PersistentVolume {

@@ -19,7 +19,7 @@ use crate::engine::plan::{NodePlan, Plan};
 use crate::kubelet;
 use crate::models::container_engine::{Past, block_of};
 use crate::objects::imported::UNHEALTHY;
-use crate::objects::{Kind, Node, Object, Phase, Pod, Stored};
+use crate::objects::{Kind, Node, Object, Phase, Pod, PodsByLabel, Stored};
 
 /// Stands for the number of a fault that began before the dump and never ends.
 const DOWN_IN_THE_DUMP: u32 = u32::MAX - 1;
@@ -103,13 +103,11 @@ fn resume(plan: &Plan, pod: &mut Pod, node: &NodePlan, host: &mut SimHost) {
 }
 
 fn slices(objects: &[Arc<Object>], pods: &[Pod], nodes: &Map<&Name, &Node>) -> Vec<Object> {
-    let mut in_namespace: Map<&Name, Vec<&Pod>> = Map::default();
-    pods.iter().for_each(|pod| in_namespace.entry(&pod.meta.namespace).or_default().push(pod));
+    let pods = PodsByLabel::new(pods.iter());
     let mut slices = Vec::new();
     for service in objects.iter().filter_map(|object| object.as_service()) {
         if !service.spec.selector.is_empty() {
-            let pods = in_namespace.get(&service.meta.namespace).into_iter().flatten().copied();
-            slices.extend(endpoint_slice::first_slices(service, pods, |node| nodes.get(node).copied()));
+            slices.extend(endpoint_slice::first_slices(service, &pods, |node| nodes.get(node).copied()));
         }
     }
     slices.into_iter().map(Arc::unwrap_or_clone).collect()

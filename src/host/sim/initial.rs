@@ -7,6 +7,7 @@
 //!
 //! Invariant: only heartbeats change objects afterwards (`tests/suite/running.rs`).
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ use crate::etcd::EtcdMember;
 use crate::host::sim::SimHost;
 use crate::kubelet;
 use crate::objects::volume::KINDS as VOLUME_KINDS;
-use crate::objects::{Condition, Conditions, Key, Kind, List, Node, Object, Pod, Stored};
+use crate::objects::{Condition, Conditions, Key, Kind, List, Node, Object, Pod, PodsByLabel, Stored};
 use crate::scheduler::{PodVolumes, place_all};
 use crate::wire::Address;
 use crate::wire::etcd::{KeyValue, LeaseId, StoreSnapshot, Value};
@@ -236,11 +237,8 @@ impl Start<'_> {
 
     fn finish_volumes(&mut self) {
         // A change may lead to the next: a volume is created, then bound.
-        loop {
-            let changes = volumes::next_changes(&self.volumes);
-            if changes.is_empty() {
-                return;
-            }
+        let mut backlog = volumes::Backlog::of(&self.volumes);
+        while let Some(changes) = backlog.next_changes(&self.volumes) {
             for object in changes {
                 let known = self.volumes.get(&object.key()).is_some();
                 let object = if known { object } else { self.create(&object) };
@@ -325,30 +323,26 @@ impl Start<'_> {
 
     fn finish_budgets(&mut self) {
         let mut workloads = Cache::default();
+        let pods = LazyCell::new(|| PodsByLabel::new(self.pods.iter().map(|(pod, _)| pod_of(pod))));
         for object in &mut self.services {
             let Object::PodDisruptionBudget(budget) = object else { continue };
             if workloads.is_empty() {
                 self.workloads.iter().for_each(|(workload, _)| _ = workloads.put(workload.clone()));
             }
-            *budget = disruption::finished(budget, self.pods.iter().map(|(pod, _)| pod_of(pod)), &workloads, self.at);
+            *budget = disruption::finished(budget, &pods, &workloads, self.at);
         }
     }
 
     fn endpoints(&mut self) {
         let nodes: BTreeMap<&Name, &Node> = self.nodes.iter().map(|node| (&node.meta.name, node)).collect();
-        let mut in_namespace: BTreeMap<&Name, Vec<&Pod>> = BTreeMap::new();
-        if !self.services.is_empty() {
-            for pod in self.pods.iter().map(|(pod, _)| pod_of(pod)) {
-                in_namespace.entry(&pod.meta.namespace).or_default().push(pod);
-            }
-        }
+        let pods = LazyCell::new(|| PodsByLabel::new(self.pods.iter().map(|(pod, _)| pod_of(pod))));
         let mut slices = Vec::new();
         for service in
             self.services.iter().filter_map(Object::as_service).filter(|service| !service.spec.selector.is_empty())
         {
-            let pods = in_namespace.get(&service.meta.namespace).into_iter().flatten().copied();
-            slices.extend(endpoint_slice::first_slices(service, pods, |node| nodes.get(node).copied()));
+            slices.extend(endpoint_slice::first_slices(service, &pods, |node| nodes.get(node).copied()));
         }
+        drop(pods);
         for slice in slices {
             let created = self.create(&slice);
             self.slices.push(created);

@@ -128,8 +128,8 @@ impl<'a> Required<'a> {
         let terms = terms_of(pod);
         let own_namespace = namespace_labels(cycle);
         let mut existing = Sums::new(snapshot);
-        for class in snapshot.classes().with_terms() {
-            for term in &class.terms.as_ref().expect("a class from `with_terms` has terms").required_anti {
+        for (class, theirs) in snapshot.classes().with_terms_about(pod.namespace(), pod.labels()) {
+            for term in &theirs.required_anti {
                 if term.matches_incoming(pod.namespace(), &own_namespace, pod.labels()) {
                     existing.add(&term.topology_key, class, 1);
                 }
@@ -146,15 +146,17 @@ impl<'a> Required<'a> {
         for term in &terms.required {
             affinity.key(&term.topology_key);
         }
-        if !terms.required.is_empty() || !terms.required_anti.is_empty() {
-            for class in snapshot.classes().all() {
-                let (namespace, labels) = (&class.key.namespace, &class.key.labels);
-                if !terms.required.is_empty() && terms.required.iter().all(|term| matches(term, namespace, labels)) {
-                    for term in &terms.required {
-                        affinity.add(&term.topology_key, class, 1);
-                    }
+        let candidates = |term: &Term| snapshot.classes().candidates_of(term);
+        for class in terms.required.first().into_iter().flat_map(candidates) {
+            if terms.required.iter().all(|term| matches(term, &class.key.namespace, &class.key.labels)) {
+                for term in &terms.required {
+                    affinity.add(&term.topology_key, class, 1);
                 }
-                for term in terms.required_anti.iter().filter(|term| matches(term, namespace, labels)) {
+            }
+        }
+        for term in &terms.required_anti {
+            for class in candidates(term) {
+                if matches(term, &class.key.namespace, &class.key.labels) {
                     anti.add(&term.topology_key, class, 1);
                 }
             }
@@ -248,17 +250,14 @@ impl<'a> Preferred<'a> {
         }
         let own_namespace = namespace_labels(cycle);
         let mut sums = Sums::new(snapshot);
-        if !terms.preferred.is_empty() {
-            for class in snapshot.classes().all() {
-                for (weight, term) in &terms.preferred {
-                    if term.matches_existing(&class.key.namespace, snapshot.namespaces(), &class.key.labels) {
-                        sums.add(&term.topology_key, class, *weight);
-                    }
+        for (weight, term) in &terms.preferred {
+            for class in snapshot.classes().candidates_of(term) {
+                if term.matches_existing(&class.key.namespace, snapshot.namespaces(), &class.key.labels) {
+                    sums.add(&term.topology_key, class, *weight);
                 }
             }
         }
-        for class in snapshot.classes().with_terms() {
-            let theirs = class.terms.as_ref().expect("a class from `with_terms` has terms");
+        for (class, theirs) in snapshot.classes().with_terms_about(pod.namespace(), pod.labels()) {
             // With weight 0, upstream does not even check the required terms.
             let hard = theirs.required.iter().filter(|_| plugin.hard_weight > 0).map(|term| (plugin.hard_weight, term));
             for (weight, term) in hard.chain(theirs.preferred.iter().map(|(weight, term)| (*weight, term))) {

@@ -19,6 +19,7 @@ use crate::objects::resource::{ManifestChecker, Names, Resource};
 use crate::objects::selector::LabelSelector;
 use crate::objects::shared::List;
 use crate::objects::validation::Violation;
+use crate::objects::{Key, Kind};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -264,6 +265,15 @@ impl Metric {
         };
         let resource = ResourceMetric { name: "cpu".into(), target: Some(target), ..ResourceMetric::default() };
         Metric { kind: MetricKind::Resource, resource: Some(resource), ..Metric::default() }
+    }
+}
+
+impl HorizontalPodAutoscaler {
+    /// The key of the workload that the autoscaler scales. `None` if its kind can't be scaled.
+    pub fn target(&self) -> Option<Key> {
+        let target = &self.spec.scale_target_ref;
+        let kind = Kind::find(&target.api_version, &target.kind).filter(|kind| kind.is_scalable())?;
+        Some(Key::new(kind, &self.meta.namespace, &target.name))
     }
 }
 
