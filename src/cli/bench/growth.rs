@@ -32,12 +32,14 @@ pub enum Size {
     Watchers,
     /// Virtual seconds of an idle cluster
     Time,
+    /// Deployments with anti-affinity, each with a Service, a budget, an autoscaler and a node
+    Workloads,
 }
 
 impl Size {
     fn base(self) -> u64 {
         match self {
-            Size::Pods | Size::Steps | Size::Objects => 100,
+            Size::Pods | Size::Steps | Size::Objects | Size::Workloads => 100,
             Size::Nodes | Size::EtcdClients | Size::Watchers => 20,
             Size::Time => 300,
         }
@@ -71,8 +73,35 @@ impl Size {
                 json!([writers(10), { "count": count, "watch": true, "interval": "1s", "mix": { "serializableGet": 1 } }]),
             ),
             Size::Time => Work::idle(20, 300 + more),
+            Size::Workloads => Work::idle(count + 2, 60).set("workload", applications(count)),
         }
     }
+}
+
+/// The workload of [`Size::Workloads`]. All its objects share a namespace and select by labels.
+fn applications(copies: u64) -> Value {
+    let labels = json!({ "app": "web-{copy}" });
+    let selector = json!({ "matchLabels": labels });
+    let apart = json!([{ "topologyKey": "kubernetes.io/hostname", "labelSelector": selector }]);
+    let pod = json!({
+        "affinity": { "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": apart } },
+        "containers": [{ "name": "main", "image": "nginx:1.29", "resources": { "requests": { "cpu": "100m" } } }],
+    });
+    let template = json!({ "metadata": { "labels": labels }, "spec": pod });
+    let target = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "web-{copy}" });
+    let scaling = json!({ "scaleTargetRef": target, "minReplicas": 3, "maxReplicas": 6 });
+    let objects = [
+        ("apps/v1", "Deployment", json!({ "replicas": 3, "selector": selector, "template": template })),
+        ("v1", "Service", json!({ "selector": labels, "ports": [{ "port": 80 }] })),
+        ("policy/v1", "PodDisruptionBudget", json!({ "selector": selector, "maxUnavailable": 1 })),
+        ("autoscaling/v2", "HorizontalPodAutoscaler", scaling),
+    ];
+    let entry = |(version, kind, spec): (&str, &str, Value)| {
+        let metadata = json!({ "name": "web-{copy}" });
+        let manifest = json!({ "apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec });
+        json!({ "copies": copies, "manifest": manifest })
+    };
+    objects.into_iter().map(entry).collect()
 }
 
 /// The growth with one size. An exponent is `None` if the base value added nothing.
