@@ -247,6 +247,14 @@ mod tests {
     }
 
     #[test]
+    fn a_layer_of_several_zstd_frames_is_read_whole() {
+        let layer = archive(&[("a", b"12345"), ("b", b"678")]);
+        let frames = layer.chunks(1024).flat_map(|part| zstd::encode_all(part, 1).expect("a frame in memory"));
+        let (size, _) = survey(Box::new(Cursor::new(frames.collect::<Vec<u8>>()))).expect("a valid layer");
+        assert_eq!(size, 8);
+    }
+
+    #[test]
     fn saved_images_and_layouts_are_read() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let layer = archive(&[("a", b"12345"), ("b", b"678")]);
