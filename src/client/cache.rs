@@ -209,8 +209,8 @@ impl Cache {
         pods.into_iter()
     }
 
-    /// The pods of a namespace whose labels `selects` accepts, in key order. It must reject all
-    /// labels that lack one of the `required` pairs.
+    /// The pods of a namespace whose labels `selects` accepts, in key order. `selects` must reject
+    /// all labels that lack one of the `required` pairs.
     pub fn pods_selected<'p>(
         &self,
         namespace: &str,

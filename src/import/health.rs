@@ -1,5 +1,6 @@
 //! Finds what was unhealthy in a dump, and checks that its parts agree with each other.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use super::dump::Dump;
@@ -105,7 +106,7 @@ pub fn cross_check(state: &mut State) {
     for object in state.objects.values().filter(|object| object.pod_spec().is_some()) {
         cache.put(Stored::new(Revision::ZERO, Cause::NONE, Arc::new(object.clone())));
     }
-    let pods = PodsByLabel::new(cache.list(Kind::Pod).filter_map(|(_, stored)| stored.object.as_pod()));
+    let pods = LazyCell::new(|| PodsByLabel::new(cache.list(Kind::Pod).filter_map(|(_, it)| it.object.as_pod())));
     for (key, object) in &mut state.objects {
         if let Object::PodDisruptionBudget(budget) = object {
             let computed = disruption::finished(budget, &pods, &cache, state.now);

@@ -14,59 +14,59 @@ impl<'p, T: IntoIterator<Item = (&'p Name, &'p Name)>> Pairs<'p> for T {}
 
 /// A namespace, and a label with its value. Without a label, it stands for the whole namespace.
 #[derive(PartialEq, Eq, Hash)]
-struct Term(Name, Option<(Name, Name)>);
+struct IndexKey(Name, Option<(Name, Name)>);
 
-impl Term {
-    /// The terms of the labels in their order, then that of the namespace.
-    fn all<'p, P: Pairs<'p>>(namespace: &str, labels: P) -> impl Iterator<Item = Term> + use<'p, P> {
+impl IndexKey {
+    /// The keys of the labels in their order, then that of the namespace.
+    fn all<'p, P: Pairs<'p>>(namespace: &str, labels: P) -> impl Iterator<Item = IndexKey> + use<'p, P> {
         let namespace = Name::new(namespace);
         let pairs = labels.into_iter().map(|(label, value)| Some((label.clone(), value.clone())));
-        pairs.chain([None]).map(move |pair| Term(namespace.clone(), pair))
+        pairs.chain([None]).map(move |pair| IndexKey(namespace.clone(), pair))
     }
 }
 
 #[derive(PartialEq)]
-struct ByTerm<T>(Map<Term, BTreeSet<T>>);
+struct Entries<T>(Map<IndexKey, BTreeSet<T>>);
 
-impl<T: Ord + Clone> ByTerm<T> {
-    fn insert(&mut self, terms: impl Iterator<Item = Term>, item: &T) {
-        for term in terms {
-            self.0.entry(term).or_default().insert(item.clone());
+impl<T: Ord + Clone> Entries<T> {
+    fn insert(&mut self, keys: impl Iterator<Item = IndexKey>, item: &T) {
+        for key in keys {
+            self.0.entry(key).or_default().insert(item.clone());
         }
     }
 
-    fn remove(&mut self, terms: impl Iterator<Item = Term>, item: &T) {
-        for term in terms {
-            if self.0.get_mut(&term).is_some_and(|items| items.remove(item) && items.is_empty()) {
-                self.0.remove(&term);
+    fn remove(&mut self, keys: impl Iterator<Item = IndexKey>, item: &T) {
+        for key in keys {
+            if self.0.get_mut(&key).is_some_and(|items| items.remove(item) && items.is_empty()) {
+                self.0.remove(&key);
             }
         }
     }
 }
 
-/// Objects, or their numbers, by their labels.
+/// Items by their labels.
 #[derive(PartialEq)]
-pub struct LabelIndex<T>(ByTerm<T>);
+pub struct LabelIndex<T>(Entries<T>);
 
 impl<T> Default for LabelIndex<T> {
     fn default() -> LabelIndex<T> {
-        LabelIndex(ByTerm(Map::default()))
+        LabelIndex(Entries(Map::default()))
     }
 }
 
 impl<T: Ord + Clone> LabelIndex<T> {
     pub fn insert(&mut self, namespace: &str, labels: &Labels, item: &T) {
-        self.0.insert(Term::all(namespace, labels), item);
+        self.0.insert(IndexKey::all(namespace, labels), item);
     }
 
     /// The namespace and the labels must be those with which the item was inserted.
     pub fn remove(&mut self, namespace: &str, labels: &Labels, item: &T) {
-        self.0.remove(Term::all(namespace, labels), item);
+        self.0.remove(IndexKey::all(namespace, labels), item);
     }
 
     /// The items of the namespace that have the rarest of the `required` pairs, in their order.
     pub fn candidates<'p>(&self, namespace: &str, required: impl Pairs<'p>) -> btree_set::Iter<'_, T> {
-        let found = Term::all(namespace, required).map(|term| self.0.0.get(&term));
+        let found = IndexKey::all(namespace, required).map(|key| self.0.0.get(&key));
         found.min_by_key(|items| items.map_or(0, BTreeSet::len)).flatten().map(BTreeSet::iter).unwrap_or_default()
     }
 }
@@ -93,11 +93,11 @@ impl<'a> PodsByLabel<'a> {
 }
 
 /// The owners of selectors, by the first required pair of each.
-pub struct SelectorIndex<T>(ByTerm<T>);
+pub struct SelectorIndex<T>(Entries<T>);
 
 impl<T> Default for SelectorIndex<T> {
     fn default() -> SelectorIndex<T> {
-        SelectorIndex(ByTerm(Map::default()))
+        SelectorIndex(Entries(Map::default()))
     }
 }
 
@@ -107,17 +107,17 @@ impl<T: Ord + Clone> SelectorIndex<T> {
     }
 
     pub fn insert<'p>(&mut self, namespace: &str, required: impl Pairs<'p>, owner: &T) {
-        self.0.insert(Term::all(namespace, required).take(1), owner);
+        self.0.insert(IndexKey::all(namespace, required).take(1), owner);
     }
 
     /// The namespace and the pairs must be those with which the owner was inserted.
     pub fn remove<'p>(&mut self, namespace: &str, required: impl Pairs<'p>, owner: &T) {
-        self.0.remove(Term::all(namespace, required).take(1), owner);
+        self.0.remove(IndexKey::all(namespace, required).take(1), owner);
     }
 
     /// The owners whose selectors may match these labels, in the order of the labels.
     pub fn candidates<'a>(&'a self, namespace: &str, labels: &'a Labels) -> impl Iterator<Item = &'a T> + use<'a, T> {
-        Term::all(namespace, labels).filter_map(|term| self.0.0.get(&term)).flatten()
+        IndexKey::all(namespace, labels).filter_map(|key| self.0.0.get(&key)).flatten()
     }
 }
 

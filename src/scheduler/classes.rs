@@ -4,7 +4,7 @@
 //!
 //! Topology spreading and inter-pod affinity need to know how many matching pods run on which node.
 //! With classes, this takes one match per class (about one per ReplicaSet) and one step per node
-//! with such pods, instead of one match per pod. Indexes of labels leave out most other classes.
+//! with such pods, instead of one match per pod. Indexes skip most classes that cannot match.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -161,7 +161,8 @@ impl Classes {
         self.by_label.candidates(namespace, selector.required()).map(|id| &self.classes[*id as usize])
     }
 
-    /// The same for a term of the pod to be placed. Each class comes once.
+    /// The classes that a term of the pod to be placed may match, each once. For a term with a
+    /// namespace selector, these are all classes.
     pub fn candidates_of(&self, term: &Term) -> Vec<&Class> {
         let Some(selector) = &term.selector else { return Vec::new() };
         if term.namespace_selector.is_some() {

@@ -50,7 +50,7 @@ pub struct AutoscalerController {
     settings: Settings,
     endpoints: Endpoints,
     states: BTreeMap<Key, State>,
-    /// For each namespace, the autoscalers that have ended a sync since its last change.
+    /// By namespace: the autoscalers that have ended a sync since a pod or slice last changed.
     sleepers: Map<Name, BTreeSet<Key>>,
     /// Whether autoscalers can have their own tolerance (feature gate HPAConfigurableTolerance).
     has_tolerances: bool,
@@ -277,6 +277,9 @@ impl Controller for AutoscalerController {
                 let spec = |stored: &Option<Stored>| stored.as_ref().map(|stored| autoscaler(stored).spec.clone());
                 if change.new.is_none() {
                     self.states.remove(&change.key);
+                    if let Some(sleepers) = self.sleepers.get_mut(change.key.namespace()) {
+                        sleepers.remove(&change.key);
+                    }
                 } else if spec(&change.old) != spec(&change.new) {
                     // A new autoscaler waits for a whole period, too (`NewDefaultHPARateLimiter`).
                     items.add_after(change.key.clone(), PERIOD);

@@ -4,6 +4,7 @@
 //! Objects that follow from others are created here: node Leases, EndpointSlices and attachments of
 //! volumes. Invariant: no healthy pod is created, moved or deleted (`tests/suite/import.rs`).
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use super::SimHost;
@@ -103,7 +104,7 @@ fn resume(plan: &Plan, pod: &mut Pod, node: &NodePlan, host: &mut SimHost) {
 }
 
 fn slices(objects: &[Arc<Object>], pods: &[Pod], nodes: &Map<&Name, &Node>) -> Vec<Object> {
-    let pods = PodsByLabel::new(pods.iter());
+    let pods = LazyCell::new(|| PodsByLabel::new(pods.iter()));
     let mut slices = Vec::new();
     for service in objects.iter().filter_map(|object| object.as_service()) {
         if !service.spec.selector.is_empty() {

@@ -1,5 +1,5 @@
-//! Sorts pods, missing replicas and reactions by their faults. A large cluster has thousands of
-//! workloads and can have as many faults, so none of them may search the whole record.
+//! Groups pods, missing replicas and reactions by their faults. A run can have thousands of
+//! workloads and faults, so a search of the record for each pair would outlast the simulation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
