@@ -1,6 +1,10 @@
 //! The scheduler's process (upstream `schedule_one.go`, `eventhandlers.go`). Informers update the
 //! snapshot and the queue. One scheduling cycle runs at a time. Binding cycles run concurrently.
 //!
+//! A failed cycle ends only when the patch of the pod's status has been answered (upstream
+//! `handleSchedulingFailure`, with the feature gate `SchedulerAsyncAPICalls` off). So failures
+//! can't queue requests faster than the rate limit sends them.
+//!
 //! A replica that does not lead keeps its caches up to date but schedules nothing. A replica that
 //! loses the lead drops all state and becomes a candidate again, as if the process exited and was
 //! restarted at once.
@@ -39,6 +43,9 @@ enum Token {
     Elect,
     /// The binding of a pod, and the event that reports its success.
     Bind(Key, Box<ObjectEvent>),
+    /// The patch of a pod's status that ends a failed scheduling cycle.
+    FailedCycle,
+    /// Any other patch of a pod's status.
     Condition,
     Victim(evicting::Eviction),
     /// An update of a volume or claim of this pod. The UID distinguishes the pod from an earlier
@@ -65,6 +72,8 @@ pub struct Scheduler {
     /// The running scheduling cycle and its pod. The pod is `None` if it was deleted or bound in
     /// the meantime.
     cycle: Option<(WorkId, Option<QueuedPod>)>,
+    /// Whether the request [`Token::FailedCycle`] is in progress.
+    is_reporting_failure: bool,
     /// Pods for which a node has been chosen, but whose binding the cache does not show yet.
     assumed: Map<Key, QueuedPod>,
     /// Preemptions in progress, by the preempting pod.
@@ -106,6 +115,7 @@ impl Scheduler {
             snapshot: Snapshot::default(),
             ties,
             cycle: None,
+            is_reporting_failure: false,
             assumed: Map::default(),
             evicting: Map::default(),
             volumes: BTreeMap::new(),
@@ -236,6 +246,7 @@ impl Scheduler {
         self.queue = SchedulingQueue::new(delays(&self.config), phase);
         self.sampling.next = 0;
         self.cycle = None;
+        self.is_reporting_failure = false;
         self.assumed.clear();
         self.evicting.clear();
         self.volumes.clear();
@@ -278,7 +289,8 @@ impl Scheduler {
 
     /// Starts the next scheduling cycle if none is running and a pod is waiting.
     fn begin_cycle(&mut self, out: &mut Outbox) {
-        if self.cycle.is_some() || !self.booted || !self.session.is_synced() || !self.elector.is_leading() {
+        let is_busy = self.cycle.is_some() || self.is_reporting_failure;
+        if is_busy || !self.booted || !self.session.is_synced() || !self.elector.is_leading() {
             return;
         }
         // Skip pods that are being deleted.
@@ -386,38 +398,11 @@ impl Scheduler {
                 queued.cause = self.preempt(now, &info, nomination, out);
             }
         }
-        self.set_condition(now, &info, "Unschedulable", message, node, out);
-        self.queue.unschedulable(now, queued, plugins);
-    }
-
-    /// Sets `PodScheduled=False` and the nominated node, unless the pod already has them.
-    fn set_condition(
-        &mut self,
-        now: Time,
-        info: &PodInfo,
-        reason: &'static str,
-        message: Name,
-        nominated_node: Option<Name>,
-        out: &mut Outbox,
-    ) {
-        let mut condition = Condition::new("PodScheduled", false, reason, now);
-        condition.message = message.to_string().into();
-        let present = info.pod().status.conditions.get("PodScheduled");
-        let same = |old: &Condition| {
-            (old.status, &old.reason, &old.message) == (condition.status, &condition.reason, &condition.message)
-        };
-        let nominated_node = nominated_node.filter(|node| *node != info.pod().status.nominated_node_name);
-        if nominated_node.is_none() && present.is_some_and(same) {
-            return;
+        if let Some(patch) = not_scheduled(now, &info, "Unschedulable", &message, node) {
+            self.session.send(now, CLIENT, patch, Token::FailedCycle, out);
+            self.is_reporting_failure = true;
         }
-        let patch = Patch::Condition { condition, nominated_node };
-        self.session.send(
-            now,
-            CLIENT,
-            Verb::Patch { key: info.key.clone(), patch, part: Part::Status },
-            Token::Condition,
-            out,
-        );
+        self.queue.unschedulable(now, queued, plugins);
     }
 
     fn answered(&mut self, now: Time, token: Token, cause: Cause, result: Result<Reply, ApiError>, out: &mut Outbox) {
@@ -442,6 +427,7 @@ impl Scheduler {
             // If the patch failed because the pod changed, the change leads to a new attempt. A
             // lost patch is repeated after the next failed attempt.
             Token::Condition => {}
+            Token::FailedCycle => self.is_reporting_failure = false,
         }
     }
 
@@ -459,7 +445,9 @@ impl Scheduler {
         queued.cause = out.record(Fact { subject: Subject::Object(key.clone()), what });
         queued.info = self.snapshot.pod_info(&object);
         self.report_failure(&queued.info, why, out);
-        self.set_condition(now, &queued.info, "SchedulerError", message, Some(Name::default()), out);
+        if let Some(patch) = not_scheduled(now, &queued.info, "SchedulerError", &message, Some(Name::default())) {
+            self.session.send(now, CLIENT, patch, Token::Condition, out);
+        }
         self.queue.failed(now, queued);
     }
 
@@ -601,6 +589,23 @@ impl Scheduler {
             *running = None;
         }
     }
+}
+
+/// The request that sets `PodScheduled=False` and the nominated node. `None` if the pod already has
+/// them.
+fn not_scheduled(now: Time, info: &PodInfo, reason: &'static str, message: &Name, node: Option<Name>) -> Option<Verb> {
+    let mut condition = Condition::new("PodScheduled", false, reason, now);
+    condition.message = message.to_string().into();
+    let present = info.pod().status.conditions.get("PodScheduled");
+    let same = |old: &Condition| {
+        (old.status, &old.reason, &old.message) == (condition.status, &condition.reason, &condition.message)
+    };
+    let nominated_node = node.filter(|node| *node != info.pod().status.nominated_node_name);
+    if nominated_node.is_none() && present.is_some_and(same) {
+        return None;
+    }
+    let patch = Patch::Condition { condition, nominated_node };
+    Some(Verb::Patch { key: info.key.clone(), patch, part: Part::Status })
 }
 
 /// Whether the pod uses resources of a node: it is bound and has not terminated.

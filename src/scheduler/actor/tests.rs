@@ -300,6 +300,20 @@ fn an_unschedulable_pod_reports_why_and_waits_for_an_event_that_may_help() {
 }
 
 #[test]
+fn the_next_cycle_waits_until_the_status_of_an_unschedulable_pod_is_written() {
+    let mut world = World::of(Config { client_qps_milli: 1000, client_burst: 1, ..Config::default() });
+    world.add_node("small", "1");
+    world.run_until(Time::from_secs(60));
+    for name in ["large-1", "large-2", "large-3"] {
+        world.add_pod(name, "2");
+    }
+    world.run_until(Time::from_secs(70));
+    let (first, written) = (world.find("Pod default/large-1").0, world.find("patch large-2").0);
+    assert!(written > first + Duration::from_millis(900), "the rate limit delays the second patch");
+    assert!(world.find("Pod default/large-3").0 > written, "{:#?}", world.log);
+}
+
+#[test]
 fn a_deleted_pod_makes_room_for_another() {
     let mut world = World::new();
     world.add_node("node", "3");
