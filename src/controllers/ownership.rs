@@ -125,16 +125,23 @@ pub fn claim<'a>(owner: &Object, cache: &'a Cache, orphans: &Orphans, counts: im
             claim.release.push(stored);
         }
     }
-    if !meta.is_deleting() && !orphans.keys.is_empty() {
-        for key in orphans.in_namespace(Kind::Pod, &meta.namespace) {
-            if let Some(pod) = cache.pod(key).filter(|pod| counts(pod) && pod.meta.controller().is_none())
-                && selector.matches(&pod.meta.labels)
-            {
-                claim.adopt.push(key.clone());
-            }
-        }
-    }
+    claim.adopt = adoptable(meta, selector, cache, orphans, counts);
     claim
+}
+
+/// The pods without a controller that a workload must adopt.
+pub fn adoptable(
+    owner: &Meta,
+    selector: &LabelSelector,
+    cache: &Cache,
+    orphans: &Orphans,
+    counts: impl Fn(&Pod) -> bool,
+) -> Vec<Key> {
+    if owner.is_deleting() || orphans.keys.is_empty() {
+        return Vec::new();
+    }
+    let fits = |pod: &Pod| counts(pod) && pod.meta.controller().is_none() && selector.matches(&pod.meta.labels);
+    orphans.in_namespace(Kind::Pod, &owner.namespace).filter(|key| cache.pod(key).is_some_and(fits)).cloned().collect()
 }
 
 /// The ControllerRevisions without a controller that a workload with this selector must adopt.

@@ -10,6 +10,7 @@
 //! result of an earlier decision ([`Expectations`]).
 
 pub mod deletion_order;
+mod tally;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +18,7 @@ use std::borrow::Cow;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use self::tally::{Tallies, Tally};
 use super::expectations::Expectations;
 use super::ownership::{self, Orphans};
 use super::{Answers, Controller, Dependents, Items, Requests, SteadyState, SyncResult};
@@ -82,6 +84,7 @@ pub struct ReplicaSetController<T> {
     workers: usize,
     expectations: Expectations,
     orphans: Orphans,
+    tallies: Tallies,
     kind: PhantomData<T>,
 }
 
@@ -126,11 +129,12 @@ impl ReplicaSetController<ReplicationController> {
 impl<T: Managed> ReplicaSetController<T> {
     fn of_kind(workers: usize) -> ReplicaSetController<T> {
         let (expectations, orphans) = (Expectations::default(), Orphans::default());
-        ReplicaSetController { workers, expectations, orphans, kind: PhantomData }
+        ReplicaSetController { workers, expectations, orphans, tallies: Tallies::default(), kind: PhantomData }
     }
 
     fn pod_changed(&mut self, change: &Change, cache: &Cache, items: &mut Items<Key>) {
         self.orphans.observe(change);
+        self.tallies.pod_changed(change);
         self.expectations.observe(T::KIND, change);
         ownership::queue_owners(T::KIND, change, cache, items);
     }
@@ -208,6 +212,9 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         let uid = |stored: &Option<Stored>| stored.as_ref().map(|stored| stored.object.meta().uid.clone());
         if uid(&change.old) != uid(&change.new) {
             self.expectations.forget(&change.key);
+            if let Some(old) = uid(&change.old) {
+                self.tallies.forget(&old);
+            }
         }
         items.add(change.key.clone());
     }
@@ -220,20 +227,30 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         let set = read::<T>(stored);
         let set = &*set;
         let may_decide = self.expectations.satisfied(key, now) || out.planted.has(Bug::ExpectationsIgnored);
-        let claim = ownership::claim(&stored.object, cache, &self.orphans, Pod::is_active);
-        if !claim.adopt.is_empty() {
-            out.send(Verb::Get { key: key.clone(), fresh: true });
-            return SyncResult::Await(Progress::Adopting(claim.adopt));
-        }
-        if !claim.release.is_empty() {
-            for pod in claim.release {
-                out.send(ownership::release(pod, &set.meta.uid));
+        let claim = |orphans| ownership::claim(&stored.object, cache, orphans, Pod::is_active);
+        let adoptable = || ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, Pod::is_active);
+        let status = match self.tallies.status(set, now).filter(|_| adoptable().is_empty()) {
+            Some(status) => {
+                debug_assert_eq!(status, Tally::of(set, &claim(&self.orphans).pods).status(set, now), "{key}");
+                status
             }
-            return SyncResult::Await(Progress::Claiming);
-        }
-        let status = count(set, &claim.pods, now);
+            None => {
+                let claim = claim(&self.orphans);
+                if !claim.adopt.is_empty() {
+                    out.send(Verb::Get { key: key.clone(), fresh: true });
+                    return SyncResult::Await(Progress::Adopting(claim.adopt));
+                }
+                if !claim.release.is_empty() {
+                    for pod in claim.release {
+                        out.send(ownership::release(pod, &set.meta.uid));
+                    }
+                    return SyncResult::Await(Progress::Claiming);
+                }
+                self.tallies.count(set, &claim.pods, now)
+            }
+        };
         let decision = match may_decide && !set.meta.is_deleting() {
-            true => decide(set, &claim.pods, now, || related(set, cache)),
+            true => decide(set, status.replicas as usize, now, || claim(&self.orphans).pods, || related(set, cache)),
             false => Decision::Nothing,
         };
         self.manage(now, key, set, (decision, status), cache, out)
@@ -332,51 +349,27 @@ fn related<'a>(set: &ReplicaSet, cache: &'a Cache) -> Vec<&'a Pod> {
     }
 }
 
-/// Decides how many pods to create, or which ones to delete. `related` is only called if the
-/// deletion order matters.
+/// Decides how many pods to create, or which ones to delete. The pods are only listed if the
+/// set has too many.
 fn decide<'a>(
     set: &ReplicaSet,
-    active: &[(&Key, &'a Pod)],
+    have: usize,
     now: Time,
+    active: impl FnOnce() -> Vec<(&'a Key, &'a Pod)>,
     related: impl FnOnce() -> Vec<&'a Pod>,
 ) -> Decision {
     let wanted = set.spec.replicas.unwrap_or(1) as usize;
-    let have = active.len();
     match have.cmp(&wanted) {
         std::cmp::Ordering::Equal => Decision::Nothing,
         std::cmp::Ordering::Less => Decision::Create((wanted - have).min(BURST)),
         std::cmp::Ordering::Greater => {
-            let surplus = (have - wanted).min(BURST);
+            let (surplus, active) = ((have - wanted).min(BURST), active());
             if surplus == have {
                 return Decision::Delete(active.iter().map(|(key, _)| (*key).clone()).collect());
             }
-            let order = deletion_order::order(active, &related(), now);
+            let order = deletion_order::order(&active, &related(), now);
             Decision::Delete(order.into_iter().take(surplus).cloned().collect())
         }
-    }
-}
-
-/// The status for these pods. Conditions are copied from the old status.
-fn count(set: &ReplicaSet, active: &[(&Key, &Pod)], now: Time) -> ReplicaSetStatus {
-    let template = &set.spec.template.meta.labels;
-    let number = |test: &dyn Fn(&Pod) -> bool| active.iter().filter(|(_, pod)| test(pod)).count() as u64;
-    let (ready_replicas, min_ready) = (number(&Pod::is_ready), set.spec.min_ready_seconds);
-    ReplicaSetStatus {
-        replicas: active.len() as u64,
-        fully_labeled_replicas: number(&|pod| {
-            pod.meta.labels.ptr_eq(template) || template.iter().all(|(key, value)| pod.meta.label(key) == Some(value))
-        }),
-        ready_replicas,
-        available_replicas: if min_ready == 0 {
-            ready_replicas
-        } else {
-            number(&|pod| pod.is_available(min_ready, now))
-        },
-        // Only counted with the feature gate DeploymentReplicaSetTerminatingReplicas, which is off
-        // in v1.34.
-        terminating_replicas: 0,
-        observed_generation: set.meta.generation,
-        conditions: set.status.conditions.clone(),
     }
 }
 
@@ -415,7 +408,8 @@ fn all_pods<T: Managed>(stored: &Stored, _: &[Node]) -> Vec<Object> {
 }
 
 fn finished<T: Managed>(stored: &Stored, dependents: &Dependents, now: Time) -> Object {
-    let status = count(&read::<T>(stored), dependents.pods, now);
+    let set = read::<T>(stored);
+    let status = Tally::of(&set, dependents.pods).status(&set, now);
     T::with_status(&stored.object, &status).expect(KEYS)
 }
 

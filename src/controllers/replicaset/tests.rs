@@ -144,3 +144,33 @@ fn terminating_pods_are_replaced_at_once() {
     world.run_until_idle();
     assert_eq!(world.pods().len(), 3);
 }
+
+#[test]
+fn the_status_of_a_large_set_follows_its_pods_and_its_spec() {
+    let all = tally::KEPT_FROM as u64 + 10;
+    let (mut world, key) = world(all);
+    let counts = |world: &mut World, after: u64| {
+        world.run_for(Duration::from_secs(after));
+        let status = &world.cache.replica_set(&key).expect("the set exists").status;
+        [status.replicas, status.ready_replicas, status.available_replicas]
+    };
+    let pods: Vec<Key> = world.pods().into_iter().map(|(key, _)| key).collect();
+    pods[..3].iter().for_each(|pod| world.set_ready(pod, true));
+    assert_eq!(counts(&mut world, 60), [all, 3, 3]);
+
+    world.change(&key, |object| match object {
+        Object::ReplicaSet(set) => set.spec.min_ready_seconds = 10,
+        other => panic!("expected a ReplicaSet, found {}", other.key()),
+    });
+    assert_eq!(counts(&mut world, 1), [all, 3, 3]);
+    world.set_ready(&pods[0], false);
+    world.set_ready(&pods[3], true);
+    assert_eq!(counts(&mut world, 1), [all, 3, 2]);
+    assert_eq!(counts(&mut world, 20), [all, 3, 3]);
+
+    world.change_pod(&pods[1], |pod| pod.meta.labels = Shared::default());
+    assert_eq!(counts(&mut world, 1), [all, 2, 2]);
+    assert_eq!(world.cache.pod(&pods[1]).expect("the pod stays").meta.controller(), None, "it is released");
+    world.change_pod(&pods[1], |pod| pod.meta.labels = Shared::new(labels()));
+    assert_eq!(counts(&mut world, 1), [all, 3, 3], "it is adopted again, and a pod that is not ready goes");
+}

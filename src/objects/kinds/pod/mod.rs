@@ -276,8 +276,14 @@ impl Pod {
     /// transition of the Ready condition, which has a precision of one second
     /// (`podutil.IsPodAvailable`).
     pub fn is_available(&self, min_ready_seconds: u64, now: Time) -> bool {
-        let Some(ready) = self.status.conditions.get("Ready").filter(|_| self.is_ready()) else { return false };
-        min_ready_seconds == 0
-            || ready.last_transition_time.is_some_and(|since| since + Duration::from_secs(min_ready_seconds) < now)
+        match min_ready_seconds {
+            0 => self.is_ready(),
+            seconds => self.ready_since().is_some_and(|since| since + Duration::from_secs(seconds) < now),
+        }
+    }
+
+    /// `None` if the pod is not ready, or if its condition has no time.
+    pub fn ready_since(&self) -> Option<Time> {
+        self.status.conditions.get("Ready").filter(|_| self.is_ready())?.last_transition_time
     }
 }
