@@ -4,7 +4,7 @@
 //! Invariant: the indexes equal those that a rebuild from the objects would give. Some are built on
 //! first use. Debug builds rebuild them from time to time and compare ([`Cache::check`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use crate::base::{Cause, LazyOrder, Map, Name, Revision, Set};
@@ -62,7 +62,7 @@ pub struct Cache {
     unchecked: usize,
 }
 
-/// The indexes by node, controller, referent and label.
+/// The indexes by node, controller, referent, label and claim.
 #[derive(Default, PartialEq)]
 struct Terms {
     /// Sorted by slot. These entries are rarely read, and to keep them in key order, each binding
@@ -74,6 +74,8 @@ struct Terms {
     by_referent: Map<Key, Slots>,
     /// Built on first use. Only Services, budgets and autoscalers need it.
     pods_by_label: OnceLock<LabelIndex<u32>>,
+    /// Built on first use. Only clusters with volumes need it.
+    pods_by_claim: OnceLock<BTreeSet<(Key, u32)>>,
 }
 
 impl Terms {
@@ -83,6 +85,12 @@ impl Terms {
         let referents = [old, new].map(|object| object.and_then(referent));
         update(objects, &mut self.by_referent, slot, referents[0].as_ref(), referents[1].as_ref());
         self.update_labels(slot, old.and_then(pod_meta), new.and_then(pod_meta));
+        if let Some(index) = self.pods_by_claim.get_mut() {
+            for claim in old.into_iter().flat_map(claims) {
+                index.remove(&(claim, slot));
+            }
+            index.extend(new.into_iter().flat_map(claims).map(|claim| (claim, slot)));
+        }
     }
 
     fn update_labels(&mut self, slot: u32, old: Option<&Meta>, new: Option<&Meta>) {
@@ -222,6 +230,15 @@ impl Cache {
         let mut pods: Vec<_> = candidates.filter(|(_, stored)| selects(&stored.object.meta().labels)).collect();
         pods.sort_unstable_by_key(|(key, _)| *key);
         pods
+    }
+
+    /// The pods whose volumes use a claim, in key order.
+    pub fn pods_using(&self, claim: &Key) -> impl Iterator<Item = &Pod> {
+        let index = self.terms().pods_by_claim.get_or_init(|| self.build_claim_index());
+        let slots = index.range((claim.clone(), 0)..=(claim.clone(), u32::MAX)).map(|(_, slot)| slot);
+        let mut pods: Vec<_> = self.resolve(slots).collect();
+        pods.sort_unstable_by_key(|(key, _)| *key);
+        pods.into_iter().filter_map(|(_, stored)| stored.object.as_pod())
     }
 
     /// Objects of `kind` whose managing controller has this uid, in key order.
@@ -394,6 +411,10 @@ impl Cache {
         index
     }
 
+    fn build_claim_index(&self) -> BTreeSet<(Key, u32)> {
+        self.slots.unordered().flat_map(|(it, slot)| claims(&it.object).map(move |claim| (claim, slot))).collect()
+    }
+
     /// Rebuilds the indexes and compares them. Panics if they differ.
     pub fn check(&self) {
         let mut rebuilt = Cache::default();
@@ -415,7 +436,10 @@ impl Cache {
             if terms.pods_by_label.get().is_some() {
                 rebuilt.pods_by_label = self.build_label_index().into();
             }
-            assert!(*terms == rebuilt, "by node, controller, referent and label");
+            if terms.pods_by_claim.get().is_some() {
+                rebuilt.pods_by_claim = self.build_claim_index().into();
+            }
+            assert!(*terms == rebuilt, "by node, controller, referent, label and claim");
         }
     }
 
@@ -453,6 +477,11 @@ fn referent(object: &Object) -> Option<Key> {
 /// Stands for the claim of a volume that has none.
 fn no_claim() -> Key {
     Key::new(Kind::PersistentVolumeClaim, "", "")
+}
+
+/// The keys of the claims that a pod uses.
+fn claims(object: &Object) -> impl Iterator<Item = Key> {
+    object.as_pod().into_iter().flat_map(|pod| pod.claims().map(|used| pod.claim_key(&used.name)))
 }
 
 fn pod_meta(object: &Object) -> Option<&Meta> {

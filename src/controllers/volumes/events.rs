@@ -47,9 +47,7 @@ pub(super) fn waiting(stored: &Stored, claim: &PersistentVolumeClaim, cache: &Ca
 /// The names of the pods that use the claim and have no node yet (`findNonScheduledPodsByPVC`).
 fn waiting_pods(claim: &PersistentVolumeClaim, cache: &Cache) -> Vec<String> {
     let key = Key::new(Kind::PersistentVolumeClaim, &claim.meta.namespace, &claim.meta.name);
-    let pods = cache.list_in(Kind::Pod, &claim.meta.namespace).filter_map(|(_, stored)| stored.object.as_pod());
-    let waits = pods.filter(|pod| pod.node.is_none() && pod.claims().any(|used| pod.claim_key(&used.name) == key));
-    waits.map(|pod| pod.meta.name.to_string()).collect()
+    cache.pods_using(&key).filter(|pod| pod.node.is_none()).map(|pod| pod.meta.name.to_string()).collect()
 }
 
 /// The driver has attached a volume for this pod.

@@ -10,7 +10,7 @@ use super::super::{Answers, Controller, Items, Requests, SyncResult};
 use crate::base::Time;
 use crate::client::{Cache, Change};
 use crate::objects::volume::{CLAIM_PROTECTION, VOLUME_PROTECTION, VolumePhase};
-use crate::objects::{Key, Kind, Object, Stored};
+use crate::objects::{Key, Kind, Object};
 
 /// Removes the finalizers of claims and volumes that are no longer in use.
 pub struct Protection;
@@ -22,17 +22,9 @@ fn finalizer(object: &Object) -> &'static str {
 fn is_used(object: &Object, cache: &Cache) -> bool {
     match object {
         Object::PersistentVolume(volume) => volume.status.phase == Some(VolumePhase::Bound),
-        Object::PersistentVolumeClaim(claim) => {
-            // A pod that is not scheduled does not count, because no kubelet starts a pod whose
-            // claim is being deleted.
-            let uses = |stored: &Stored| {
-                stored
-                    .object
-                    .as_pod()
-                    .is_some_and(|pod| pod.node.is_some() && pod.claims().any(|used| used.name == claim.meta.name))
-            };
-            cache.list_in(Kind::Pod, &claim.meta.namespace).any(|(_, stored)| uses(stored))
-        }
+        // A pod that is not scheduled does not count, because no kubelet starts a pod whose claim
+        // is being deleted.
+        Object::PersistentVolumeClaim(_) => cache.pods_using(&object.key()).any(|pod| pod.node.is_some()),
         _ => false,
     }
 }
