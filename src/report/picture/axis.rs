@@ -150,6 +150,8 @@ pub struct Stagger {
     labels: Vec<(f64, f64, usize, String, Colour)>,
     /// The right end of the last label in each row.
     ends: Vec<f64>,
+    /// The number of labels that had no room, and the left edge of their panel.
+    dropped: Option<(usize, f64)>,
 }
 
 /// The height of a row of labels.
@@ -157,7 +159,7 @@ pub const LABEL_ROW: f64 = 20.0;
 
 impl Stagger {
     /// Adds a label. Labels must be added in order of time. A label that fits in none of eight rows
-    /// is dropped, and so is one outside of the panel.
+    /// is only counted in a note. One outside of the panel is ignored.
     pub fn push(&mut self, canvas: &mut Canvas, panel: &Panel, at: Time, text: &str, colour: Colour) {
         if at < panel.start || at > panel.end {
             return;
@@ -168,6 +170,7 @@ impl Stagger {
         // The first label gets the top row, so the lines of later labels do not cross its text.
         let row = self.ends.iter().position(|&end| end + 12.0 <= left.min(x)).unwrap_or(self.ends.len());
         if row >= 8 {
+            self.dropped.get_or_insert((0, panel.left)).0 += 1;
             return;
         }
         if row == self.ends.len() {
@@ -178,13 +181,17 @@ impl Stagger {
     }
 
     pub fn height(&self) -> f64 {
-        self.ends.len() as f64 * LABEL_ROW
+        (self.ends.len() + usize::from(self.dropped.is_some())) as f64 * LABEL_ROW
     }
 
     /// Draws the labels above `bottom`, where they need [`Self::height`], and their lines down to
     /// `foot`.
     pub fn draw(&self, canvas: &mut Canvas, bottom: f64, foot: f64) {
-        let top = bottom - self.height();
+        let top = bottom - self.ends.len() as f64 * LABEL_ROW;
+        if let Some((count, left)) = self.dropped {
+            let note = format!("no room for {count} of {} labels", count + self.labels.len());
+            canvas.text(left, top - LABEL_ROW / 2.0, &note).size(13.0).draw();
+        }
         for (x, _, row, _, colour) in &self.labels {
             let y = top + *row as f64 * LABEL_ROW;
             canvas.rect(x - 0.75, y + 2.0, x + 0.75, foot, *colour);
@@ -196,5 +203,22 @@ impl Stagger {
             canvas.rect(left - 2.0, y - 9.0, left + width + 2.0, y + 9.0, palette::BACKGROUND);
             canvas.text(*left, y, text).size(13.0).colour(*colour).draw();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_without_room_are_counted_in_a_row_of_their_own() {
+        let panel =
+            Panel { left: 0.0, top: 0.0, right: 500.0, bottom: 100.0, start: Time::ZERO, end: Time::from_secs(9) };
+        let (mut canvas, mut labels) = (Canvas::new(500.0, 100.0), Stagger::default());
+        for _ in 0..11 {
+            labels.push(&mut canvas, &panel, Time::from_secs(1), "fault", palette::FAULT);
+        }
+        assert_eq!((labels.labels.len(), labels.dropped), (8, Some((3, 0.0))));
+        assert_eq!(labels.height(), 9.0 * LABEL_ROW);
     }
 }
