@@ -129,6 +129,11 @@ impl EndpointSliceController {
             _ => false,
         };
         if !expected {
+            // No later cache shows a deleted slice, so syncs must not wait for it
+            // (`EndpointSliceTracker.HandleDeletion`).
+            if let (None, Some(slices)) = (&change.new, self.written.get_mut(&service)) {
+                slices.remove(&change.key);
+            }
             items.add_after(service, BACK_OFF);
         }
     }
@@ -222,8 +227,8 @@ impl Controller for EndpointSliceController {
             }
         }
         let Plan { writes, correct } = plan(service, &slices, |slice| members.is_settled(slice), wanted);
-        // A single slice is reopened by every change.
-        if slices.len() > 1 {
+        // A single slice is reopened by every change. The planted bug reads all slices.
+        if slices.len() > 1 && !out.planted.has(Bug::DeletedEndpointKept) {
             correct.into_iter().for_each(|slice| members.settle(slice));
         }
         if writes.is_empty() {

@@ -36,6 +36,11 @@ fn slices_have_at_most_100_endpoints_and_follow_readiness() {
     world.run_for(Duration::from_secs(5));
     let ready = endpoints(&world).iter().flatten().filter(|endpoint| endpoint.conditions.ready).count();
     assert_eq!((ready, world.requests.len() - requests), (249, 1), "only one slice is written");
+
+    let slice = world.cache.slices_of(&service).next().expect("the service has slices").0.clone();
+    world.store(&slice, None);
+    world.run_for(Duration::from_secs(2));
+    assert_eq!(endpoints(&world).iter().flatten().count(), 250, "a slice that another client deletes is replaced");
 }
 
 #[test]
