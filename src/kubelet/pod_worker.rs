@@ -411,6 +411,8 @@ impl PodWorker {
         };
         let active = if self.stage == Stage::Sync && !blocked { self.active_until } else { Time::NEVER };
         let settled = if self.final_relist_at > now { self.final_relist_at } else { Time::NEVER };
+        // A correction is only overdue if no report is possible, as for a Pod that is gone.
+        let correction = self.correction.as_deref().map(|(at, _)| *at).filter(|at| *at > now);
         let pending_volumes = self
             .pending_volumes
             .as_ref()
@@ -421,7 +423,7 @@ impl PodWorker {
             .min(self.retry_at)
             .min(self.relist_at)
             .min(self.report_at)
-            .min(self.correction.as_deref().map_or(Time::NEVER, |(at, _)| *at))
+            .min(correction.unwrap_or(Time::NEVER))
             .min(settled)
             .min(active)
     }

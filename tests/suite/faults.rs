@@ -502,3 +502,24 @@ fn a_reboot_waits_for_pods_if_the_kubelets_have_a_shutdown_grace_period() {
     assert_eq!(ended("0s"), 0);
     assert!(ended("30s") >= 10, "each of the ten pods ends as failed");
 }
+
+/// The garbage collector marks the pods as failed, which the kubelet plans to correct. They are
+/// gone before it does, and their containers still run then.
+#[test]
+fn the_kubelet_of_a_deleted_node_ends_its_pods() {
+    let sets = [
+        r#"steps=[{ "at": "2m", "delete": { "kind": "Node", "name": "worker-2" } }]"#,
+        r#"workload[deployment/web].spec.template.spec.containers[0].lifecycle={
+            "preStop": { "exec": { "command": ["sleep", "20"] } }
+        }"#,
+        "faults=[]",
+        "expectations=[]",
+    ];
+    for seed in 1..=6 {
+        let record = runs::play("node-failure", seed, &sets, Options::default());
+        let count = |is: fn(&What) -> bool| record.facts.iter().filter(|entry| is(&entry.fact.what)).count();
+        let started = count(|what| matches!(what, What::ContainerStarted { .. }));
+        let exited = count(|what| matches!(what, What::ContainerExited { .. }));
+        assert!(exited > 0 && started - exited == 10, "seed {seed}: {started} started, {exited} exited");
+    }
+}
