@@ -606,6 +606,10 @@ impl Actors for Cluster {
         recorder.violations = violations;
     }
 
+    fn resumed(&mut self, now: Time, address: Address) {
+        self.checks.controllers.resumed(now, address);
+    }
+
     #[inline(always)]
     fn message_sent(&mut self, now: Time, (from, conn): (Address, Conn), message: &Message, recorder: &mut Recorder) {
         self.prefetch_for(message);

@@ -98,6 +98,9 @@ pub trait Actors {
         None
     }
 
+    /// A process that was paused or frozen runs again.
+    fn resumed(&mut self, _now: Time, _address: Address) {}
+
     /// A process sent a message.
     fn message_sent(&mut self, _now: Time, _from: (Address, Conn), _message: &Message, _recorder: &mut Recorder) {}
 
@@ -599,6 +602,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             Life::Freeze if process.state == State::Up => process.state = State::Frozen,
             Life::Thaw if process.state == State::Frozen => {
                 process.state = State::Up;
+                self.actors.resumed(self.now, address);
                 // Deliver the held-back inputs first, in their order. Timers run late, as after
                 // SIGCONT.
                 for mut pending in std::mem::take(&mut process.waiting) {

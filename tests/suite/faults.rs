@@ -523,3 +523,11 @@ fn the_kubelet_of_a_deleted_node_ends_its_pods() {
         assert!(exited > 0 && started - exited == 10, "seed {seed}: {started} started, {exited} exited");
     }
 }
+
+#[test]
+fn a_manager_that_resumes_after_minutes_may_act_on_old_changes() {
+    let faults = r#"faults=[{ "at": "2m", "for": "6m", "pause": ["controller-manager-leader"] }]"#;
+    let record = play(faults, &[r#"steps=[{ "at": "3m", "drain": "worker-1" }]"#]);
+    let resumed = seconds(&record, 480);
+    assert!(record.facts.iter().any(|entry| entry.fact.what == What::StoppedLeading && entry.at >= resumed));
+}

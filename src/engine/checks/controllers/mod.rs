@@ -4,7 +4,8 @@
 //! A controller decides by its cache, which is behind the store, and a write whose answer was lost
 //! may have taken effect. A correct controller can therefore create a pod too many, or scale by
 //! outdated numbers. The checks only report what a controller did although it must have known
-//! better: it had the answer to its own request, or the change was older than [`VISIBLE`].
+//! better: it had the answer to its own request, or the change was older than [`VISIBLE`]. After a
+//! pause, that time counts from when the process resumed.
 //!
 //! The checks look at the requests that managers send and at the changes of the store. In a run
 //! with real processes, no process sees both, so only [`Controllers::requested`] for a manager that
@@ -45,6 +46,8 @@ pub struct Controllers {
     /// When each pod was removed, for [`REMEMBERED`].
     removed: Map<Uid, Time>,
     removals: VecDeque<(Time, Uid)>,
+    /// When each process last resumed after a pause.
+    resumed: Map<Address, Time>,
     /// The store was restored from a snapshot. The controllers know of changes that it has lost, so
     /// nothing is checked from then on.
     is_restored: bool,
@@ -174,8 +177,10 @@ impl Controllers {
         }
         match &sent.request.verb {
             Verb::Create { object } | Verb::Update { object, .. } => {
-                violations.extend(object.as_endpoint_slice().and_then(|slice| self.outdated_endpoint(sent, slice)));
-                violations.extend(self.rollouts.scaled(sent));
+                if self.resumed.get(&sent.from).is_none_or(|at| *at + VISIBLE < sent.now) {
+                    violations.extend(object.as_endpoint_slice().and_then(|slice| self.outdated_endpoint(sent, slice)));
+                    violations.extend(self.rollouts.scaled(sent));
+                }
                 if let (Some(pod), Verb::Create { .. }) = (object.as_pod(), &sent.request.verb) {
                     violations.extend(self.pods.created(sent, pod));
                 }
@@ -191,6 +196,12 @@ impl Controllers {
             | Verb::Watch { .. }
             | Verb::CancelWatch { .. } => {}
         }
+    }
+
+    /// A process runs again after a pause. A manager then acts on old changes, until it has caught
+    /// up or found that it no longer leads.
+    pub fn resumed(&mut self, now: Time, process: Address) {
+        self.resumed.insert(process, now);
     }
 
     /// A manager receives a response.

@@ -224,10 +224,14 @@ fn a_slice_may_contain_a_removed_pod_only_for_a_while() {
     assert_eq!(world.send(create.clone()), [""; 0]);
     world.now += Duration::from_secs(1);
     assert_eq!(
-        world.send(create),
+        world.send(create.clone()),
         ["controller-manager-1 writes EndpointSlice default/web-1 with the endpoint of Pod default/a, which was \
           removed 91 s ago"]
     );
+    world.checks.resumed(world.now, MANAGER);
+    assert_eq!(world.send(create.clone()), [""; 0], "the manager was paused");
+    world.now += VISIBLE + Duration::from_secs(1);
+    assert_eq!(world.send(create).len(), 1);
 }
 
 #[test]
