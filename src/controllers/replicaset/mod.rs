@@ -229,10 +229,10 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         let may_decide = self.expectations.satisfied(key, now) || out.planted.has(Bug::ExpectationsIgnored);
         let claim = |orphans| ownership::claim(&stored.object, cache, orphans, Pod::is_active);
         let adoptable = || ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, Pod::is_active);
-        let status = match self.tallies.status(set, now).filter(|_| adoptable().is_empty()) {
+        let (status, listed) = match self.tallies.status(set, now).filter(|_| adoptable().is_empty()) {
             Some(status) => {
                 debug_assert_eq!(status, Tally::of(set, &claim(&self.orphans).pods).status(set, now), "{key}");
-                status
+                (status, None)
             }
             None => {
                 let claim = claim(&self.orphans);
@@ -246,11 +246,12 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
                     }
                     return SyncResult::Await(Progress::Claiming);
                 }
-                self.tallies.count(set, &claim.pods, now)
+                (self.tallies.count(set, &claim.pods, now), Some(claim.pods))
             }
         };
+        let active = || listed.unwrap_or_else(|| claim(&self.orphans).pods);
         let decision = match may_decide && !set.meta.is_deleting() {
-            true => decide(set, status.replicas as usize, now, || claim(&self.orphans).pods, || related(set, cache)),
+            true => decide(set, status.replicas as usize, now, active, || related(set, cache)),
             false => Decision::Nothing,
         };
         self.manage(now, key, set, (decision, status), cache, out)

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Duration, Map, Time};
+use crate::base::{Map, Time};
 use crate::client::Change;
 use crate::objects::workload::ReplicaSetStatus;
 use crate::objects::{Key, Pod, ReplicaSet, Uid};
@@ -18,9 +18,9 @@ pub(super) struct Tally {
     active: i64,
     fully_labeled: i64,
     ready: i64,
-    /// The number of ready pods by the time at which they became ready. Empty unless the set has
+    /// The number of ready pods by the time from which they are available. Empty unless the set has
     /// `minReadySeconds`.
-    ready_since: BTreeMap<Time, i64>,
+    available_at: BTreeMap<Time, i64>,
 }
 
 impl Tally {
@@ -43,12 +43,12 @@ impl Tally {
             self.ready += sign;
         }
         if set.spec.min_ready_seconds > 0
-            && let Some(since) = pod.ready_since()
+            && let Some(at) = pod.available_at(set.spec.min_ready_seconds)
         {
-            let pods = self.ready_since.entry(since).or_default();
+            let pods = self.available_at.entry(at).or_default();
             *pods += sign;
             if *pods == 0 {
-                self.ready_since.remove(&since);
+                self.available_at.remove(&at);
             }
         }
     }
@@ -57,11 +57,7 @@ impl Tally {
     pub(super) fn status(&self, set: &ReplicaSet, now: Time) -> ReplicaSetStatus {
         let available = match set.spec.min_ready_seconds {
             0 => self.ready,
-            seconds => {
-                let long_ready =
-                    self.ready_since.iter().take_while(|(since, _)| **since + Duration::from_secs(seconds) < now);
-                long_ready.map(|(_, pods)| pods).sum()
-            }
+            _ => self.available_at.range(..=now).map(|(_, pods)| pods).sum(),
         };
         ReplicaSetStatus {
             replicas: self.active as u64,

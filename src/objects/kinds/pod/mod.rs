@@ -276,14 +276,19 @@ impl Pod {
     /// transition of the Ready condition, which has a precision of one second
     /// (`podutil.IsPodAvailable`).
     pub fn is_available(&self, min_ready_seconds: u64, now: Time) -> bool {
+        self.available_at(min_ready_seconds).is_some_and(|at| at <= now)
+    }
+
+    /// The time from which the pod is available, as long as it does not change.
+    pub fn available_at(&self, min_ready_seconds: u64) -> Option<Time> {
         match min_ready_seconds {
-            0 => self.is_ready(),
-            seconds => self.ready_since().is_some_and(|since| since + Duration::from_secs(seconds) < now),
+            0 => self.is_ready().then_some(Time::ZERO),
+            seconds => Some(self.ready_since()? + Duration::from_secs(seconds) + Duration::from_nanos(1)),
         }
     }
 
     /// `None` if the pod is not ready, or if its condition has no time.
-    pub fn ready_since(&self) -> Option<Time> {
+    fn ready_since(&self) -> Option<Time> {
         self.status.conditions.get("Ready").filter(|_| self.is_ready())?.last_transition_time
     }
 }
