@@ -1,89 +1,175 @@
-//! Decides on which nodes a DaemonSet creates pods, which pods it deletes, and its status (k/k
+//! Decides what a DaemonSet does on one node, and how the node counts for its status (k/k
 //! `pkg/controller/daemon/{daemon_controller,update}.go`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use super::super::history;
+use super::eligibility::Eligibility;
+use crate::base::{Name, Time};
+use crate::objects::workload::{DaemonSetStatus, IntOrPercent};
+use crate::objects::{DaemonSet, Phase, Pod};
 
-use super::super::history::{self, REVISION_LABEL};
-use super::eligibility::{Eligibility, eligibility, target, tolerations};
-use crate::base::{Duration, Map, Name, Time};
-use crate::objects::workload::{DaemonSetStatus, IntOrPercent, SetStrategyKind};
-use crate::objects::{ControllerRevision, DaemonSet, Node, Phase, Pod};
-
-/// Delay after the first failed pod on a node (`NewDaemonSetsController`). It doubles with each
-/// further one.
-const FIRST_DELAY: Duration = Duration::from_secs(1);
-const MAX_DELAY: Duration = Duration::from_secs(15 * 60);
-
-/// A DaemonSet with its pods, and the nodes of the cluster.
-pub struct View<'a> {
+/// What a decision depends on, besides the node and its pods.
+pub struct Rules<'a> {
     pub set: &'a DaemonSet,
-    /// By name.
-    nodes: BTreeMap<&'a Name, (&'a Node, Eligibility)>,
-    /// The pods of each node, oldest first. Without those that are being deleted and have stopped.
-    pods: BTreeMap<&'a Name, Vec<&'a Pod>>,
     /// The hash of the current template.
     pub hash: &'a Name,
+    /// An update creates the new pod of a node before it deletes the old one.
+    pub surges: bool,
     pub now: Time,
 }
 
-/// Which pods to create and delete.
-#[derive(Debug, Default, PartialEq)]
-pub struct Decision {
-    /// The nodes that get a new pod.
-    pub creations: Vec<Name>,
-    /// The names of the pods to delete.
-    pub deletions: Vec<Name>,
-    /// The nodes whose pod is deleted because it has failed.
-    pub failed_on: Vec<Name>,
-    /// When a failed pod may be deleted that has to wait now.
-    pub again_after: Option<Duration>,
+/// A change of a node's pods. Pods are given by their names.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Action {
+    Create,
+    Delete(Name),
+    /// Delete the pod after the node's delay for [failures](super::failures::Failures).
+    DeleteFailed(Name),
 }
 
-/// The failed pods of a DaemonSet, by node. They are replaced with a growing delay.
-#[derive(Debug, Default)]
-pub struct Failures {
-    nodes: Map<Name, (Duration, Time)>,
+/// The part of a node in an update.
+#[derive(Debug, PartialEq)]
+pub enum Update {
+    Nothing,
+    /// The node counts against `maxSurge` or `maxUnavailable`.
+    Busy,
+    Now(Action),
+    /// The node is updated when the limit allows it.
+    Candidate(Action),
+    /// The node gets no new pod. It loses the old one when enough others are available.
+    Spare(Action),
 }
 
-impl Failures {
-    /// How long a failed pod must wait. `None` if it may be deleted.
-    fn delay(&self, node: &Name, now: Time) -> Option<Duration> {
-        self.nodes.get(node).filter(|(delay, since)| now.since(*since) < *delay).map(|(delay, _)| *delay)
+/// How many nodes are in each state that the status or an update depends on.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Counts {
+    misscheduled: i64,
+    scheduled: i64,
+    ready: i64,
+    available: i64,
+    updated: i64,
+    /// See [`Update::Busy`].
+    pub busy: i64,
+    /// See [`Rules::serves`].
+    pub serving: i64,
+}
+
+impl Counts {
+    /// `sign` is 1 to add the other counts and -1 to subtract them.
+    pub fn add(&mut self, other: Counts, sign: i64) {
+        self.misscheduled += sign * other.misscheduled;
+        self.scheduled += sign * other.scheduled;
+        self.ready += sign * other.ready;
+        self.available += sign * other.available;
+        self.updated += sign * other.updated;
+        self.busy += sign * other.busy;
+        self.serving += sign * other.serving;
     }
 
-    /// A failed pod of the node is deleted now.
-    pub fn record(&mut self, node: &Name, now: Time) {
-        let (delay, since) = self.nodes.entry(node.clone()).or_insert((Duration::ZERO, now));
-        // A node without failures for this time starts with the first delay again.
-        let is_forgotten = *delay == Duration::ZERO || now.since(*since) > MAX_DELAY + MAX_DELAY;
-        *delay = if is_forgotten { FIRST_DELAY } else { (*delay + *delay).min(MAX_DELAY) };
-        *since = now;
+    /// The status if `desired` nodes should have a pod.
+    pub fn status(self, set: &DaemonSet, desired: u64) -> DaemonSetStatus {
+        DaemonSetStatus {
+            desired_number_scheduled: desired,
+            number_misscheduled: self.misscheduled as u64,
+            current_number_scheduled: self.scheduled as u64,
+            number_ready: self.ready as u64,
+            number_available: self.available as u64,
+            updated_number_scheduled: self.updated as u64,
+            number_unavailable: desired.saturating_sub(self.available as u64),
+            observed_generation: set.meta.generation,
+            conditions: set.status.conditions.clone(),
+        }
     }
 }
 
-impl<'a> View<'a> {
-    pub fn new(
-        set: &'a DaemonSet,
-        nodes: impl IntoIterator<Item = &'a Node>,
-        pods: impl IntoIterator<Item = &'a Pod>,
-        revision: &'a ControllerRevision,
-        now: Time,
-    ) -> View<'a> {
-        let spec = &set.spec.template.spec;
-        let tolerations = tolerations(spec);
-        let nodes = nodes.into_iter().map(|node| (&node.meta.name, (node, eligibility(spec, &tolerations, node))));
-        let mut of_nodes: BTreeMap<&Name, Vec<&Pod>> = BTreeMap::new();
-        for pod in pods {
-            let is_over = pod.meta.is_deleting() && pod.status.phase.is_terminal();
-            if let Some(node) = target(pod).filter(|_| !is_over) {
-                of_nodes.entry(node).or_default().push(pod);
+/// The methods take a node's eligibility, which is `None` if the node does not exist, and its pods,
+/// oldest first.
+impl Rules<'_> {
+    /// Makes an eligible node have one pod, and replaces pods that have ended.
+    pub fn place(&self, eligibility: Option<Eligibility>, pods: &[&Pod]) -> Vec<Action> {
+        let living = pods.iter().copied().filter(|pod| !pod.meta.is_deleting());
+        match eligibility {
+            Some(Eligibility::Runs) if pods.is_empty() => vec![Action::Create],
+            Some(Eligibility::Runs | Eligibility::Keeps) => {
+                let (ended, running): (Vec<&Pod>, Vec<&Pod>) = living.partition(|pod| pod.status.phase.is_terminal());
+                let mut actions: Vec<Action> = ended.into_iter().map(delete_ended).collect();
+                if !allows_surge(self.set) {
+                    actions.extend(running.into_iter().skip(1).map(delete));
+                } else if running.is_empty() && eligibility == Some(Eligibility::Runs) {
+                    actions.push(Action::Create);
+                } else {
+                    self.prune_surge(&running, &mut actions);
+                }
+                actions
             }
+            Some(Eligibility::Never) => living.map(delete).collect(),
+            // The garbage collector of pods doesn't delete pods that were never bound.
+            None => pods.iter().copied().filter(|pod| pod.node.is_none()).map(delete).collect(),
         }
-        for pods in of_nodes.values_mut() {
-            pods.sort_by_key(|pod| (pod.node.is_none(), pod.meta.creation_timestamp, &pod.meta.name));
+    }
+
+    /// During an update with surge, a node may have an old and a new pod. The old one is deleted
+    /// when it is not ready, or when the new one is available.
+    fn prune_surge(&self, running: &[&Pod], actions: &mut Vec<Action>) {
+        let (new, old) = self.new_and_old(running);
+        actions.extend(new.iter().skip(1).chain(old.iter().skip(1)).copied().map(delete));
+        if let (Some(new), Some(old)) = (new.first(), old.first())
+            && (!old.is_ready() || self.is_available(new))
+        {
+            actions.push(delete(old));
         }
-        let hash = revision.meta.label(REVISION_LABEL).unwrap_or(&revision.meta.name);
-        View { set, nodes: nodes.collect(), pods: of_nodes, hash, now }
+    }
+
+    /// Old pods that are not available are always replaced. The others are candidates.
+    pub fn update(&self, eligibility: Option<Eligibility>, pods: &[&Pod]) -> Update {
+        if pods.is_empty() && eligibility != Some(Eligibility::Runs) {
+            return Update::Nothing;
+        }
+        let (new, old) = self.new_and_old(pods);
+        match (new.as_slice(), old.as_slice()) {
+            // Upstream's whole sync fails until the garbage collector has deleted the pod.
+            ([], [_]) if self.surges && eligibility.is_none() => Update::Nothing,
+            ([], [old]) if self.surges && eligibility != Some(Eligibility::Runs) => {
+                if self.is_available(old) {
+                    Update::Spare(delete(old))
+                } else {
+                    Update::Now(delete(old))
+                }
+            }
+            ([], [old]) => {
+                let action = if self.surges { Action::Create } else { delete(old) };
+                if self.is_available(old) { Update::Candidate(action) } else { Update::Now(action) }
+            }
+            ([] | [_], []) if self.surges => Update::Nothing,
+            ([new], []) if self.is_available(new) => Update::Nothing,
+            ([new], [old]) if self.surges && self.is_available(new) => Update::Now(delete(old)),
+            _ => Update::Busy,
+        }
+    }
+
+    /// Whether an update counts the node as available. An old pod decides this while it exists.
+    pub fn serves(&self, pods: &[&Pod]) -> bool {
+        let (new, old) = self.new_and_old(pods);
+        matches!((new.as_slice(), old.as_slice()), ([] | [_], [pod]) | ([pod], []) if self.is_available(pod))
+    }
+
+    /// How the node counts for the status.
+    pub fn counts(&self, eligibility: Option<Eligibility>, pods: &[&Pod]) -> Counts {
+        match (eligibility, pods.first()) {
+            (None, _) | (_, None) => Counts::default(),
+            (Some(Eligibility::Keeps | Eligibility::Never), Some(_)) => Counts { misscheduled: 1, ..Counts::default() },
+            (Some(Eligibility::Runs), Some(oldest)) => Counts {
+                scheduled: 1,
+                ready: oldest.is_ready().into(),
+                available: self.is_available(oldest).into(),
+                updated: self.is_updated(oldest).into(),
+                ..Counts::default()
+            },
+        }
+    }
+
+    /// Without the pods that are being deleted.
+    fn new_and_old<'p>(&self, pods: &[&'p Pod]) -> (Vec<&'p Pod>, Vec<&'p Pod>) {
+        pods.iter().copied().filter(|pod| !pod.meta.is_deleting()).partition(|pod| self.is_updated(pod))
     }
 
     fn is_updated(&self, pod: &Pod) -> bool {
@@ -93,160 +179,14 @@ impl<'a> View<'a> {
     fn is_available(&self, pod: &Pod) -> bool {
         pod.is_available(self.set.spec.min_ready_seconds, self.now)
     }
+}
 
-    /// The names of the nodes that must have a pod.
-    fn desired(&self) -> impl Iterator<Item = &'a Name> {
-        self.nodes.iter().filter(|(_, (_, eligibility))| *eligibility == Eligibility::Runs).map(|(name, _)| *name)
-    }
+fn delete(pod: &Pod) -> Action {
+    Action::Delete(pod.meta.name.clone())
+}
 
-    /// The nodes whose only pod is being deleted, for the bug
-    /// [`Bug::StoppingDaemonIgnored`](crate::base::planted::Bug::StoppingDaemonIgnored).
-    pub fn stopping(&self) -> Vec<Name> {
-        let is_stopping =
-            |node: &&Name| self.pods.get(*node).is_some_and(|pods| pods.iter().all(|pod| pod.meta.is_deleting()));
-        self.desired().filter(is_stopping).cloned().collect()
-    }
-
-    /// Makes each eligible node have one pod, and replaces failed pods.
-    pub fn place(&self, failures: &Failures) -> Decision {
-        let mut decision = Decision::default();
-        if self.set.meta.is_deleting() {
-            return decision;
-        }
-        for (name, (_, eligibility)) in &self.nodes {
-            let pods = self.pods.get(name).map_or(&[][..], Vec::as_slice);
-            let living = pods.iter().copied().filter(|pod| !pod.meta.is_deleting());
-            match eligibility {
-                Eligibility::Runs if pods.is_empty() => decision.creations.push((*name).clone()),
-                Eligibility::Runs | Eligibility::Keeps => {
-                    let running = self.replace_finished(name, living, failures, &mut decision);
-                    if !allows_surge(self.set) {
-                        decision.deletions.extend(running.iter().skip(1).map(|pod| pod.meta.name.clone()));
-                    } else if running.is_empty() && *eligibility == Eligibility::Runs {
-                        decision.creations.push((*name).clone());
-                    } else if running.len() > 1 {
-                        self.prune_surge(&running, &mut decision);
-                    }
-                }
-                Eligibility::Never => decision.deletions.extend(living.map(|pod| pod.meta.name.clone())),
-            }
-        }
-        // The garbage collector of pods doesn't delete pods that were never bound.
-        let lost = self.pods.iter().filter(|(node, _)| !self.nodes.contains_key(**node)).flat_map(|(_, pods)| pods);
-        decision.deletions.extend(lost.filter(|pod| pod.node.is_none()).map(|pod| pod.meta.name.clone()));
-        decision
-    }
-
-    /// Deletes finished pods of a node. Returns the others.
-    fn replace_finished(
-        &self,
-        node: &Name,
-        pods: impl Iterator<Item = &'a Pod>,
-        failures: &Failures,
-        decision: &mut Decision,
-    ) -> Vec<&'a Pod> {
-        let mut running = Vec::new();
-        for pod in pods {
-            match pod.status.phase {
-                Phase::Failed => match failures.delay(node, self.now) {
-                    Some(delay) => {
-                        decision.again_after = Some(decision.again_after.map_or(delay, |other| other.min(delay)));
-                    }
-                    None => {
-                        decision.failed_on.push(node.clone());
-                        decision.deletions.push(pod.meta.name.clone());
-                    }
-                },
-                Phase::Succeeded => decision.deletions.push(pod.meta.name.clone()),
-                Phase::Pending | Phase::Running => running.push(pod),
-            }
-        }
-        running
-    }
-
-    /// During an update with surge, a node may have an old and a new pod. The old one is deleted
-    /// when it is not ready, or when the new one is available.
-    fn prune_surge(&self, running: &[&Pod], decision: &mut Decision) {
-        let (new, old): (Vec<&Pod>, Vec<&Pod>) = running.iter().copied().partition(|pod| self.is_updated(pod));
-        let excess = new.iter().skip(1).chain(old.iter().skip(1));
-        decision.deletions.extend(excess.map(|pod| pod.meta.name.clone()));
-        if let (Some(new), Some(old)) = (new.first(), old.first())
-            && (!old.is_ready() || self.is_available(new))
-        {
-            decision.deletions.push(old.meta.name.clone());
-        }
-    }
-
-    /// Replaces old pods, within the limits of the strategy. Nodes are updated in the order of
-    /// their names. Upstream's order is random.
-    pub fn update(&self) -> Decision {
-        let mut decision = Decision::default();
-        if self.set.meta.is_deleting() || self.set.spec.update_strategy.kind == SetStrategyKind::OnDelete {
-            return decision;
-        }
-        let desired = self.desired().count() as u64;
-        let (surge, unavailable) = limits(self.set, desired);
-        let nodes = self.desired().chain(self.pods.keys().copied());
-        let nodes: BTreeSet<&Name> = nodes.collect();
-        // Old pods that are not available are always replaced. The others must wait for
-        // `candidates`.
-        let (mut busy, mut candidates): (u64, Vec<Name>) = (0, Vec::new());
-        for node in nodes {
-            let pods = self.pods.get(node).map_or(&[][..], Vec::as_slice);
-            let living = pods.iter().copied().filter(|pod| !pod.meta.is_deleting());
-            let (new, old): (Vec<&Pod>, Vec<&Pod>) = living.partition(|pod| self.is_updated(pod));
-            match (new.as_slice(), old.as_slice()) {
-                ([], [old]) => {
-                    let name = if surge > 0 { node } else { &old.meta.name };
-                    match (self.is_available(old), surge > 0) {
-                        (true, _) => candidates.push(name.clone()),
-                        (false, true) => decision.creations.push(name.clone()),
-                        (false, false) => decision.deletions.push(name.clone()),
-                    }
-                }
-                ([new], []) => busy += u64::from(surge == 0 && !self.is_available(new)),
-                ([], []) => busy += u64::from(surge == 0),
-                ([new], [old]) if surge > 0 && self.is_available(new) => decision.deletions.push(old.meta.name.clone()),
-                _ => busy += 1,
-            }
-        }
-        let room = if surge > 0 { surge } else { unavailable }.saturating_sub(busy) as usize;
-        let chosen = candidates.into_iter().take(room);
-        if surge > 0 {
-            decision.creations.extend(chosen)
-        } else {
-            decision.deletions.extend(chosen)
-        }
-        decision
-    }
-
-    pub fn status(&self) -> DaemonSetStatus {
-        let has_pod = |node: &&Name| self.pods.contains_key(*node);
-        let misscheduled = self.nodes.iter().filter(|(_, (_, eligibility))| *eligibility != Eligibility::Runs);
-        let oldest = self.desired().filter_map(|node| self.pods.get(node)?.first().copied());
-        DaemonSetStatus {
-            number_misscheduled: misscheduled.map(|(node, _)| *node).filter(has_pod).count() as u64,
-            ..self.status_of(self.desired().count() as u64, oldest)
-        }
-    }
-
-    /// The status if `desired` nodes should have a pod, and these pods exist, one on each node.
-    pub fn status_of<'p>(&self, desired: u64, pods: impl Iterator<Item = &'p Pod>) -> DaemonSetStatus {
-        let mut status = DaemonSetStatus {
-            desired_number_scheduled: desired,
-            observed_generation: self.set.meta.generation,
-            conditions: self.set.status.conditions.clone(),
-            ..DaemonSetStatus::default()
-        };
-        for pod in pods {
-            status.current_number_scheduled += 1;
-            status.number_ready += u64::from(pod.is_ready());
-            status.number_available += u64::from(self.is_available(pod));
-            status.updated_number_scheduled += u64::from(self.is_updated(pod));
-        }
-        status.number_unavailable = desired.saturating_sub(status.number_available);
-        status
-    }
+fn delete_ended(pod: &Pod) -> Action {
+    if pod.status.phase == Phase::Failed { Action::DeleteFailed(pod.meta.name.clone()) } else { delete(pod) }
 }
 
 /// `maxSurge` and `maxUnavailable` as numbers of nodes. Both are rounded up.

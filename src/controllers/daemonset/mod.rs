@@ -1,8 +1,8 @@
 //! The DaemonSet controller (k/k `pkg/controller/daemon`). It runs one pod on each eligible node.
 //! The scheduler binds the pods, because each has a node affinity for the name of its node.
 //!
-//! A sync has two stages. [`View::place`] makes each eligible node have one pod. When the cache
-//! shows the results, [`View::update`] replaces old pods.
+//! A sync has two stages. [`Stage::Place`] makes each eligible node have one pod. When the cache
+//! shows the results, [`Stage::Update`] replaces old pods.
 //!
 //! Invariant: the controller doesn't create or delete pods while the cache does not yet show the
 //! result of an earlier decision ([`Expectations`]).
@@ -11,14 +11,18 @@
 
 mod decision;
 pub mod eligibility;
+mod failures;
+mod roster;
 #[cfg(test)]
 mod tests;
 
-pub use decision::{Decision, Failures, View};
-
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use self::decision::{Counts, Rules};
+use self::eligibility::Eligibility;
+use self::failures::Failures;
+use self::roster::{Roster, Rosters};
 use super::expectations::Expectations;
 use super::history::{self, Owner, REVISION_LABEL};
 use super::ownership::{self, Orphans};
@@ -26,7 +30,7 @@ use super::{Answers, Controller, Items, Requests, SteadyState, SyncResult};
 use crate::base::planted::Bug;
 use crate::base::{Duration, Map, Name, Time};
 use crate::client::{Cache, Change};
-use crate::objects::{ControllerRevision, DaemonSet, Key, Kind, Node, Object, Phase, Pod, Stored, Uid};
+use crate::objects::{ControllerRevision, DaemonSet, Key, Kind, Node, Object, Phase, Stored, Uid};
 use crate::wire::ObjectEvent;
 use crate::wire::api::{DeleteOptions, Part, Reason, Verb};
 
@@ -41,6 +45,7 @@ pub struct DaemonSetController {
     expectations: Expectations,
     /// Pods and ControllerRevisions without a controller.
     orphans: Orphans,
+    rosters: Rosters,
     /// By the UID and the generation of the DaemonSet.
     failures: Map<(Uid, u64), Failures>,
 }
@@ -74,28 +79,29 @@ pub enum Progress {
     Finishing { failed: bool },
 }
 
-/// What a sync reads from the cache.
+/// A DaemonSet with its revisions.
 struct Known<'a> {
     set: &'a DaemonSet,
-    pods: Vec<&'a Pod>,
     revisions: Vec<ControllerRevision>,
 }
 
-impl Known<'_> {
-    fn view<'a>(&'a self, cache: &'a Cache, now: Time) -> Option<View<'a>> {
-        let nodes = cache.list(Kind::Node).filter_map(|(_, stored)| stored.object.as_node());
-        Some(View::new(self.set, nodes, self.pods.iter().copied(), self.revisions.last()?, now))
+impl<'a> Known<'a> {
+    fn of(stored: &'a Stored, written: Option<&Stored>, cache: &Cache) -> Known<'a> {
+        let set = daemon_set(stored);
+        Known { set, revisions: history::revisions(&set.meta.uid, written, cache) }
+    }
+
+    /// The hash of the current template. `None` if the cache has no revision.
+    fn hash(&self) -> Option<&Name> {
+        self.revisions.last().map(hash_of)
     }
 }
 
-impl DaemonSetController {
-    fn known<'a>(&self, stored: &'a Stored, written: Option<&Stored>, cache: &'a Cache) -> Known<'a> {
-        let set = daemon_set(stored);
-        let claim = ownership::claim(&stored.object, cache, &self.orphans, |_| true);
-        let revisions = history::revisions(&set.meta.uid, written, cache);
-        Known { set, pods: claim.pods.into_iter().map(|(_, pod)| pod).collect(), revisions }
-    }
+fn hash_of(revision: &ControllerRevision) -> &Name {
+    revision.meta.label(REVISION_LABEL).unwrap_or(&revision.meta.name)
+}
 
+impl DaemonSetController {
     /// Begins a stage, or ends the sync if earlier decisions have not taken effect yet.
     fn begin(
         &mut self,
@@ -105,27 +111,28 @@ impl DaemonSetController {
         cache: &Cache,
         out: &mut Requests<Key>,
     ) -> SyncResult<Progress> {
-        let Some(view) = known.view(cache, now) else { return SyncResult::Retry };
+        let Some(hash) = known.hash() else { return SyncResult::Retry };
+        let roster = self.rosters.refreshed(known.set, hash, cache, now);
         if !self.expectations.satisfied(key, now) {
-            return finish(key, known, &view, (stage == Stage::Update, false), cache, out);
+            return finish(key, known, roster, (stage == Stage::Update, false), cache, out);
         }
         let decision = match stage {
             Stage::Place => {
                 let failures =
                     self.failures.entry((known.set.meta.uid.clone(), known.set.meta.generation)).or_default();
-                let mut decision = view.place(failures);
+                let mut decision = roster.place(known.set, failures, now);
                 if out.planted.has(Bug::StoppingDaemonIgnored) {
-                    decision.creations.extend(view.stopping());
+                    decision.creations.extend(roster.stopping());
                 }
                 decision.failed_on.iter().for_each(|node| failures.record(node, now));
                 decision
             }
-            Stage::Update => view.update(),
+            Stage::Update => roster.update(known.set),
         };
         if let Some(delay) = decision.again_after {
             out.enqueue_after(key.clone(), delay);
         }
-        report_finished(known, &decision.deletions, cache.get(key), out);
+        report_finished(key, &decision.deletions, cache, out);
         let (creations, deletions) = (capped(decision.creations), capped(decision.deletions));
         let deletions: Vec<Key> = deletions.iter().map(|pod| Key::pod(key.namespace(), pod)).collect();
         self.expectations.expect(key, creations.len(), deletions.iter().cloned(), now);
@@ -156,14 +163,15 @@ impl DaemonSetController {
             if stage == Stage::Place && !failed {
                 return self.begin(now, Stage::Update, (key, known), cache, out);
             }
-            let Some(view) = known.view(cache, now) else { return SyncResult::Retry };
-            return finish(key, known, &view, (true, failed), cache, out);
+            let Some(hash) = known.hash() else { return SyncResult::Retry };
+            let roster = self.rosters.refreshed(known.set, hash, cache, now);
+            return finish(key, known, roster, (true, failed), cache, out);
         };
         match &step {
             Step::Create(nodes) => {
-                let Some(view) = known.view(cache, now) else { return SyncResult::Retry };
+                let Some(hash) = known.hash() else { return SyncResult::Retry };
                 for node in nodes {
-                    let pod = eligibility::new_pod(known.set, node, view.hash);
+                    let pod = eligibility::new_pod(known.set, node, hash);
                     out.send(Verb::Create { object: Arc::new(pod.into()) });
                 }
             }
@@ -232,15 +240,25 @@ impl Controller for DaemonSetController {
         match change.object() {
             Object::Pod(_) => {
                 self.orphans.observe(change);
+                self.rosters.pod_changed(change);
                 self.expectations.observe(Kind::DaemonSet, change);
                 ownership::queue_owners(Kind::DaemonSet, change, cache, items);
             }
             Object::ControllerRevision(_) => self.orphans.observe(change),
-            Object::Node(node) if change.new.is_some() => {
+            Object::Node(node) if change.new.is_none() => self.rosters.node_changed(&node.meta.name, None),
+            Object::Node(node) => {
                 let old = change.old.as_ref().and_then(|old| old.object.as_node());
-                queue_eligible(old, node, cache, items);
+                if old.is_none_or(|old| old.meta.labels != node.meta.labels || old.spec.taints != node.spec.taints) {
+                    self.rosters.node_changed(&node.meta.name, Some(node));
+                    queue_eligible(old, node, cache, items);
+                }
             }
             Object::DaemonSet(set) => {
+                if let Some(old) = change.old.as_ref().map(|old| &old.object.meta().uid)
+                    && (change.new.is_none() || *old != set.meta.uid)
+                {
+                    self.rosters.forget(old);
+                }
                 if change.new.is_none() {
                     self.expectations.forget(&change.key);
                     self.failures.retain(|(uid, _), _| *uid != set.meta.uid);
@@ -257,25 +275,24 @@ impl Controller for DaemonSetController {
         if set.meta.is_deleting() {
             return SyncResult::Done;
         }
-        let claim = ownership::claim(&stored.object, cache, &self.orphans, |_| true);
-        let mut adopt = claim.adopt;
+        let mut adopt = ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, |_| true);
         let revisions = ownership::orphaned_revisions(&set.meta.namespace, &set.spec.selector, cache, &self.orphans);
         adopt.extend(revisions);
         if !adopt.is_empty() {
             out.send(Verb::Get { key: key.clone(), fresh: true });
             return SyncResult::Await(Progress::Adopting(adopt));
         }
-        if !claim.release.is_empty() {
-            for pod in claim.release {
-                out.send(ownership::release(pod, &set.meta.uid));
-            }
+        for pod in self.rosters.of(set, cache).strays().filter_map(|pod| cache.get(pod)) {
+            out.send(ownership::release(pod, &set.meta.uid));
+        }
+        if out.sent() > 0 {
             return SyncResult::Await(Progress::Claiming);
         }
-        if let Some(missing) = history::missing(&owner(set), &history::revisions(&set.meta.uid, None, cache)) {
+        let known = Known::of(stored, None, cache);
+        if let Some(missing) = history::missing(&owner(set), &known.revisions) {
             out.send(history::write(missing));
             return SyncResult::Await(Progress::Recording);
         }
-        let known = self.known(stored, None, cache);
         self.begin(now, Stage::Place, (key, &known), cache, out)
     }
 
@@ -298,7 +315,7 @@ impl Controller for DaemonSetController {
             (Progress::Recording, Some(stored)) => match answers.object(0) {
                 None => SyncResult::Retry,
                 written => {
-                    let known = self.known(stored, written, cache);
+                    let known = Known::of(stored, written, cache);
                     self.begin(now, Stage::Place, (key, &known), cache, out)
                 }
             },
@@ -308,7 +325,7 @@ impl Controller for DaemonSetController {
                     Step::Delete(pods) => out.report_deleted(stored, pods, answers),
                 }
                 let failed = self.check(key, &step, &mut later, answers) || failed;
-                let known = self.known(stored, None, cache);
+                let known = Known::of(stored, None, cache);
                 self.work(now, (stage, later, failed), (key, &known), cache, out)
             }
             (Progress::Finishing { failed: true }, Some(_)) => SyncResult::Retry,
@@ -326,9 +343,10 @@ fn owner(set: &DaemonSet) -> Owner<'_> {
 }
 
 /// Reports the pods that are deleted because they have ended.
-fn report_finished(known: &Known, deletions: &[Name], stored: Option<&Stored>, out: &mut Requests<Key>) {
-    let Some(stored) = stored else { return };
-    for pod in known.pods.iter().filter(|pod| deletions.contains(&pod.meta.name)) {
+fn report_finished(key: &Key, deletions: &[Name], cache: &Cache, out: &mut Requests<Key>) {
+    let Some(stored) = cache.get(key) else { return };
+    let in_order: BTreeSet<Key> = deletions.iter().map(|pod| Key::pod(key.namespace(), pod)).collect();
+    for pod in in_order.iter().filter_map(|pod| cache.pod(pod)) {
         let (namespace, name, node) = (&pod.meta.namespace, &pod.meta.name, pod.node.clone().unwrap_or_default());
         match pod.status.phase {
             Phase::Failed => {
@@ -352,14 +370,11 @@ fn capped(mut all: Vec<Name>) -> Vec<Name> {
 
 /// Queues the DaemonSets for which the node has become eligible or is no longer eligible.
 fn queue_eligible(old: Option<&Node>, new: &Node, cache: &Cache, items: &mut Items<Key>) {
-    if old.is_some_and(|old| old.meta.labels == new.meta.labels && old.spec.taints == new.spec.taints) {
-        return;
-    }
     for (key, stored) in cache.list(Kind::DaemonSet) {
         let spec = &daemon_set(stored).spec.template.spec;
         let tolerations = eligibility::tolerations(spec);
         let eligibility = |node: &Node| eligibility::eligibility(spec, &tolerations, node);
-        let before = old.map_or(eligibility::Eligibility::Never, eligibility);
+        let before = old.map_or(Eligibility::Never, eligibility);
         if before != eligibility(new) {
             items.add(key.clone());
         }
@@ -371,14 +386,14 @@ fn queue_eligible(old: Option<&Node>, new: &Node, cache: &Cache, items: &mut Ite
 fn finish(
     key: &Key,
     known: &Known,
-    view: &View,
+    roster: &Roster,
     (is_observed, failed): (bool, bool),
     cache: &Cache,
     out: &mut Requests<Key>,
 ) -> SyncResult<Progress> {
     let Some(stored) = cache.get(key) else { return SyncResult::Done };
     let set = known.set;
-    let mut status = view.status();
+    let mut status = roster.status(set);
     if !is_observed {
         status.observed_generation = set.status.observed_generation;
     }
@@ -387,7 +402,7 @@ fn finish(
     }
     let is_live = |revision: &ControllerRevision| {
         let hash = revision.meta.label(REVISION_LABEL);
-        hash == Some(view.hash) || known.pods.iter().any(|pod| history::of_pod(&pod.meta) == hash)
+        hash == known.hash() || roster.has_pods_with(hash)
     };
     for old in history::excess(&known.revisions, set.spec.revision_history_limit, is_live) {
         out.send(Verb::Delete { key: old, options: DeleteOptions::default() });
@@ -408,16 +423,20 @@ const STEADY_STATE: SteadyState = SteadyState {
     dependents: |set, nodes| {
         let set = daemon_set(set);
         let revision = history::new(&owner(set), 1);
-        let view = View::new(set, nodes, [], &revision, Time::ZERO);
-        let creations = view.place(&Failures::default()).creations;
-        let pods = creations.iter().map(|node| eligibility::new_pod(set, node, view.hash).into());
+        let (hash, mut roster) = (hash_of(&revision), Roster::new(set, nodes, []));
+        roster.refresh(set, hash, Time::ZERO);
+        let creations = roster.place(set, &Failures::default(), Time::ZERO).creations;
+        let pods = creations.iter().map(|node| eligibility::new_pod(set, node, hash).into());
         pods.chain([revision.clone().into()]).collect()
     },
     finished: |set, dependents, now| {
         let set = daemon_set(set);
         let revision = history::new(&owner(set), 1);
-        let view = View::new(set, [], [], &revision, now);
-        let pods = dependents.pods.iter().map(|(_, pod)| *pod);
-        DaemonSet { status: view.status_of(dependents.pods.len() as u64, pods), ..set.clone() }.into()
+        let rules = Rules { set, hash: hash_of(&revision), surges: false, now };
+        let mut counts = Counts::default();
+        for (_, pod) in dependents.pods {
+            counts.add(rules.counts(Some(Eligibility::Runs), &[pod]), 1);
+        }
+        DaemonSet { status: counts.status(set, dependents.pods.len() as u64), ..set.clone() }.into()
     },
 };

@@ -1,12 +1,15 @@
 use serde_json::{Value, json};
 
 use super::decision::limits;
-use super::eligibility::{Eligibility, eligibility, tolerations};
+use super::eligibility::{eligibility, tolerations};
+use super::roster::Decision;
 use super::*;
+use crate::base::Stream;
+use crate::base::random::Seed;
 use crate::base::upstream_cases::{check, expect};
 use crate::controllers::adapter::Adapter;
 use crate::controllers::testing::World;
-use crate::objects::{Condition, Conditions, Phase, Resource, Taint};
+use crate::objects::{Condition, Conditions, Phase, Pod, Resource, Taint};
 
 const NOW: Time = Time::from_secs(1_000);
 
@@ -62,12 +65,14 @@ impl Model {
         let revision = history::new(&owner(&self.set), 1);
         let (mut created, mut deleted) = (0, 0);
         for stage in [Stage::Place, Stage::Update] {
-            let view = View::new(&self.set, &self.nodes, &self.pods, &revision, NOW);
+            let pods: Vec<Arc<Object>> = self.pods.iter().map(|pod| Arc::new(pod.clone().into())).collect();
+            let (hash, mut roster) = (hash_of(&revision), Roster::new(&self.set, &self.nodes, &pods));
+            roster.refresh(&self.set, hash, NOW);
             let Decision { creations, deletions, .. } = match stage {
-                Stage::Place => view.place(&Failures::default()),
-                Stage::Update => view.update(),
+                Stage::Place => roster.place(&self.set, &Failures::default(), NOW),
+                Stage::Update => roster.update(&self.set),
             };
-            let new: Vec<Pod> = creations.iter().map(|node| eligibility::new_pod(&self.set, node, view.hash)).collect();
+            let new: Vec<Pod> = creations.iter().map(|node| eligibility::new_pod(&self.set, node, hash)).collect();
             self.pods.retain(|pod| !deletions.contains(&pod.meta.name));
             (created, deleted) = (created + new.len(), deleted + deletions.len());
             for mut pod in new {
@@ -230,4 +235,78 @@ fn failed_pods_are_replaced_with_a_growing_delay() {
         created.push((world.now - failed).as_secs());
     }
     assert_eq!(created, [0, 1, 2, 4]);
+}
+
+#[test]
+fn a_surge_creates_no_pod_on_a_node_that_only_keeps_its_pod() {
+    let mut model = Model::new(set(&json!({}), &json!({"maxSurge": 1, "maxUnavailable": 0})), nodes(2));
+    model.sync();
+    model.pods.iter_mut().for_each(set_ready);
+    model.nodes[0] = node("node-0", &json!({}), &json!([{"key": "dedicated", "effect": "NoSchedule"}]));
+    model.set.spec.template.spec.update(|spec| spec.containers[0].image = "agent:2".into());
+    assert_eq!(model.sync(), (1, 1), "one of two available pods is enough");
+    let nodes: Vec<_> = model.pods.iter().filter_map(eligibility::target).collect();
+    assert_eq!(nodes, ["node-1", "node-1"].map(Name::new).each_ref());
+}
+
+/// Each sync also asserts that the kept roster equals a new one.
+#[test]
+fn after_random_changes_each_eligible_node_has_one_updated_pod() {
+    for seed in 0..40 {
+        let (mut world, key) = world(6);
+        let mut random = Seed(seed).stream("changes");
+        for _ in 0..60 {
+            change_at_random(&mut world, &key, &mut random);
+            if random.index(2) == 0 {
+                world.run_for(Duration::from_millis(random.index(4_000) as u64));
+            }
+        }
+        let owned = |world: &World| world.pods().into_iter().filter(|(_, pod)| pod.meta.controller().is_some());
+        for _ in 0..20 {
+            for (key, pod) in owned(&world) {
+                // Plays the kubelets and the garbage collector of pods.
+                let has_node = eligibility::target(&pod).is_some_and(|node| world.cache.node(node).is_some());
+                if pod.meta.is_deleting() || !has_node {
+                    world.store(&key, None);
+                } else if pod.status.phase != Phase::Failed && !pod.is_ready() {
+                    world.set_ready(&key, true);
+                }
+            }
+            for key in world.cache.list(Kind::Node).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+                world.change(&key, |object| *object = node(key.name(), &json!({}), &json!([])).into());
+            }
+            world.change(&key, |object| object.meta_mut().generation += 1);
+            world.run_for(Duration::from_secs(60));
+        }
+        let nodes = world.cache.count(Kind::Node) as u64;
+        let status = &daemon_set(world.cache.get(&key).expect("the DaemonSet exists")).status;
+        let found = [owned(&world).count() as u64, status.updated_number_scheduled, status.number_available];
+        assert_eq!(found, [nodes; 3], "seed {seed}");
+    }
+}
+
+fn change_at_random(world: &mut World, key: &Key, random: &mut Stream) {
+    let effect = ["NoSchedule", "NoExecute"][random.index(2)];
+    let taints = if random.index(3) == 0 { json!([{"key": "dedicated", "effect": effect}]) } else { json!([]) };
+    let node = Object::from(node(&format!("node-{}", random.index(8)), &json!({}), &taints));
+    let (pods, now) = (world.pods(), world.now);
+    let pod = pods.get(random.index(pods.len().max(1))).map(|(pod, _)| pod);
+    match (random.index(12), pod) {
+        (0, _) => drop(world.store(&node.key(), None)),
+        (1, _) => {
+            let rolling = [json!({}), json!({"maxSurge": "30%", "maxUnavailable": 0})];
+            let containers = json!({"containers": [{"name": "agent", "image": format!("agent:{}", random.index(3))}]});
+            let mut spec = set(&containers, &rolling[random.index(2)]).spec;
+            spec.min_ready_seconds = 3 * random.index(2) as u64;
+            let old = daemon_set(world.cache.get(key).expect("the DaemonSet exists"));
+            world.store(key, Some(DaemonSet { spec, ..old.clone() }.into()));
+        }
+        (2 | 3, _) | (_, None) => drop(world.store(&node.key(), Some(node))),
+        (4, Some(pod)) => drop(world.store(pod, None)),
+        (5, Some(pod)) => world.change_pod(pod, |pod| pod.status.phase = Phase::Failed),
+        (6, Some(pod)) => world.change_pod(pod, |pod| pod.meta.deletion_timestamp = Some(now)),
+        (7, Some(pod)) => world.change_pod(pod, |pod| pod.meta.labels.update(|labels| drop(labels.remove("app")))),
+        (8, Some(pod)) => world.change_pod(pod, |pod| pod.node = eligibility::target(pod).cloned()),
+        (draw, Some(pod)) => world.set_ready(pod, draw > 9),
+    }
 }
