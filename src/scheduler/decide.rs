@@ -2,19 +2,17 @@
 //! `schedule_one.go`). This is the fast version, which works on columns.
 //! [`explain`](super::explain()) is the simple version with the same result.
 
-use std::collections::BTreeMap;
-
 use super::filters::{Filters, Rejection};
 use super::nodes::{NodeTable, Slot};
 use super::plugins::{Cycle, PluginSet, Score};
 use super::pods::PodInfo;
 use super::preemption::{self, Nomination, Preemption};
 use super::profile::Profile;
+use super::refusal::Refusal;
 use super::ring::Sample;
 use super::snapshot::Snapshot;
 use super::tables::{Raw, Table};
 use crate::base::{Name, Stream};
-use crate::objects::Text;
 
 /// How many nodes a scheduling cycle checks, and where it starts.
 #[derive(Clone, Copy, Debug)]
@@ -117,7 +115,7 @@ pub fn decide(
         }
     };
     match feasible.as_slice() {
-        [] => Decision::Unschedulable(fail(profile, &mut filters, ties)),
+        [] => Decision::Unschedulable(fail(profile, &mut filters, known, ties)),
         [only] => Decision::Node(*only),
         _ => {
             let scorers = scorers(profile, cycle, &feasible, known);
@@ -245,11 +243,14 @@ fn totals(scorers: &[Scorer<'_>], nodes: &[Slot], known: Option<&Table>, table: 
 }
 
 /// Collects the reasons why no node is feasible, and tries preemption.
-fn fail(profile: &Profile, filters: &mut Filters<'_>, ties: &mut Stream) -> Failure {
-    let rejections = all_rejections(filters);
-    let mut plugins = PluginSet::default();
-    rejections.iter().for_each(|(_, rejection)| plugins.insert(rejection.plugin));
-    let preemption = profile.preemption().map(|limits| preemption::preempt(limits, filters, &rejections, ties));
+fn fail(profile: &Profile, filters: &mut Filters<'_>, known: Option<&Table>, ties: &mut Stream) -> Failure {
+    let decisive = known.filter(|_| filters.are_all_of_node());
+    let mut collect = || Refusal::of(filters.cycle.snapshot.nodes().len(), &filters.rejections(known));
+    let refusal = match decisive {
+        Some(table) => table.refusal(collect),
+        None => &collect(),
+    };
+    let preemption = profile.preemption().map(|limits| preemption::preempt(limits, filters, &refusal.may_help, ties));
     let nominated = match &preemption {
         Some(preemption) if !preemption.candidates.is_empty() => {
             let chosen = match preemption.best.as_slice() {
@@ -261,14 +262,7 @@ fn fail(profile: &Profile, filters: &mut Filters<'_>, ties: &mut Stream) -> Fail
         Some(preemption) if preemption.eligible => Nominated::Cleared,
         _ => Nominated::Kept,
     };
-    let message = message(filters.cycle.snapshot.nodes().len(), &rejections, preemption.as_ref());
-    Failure { plugins, message: Name::from(message), nominated }
-}
-
-/// The rejections of all nodes, in the order of the table.
-pub(super) fn all_rejections(filters: &mut Filters<'_>) -> Vec<(Slot, Rejection)> {
-    let order = filters.cycle.snapshot.nodes().order();
-    order.iter().filter_map(|slot| filters.verdict(*slot).map(|rejection| (*slot, rejection))).collect()
+    Failure { plugins: refusal.plugins, message: message(refusal, preemption.as_ref()), nominated }
 }
 
 /// The message of the event for a failed cycle. Event objects hold at most 1,024 bytes (k/k
@@ -284,17 +278,10 @@ pub(super) fn event_message(message: &str) -> String {
 
 /// The message of a failed cycle: how many nodes were rejected for each reason, and the result of
 /// preemption.
-pub(super) fn message(nodes: usize, rejections: &[(Slot, Rejection)], preemption: Option<&Preemption>) -> String {
-    let mut reasons: BTreeMap<Text, u64> = BTreeMap::new();
-    for alike in rejections.chunk_by(|(_, one), (_, other)| one.reasons == other.reasons) {
-        for reason in &alike[0].1.reasons {
-            *reasons.entry(reason.clone()).or_insert(0) += alike.len() as u64;
-        }
-    }
-    let text = failure_message(nodes, &reasons);
+pub(super) fn message(refusal: &Refusal, preemption: Option<&Preemption>) -> Name {
     match preemption.map(post_filter_message) {
-        Some(more) if !more.is_empty() => format!("{text} {more}"),
-        _ => text,
+        Some(more) if !more.is_empty() => format!("{} {more}", refusal.message).into(),
+        _ => refusal.message.as_str().into(),
     }
 }
 
@@ -317,11 +304,3 @@ pub(super) fn message_at_once(nodes: usize, rejection: &Rejection) -> String {
 }
 
 pub(super) const POST_FILTER_ERROR: &str = "not found";
-
-/// Like upstream's `FitError`: each reason with the number of nodes. The entries are sorted as text
-/// including the number, so `10 x` comes before `2 y`.
-pub(super) fn failure_message(nodes: usize, reasons: &BTreeMap<Text, u64>) -> String {
-    let mut items: Vec<String> = reasons.iter().map(|(reason, count)| format!("{count} {reason}")).collect();
-    items.sort();
-    format!("0/{nodes} nodes are available: {}.", items.join(", "))
-}

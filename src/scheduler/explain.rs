@@ -4,13 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use super::decide::{all_rejections, message, message_at_once, nominated_node};
+use super::decide::{message, message_at_once, nominated_node};
 use super::filters::{Filters, Rejection};
 use super::nodes::Slot;
 use super::plugins::{Cycle, PluginId};
 use super::pods::PodInfo;
 use super::preemption::{self, Nomination, Preemption};
 use super::profile::Profile;
+use super::refusal::Refusal;
 use super::snapshot::Snapshot;
 use crate::base::{Name, Stream};
 
@@ -62,15 +63,17 @@ pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &
         (explanation.by_nomination, explanation.feasible, explanation.best) = (true, 1, vec![name(slot)]);
         return explanation;
     }
-    let rejections = all_rejections(&mut filters);
+    let rejections = filters.rejections(None);
     let rejected_slots: std::collections::BTreeSet<Slot> = rejections.iter().map(|(slot, _)| *slot).collect();
     let feasible: Vec<Slot> = table.order().iter().copied().filter(|slot| !rejected_slots.contains(slot)).collect();
     explanation.feasible = feasible.len();
     match feasible.as_slice() {
         [] => {
-            let preemption =
-                profile.preemption().map(|limits| preemption::preempt(limits, &mut filters, &rejections, offsets));
-            explanation.message = Name::from(message(table.len(), &rejections, preemption.as_ref()));
+            let refusal = Refusal::of(table.len(), &rejections);
+            let preemption = profile
+                .preemption()
+                .map(|limits| preemption::preempt(limits, &mut filters, &refusal.may_help, offsets));
+            explanation.message = message(&refusal, preemption.as_ref());
             if let Some(preemption) = &preemption {
                 explanation.candidates = preemption.candidates.iter().map(|candidate| name(candidate.slot)).collect();
                 explanation.nominations =

@@ -109,13 +109,29 @@ impl<'a> Filters<'a> {
     }
 
     /// The first rejection of a node, or `None` if the node is feasible.
-    pub fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
+    fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
         if self.narrowed.as_ref().is_some_and(|nodes| !nodes.contains(&slot)) {
             let (plugin, code) = (PluginId::NodeAffinity, Code::UnschedulableAndUnresolvable);
             let reasons = smallvec!["node(s) didn't satisfy plugin(s) [NodeAffinity]".into()];
             return Some(Rejection { plugin, code, reasons, in_pre_filter: true });
         }
         self.rejects(self.cycle.snapshot.nodes().info(slot))
+    }
+
+    /// The rejections of all nodes, in the order of the table. Nodes that pass the filters of
+    /// `known` are not checked by them again.
+    pub fn rejections(&mut self, known: Option<&Table>) -> Vec<(Slot, Rejection)> {
+        let table = self.cycle.snapshot.nodes();
+        let mut rejections = Vec::with_capacity(table.len());
+        for &slot in table.order() {
+            let passes = known.is_some_and(|known| known.fits(slot)) && self.nominated.binary_search(&slot).is_err();
+            let rejection = match passes {
+                true => first_of(self.active.iter().filter(|active| !active.is_of_node), table.info(slot)),
+                false => self.verdict(slot),
+            };
+            rejections.extend(rejection.map(|rejection| (slot, rejection)));
+        }
+        rejections
     }
 
     /// Checks a node whose pods differ from those in the snapshot. Returns the first rejection, or
@@ -134,7 +150,7 @@ impl<'a> Filters<'a> {
                 with_them.add_pod(PodInfo::clone(pod));
                 self.change(pod, &with_them, 1);
             }
-            let rejection = self.first(&with_them);
+            let rejection = first_of(&self.active, &with_them);
             for pod in &pods {
                 self.change(pod, &with_them, -1);
             }
@@ -142,16 +158,7 @@ impl<'a> Filters<'a> {
                 return rejection;
             }
         }
-        self.first(node)
-    }
-
-    fn first(&self, node: &NodeInfo) -> Option<Rejection> {
-        self.active.iter().find_map(|Active { plugin, filter, .. }| match filter.verdict(node) {
-            Verdict::Fits => None,
-            Verdict::Rejected { code, reasons } => {
-                Some(Rejection { plugin: *plugin, code, reasons, in_pre_filter: false })
-            }
-        })
+        first_of(&self.active, node)
     }
 
     /// Informs the filters that a pod was added to a node (`times` 1) or removed from it (-1)
@@ -161,6 +168,13 @@ impl<'a> Filters<'a> {
             active.filter.change(pod, node, times);
         }
     }
+}
+
+fn first_of<'f, 'a: 'f>(filters: impl IntoIterator<Item = &'f Active<'a>>, node: &NodeInfo) -> Option<Rejection> {
+    filters.into_iter().find_map(|Active { plugin, filter, .. }| match filter.verdict(node) {
+        Verdict::Fits => None,
+        Verdict::Rejected { code, reasons } => Some(Rejection { plugin: *plugin, code, reasons, in_pre_filter: false }),
+    })
 }
 
 /// Whether a nominated pod has precedence over this pod: it is another pod with at least the same

@@ -35,6 +35,7 @@ pub mod policies;
 mod preemption;
 mod profile;
 mod queue;
+mod refusal;
 mod ring;
 mod snapshot;
 pub mod study;

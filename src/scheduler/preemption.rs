@@ -13,11 +13,11 @@ use std::collections::BTreeMap;
 
 use smallvec::smallvec;
 
-use super::decide::failure_message;
-use super::filters::{Filters, Rejection};
+use super::filters::Filters;
 use super::nodes::{NodeInfo, Slot};
-use super::plugins::{Code, Reasons};
+use super::plugins::Reasons;
 use super::pods::PodInfo;
+use super::refusal::failure_message;
 use crate::base::{Name, Stream, Time};
 use crate::objects::condition::ConditionStatus;
 use crate::objects::scheduling::PreemptionPolicy;
@@ -92,22 +92,17 @@ impl Preemption {
     }
 }
 
-/// Tries preemption for a pod that fits on no node. `rejections` contains all nodes in the order of
-/// the table. `offsets` determines where the search starts if it does not check all nodes.
+/// Tries preemption for a pod that fits on no node. `may_help` are the nodes on which evictions
+/// might help. `offsets` determines where the search starts if it does not check all of them.
 pub fn preempt(
     limits: CandidateLimits,
     filters: &mut Filters<'_>,
-    rejections: &[(Slot, Rejection)],
+    may_help: &[Slot],
     offsets: &mut Stream,
 ) -> Preemption {
-    if let Err(why) = eligible(filters, rejections) {
+    if let Err(why) = eligible(filters, may_help) {
         return Preemption { message: why.to_owned(), ..Preemption::default() };
     }
-    let may_help: Vec<Slot> = rejections
-        .iter()
-        .filter(|(_, rejection)| rejection.code == Code::Unschedulable)
-        .map(|(slot, _)| *slot)
-        .collect();
     let enough = limits.enough(may_help.len());
     let start = if enough < may_help.len() { offsets.index(may_help.len()) } else { 0 };
     let snapshot = filters.cycle.snapshot;
@@ -143,15 +138,13 @@ const NO_VICTIMS: &str = "No preemption victims found for incoming pod";
 
 /// Whether the pod may preempt others. It may not if its policy forbids it, or if it has already
 /// preempted pods that are still terminating.
-fn eligible(filters: &Filters<'_>, rejections: &[(Slot, Rejection)]) -> Result<(), &'static str> {
+fn eligible(filters: &Filters<'_>, may_help: &[Slot]) -> Result<(), &'static str> {
     let (pod, snapshot) = (filters.cycle.pod, filters.cycle.snapshot);
     if pod.spec().preemption_policy == Some(PreemptionPolicy::Never) {
         return Err("not eligible due to preemptionPolicy=Never.");
     }
     let Some(slot) = snapshot.nodes().slot(&pod.pod().status.nominated_node_name) else { return Ok(()) };
-    let hopeless =
-        |(at, rejection): &(Slot, Rejection)| *at == slot && rejection.code == Code::UnschedulableAndUnresolvable;
-    if rejections.iter().any(hopeless) {
+    if !may_help.contains(&slot) {
         return Ok(());
     }
     let is_evicted_for_it =

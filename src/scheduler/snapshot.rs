@@ -20,7 +20,10 @@ use super::tables::Tables;
 use super::volumes::{PodVolumes, Volumes};
 use crate::base::{Map, Name, stable_hash};
 use crate::objects::selector::Operator;
-use crate::objects::{Key, Kind, LabelSelector, Labels, Object, PodDisruptionBudget, Requirement, Shared};
+use crate::objects::service::selects;
+use crate::objects::{
+    Key, Kind, LabelSelector, Labels, Object, PodDisruptionBudget, Requirement, SelectorIndex, Shared,
+};
 
 /// The controllers whose pods are spread by default, even without a Service (upstream
 /// `plugins/helper/spread.go`, DefaultSelector).
@@ -50,7 +53,9 @@ pub struct Snapshot {
     classes: Classes,
     shapes: Shapes,
     namespaces: Map<Name, Shared<Labels>>,
-    services: Map<Name, BTreeMap<Name, Labels>>,
+    /// The selectors of Services, except for empty ones.
+    services: Map<Key, Labels>,
+    services_by_selector: SelectorIndex<Key>,
     /// Selectors of controllers by (kind, namespace, name).
     controllers: Map<(Name, Name, Name), LabelSelector>,
     budgets: BTreeMap<Key, Arc<Object>>,
@@ -153,8 +158,12 @@ impl Snapshot {
                 self.namespaces.insert(namespace.meta.name.clone(), namespace.meta.labels.clone());
             }
             Object::Service(service) => {
-                let services = self.services.entry(service.meta.namespace.clone()).or_default();
-                services.insert(service.meta.name.clone(), service.spec.selector.clone());
+                let (key, selector) = (object.key(), &service.spec.selector);
+                self.remove_service(&key);
+                if !selector.is_empty() {
+                    self.services_by_selector.insert(key.namespace(), selector, &key);
+                    self.services.insert(key, selector.clone());
+                }
             }
             Object::PodDisruptionBudget(_) => {
                 self.budgets.insert(object.key(), object.clone());
@@ -170,6 +179,12 @@ impl Snapshot {
         }
     }
 
+    fn remove_service(&mut self, key: &Key) {
+        if let Some(selector) = self.services.remove(key) {
+            self.services_by_selector.remove(key.namespace(), &selector, key);
+        }
+    }
+
     /// Removes an object.
     pub fn remove(&mut self, object: &Object) {
         let meta = object.meta();
@@ -181,11 +196,7 @@ impl Snapshot {
             Object::Namespace(_) => {
                 self.namespaces.remove(&meta.name);
             }
-            Object::Service(_) => {
-                if let Some(services) = self.services.get_mut(&meta.namespace) {
-                    services.remove(&meta.name);
-                }
-            }
+            Object::Service(_) => self.remove_service(&object.key()),
             Object::PodDisruptionBudget(_) => {
                 self.budgets.remove(&object.key());
             }
@@ -321,8 +332,9 @@ impl Snapshot {
     pub fn default_selector(&self, info: &PodInfo) -> Option<LabelSelector> {
         let meta = &info.pod().meta;
         let mut selector = LabelSelector::default();
-        for labels in self.services.get(&meta.namespace).into_iter().flat_map(BTreeMap::values) {
-            if !labels.is_empty() && labels.iter().all(|(key, value)| meta.labels.get(key) == Some(value)) {
+        if !self.services.is_empty() {
+            let candidates = self.services_by_selector.candidates(&meta.namespace, &meta.labels);
+            for labels in candidates.map(|key| &self.services[key]).filter(|labels| selects(labels, &meta.labels)) {
                 selector.match_labels.extend(labels.iter().map(|(key, value)| (key.clone(), value.clone())));
             }
         }

@@ -7,9 +7,12 @@
 //! of these requirements. The plugins fill the tables themselves. A test checks that decisions
 //! based on tables equal those of the simple version (`tests.rs`).
 
+use std::cell::OnceCell;
+
 use super::nodes::{NodeTable, Slot};
 use super::plugins::{Cycle, Filter, PluginId};
 use super::profile::Profile;
+use super::refusal::Refusal;
 use super::ring::Ring;
 use crate::base::Map;
 
@@ -47,6 +50,8 @@ pub struct Table {
     ring: Option<Ring>,
     /// The value of [`Changes::orders`] that `ring` is based on.
     orders: u64,
+    /// Why no node fits. Many pending pods fail one after the other while no node changes.
+    refusal: OnceCell<Refusal>,
 }
 
 /// The raw scores of one plugin.
@@ -97,6 +102,7 @@ impl Table {
             raw: Vec::new(),
             ring: None,
             orders: 0,
+            refusal: OnceCell::new(),
         }
     }
 
@@ -116,6 +122,12 @@ impl Table {
         self.raw.iter().find(|raw| raw.plugin == plugin)
     }
 
+    /// Why the filters of the table reject all nodes. Calls `collect` once for each state of the
+    /// nodes.
+    pub fn refusal(&self, collect: impl FnOnce() -> Refusal) -> &Refusal {
+        self.refusal.get_or_init(collect)
+    }
+
     fn update<'f, 'a: 'f>(
         &mut self,
         profile: &Profile,
@@ -127,6 +139,7 @@ impl Table {
         if self.epoch == changes.epoch && self.seen == changes.slots.len() {
             return;
         }
+        self.refusal.take();
         let changed = &changes.slots[self.seen.min(changes.slots.len())..];
         let images = || cycle.pod.shape.images.iter().map(|name| nodes.image_value(name));
         // If many nodes have changed, it is faster to process all of them over the columns.

@@ -361,9 +361,10 @@ fn a_dry_run_of_preemption_does_not_change_the_filters() {
         let Ok(mut filters) = filters::Filters::of(&profile, Cycle { pod: &info, snapshot: &snapshot }) else {
             continue;
         };
-        let before = decide::all_rejections(&mut filters);
-        preemption::preempt(CandidateLimits::ALL, &mut filters, &before, &mut Seed(seed).stream("offsets"));
-        assert_eq!(decide::all_rejections(&mut filters), before, "world {seed}");
+        let before = filters.rejections(None);
+        let may_help = refusal::Refusal::of(snapshot.nodes().len(), &before).may_help;
+        preemption::preempt(CandidateLimits::ALL, &mut filters, &may_help, &mut Seed(seed).stream("offsets"));
+        assert_eq!(filters.rejections(None), before, "world {seed}");
     }
 }
 
@@ -421,6 +422,28 @@ fn the_failure_message_counts_each_reason() {
         failure.plugins.contains(PluginId::NodeResourcesFit) && failure.plugins.contains(PluginId::NodeUnschedulable)
     );
     assert!(!failure.plugins.contains(PluginId::TaintToleration));
+}
+
+#[test]
+fn the_reasons_for_a_failure_follow_the_nodes() {
+    let mut snapshot = Snapshot::from_objects(&[node("a", "1", "a"), node("b", "1", "a")], [], []);
+    let info = snapshot.pod_info(&object("Pod", pod("big", "2")));
+    let profile = Profile::default();
+    let reasons = |snapshot: &Snapshot| match decide(
+        &profile,
+        &info,
+        snapshot,
+        &mut Sampling::ALL.clone(),
+        &mut Seed(1).stream("ties"),
+    ) {
+        Decision::Unschedulable(failure) => failure.message.split([':', '.']).nth(1).map(str::to_owned),
+        Decision::Node(_) => None,
+    };
+    for _ in 0..2 {
+        assert_eq!(reasons(&snapshot).as_deref(), Some(" 2 Insufficient cpu"));
+    }
+    snapshot.set(&object("Node", json!({"metadata": {"name": "b"}, "spec": {"unschedulable": true}})));
+    assert_eq!(reasons(&snapshot).as_deref(), Some(" 1 Insufficient cpu, 1 node(s) were unschedulable"));
 }
 
 #[test]
