@@ -8,7 +8,7 @@ use super::model::Model;
 use super::origin::Origin;
 use super::picture::{count, grouped};
 use super::text::{Line, tenths};
-use crate::base::{Duration, Time};
+use crate::base::{Duration, Map, Time};
 use crate::engine::record::Record;
 use crate::objects::Key;
 use crate::wire::Address;
@@ -26,7 +26,10 @@ const MOST_CAUSES: usize = 4;
 /// Adds one line per Service, and one for each fault or step that made requests to it fail.
 fn services(report: &Report, lines: &mut Vec<Line>) {
     let model = &report.model;
-    let losses = report.losses();
+    if model.traffic.is_empty() {
+        return;
+    }
+    let (losses, attempts) = (report.losses(), Attempts::of(model.record));
     for (service, traffic) in model.traffic.iter().enumerate() {
         let (ok, refused) = (traffic.sum(|bucket| bucket.ok), traffic.sum(|bucket| bucket.refused));
         let (reset, timeout) = (traffic.sum(|bucket| bucket.reset), traffic.sum(|bucket| bucket.timeout));
@@ -43,7 +46,7 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
                 text.push_str(&format!(", {} {what}", grouped(number)));
             }
         }
-        let (_, retries) = attempts(model.record, traffic.service, Time::ZERO, Time::NEVER);
+        let (_, retries) = attempts.between(traffic.service, Time::ZERO, Time::NEVER);
         if retries > 0 {
             text.push_str(&format!(", {} retries", grouped(retries)));
         }
@@ -62,7 +65,7 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
             let text = format!("  ... {} in disruptions.csv", count(more, "more cause"));
             lines.push(Line { at: None, text, grave: false });
         }
-        if let Some(text) = overload(model.record, traffic.service) {
+        if let Some(text) = overload(model.record, &attempts, traffic.service) {
             lines.push(Line { at: None, text: format!("  {text}"), grave: false });
         }
     }
@@ -70,11 +73,11 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
 
 /// `its pods were overloaded between 61.0 s and 240.0 s: 120 attempts refused by full queues;
 /// retries multiplied the load by 3.5`. `None` if they never were.
-pub(super) fn overload(record: &Record, service: &Key) -> Option<String> {
+pub(super) fn overload(record: &Record, attempts: &Attempts, service: &Key) -> Option<String> {
     let found = record.ending.overloads.iter().find(|overload| overload.service == *service)?;
     let [first, last] = [found.first, found.last].map(|at| tenths(at.since(record.scenario.start)));
     let when = if first == last { format!("at {first} s") } else { format!("between {first} s and {last} s") };
-    let (sent, repeated) = attempts(record, service, found.first, found.last + Duration::from_secs(1));
+    let (sent, repeated) = attempts.between(service, found.first, found.last + Duration::from_secs(1));
     let noun = if repeated > 0 { "attempt" } else { "request" };
     let counts = [(found.refused, "refused by full queues"), (found.timed_out, "timed out waiting for a busy pod")];
     let words = |(number, what): (u64, &str)| format!("{} {what}", count(number as usize, noun));
@@ -88,21 +91,37 @@ pub(super) fn overload(record: &Record, service: &Key) -> Option<String> {
     Some(text)
 }
 
-/// (requests, retries) of the clients of a Service, in the seconds that end from `first` to `last`.
-fn attempts(record: &Record, service: &Key, first: Time, last: Time) -> (u64, u64) {
-    let counts = |client: u32, until: Time| {
-        record.scenario.traffic.get(client as usize) == Some(service) && (first..=last).contains(&until)
-    };
-    let seconds = record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
-        (Subject::Actor(Address::Traffic(client)), What::Traffic { until, sent, .. }) => {
-            counts(*client, *until).then_some((u64::from(*sent), 0))
+/// The requests and retries of the clients of each Service.
+pub(super) struct Attempts<'a>(Map<&'a Key, Vec<Second>>);
+
+struct Second {
+    until: Time,
+    sent: u32,
+    retries: u32,
+}
+
+impl<'a> Attempts<'a> {
+    pub(super) fn of(record: &'a Record) -> Attempts<'a> {
+        let mut attempts = Attempts(Map::default());
+        for entry in &record.facts {
+            let Subject::Actor(Address::Traffic(client)) = entry.fact.subject else { continue };
+            let second = match entry.fact.what {
+                What::Traffic { until, sent, .. } => Second { until, sent, retries: 0 },
+                What::ResponseTimes { until, retries, .. } => Second { until, sent: 0, retries },
+                _ => continue,
+            };
+            if let Some(service) = record.scenario.traffic.get(client as usize) {
+                attempts.0.entry(service).or_default().push(second);
+            }
         }
-        (Subject::Actor(Address::Traffic(client)), What::ResponseTimes { until, retries, .. }) => {
-            counts(*client, *until).then_some((0, u64::from(*retries)))
-        }
-        _ => None,
-    });
-    seconds.fold((0, 0), |sum, second| (sum.0 + second.0, sum.1 + second.1))
+        attempts
+    }
+
+    /// (requests, retries) in the seconds that end from `first` to `last`.
+    fn between(&self, service: &Key, first: Time, last: Time) -> (u64, u64) {
+        let seconds = self.0.get(service).into_iter().flatten().filter(|it| (first..=last).contains(&it.until));
+        seconds.fold((0, 0), |sum, second| (sum.0 + u64::from(second.sent), sum.1 + u64::from(second.retries)))
+    }
 }
 
 /// `88 failed because of power loss of worker-3, from 121 s to 162 s, up to 9 in one second`.

@@ -13,13 +13,12 @@
 
 use std::collections::BTreeMap;
 
+use super::endpoints::Endpoints;
 use super::replicas::Sample;
 use crate::base::digest::stable_hash;
-use crate::base::{Duration, Map, Name, Time};
-use crate::client::{Cache, Change};
-use crate::objects::pod::PodIp;
-use crate::objects::service::SERVICE_NAME_LABEL;
-use crate::objects::{ContainerState, Key, Kind, Pod};
+use crate::base::{Duration, Name, Time};
+use crate::client::Cache;
+use crate::objects::{ContainerState, Key, Pod};
 use crate::wire::container::PodIdentity;
 use crate::wire::usage::{Level, Usage};
 
@@ -33,8 +32,6 @@ const RESOLUTION: Duration = Duration::from_secs(15);
 const PHASE: Time = Time::from_millis(7_500);
 /// The window of a metric that is not a resource (k/k `podautoscaler/metrics/client.go`).
 const DEFAULT_WINDOW: Duration = Duration::from_secs(60);
-/// How long changes of endpoints are kept. Longer than any window above.
-const KEPT: Duration = Duration::from_secs(120);
 
 /// What a run's scenario says about metrics.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -90,55 +87,6 @@ impl MetricSources {
     }
 }
 
-/// The pods behind each Service over the last minutes.
-#[derive(Default)]
-pub struct Endpoints {
-    /// Each change with its time and the pods that have been ready since, in order.
-    by_service: Map<Key, Vec<(Time, Vec<PodIp>)>>,
-}
-
-impl Endpoints {
-    /// Remembers the pods of a Service after a change of an EndpointSlice. Those of Services
-    /// without requests are never needed.
-    pub fn observe(&mut self, now: Time, change: &Change, cache: &Cache, sources: &[RequestSource]) {
-        let meta = change.object().meta();
-        let Some(name) = meta.label(SERVICE_NAME_LABEL) else { return };
-        let service = Key::new(Kind::Service, &meta.namespace, name);
-        if sources.iter().all(|source| source.service != service) {
-            return;
-        }
-        let slices = cache.slices_of(&service).filter_map(|(_, stored)| stored.object.as_endpoint_slice());
-        let endpoints = slices.filter(|slice| slice.has_ports()).flat_map(|slice| &slice.endpoints);
-        let ready = endpoints.filter(|endpoint| endpoint.conditions.ready);
-        let mut pods: Vec<PodIp> = ready.filter_map(|endpoint| endpoint.addresses.first().copied()).collect();
-        pods.sort_unstable();
-        let changes = self.by_service.entry(service).or_default();
-        // Keep one older entry: it still holds at the beginning of the time that counts.
-        let old = changes.iter().filter(|(at, _)| *at + KEPT < now).count();
-        changes.drain(..old.saturating_sub(1));
-        changes.push((now, pods));
-    }
-
-    /// The requests per second, in thousandths, that a pod received on average between two times.
-    fn requests(&self, sources: &[RequestSource], pod: PodIp, from: Time, to: Time) -> u64 {
-        let mut total = 0;
-        for source in sources {
-            let changes = self.by_service.get(&source.service).map_or(&[][..], Vec::as_slice);
-            for (index, (since, pods)) in changes.iter().enumerate() {
-                if pods.binary_search(&pod).is_err() {
-                    continue;
-                }
-                // The first known pods may have been there before.
-                let since = if index == 0 { Time::ZERO } else { *since };
-                let until = changes.get(index + 1).map_or(to, |(at, _)| *at).min(to).min(source.end);
-                let span = until.since(since.max(from).max(source.start).min(until));
-                total += u128::from(source.rate_milli) * u128::from(span.nanos()) / pods.len() as u128;
-            }
-        }
-        u64::try_from(total / u128::from(to.since(from).nanos().max(1))).unwrap_or(u64::MAX)
-    }
-}
-
 /// Everything that decides about the metrics at a time.
 pub struct Pipeline<'a> {
     pub sources: &'a MetricSources,
@@ -173,7 +121,7 @@ impl Pipeline<'_> {
             let usage = self.sources.usage(&identity.workload, &status.name)?;
             let requests = |from: Time, to: Time| {
                 let ip = pod.status.pod_ip;
-                ip.map_or(0, |ip| self.endpoints.requests(&self.sources.traffic, ip, from, to))
+                ip.map_or(0, |ip| self.endpoints.requests(None, ip, from, to))
             };
             let (from, to) = (before.since(started_at), last.since(started_at));
             let value_milli = match resource {
@@ -204,11 +152,8 @@ impl Pipeline<'_> {
         let value = |pod: &Pod| match source {
             NamedSource::Level(level) => level.at(at.since(self.sources.start), 0),
             NamedSource::Requests(service) => {
-                let wanted =
-                    |source: &&RequestSource| service.as_ref().is_none_or(|service| source.service == *service);
-                let sources: Vec<RequestSource> = self.sources.traffic.iter().filter(wanted).cloned().collect();
                 let before = at - RESOLUTION;
-                pod.status.pod_ip.map_or(0, |ip| self.endpoints.requests(&sources, ip, before, at))
+                pod.status.pod_ip.map_or(0, |ip| self.endpoints.requests(service.as_ref(), ip, before, at))
             }
         };
         let sample = |pod: &&Pod| {
@@ -304,18 +249,5 @@ mod tests {
             let window = last.since(before);
             assert!(window >= Duration::from_secs(10) && window <= Duration::from_secs(30), "{window}");
         }
-    }
-
-    #[test]
-    fn a_pod_receives_its_share_of_the_requests_while_it_is_an_endpoint() {
-        let service = Key::new(Kind::Service, "default", "web");
-        let (one, other) = (PodIp(1), PodIp(2));
-        let at = Time::from_secs;
-        let changes = vec![(at(100), vec![one]), (at(110), vec![one, other]), (at(120), vec![other])];
-        let endpoints = Endpoints { by_service: [(service.clone(), changes)].into_iter().collect() };
-        let sources = [RequestSource { service, rate_milli: 8_000, start: at(105), end: at(125) }];
-        let requests = |pod: PodIp, from: u64, to: u64| endpoints.requests(&sources, pod, at(from), at(to));
-        assert_eq!([requests(one, 100, 110), requests(one, 110, 120), requests(one, 120, 130)], [4_000, 4_000, 0]);
-        assert_eq!([requests(other, 100, 110), requests(other, 110, 130)], [0, 4_000]);
     }
 }

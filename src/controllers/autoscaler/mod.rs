@@ -11,6 +11,7 @@
 //! sync. So an idle autoscaler causes no events.
 
 mod decision;
+mod endpoints;
 mod limits;
 pub mod metrics;
 mod replicas;
@@ -32,8 +33,9 @@ use crate::wire::ObjectEvent;
 use crate::wire::api::{Part, Reason, Verb};
 use crate::wire::fact::{Subject, What};
 use decision::{Decision, Measured, Notice, Size, View, decide, rescaled, set};
+use endpoints::Endpoints;
 use limits::Memory;
-use metrics::{Endpoints, MetricSources, Pipeline};
+use metrics::{MetricSources, Pipeline};
 use replicas::Settings;
 
 /// Time between two syncs of an autoscaler (`--horizontal-pod-autoscaler-sync-period`).

@@ -11,7 +11,7 @@ use crate::objects::{Key, Object, Service};
 use crate::report::model::Model;
 use crate::report::origin::Origin;
 use crate::report::recovery::recoveries;
-use crate::report::requests::overload;
+use crate::report::requests::{Attempts, overload};
 use crate::report::story::facts::is_slice;
 use crate::wire::fact::{Subject, What};
 
@@ -52,7 +52,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         let model = Model::new(world.record);
         let losses = recoveries(&model);
         lines.extend(play::failed_requests(world, &model, &losses, true, |_, service| service == key));
-        lines.extend(overload(world.record, key).map(|text| capital(&text)));
+        lines.extend(overload(world.record, &Attempts::of(world.record), key).map(|text| capital(&text)));
         let by_steps = play::failed_requests(world, &model, &losses, false, |origin, service| {
             matches!(origin, Origin::Step(_)) && service == key
         });
