@@ -1,11 +1,14 @@
 //! The lines of the summary about when workloads first had all their pods available. Other lines
 //! describe Jobs, which need no pods when they are done.
 
+use std::cmp::Reverse;
+
 use super::Report;
 use super::model::{Replicas, Workload, path_name};
 use super::picture::count;
 use super::text::Line;
 use crate::base::Time;
+use crate::objects::Kind;
 
 /// Up to this many workloads get a line each. More of them share one line.
 const FEW: usize = 2;
@@ -15,8 +18,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let servers = report.model.workloads.iter().filter(|workload| !workload.key.kind().is_finite());
     let all: Vec<&Workload> = servers.filter(wants_pods).collect();
     if all.len() <= FEW {
-        let first = |workload: &Workload| workload.steps.iter().copied().find(is_complete);
-        for (workload, step) in all.iter().filter_map(|workload| Some((workload, first(workload)?))) {
+        for (workload, step) in all.iter().filter_map(|workload| Some((workload, first_complete(workload)?))) {
             let text = format!("{} has its {} available", path_name(workload.key), count(step.wanted as usize, "pod"));
             lines.push(Line { at: Some(step.at), text, grave: false });
         }
@@ -29,6 +31,15 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
 
 fn is_complete(step: &Replicas) -> bool {
     step.wanted > 0 && step.shortfall() == 0
+}
+
+/// A DaemonSet grows while nodes join, so the first of its largest complete states counts.
+fn first_complete(workload: &Workload) -> Option<Replicas> {
+    let mut complete = workload.steps.iter().copied().filter(is_complete);
+    match workload.key.kind() == Kind::DaemonSet {
+        true => complete.min_by_key(|step| Reverse(step.wanted)),
+        false => complete.next(),
+    }
 }
 
 /// The first instant at which the most workloads had all their pods available.

@@ -8,10 +8,12 @@ use clustersim::engine::record::Record;
 use clustersim::host::sim::{self, Run};
 use clustersim::objects::{Key, Kind, ServedKinds};
 use clustersim::report::model::Model;
-use clustersim::report::story;
+use clustersim::report::{Report, story, text};
 use clustersim::scenario::{self, Source};
 use clustersim::wire::fact::What;
 use serde_json::{Value, json};
+
+use crate::runs;
 
 /// When the workloads of [`scenario`] are deleted.
 const DELETED: Duration = Duration::from_secs(9 * 60);
@@ -204,4 +206,13 @@ fn reported(record: &Record, kind: Kind, start: &str, deleted: Time) {
     for part in [scaled, "because of a fault: containers of", "marked for deletion", "was removed for good"] {
         assert!(story.contains(part), "{start}: no {part:?} in\n{story}");
     }
+}
+
+#[test]
+fn a_daemon_set_is_complete_when_all_nodes_have_joined() {
+    let late_node = r#"faults=[{ "at": "0s", "for": "1m", "powerLoss": { "nodes": ["worker-1"] } }]"#;
+    let sets = [late_node, "initial=empty", "workloadAt=0s", "steps=[]", "expectations=[]"];
+    let record = runs::play("daemon-rollout", 1, &sets, Options::default());
+    let summary = text::summary(&Report::new(&record), false);
+    assert!(summary.contains("default/agent has its 6 pods available"), "{summary}");
 }
