@@ -177,12 +177,12 @@ impl Controllers {
         }
         match &sent.request.verb {
             Verb::Create { object } | Verb::Update { object, .. } => {
+                let creation = object.as_pod().filter(|_| matches!(sent.request.verb, Verb::Create { .. }));
+                let surplus = creation.and_then(|pod| self.pods.created(sent, pod));
                 if self.resumed.get(&sent.from).is_none_or(|at| *at + VISIBLE < sent.now) {
                     violations.extend(object.as_endpoint_slice().and_then(|slice| self.outdated_endpoint(sent, slice)));
                     violations.extend(self.rollouts.scaled(sent));
-                }
-                if let (Some(pod), Verb::Create { .. }) = (object.as_pod(), &sent.request.verb) {
-                    violations.extend(self.pods.created(sent, pod));
+                    violations.extend(surplus);
                 }
             }
             Verb::Delete { key, options } => {

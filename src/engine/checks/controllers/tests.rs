@@ -114,6 +114,10 @@ fn a_set_gets_no_pod_too_many_unless_the_manager_could_not_know() {
     assert_eq!(world.create(&pod("c", owner), true), [""; 0], "the creation of b was not answered");
     let reported = ["controller-manager-1 creates a pod for ReplicaSet default/web-1, which has 2 of 2"];
     assert_eq!(world.create(&pod("d", owner), false), reported);
+    world.checks.resumed(world.now, MANAGER);
+    assert_eq!(world.create(&pod("late", owner), false), [""; 0], "the manager was paused");
+    world.now += VISIBLE + Duration::from_secs(1);
+    assert_eq!(world.create(&pod("later", owner), false), reported);
     world.remove(&Key::pod("default", "a"));
     assert_eq!(world.create(&pod("e", owner), false), [""; 0]);
 }
