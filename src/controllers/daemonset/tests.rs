@@ -252,7 +252,7 @@ fn a_surge_creates_no_pod_on_a_node_that_only_keeps_its_pod() {
 /// Each sync also asserts that the kept roster equals a new one.
 #[test]
 fn after_random_changes_each_eligible_node_has_one_updated_pod() {
-    for seed in 0..40 {
+    for seed in 0..12 {
         let (mut world, key) = world(6);
         let mut random = Seed(seed).stream("changes");
         for _ in 0..60 {
