@@ -63,7 +63,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::base::random::Seed;
+    use crate::random::Seed;
 
     #[test]
     fn behaves_like_a_sorted_set() {

@@ -46,7 +46,7 @@ impl<K: Ord + Clone, V: Clone> LazyOrder<K, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::random::Seed;
+    use crate::random::Seed;
 
     #[test]
     fn equals_its_collection_and_is_dropped_when_unread() {

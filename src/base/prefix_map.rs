@@ -132,7 +132,7 @@ impl<K: Prefixed, V> std::ops::Index<&K> for PrefixMap<K, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::random::Seed;
+    use crate::random::Seed;
 
     #[test]
     fn behaves_like_a_tree() {

@@ -381,7 +381,7 @@ mod tests {
     use std::collections::BinaryHeap;
 
     use super::*;
-    use crate::base::random::Seed;
+    use crate::random::Seed;
 
     /// A host in real time looks at the next time, and then receives many inputs before it.
     #[test]

@@ -188,8 +188,8 @@ pub enum Part {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Set;
-    use crate::base::random::Seed;
+    use crate::Set;
+    use crate::random::Seed;
 
     /// Each key is its own slot. The hashes collide often, also at the end of the table.
     #[test]

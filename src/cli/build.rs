@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_containers::build::change::Kept;
+use clustersim_containers::build::question::{Change, Question};
+use clustersim_containers::build::{Builder, DEFAULT_PLATFORM, Options, Release};
+use clustersim_scenario::units::parse_duration;
 
 use super::{Outcome, print_errors, print_out};
-use crate::build::change::Kept;
-use crate::build::question::{Change, Question};
-use crate::build::{Builder, DEFAULT_PLATFORM, Options, Release};
-use crate::scenario::units::parse_duration;
 
 /// Show what `docker build` would do, without a container engine: steps, layers, sizes and the
 /// image's configuration. With --change or --since: which steps are rebuilt, and why.

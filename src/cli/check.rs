@@ -1,12 +1,11 @@
 //! `sim check`: checks scenarios without running them.
 
 use clap::Args;
+use clustersim_report::picture::count;
+use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 
 use super::compose::ComposeOptions;
 use super::{Outcome, print_errors, print_out};
-use crate::engine::plan::APPLY_WORKLOAD;
-use crate::report::picture::count;
-use crate::scenario;
 
 /// Check scenarios for errors without running them.
 ///
@@ -44,7 +43,7 @@ impl Check {
             }
             match self.plain.load(name, &self.set) {
                 Ok(loaded) => {
-                    for warning in scenario::warnings::lines(&loaded, self.verbose) {
+                    for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
                         print_out(&format!("warning: {warning}\n"));
                     }
                     let plan = &loaded.plan;

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_tools::regress::compare::{Comparison, Run};
+use clustersim_tools::sweep;
+use clustersim_tools::sweep::slide::{self, Wanted};
 
 use super::{Outcome, print_errors, print_out, saved};
-use crate::regress::compare::{Comparison, Run};
-use crate::sweep::slide::{self, Wanted};
-use crate::{report, scenario, sweep};
 
 /// Compare the results of two runs, and find where they diverge.
 ///
@@ -90,10 +90,10 @@ impl Compare {
         let path = Path::new(name);
         let label = name.trim_end_matches('/').to_owned();
         if path.is_dir() {
-            if let Some(warning) = report::folder::warning(path) {
+            if let Some(warning) = clustersim_report::folder::warning(path) {
                 eprintln!("warning: {warning}");
             }
-            let record = report::read(&path.join(report::saved::FILE)).map_err(|error| {
+            let record = clustersim_report::read(&path.join(clustersim_report::saved::FILE)).map_err(|error| {
                 eprintln!("error: {error}");
                 Outcome::BadInput
             })?;
@@ -102,8 +102,8 @@ impl Compare {
             return Ok(Run { label, scenario, record });
         }
         let sets: Vec<String> = self.seed.map(|seed| format!("seed={seed}")).into_iter().collect();
-        let source = scenario::find(name).map_err(|error| print_errors(&[error]))?;
-        let loaded = scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
+        let source = clustersim_scenario::find(name).map_err(|error| print_errors(&[error]))?;
+        let loaded = clustersim_scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
         let (seed, scenario) = (loaded.plan.seed, loaded.resolved);
         match sweep::play(loaded.plan) {
             Ok(record) => Ok(Run { label: format!("{label} --seed {seed}"), scenario, record }),

@@ -4,18 +4,18 @@
 use std::path::Path;
 
 use clap::Args;
+use clustersim_containers::compose::play::{self, Options};
+use clustersim_containers::compose::{self, Project, Request, Summary, find};
+use clustersim_containers::docker::results::HostResults;
+use clustersim_simulator::engine::record::{Record, ScenarioInfo};
 
 use super::{Outcome, print_errors, print_out};
-use crate::compose::play::{self, Options};
-use crate::compose::{self, Project, Request, Summary, find};
-use crate::docker::results::HostResults;
-use crate::engine::record::{Record, ScenarioInfo};
 
 /// The shipped project: its name, what it shows, and its file.
 pub const EXAMPLE: (&str, &str, &str) = (
     "compose-app",
     "a Compose file: the database of a shop crashes, and takes the API and a worker with it",
-    include_str!("../../scenarios/compose-app/compose.yaml"),
+    include_str!("compose.yaml"),
 );
 
 /// The options of `sim run` and `sim explain` for Compose files.
@@ -64,7 +64,7 @@ impl ComposeOptions {
             None => Vec::new(),
             Some("-") => {
                 // If this fails, the reader of manifests reports the error.
-                let bytes = crate::scenario::manifest_files::standard_input().ok()?;
+                let bytes = clustersim_scenario::manifest_files::standard_input().ok()?;
                 input = compose::is_project("-", bytes).then(|| bytes.to_vec());
                 input.as_ref()?;
                 vec!["-".to_owned()]
@@ -102,7 +102,7 @@ impl ComposeOptions {
 }
 
 impl Found {
-    fn load(&self) -> Result<Project, Vec<crate::manifest::InputError>> {
+    fn load(&self) -> Result<Project, Vec<clustersim_manifest::InputError>> {
         let main = Path::new(&self.files[0]);
         let folder = main.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let folder_name = folder

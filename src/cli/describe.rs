@@ -1,10 +1,10 @@
 //! `sim describe`: prints what `kubectl describe` would print at an instant.
 
 use clap::Args;
+use clustersim_report::kubectl::describe::{Describe as Request, describe};
 
 use super::instant::When;
 use super::{Outcome, print, print_errors};
-use crate::report::kubectl::describe::{Describe as Request, describe};
 
 /// Print what kubectl describe would print at a time of the run.
 #[derive(Args)]

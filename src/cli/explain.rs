@@ -3,19 +3,18 @@
 use std::path::Path;
 
 use clap::Args;
+use clustersim_base::{Name, Time};
+use clustersim_manifest::InputError;
+use clustersim_objects::{Kind, Reference};
+use clustersim_protocol::wire::fact::What;
+use clustersim_report::story::ContainerStories;
+use clustersim_scheduler::Explained;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 
 use super::compose::ComposeOptions;
 use super::{Outcome, print_errors, print_out};
-use crate::base::{Name, Time};
-use crate::engine::Options;
-use crate::engine::record::Record;
-use crate::host::sim;
-use crate::manifest::InputError;
-use crate::objects::{Kind, Reference};
-use crate::report::story::ContainerStories;
-use crate::scheduler::Explained;
-use crate::wire::fact::What;
-use crate::{report, scenario};
 
 /// Show what happened to one pod, node, workload, service or Lease, to etcd's leader, or because of
 /// a fault or step, and why.
@@ -93,7 +92,7 @@ impl Explain {
             if self.seed.is_some() || !self.set.is_empty() {
                 return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)"));
             }
-            let record = report::read(&path.join(report::saved::FILE)).map_err(|error| {
+            let record = clustersim_report::read(&path.join(clustersim_report::saved::FILE)).map_err(|error| {
                 eprintln!("error: {error}");
                 Outcome::BadInput
             })?;
@@ -105,8 +104,8 @@ impl Explain {
         }
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let source = scenario::find(&self.scenario).map_err(|error| print_errors(&[error]))?;
-        let loaded = scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
+        let source = clustersim_scenario::find(&self.scenario).map_err(|error| print_errors(&[error]))?;
+        let loaded = clustersim_scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
         if loaded.plan.docker.is_none() {
             loaded.needs_cluster("explain").map_err(|error| print_errors(&[error]))?;
         }
@@ -126,8 +125,9 @@ impl Explain {
         }
         // Without its scenario, as for a run with real processes, the record must do.
         let scenario = folder.join("scenario.json").display().to_string();
-        let loaded =
-            scenario::find(&scenario).map_err(|error| vec![error]).and_then(|source| scenario::load(&source, &[]));
+        let loaded = clustersim_scenario::find(&scenario)
+            .map_err(|error| vec![error])
+            .and_then(|source| clustersim_scenario::load(&source, &[]));
         let Ok(loaded) = loaded else { return saved };
         let mut plan = loaded.plan;
         plan.stop_after = Some(saved.scenario.end.since(saved.scenario.start));
@@ -147,7 +147,7 @@ impl Explain {
     }
 
     pub fn run(self) -> Outcome {
-        let at = match self.at.as_deref().map(|text| (text, scenario::units::parse_duration(text))) {
+        let at = match self.at.as_deref().map(|text| (text, clustersim_scenario::units::parse_duration(text))) {
             None => None,
             Some((_, Some(span))) => Some(span),
             Some((text, None)) => {
@@ -168,7 +168,7 @@ impl Explain {
         let text = match &record.docker {
             Some(host) => ContainerStories::new(&record.scenario, host, &self.object, at)
                 .map(|stories| if self.json { stories.json() } else { stories.text() }),
-            None => report::story::explain(&record, &self.object, &self.namespace, at)
+            None => clustersim_report::story::explain(&record, &self.object, &self.namespace, at)
                 .map(|stories| if self.json { stories.json() } else { stories.text() }),
         };
         match text {

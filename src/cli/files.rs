@@ -1,9 +1,8 @@
 //! The options of `sim run` and `sim report` that choose the files of a run.
 
 use clap::Args;
-
-use crate::report::picture::grouped;
-use crate::report::{LARGE_TABLES, Report, Selection};
+use clustersim_report::picture::grouped;
+use clustersim_report::{LARGE_TABLES, Report, Selection};
 
 /// With more pods, the largest tables have hundreds of megabytes.
 const MOST_PODS: usize = 100_000;

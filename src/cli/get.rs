@@ -1,10 +1,10 @@
 //! `sim get`: prints what `kubectl get` would print at an instant.
 
 use clap::Args;
+use clustersim_report::kubectl::get::{Get as Request, get};
 
 use super::instant::When;
 use super::{Outcome, print, print_errors};
-use crate::report::kubectl::get::{Get as Request, get};
 
 /// Print what kubectl get would print at a time of the run.
 #[derive(Args)]

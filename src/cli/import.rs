@@ -4,13 +4,13 @@ use std::fs;
 use std::path::Path;
 
 use clap::Args;
+use clustersim_base::text::printable;
+use clustersim_report::ReportError;
+use clustersim_report::files::write_whole;
+use clustersim_scenario::InputError;
+use clustersim_tools::import::{self, Options};
 
 use super::{Outcome, print_errors, print_out, print_unchanged, saved};
-use crate::base::text::printable;
-use crate::import::{self, Options};
-use crate::report::ReportError;
-use crate::report::files::write_whole;
-use crate::scenario::InputError;
 
 /// Turn a dump of a real cluster into a scenario.
 ///

@@ -3,18 +3,15 @@
 
 use std::path::Path;
 
-use crate::base::{Duration, Name};
-use crate::engine::Options;
-use crate::host::sim;
-use crate::manifest::{self, Node, Syntax};
-use crate::objects::Kind;
-use crate::report;
-use crate::report::kubectl::{Instant, World};
-
-use crate::scenario::{self, InputError, Source};
-use crate::wire::etcd::{KeyRange, Range};
-
 use clap::Args;
+use clustersim_base::{Duration, Name};
+use clustersim_manifest::{Node, Syntax};
+use clustersim_objects::Kind;
+use clustersim_protocol::wire::etcd::{KeyRange, Range};
+use clustersim_report::kubectl::{Instant, World};
+use clustersim_scenario::{InputError, Source};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::host::sim;
 
 /// The arguments that choose the objects and the time.
 #[derive(Args)]
@@ -42,7 +39,7 @@ impl When {
         if folder.is_dir() {
             return self.of_folder(folder, what);
         }
-        let source = scenario::find(&self.scenario).map_err(|error| vec![error])?;
+        let source = clustersim_scenario::find(&self.scenario).map_err(|error| vec![error])?;
         match list(&source) {
             Some(list) => self.of_list(list),
             None => self.of_run(&source),
@@ -73,18 +70,19 @@ impl When {
         if self.seed.is_some() || !self.set.is_empty() {
             return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)".to_owned()));
         }
-        let record = report::read(&folder.join(report::saved::FILE)).map_err(|error| wrong(error.to_string()))?;
+        let record = clustersim_report::read(&folder.join(clustersim_report::saved::FILE))
+            .map_err(|error| wrong(error.to_string()))?;
         let now = record.scenario.start + self.span(record.scenario.end.since(record.scenario.start))?;
         let nodes: Vec<Name> = record.scenario.nodes.iter().map(|node| node.name.clone()).collect();
-        Ok(World::new(report::events::served(&record.events, &nodes, now), now.into()))
+        Ok(World::new(clustersim_report::events::served(&record.events, &nodes, now), now.into()))
     }
 
     /// The time since the start of a run that lasts `length`.
     fn span(&self, length: Duration) -> Result<Duration, Vec<InputError>> {
-        let span =
-            scenario::units::parse_duration(&self.at).ok_or_else(|| self.wrong("a duration such as 90s or 5m30s"))?;
+        let span = clustersim_scenario::units::parse_duration(&self.at)
+            .ok_or_else(|| self.wrong("a duration such as 90s or 5m30s"))?;
         if span > length {
-            let end = scenario::units::format_duration(length);
+            let end = clustersim_scenario::units::format_duration(length);
             return Err(self.wrong(&format!("at most {end}, the end of the run")));
         }
         Ok(span)
@@ -93,7 +91,7 @@ impl When {
     fn of_run(&self, source: &Source) -> Result<World, Vec<InputError>> {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let loaded = scenario::load(source, &sets)?;
+        let loaded = clustersim_scenario::load(source, &sets)?;
         loaded.needs_cluster("look at").map_err(|error| vec![error])?;
         let plan = loaded.plan;
         let now = plan.start + self.span(plan.duration)?;
@@ -101,7 +99,7 @@ impl When {
         let mut run = sim::Run::new(plan, Options::default());
         run.engine.run_until(now);
         let mut objects = objects(&run);
-        objects.extend(report::events::served(run.engine.recorder.event_objects.all(), &nodes, now));
+        objects.extend(clustersim_report::events::served(run.engine.recorder.event_objects.all(), &nodes, now));
         Ok(World::new(objects, now.into()))
     }
 
@@ -113,7 +111,8 @@ impl When {
 /// The only document of the file, if it is a List of objects. Errors are ignored here: reading the
 /// file as a scenario reports them.
 fn list(source: &Source) -> Option<Node> {
-    let mut documents = manifest::parse(&source.file, &source.text, Syntax::of(&source.file, &source.text)).ok()?;
+    let mut documents =
+        clustersim_manifest::parse(&source.file, &source.text, Syntax::of(&source.file, &source.text)).ok()?;
     let document = documents.pop().filter(|_| documents.is_empty())?;
     let is_list = document.get("kind")?.as_str()?.ends_with("List") && document.get("items").is_some();
     is_list.then_some(document)

@@ -4,7 +4,6 @@ use clap::Args;
 
 use super::compose::EXAMPLE;
 use super::{Outcome, print_out};
-use crate::scenario;
 
 /// List the shipped scenarios, one per line.
 #[derive(Args)]
@@ -13,9 +12,12 @@ pub struct List {}
 
 impl List {
     pub fn run(self) -> Outcome {
-        let width = scenario::shipped().iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
+        let width = clustersim_scenario::shipped().iter().map(|scenario| scenario.name.len()).max().unwrap_or(0);
         let (project, about, _) = EXAMPLE;
-        let all = scenario::shipped().iter().map(|scenario| (scenario.name, scenario.about)).chain([(project, about)]);
+        let all = clustersim_scenario::shipped()
+            .iter()
+            .map(|scenario| (scenario.name, scenario.about))
+            .chain([(project, about)]);
         for (name, about) in all {
             print_out(&format!("{name:width$}  {about}\n"));
         }

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_report::folder::Reserved;
+use clustersim_tools::sweep::{Results, shard};
 
 use super::sweep::Reporting;
 use super::{Outcome, lacking, print_errors};
-use crate::report::folder::Reserved;
-use crate::sweep::{Results, shard};
 
 /// Join the shards of a sweep.
 ///

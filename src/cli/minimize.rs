@@ -4,13 +4,12 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_base::text::printable;
+use clustersim_report::files::write_whole;
+use clustersim_tools::minimize::{self, Progress, Refused};
 use indicatif::ProgressBar;
 
 use super::{Outcome, print_errors, print_out};
-use crate::base::text::printable;
-use crate::minimize::{self, Progress, Refused};
-use crate::report::files::write_whole;
-use crate::scenario;
 
 /// Reduce a failing scenario to the smallest one that still fails.
 ///
@@ -55,7 +54,7 @@ impl Minimize {
     pub fn run(self) -> Outcome {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
-        let source = match scenario::find(&self.scenario) {
+        let source = match clustersim_scenario::find(&self.scenario) {
             Ok(source) => source,
             Err(error) => return print_errors(&[error]),
         };

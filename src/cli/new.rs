@@ -4,9 +4,9 @@ use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_scenario::file::fault_examples;
 
 use super::{Outcome, print_out};
-use crate::scenario::file::fault_examples;
 
 /// Write a commented scenario to start from.
 ///
@@ -97,11 +97,11 @@ impl New {
 
 #[cfg(test)]
 mod tests {
-    use crate::scenario::{self, Source};
+    use clustersim_scenario::Source;
 
     fn load(text: &str) -> Result<(), String> {
         let source = Source { file: "guide.yaml".to_owned(), text: text.as_bytes().to_vec(), folder: None };
-        scenario::load(&source, &[]).map(|_| ()).map_err(|errors| format!("{errors:?}"))
+        clustersim_scenario::load(&source, &[]).map(|_| ()).map_err(|errors| format!("{errors:?}"))
     }
 
     #[test]
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn the_guide_has_every_step_fault_and_expectation() {
         let guide = super::guide();
-        let schema: serde_json::Value = serde_json::from_str(&scenario::schema()).unwrap();
+        let schema: serde_json::Value = serde_json::from_str(&clustersim_scenario::schema()).unwrap();
         for kind in ["Step", "Fault", "Expectation"] {
             for name in
                 schema["$defs"][kind]["properties"].as_object().unwrap().keys().filter(|name| *name != "description")

@@ -5,11 +5,10 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_scenario::unpacked;
+use clustersim_scheduler::oracle::{self, Comparison, Counts, Tally};
 
 use super::{Outcome, print_out};
-use crate::manifest;
-use crate::scenario::unpacked;
-use crate::scheduler::oracle::{self, Comparison, Counts, Tally};
 
 /// The end of the help.
 const HELP: &str = "\
@@ -98,7 +97,7 @@ fn collect(path: &Path) -> Result<Vec<PathBuf>, String> {
 fn read(file: &Path) -> Result<serde_json::Value, String> {
     let bytes = std::fs::read(file).map_err(|error| error.to_string())?;
     let plain = unpacked(&bytes)?;
-    let text = manifest::text(&file.to_string_lossy(), &plain).map_err(|error| error.message)?;
+    let text = clustersim_manifest::text(&file.to_string_lossy(), &plain).map_err(|error| error.message)?;
     serde_json::from_str(&text).map_err(|error| format!("this is not a recorded case: {error}"))
 }
 

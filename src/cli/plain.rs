@@ -1,12 +1,10 @@
 //! The options of `sim run` for plain Kubernetes manifests.
 
 use clap::Args;
+use clustersim_scenario::loss::Loss;
+use clustersim_scenario::plain::{self, Plain, Target};
+use clustersim_scenario::{InputError, Loaded};
 use serde_json::{Value, json};
-
-use crate::manifest;
-use crate::scenario::loss::Loss;
-use crate::scenario::plain::{self, Plain, Target};
-use crate::scenario::{self, InputError, Loaded};
 
 /// The cluster on which manifests run, and what happens to it.
 #[derive(Args, Clone, Default)]
@@ -35,7 +33,7 @@ impl PlainOptions {
     /// Loads the manifests or the scenario of this name.
     pub fn load(&self, named: &str, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
         if !plain::names_manifests(named) {
-            let source = scenario::find(named).map_err(|error| vec![error])?;
+            let source = clustersim_scenario::find(named).map_err(|error| vec![error])?;
             let loaded = plain::load_losing(&source, sets, &self.lose)?;
             return match self.given().find(|option| *option != "--lose") {
                 Some(option) => {
@@ -47,9 +45,9 @@ impl PlainOptions {
         }
         let target = match &self.cluster {
             Some(cluster) => {
-                let cluster = crate::import::cluster(cluster, &Default::default())?;
+                let cluster = clustersim_tools::import::cluster(cluster, &Default::default())?;
                 for line in cluster.summary.iter().chain(&cluster.warnings) {
-                    eprintln!("note: {}", crate::base::text::printable(line));
+                    eprintln!("note: {}", clustersim_base::text::printable(line));
                 }
                 Target::Cluster(cluster.source)
             }
@@ -83,7 +81,7 @@ fn node_size(text: &str) -> Result<Value, String> {
             _ if name.contains('/') => size["extended"][name] = amount.into(),
             _ => {
                 let known = ["cpu", "memory", "pods", "ephemeral-storage"];
-                let near = manifest::suggestion(name, known);
+                let near = clustersim_manifest::suggestion(name, known);
                 return Err(format!("expected {}, or a name such as nvidia.com/gpu{near}", known.join(", ")));
             }
         }

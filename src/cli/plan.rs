@@ -1,14 +1,14 @@
 //! `sim plan`: finds how many more nodes a scenario needs, and what helps where more nodes don't.
 
 use clap::Args;
+use clustersim_base::Duration;
+use clustersim_base::text::printable;
+use clustersim_scenario::{InputError, Loaded, Source};
+use clustersim_tools::sizing::{Answer, Effect, Found, Lose, Search, Trial};
+use clustersim_tools::sweep::plan::{Seeds, quoted};
 use serde::Serialize;
 
 use super::{Outcome, memory, print_errors, print_out, whole};
-use crate::base::Duration;
-use crate::base::text::printable;
-use crate::scenario::{self, InputError, Loaded, Source};
-use crate::sizing::{Answer, Effect, Found, Lose, Search, Trial};
-use crate::sweep::plan::{Seeds, quoted};
 
 /// The end of the help.
 const HELP: &str = "\
@@ -119,8 +119,9 @@ struct JsonFound<'a> {
 
 impl Plan {
     pub fn run(self) -> Outcome {
-        let played =
-            scenario::find(&self.scenario).map_err(|error| vec![error]).and_then(|source| self.search(&source));
+        let played = clustersim_scenario::find(&self.scenario)
+            .map_err(|error| vec![error])
+            .and_then(|source| self.search(&source));
         match played {
             Ok(outcome) => outcome,
             Err(errors) => print_errors(&errors),
@@ -128,7 +129,7 @@ impl Plan {
     }
 
     fn search(&self, source: &Source) -> Result<Outcome, Vec<InputError>> {
-        let loaded = scenario::load(source, &self.set)?;
+        let loaded = clustersim_scenario::load(source, &self.set)?;
         loaded.needs_cluster("add nodes to").map_err(|error| vec![error])?;
         let (at, group, count) = self.group(&loaded).map_err(|error| vec![error])?;
         let first = self.seed.unwrap_or(loaded.plan.seed);

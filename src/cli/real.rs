@@ -4,12 +4,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_real::control::Lag;
+use clustersim_real::interrupt;
+use clustersim_real::supervisor;
 
 use super::{Outcome, print_errors, print_out, real_options};
-use crate::host::real::control::Lag;
-use crate::host::real::interrupt;
-use crate::host::real::supervisor;
-use crate::{report, scenario};
 
 /// Run a scenario in real time on this machine, with a process for each component, and a process or
 /// Docker container for each container.
@@ -34,9 +33,9 @@ pub struct Real {
 
 impl Real {
     pub fn run(self) -> Outcome {
-        let loaded = match scenario::find(&self.scenario)
+        let loaded = match clustersim_scenario::find(&self.scenario)
             .map_err(|error| vec![error])
-            .and_then(|source| scenario::load(&source, &self.set))
+            .and_then(|source| clustersim_scenario::load(&source, &self.set))
         {
             Ok(loaded) => loaded,
             Err(errors) => return print_errors(&errors),
@@ -54,13 +53,13 @@ impl Real {
             }
         };
         if let Some(out) = &self.out
-            && let Err(error) = report::files::make_folder(out)
-                .and_then(|()| report::write_all(&outcome.record, &loaded.resolved, out, false))
+            && let Err(error) = clustersim_report::files::make_folder(out)
+                .and_then(|()| clustersim_report::write_all(&outcome.record, &loaded.resolved, out, false))
         {
             eprintln!("error: {error}");
             return Outcome::Lacking;
         }
-        print_out(&report::text::summary(&report::Report::new(&outcome.record), false));
+        print_out(&clustersim_report::text::summary(&clustersim_report::Report::new(&outcome.record), false));
         print_out(&outcome.links.line());
         let late: u64 = outcome.lags.values().map(|lag| lag.late).sum();
         let wakes: u64 = outcome.lags.values().map(|lag| lag.wakes).sum();

@@ -4,14 +4,15 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use clustersim_real::cgroup;
+use clustersim_real::docker::engine::Engine;
+use clustersim_real::folder::Folder;
+use clustersim_real::network::{self, Wanted};
+use clustersim_real::runtime::Kind;
+use clustersim_real::supervisor::{self, Options};
+use clustersim_simulator::engine::plan::Plan;
+
 use super::Outcome;
-use crate::engine::plan::Plan;
-use crate::host::real::cgroup;
-use crate::host::real::docker::engine::Engine;
-use crate::host::real::folder::Folder;
-use crate::host::real::network::{self, Wanted};
-use crate::host::real::runtime::Kind;
-use crate::host::real::supervisor::{self, Options};
 
 /// Docker's usual socket.
 const SOCKET: &str = "/var/run/docker.sock";

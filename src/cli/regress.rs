@@ -4,12 +4,12 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_tools::regress::{self, Bless, Check};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::memory;
 use super::run::mebibytes;
 use super::{Outcome, print_errors, print_out};
-use crate::regress::{self, Bless, Check};
 
 /// Simulate scenarios and compare the results with recorded baselines.
 ///
@@ -101,7 +101,7 @@ impl Regress {
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
-        let lacking = |error: crate::report::ReportError| {
+        let lacking = |error: clustersim_report::ReportError| {
             eprintln!("error: {error}");
             Outcome::Lacking
         };

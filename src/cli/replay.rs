@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_real::replay;
 
 use super::{Outcome, print_out, role};
-use crate::host::real::replay;
 
 /// Check that a recorded process of a real run behaves the same again.
 ///

@@ -3,13 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clustersim_base::Duration;
+use clustersim_report::folder::{self, Reserved};
+use clustersim_scenario::units::{format_duration, parse_duration};
 
 use super::files::FileOptions;
 use super::{Outcome, print_out};
-use crate::base::Duration;
-use crate::report;
-use crate::report::folder::{self, Reserved};
-use crate::scenario::units::{format_duration, parse_duration};
 
 /// Write the tables and pictures of a saved run again, and print its summary.
 #[derive(Args)]
@@ -35,19 +34,19 @@ impl Report {
         if let Some(warning) = folder::warning(&self.run) {
             eprintln!("warning: {warning}");
         }
-        let record = match report::read(&self.run.join(report::saved::FILE)) {
+        let record = match clustersim_report::read(&self.run.join(clustersim_report::saved::FILE)) {
             Ok(record) => record,
             Err(error) => {
                 eprintln!("error: {error}");
                 return Outcome::BadInput;
             }
         };
-        let report = report::Report::new(&record);
+        let report = clustersim_report::Report::new(&record);
         if let Some(window) = self.window {
             return self.write_window(report, window);
         }
         let written = Reserved::new(&self.run).and_then(|reserved| {
-            report::write_selected(&report, &self.run, self.output.select(&report))?;
+            clustersim_report::write_selected(&report, &self.run, self.output.select(&report))?;
             // After an interrupted run the scenario may not belong to the record.
             if reserved.was_incomplete() { Ok(()) } else { reserved.complete() }
         });
@@ -55,11 +54,11 @@ impl Report {
             eprintln!("error: {error}");
             return Outcome::Lacking;
         }
-        print_out(&(self.output.note(&report) + &report::text::summary(&report, false)));
+        print_out(&(self.output.note(&report) + &clustersim_report::text::summary(&report, false)));
         Outcome::Held
     }
 
-    fn write_window(&self, mut report: report::Report, (from, until): (Duration, Duration)) -> Outcome {
+    fn write_window(&self, mut report: clustersim_report::Report, (from, until): (Duration, Duration)) -> Outcome {
         let (start, end) = (report.model.start, report.model.end);
         if !report.has_cluster() {
             eprintln!("error: --window: this run has no cluster");
@@ -68,10 +67,14 @@ impl Report {
             eprintln!("error: --window: the run ends before it, at {}", format_duration(end.since(start)));
             return Outcome::BadInput;
         }
-        report.window = report::Window { start: start + from, end: end.min(start + until) };
-        let folder =
-            self.run.join(format!("{}{}-{}", report::Window::FOLDER, format_duration(from), format_duration(until)));
-        if let Err(error) = report::write_selected(&report, &folder, self.output.select(&report)) {
+        report.window = clustersim_report::Window { start: start + from, end: end.min(start + until) };
+        let folder = self.run.join(format!(
+            "{}{}-{}",
+            clustersim_report::Window::FOLDER,
+            format_duration(from),
+            format_duration(until)
+        ));
+        if let Err(error) = clustersim_report::write_selected(&report, &folder, self.output.select(&report)) {
             return super::lacking(error);
         }
         print_out(&format!("reports in {}\n", folder.display()));

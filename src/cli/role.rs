@@ -2,11 +2,10 @@
 //! since users don't call them.
 
 use clap::Args;
+use clustersim_real::control::Setup;
+use clustersim_real::{frame, payload, role};
 
 use super::Outcome;
-use crate::host::real::control::Setup;
-use crate::host::real::{frame, payload, role};
-use crate::scenario;
 
 /// Run as a process of a real run. Its setup comes on standard input.
 #[derive(Args)]
@@ -34,10 +33,13 @@ impl Role {
 }
 
 /// The plan that all processes of a run share.
-pub fn plan_of(setup: &Setup) -> Result<crate::engine::plan::Plan, Outcome> {
-    let source =
-        scenario::Source { file: "scenario.json".to_owned(), text: setup.scenario.clone().into_bytes(), folder: None };
-    scenario::load(&source, &[]).map(|loaded| loaded.plan).map_err(|errors| super::print_errors(&errors))
+pub fn plan_of(setup: &Setup) -> Result<clustersim_simulator::engine::plan::Plan, Outcome> {
+    let source = clustersim_scenario::Source {
+        file: "scenario.json".to_owned(),
+        text: setup.scenario.clone().into_bytes(),
+        folder: None,
+    };
+    clustersim_scenario::load(&source, &[]).map(|loaded| loaded.plan).map_err(|errors| super::print_errors(&errors))
 }
 
 /// Run as a container of a real run. Its behaviour comes on standard input.

@@ -5,21 +5,19 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_report::folder::Reserved;
+use clustersim_simulator::engine::audit::Audit;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::{self, Options};
+use clustersim_simulator::host::sim;
+use clustersim_tools::sweep;
+use clustersim_tools::sweep::slide::{self, Wanted};
 
 use super::compose::{Common, ComposeOptions};
 use super::files::FileOptions;
 use super::plain::PlainOptions;
 use super::run_progress::{RunProgress, Shown};
 use super::{Outcome, print_errors, print_out, saved};
-use crate::engine::audit::Audit;
-use crate::engine::record::Record;
-use crate::engine::{self, Options};
-use crate::host::sim;
-use crate::report;
-use crate::report::folder::Reserved;
-use crate::scenario;
-use crate::sweep;
-use crate::sweep::slide::{self, Wanted};
 
 /// Simulate a scenario, and write its reports to a folder.
 ///
@@ -137,17 +135,17 @@ impl Run {
             return print_errors(&[error]);
         }
         if !self.quiet {
-            for warning in scenario::warnings::lines(&loaded, self.verbose) {
+            for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
                 eprintln!("warning: {warning}");
             }
         }
         // Manifests are expected to become available, which is unknown for these workloads.
         let is_unsure =
-            loaded.warnings.iter().any(|warning| matches!(warning.concern, crate::manifest::Concern::Workload(_)))
-                && self.scenario.as_deref().is_some_and(scenario::plain::names_manifests);
+            loaded.warnings.iter().any(|warning| matches!(warning.concern, clustersim_manifest::Concern::Workload(_)))
+                && self.scenario.as_deref().is_some_and(clustersim_scenario::plain::names_manifests);
         let mut plan = loaded.plan;
         if let Some(until) = &self.until {
-            match scenario::units::parse_duration(until) {
+            match clustersim_scenario::units::parse_duration(until) {
                 Some(span) => plan.stop_after = Some(span),
                 None => {
                     eprintln!(
@@ -168,7 +166,7 @@ impl Run {
         }
         let folder = self.folder(&plan.name, plan.seed);
         if let Some(folder) = folder.as_deref().filter(|_| !self.quiet)
-            && let Some(warning) = report::folder::replaces_another(folder, &loaded.resolved)
+            && let Some(warning) = clustersim_report::folder::replaces_another(folder, &loaded.resolved)
         {
             eprintln!("warning: {warning}");
         }
@@ -180,7 +178,7 @@ impl Run {
             }
         };
         let of_log = self.audit_log.as_deref().and_then(Path::parent);
-        if let Some(Err(error)) = of_log.map(report::files::make_folder) {
+        if let Some(Err(error)) = of_log.map(clustersim_report::files::make_folder) {
             return super::lacking(error);
         }
         let options = Options {
@@ -207,7 +205,7 @@ impl Run {
         display.finish();
         // The process ends next. Freeing the record of a million pods would take seconds.
         let record = std::mem::ManuallyDrop::new(record);
-        let report = LazyCell::new(|| report::Report::new(&record));
+        let report = LazyCell::new(|| clustersim_report::Report::new(&record));
         if let (Some(folder), Some(reserved)) = (&folder, reserved) {
             let drawn = figure.map(|figure| {
                 let scenario = &record.scenario;
@@ -215,7 +213,7 @@ impl Run {
                 let run = slide::Group { label: String::new(), outcomes: &outcomes };
                 slide::draw(&figure, &format!("{}, seed {}", scenario.name, scenario.seed), &[run])
             });
-            let written = report::write_run(&report, &loaded.resolved, folder, self.output.select(&report))
+            let written = clustersim_report::write_run(&report, &loaded.resolved, folder, self.output.select(&report))
                 .and_then(|()| slide::write(drawn, folder))
                 .and_then(|wrong| reserved.complete().map(|()| wrong));
             if let Err(outcome) = saved(written) {
@@ -259,11 +257,11 @@ impl Run {
         Some(self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{name}-seed{seed}"))))
     }
 
-    fn print(&self, report: &report::Report, folder: Option<&Path>) {
+    fn print(&self, report: &clustersim_report::Report, folder: Option<&Path>) {
         if self.json {
-            print_out(&report::summary::json(report));
+            print_out(&clustersim_report::summary::json(report));
         } else {
-            let mut text = report::text::summary(report, colour());
+            let mut text = clustersim_report::text::summary(report, colour());
             if let Some(folder) = folder
                 && let Some(place) = text.rfind("digest ")
             {
@@ -274,8 +272,8 @@ impl Run {
     }
 }
 
-fn write_audit(path: &Path, audit: &Audit, record: &Record) -> Result<(), report::ReportError> {
-    report::files::write_to(path, |file| report::audit::write(audit, record, file))
+fn write_audit(path: &Path, audit: &Audit, record: &Record) -> Result<(), clustersim_report::ReportError> {
+    clustersim_report::files::write_to(path, |file| clustersim_report::audit::write(audit, record, file))
 }
 
 /// Whether to print colours: only to a terminal, and only if `NO_COLOR` is unset or empty

@@ -2,10 +2,9 @@
 
 use std::io::IsTerminal;
 
+use clustersim_base::Duration;
+use clustersim_simulator::host::sim::Progress;
 use indicatif::{ProgressBar, ProgressStyle};
-
-use crate::base::Duration;
-use crate::host::sim::Progress;
 
 /// How much of the progress is shown.
 #[derive(Clone, Copy, PartialEq)]

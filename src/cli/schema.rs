@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use clap::Args;
+use clustersim_scenario::InputError;
+use clustersim_scenario::units::Unit;
 use serde_json::Value;
 
 use super::{Outcome, print_errors, print_out};
-use crate::scenario::units::Unit;
-use crate::scenario::{self, InputError};
 
 /// Print the JSON Schema of scenario files, or explain a field.
 ///
@@ -29,10 +29,10 @@ pub struct Schema {
 impl Schema {
     pub fn run(self) -> Outcome {
         let Some(field) = self.field else {
-            print_out(&scenario::schema());
+            print_out(&clustersim_scenario::schema());
             return Outcome::Held;
         };
-        let root: Value = serde_json::from_str(&scenario::schema()).expect("the schema is JSON");
+        let root: Value = serde_json::from_str(&clustersim_scenario::schema()).expect("the schema is JSON");
         match meaning(&root, &field) {
             Ok(text) => {
                 print_out(&text);
@@ -63,7 +63,7 @@ fn meaning(root: &Value, field: &str) -> Result<String, InputError> {
             error = error.suggesting(name, known.iter().map(String::as_str));
             if error.suggestion.is_none() {
                 // The field may belong to another object.
-                error.suggestion = scenario::path_of(root, name).map(Into::into);
+                error.suggestion = clustersim_scenario::path_of(root, name).map(Into::into);
             }
             if error.suggestion.is_none() && !known.is_empty() {
                 error = error.expecting(format!("one of {}", known.join(", ")));
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
 
     fn of(field: &str) -> Result<String, String> {
-        let root: Value = serde_json::from_str(&scenario::schema()).unwrap();
+        let root: Value = serde_json::from_str(&clustersim_scenario::schema()).unwrap();
         meaning(&root, field).map_err(|error| error.to_string())
     }
 
@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn every_field_of_every_object_can_be_asked_for() {
-        let root: Value = serde_json::from_str(&scenario::schema()).unwrap();
+        let root: Value = serde_json::from_str(&clustersim_scenario::schema()).unwrap();
         let mut paths = vec![String::new()];
         let mut seen = 0;
         while let Some(path) = paths.pop() {

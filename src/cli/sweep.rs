@@ -4,16 +4,16 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_base::digest::Digester;
+use clustersim_report::folder::Reserved;
+use clustersim_tools::sweep::shard::{self, Shard};
+use clustersim_tools::sweep::slide::{self, Wanted};
+use clustersim_tools::sweep::{self, Finished, Results, Summary, SweepError};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::memory;
 use super::run::mebibytes;
 use super::{Outcome, lacking, print_errors, print_out, saved};
-use crate::base::digest::Digester;
-use crate::report::folder::Reserved;
-use crate::sweep::shard::{self, Shard};
-use crate::sweep::slide::{self, Wanted};
-use crate::sweep::{self, Finished, Results, Summary, SweepError};
 
 /// Simulate a scenario with many seeds, on all cores.
 ///

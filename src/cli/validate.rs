@@ -5,16 +5,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
+use clustersim_base::Duration;
+use clustersim_real::supervisor::Options;
+use clustersim_real::{calibrate, interrupt};
+use clustersim_scenario::Loaded;
+use clustersim_tools::validate::{self, Failure, Profile, Progress, Wanted, table};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::{Outcome, print_errors, print_out, real_options};
-use crate::base::Duration;
-use crate::host::real::supervisor::Options;
-use crate::host::real::{calibrate, interrupt};
-use crate::manifest;
-use crate::scenario::Loaded;
-use crate::validate::{self, Failure, Profile, Progress, Wanted, table};
-use crate::{report, scenario};
 
 /// Compare a simulation with real processes on this machine.
 ///
@@ -75,12 +73,12 @@ pub struct Validate {
 impl Validate {
     pub fn run(self) -> Outcome {
         let Some(name) = &self.scenario else { return clean() };
-        let source = match scenario::find(name) {
+        let source = match clustersim_scenario::find(name) {
             Ok(source) => source,
             Err(error) => return print_errors(&[error]),
         };
         interrupt::watch();
-        let loaded = match scenario::load(&source, &self.set) {
+        let loaded = match clustersim_scenario::load(&source, &self.set) {
             Ok(loaded) => loaded,
             Err(errors) => return print_errors(&errors),
         };
@@ -109,7 +107,7 @@ impl Validate {
             return Outcome::BadInput;
         }
         if let Some(out) = &self.out
-            && let Err(error) = report::files::make_folder(out)
+            && let Err(error) = clustersim_report::files::make_folder(out)
         {
             eprintln!("error: {error}");
             return Outcome::Lacking;
@@ -190,7 +188,7 @@ fn clean() -> Outcome {
 fn read(path: &Path) -> Result<Profile, String> {
     let shown = path.display().to_string();
     let bytes = std::fs::read(path).map_err(|error| format!("--profile: {shown} cannot be read: {error}"))?;
-    let text = manifest::text(&shown, &bytes).map_err(|error| error.to_string())?;
+    let text = clustersim_manifest::text(&shown, &bytes).map_err(|error| error.to_string())?;
     Profile::parse(&text)
         .map_err(|why| format!("--profile: {shown} is not a profile: {why} (expected a file written by sim calibrate)"))
 }
@@ -203,8 +201,8 @@ fn measure(options: &Options, quick: bool) -> Result<Profile, String> {
         bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
     }
     // The measurements use the workload and the components of this scenario.
-    let source = scenario::find("validate-smoke").expect("it is shipped");
-    let Loaded { plan, resolved, .. } = scenario::load(&source, &[]).expect("what is shipped is valid");
+    let source = clustersim_scenario::find("validate-smoke").expect("it is shipped");
+    let Loaded { plan, resolved, .. } = clustersim_scenario::load(&source, &[]).expect("what is shipped is valid");
     let measured =
         calibrate::measure(&options.program, &options.runtime, &resolved, &plan, quick, &mut |done, all, what| {
             if let Some(bar) = &bar {

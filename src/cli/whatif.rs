@@ -5,21 +5,21 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Args};
+use clustersim_base::Duration;
+use clustersim_base::text::printable;
+use clustersim_report::files::{make_folder, write_whole};
+use clustersim_scenario::InputError;
+use clustersim_scenario::loss::Loss;
+use clustersim_scenario::units::{parse_duration, parse_probability};
+use clustersim_simulator::engine;
+use clustersim_tools::import;
+use clustersim_tools::sweep::plan::{Seeds, quoted};
+use clustersim_tools::whatif::answer::{Answer, Verdict};
+use clustersim_tools::whatif::change::Change;
+use clustersim_tools::whatif::experiment::{Experiment, Question};
+use clustersim_tools::whatif::{self, Unplayable, markdown, picture, text};
 
 use super::{Outcome, memory, print_errors, print_out, saved, whole};
-use crate::base::Duration;
-use crate::base::text::printable;
-use crate::engine;
-use crate::import;
-use crate::report::files::{make_folder, write_whole};
-use crate::scenario::InputError;
-use crate::scenario::loss::Loss;
-use crate::scenario::units::{parse_duration, parse_probability};
-use crate::sweep::plan::{Seeds, quoted};
-use crate::whatif::answer::{Answer, Verdict};
-use crate::whatif::change::Change;
-use crate::whatif::experiment::{Experiment, Question};
-use crate::whatif::{self, Unplayable, markdown, picture, text};
 
 /// The end of the help.
 const HELP: &str = "\

@@ -3,16 +3,16 @@
 
 use std::io::{self, Write};
 
+use clustersim_apiserver::uid;
+use clustersim_base::{Name, Time, stable_hash};
+use clustersim_objects::{Key, Kind, Stored};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::api::{ApiError, Body, DeleteOptions, Part, Patch, Reason, Verb};
+use clustersim_simulator::engine::audit::{Audit, Exchange};
+use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};
 
 use super::events;
-use crate::apiserver::uid;
-use crate::base::{Name, Time, stable_hash};
-use crate::engine::audit::{Audit, Exchange};
-use crate::engine::record::Record;
-use crate::objects::{Key, Kind, Stored};
-use crate::wire::Address;
-use crate::wire::api::{ApiError, Body, DeleteOptions, Part, Patch, Reason, Verb};
 
 /// Marks the creations that stand for objects which existed at the start of the run.
 const INITIAL: &str = "clustersim/existed-at-start";

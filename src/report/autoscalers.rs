@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::Time;
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::{Subject, What};
+
 use super::Report;
 use super::model::{Model, path_name};
 use super::text::{Line, listed, tenths};
-use crate::base::Time;
-use crate::objects::Key;
-use crate::wire::fact::{Subject, What};
 
 /// Autoscalers beyond this number share a line.
 const FEW: usize = 2;

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Duration, Map, Time};
+use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::history::{HistoryEvent, Operation, OperationId, Outcome, Step, Written};
+use clustersim_simulator::engine::record::Record;
+
 use super::model::Bucket;
-use crate::base::{Duration, Map, Time};
-use crate::engine::record::Record;
-use crate::wire::fact::What;
-use crate::wire::history::{HistoryEvent, Operation, OperationId, Outcome, Step, Written};
 
 /// An operation of a client that recorded its history.
 pub struct Ended<'r> {

@@ -3,12 +3,13 @@
 
 use std::cmp::Reverse;
 
+use clustersim_base::Time;
+use clustersim_objects::Kind;
+
 use super::Report;
 use super::model::{Replicas, Workload, path_name};
 use super::picture::count;
 use super::text::Line;
-use crate::base::Time;
-use crate::objects::Kind;
 
 /// Up to this many workloads get a line each. More of them share one line.
 const FEW: usize = 2;

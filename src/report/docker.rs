@@ -7,17 +7,17 @@
 use std::io;
 use std::path::Path;
 
+use clustersim_base::Time;
+use clustersim_base::text::printable;
+use clustersim_containers::docker::client::status_word;
+use clustersim_containers::docker::host::What;
+use clustersim_containers::docker::results::{HostResults, Life, Served, describe, exits};
+use clustersim_containers::docker::state::EventKind;
 use serde::Serialize;
 
 use super::tables::seconds;
 use super::text::tenths;
 use super::{Exporter, Report, sheet};
-use crate::base::Time;
-use crate::base::text::printable;
-use crate::docker::client::status_word;
-use crate::docker::host::What;
-use crate::docker::results::{HostResults, Life, Served, describe, exits};
-use crate::docker::state::EventKind;
 
 /// The most lines about commands and faults.
 const ACTS: usize = 20;

@@ -1,12 +1,11 @@
 //! The Event objects of a run, as the API server serves them.
 
+use clustersim_apiserver::uid;
+use clustersim_base::time::EPOCH_UNIX_SECONDS;
+use clustersim_base::{Name, Time, stable_hash};
+use clustersim_protocol::wire::{Address, Replica};
+use clustersim_simulator::engine::event_objects::{EventObject, EventVersion};
 use serde_json::{Value, json};
-
-use crate::apiserver::uid;
-use crate::base::time::EPOCH_UNIX_SECONDS;
-use crate::base::{Name, Time, stable_hash};
-use crate::engine::event_objects::{EventObject, EventVersion};
-use crate::wire::{Address, Replica};
 
 /// The Event objects that exist at `at`. `nodes`: the names of the nodes in the order of the plan.
 pub fn served(events: &[EventObject], nodes: &[Name], at: Time) -> Vec<Value> {
@@ -98,13 +97,14 @@ fn instance(event: &EventObject, nodes: &[Name]) -> String {
 mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
+    use clustersim_base::Duration;
+    use clustersim_scenario::Source;
+    use clustersim_simulator::engine::Options;
+    use clustersim_simulator::engine::record::Record;
+    use clustersim_simulator::host::sim::Run;
+
     use super::*;
-    use crate::base::Duration;
-    use crate::engine::Options;
-    use crate::engine::record::Record;
-    use crate::host::sim::Run;
-    use crate::report::saved;
-    use crate::scenario::{self, Source};
+    use crate::saved;
 
     /// The roll-out that `tests/events/bad-rollout.json` was recorded from.
     const BAD_ROLLOUT: &str = r#"
@@ -138,7 +138,7 @@ steps:
 
     fn run() -> Run {
         let source = Source { file: "bad.yaml".to_owned(), text: BAD_ROLLOUT.as_bytes().to_vec(), folder: None };
-        let loaded = scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
+        let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
         Run::new(loaded.plan, Options::default())
     }
 
@@ -185,7 +185,7 @@ steps:
 
     #[test]
     fn a_bad_rollout_has_the_events_of_a_real_one_in_their_order() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/events/bad-rollout.json");
+        let path = clustersim_test_support::repository().join("tests/events/bad-rollout.json");
         let recorded: Vec<BTreeMap<String, String>> =
             serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
         let recorded: Vec<Row> = recorded

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::Time;
+
 use super::model::Model;
 use super::origin::Origin;
-use crate::base::Time;
 
 /// The requests to one Service that failed because of one fault or step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,11 +58,12 @@ pub fn of(model: &Model) -> ByOrigin {
 
 #[cfg(test)]
 mod tests {
+    use clustersim_base::Name;
+    use clustersim_protocol::wire::fact::{Subject, What};
+
     use super::*;
-    use crate::base::Name;
-    use crate::report::Report;
-    use crate::report::synthetic::{Story, at, etcd_samples};
-    use crate::wire::fact::{Subject, What};
+    use crate::Report;
+    use crate::synthetic::{Story, at, etcd_samples};
 
     #[test]
     fn each_failed_request_belongs_to_its_fault_or_step() {

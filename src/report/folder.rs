@@ -6,8 +6,9 @@ use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use clustersim_base::text::printable;
+
 use super::files::{ReportError, make_folder};
-use crate::base::text::printable;
 
 /// The file that marks a folder as incomplete. Its lock shows that a command still writes there.
 pub const MARKER: &str = "INCOMPLETE";

@@ -4,16 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use clustersim_base::{Duration, Name, Time};
+use clustersim_containers::build::report::bytes;
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::{Entry, ImageTransfer, Record};
+
 use super::Report;
 use super::model::path_name;
 use super::picture::count;
 use super::tables::{Rows, instant, span};
 use super::text::{Line, listed, tenths};
-use crate::base::{Duration, Name, Time};
-use crate::build::report::bytes;
-use crate::engine::record::{Entry, ImageTransfer, Record};
-use crate::objects::Key;
-use crate::wire::fact::{Subject, What};
 
 pub(super) const HEADER: &str = "time,action,image,node,pod,registry,result,seconds,waiting,resolving,transferring,\
                                  unpacking,bytes,layers,layers_present,layers_mounted,retries";

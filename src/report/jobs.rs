@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Name, Time};
+use clustersim_objects::{CronJob, Key, Kind};
+use clustersim_protocol::wire::fact::{Subject, What};
+
 use super::model::Model;
-use crate::base::{Name, Time};
-use crate::objects::{CronJob, Key, Kind};
-use crate::wire::fact::{Subject, What};
 
 /// What happened to a Job. Another Job with the same name gets its own `Job`.
 #[derive(Clone, Debug)]

@@ -1,12 +1,13 @@
 //! Checks the lines of the summary that name a problem, on hand-made records.
 
+use clustersim_base::Name;
+use clustersim_objects::{Key, Kind, Phase};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::{Address, InvolvedObject, NodeId};
+use clustersim_simulator::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
+
 use super::synthetic::{Story, at, etcd_samples};
 use super::*;
-use crate::base::Name;
-use crate::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
-use crate::objects::{Key, Kind, Phase};
-use crate::wire::fact::{Subject, What};
-use crate::wire::{Address, InvolvedObject, NodeId};
 
 fn record(story: Story) -> Record {
     story.record(etcd_samples(0..0))

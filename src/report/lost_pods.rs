@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_protocol::wire::fact::What;
+
 use super::Report;
 use super::model::{Pod, PodState, path_name};
 use super::picture::count;
 use super::text::{Line, listed};
-use crate::wire::fact::What;
 
 /// Whether the step with this description drains nodes.
 fn drains(description: &str) -> bool {

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Duration, Map, Name, Time};
+use clustersim_objects::{Key, Kind, Phase};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::{FaultInfo, Record};
+
 use super::origin::{self, Step};
-use crate::base::{Duration, Map, Name, Time};
-use crate::engine::record::{FaultInfo, Record};
-use crate::objects::{Key, Kind, Phase};
-use crate::wire::Address;
-use crate::wire::fact::{Subject, What};
 
 /// The timelines of a record.
 pub struct Model<'r> {

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::Time;
+use clustersim_clients::operator::WORKLOAD;
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
+use clustersim_simulator::engine::record::{FaultInfo, Record};
+
 use super::model::Model;
-use crate::base::Time;
-use crate::engine::plan::APPLY_WORKLOAD;
-use crate::engine::record::{FaultInfo, Record};
-use crate::operator::WORKLOAD;
-use crate::wire::fact::What;
 
 /// What began a chain of causes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

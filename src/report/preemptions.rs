@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::Time;
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::{Subject, What};
+
 use super::Report;
 use super::model::{Pod, path_name};
 use super::picture::count;
 use super::text::Line;
-use crate::base::Time;
-use crate::objects::Key;
-use crate::wire::fact::{Subject, What};
 
 /// Adds
 /// `4 pods of default/web evicted to make room for default/batch, which has a higher priority`.

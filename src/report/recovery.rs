@@ -16,12 +16,13 @@ mod harm;
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::FaultInfo;
+
 use super::failures::{self, ByOrigin, Failures};
 use super::model::{Model, Pod, Replicas, path_name};
 use super::origin::Origin;
-use crate::base::{Duration, Time};
-use crate::engine::record::FaultInfo;
-use crate::wire::fact::{Subject, What};
 
 /// How long a workload must have all its replicas before it counts as ready again. The value is our
 /// choice.

@@ -1,11 +1,12 @@
 //! The recovery table of the summary: what each fault did, and each step that did harm.
 
+use clustersim_base::text::printable;
+use clustersim_base::{Duration, Time};
+
 use super::picture::{grouped, shorten};
 use super::recovery::Recovery;
 use super::text::{FAINT, Paint, tenths, tenths_of};
 use super::{Report, origin::Origin};
-use crate::base::text::printable;
-use crate::base::{Duration, Time};
 
 /// The maximum number of rows. `recovery.csv` and `disruptions.csv` have all of them.
 const MOST_ROWS: usize = 10;

@@ -2,17 +2,18 @@
 
 use std::cmp::Reverse;
 
+use clustersim_base::{Duration, Map, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::Record;
+
 use super::Report;
 use super::failures::Failures;
 use super::model::Model;
 use super::origin::Origin;
 use super::picture::{count, grouped};
 use super::text::{Line, tenths};
-use crate::base::{Duration, Map, Time};
-use crate::engine::record::Record;
-use crate::objects::Key;
-use crate::wire::Address;
-use crate::wire::fact::{Subject, What};
 
 /// Adds all lines about requests.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {

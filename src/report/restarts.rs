@@ -3,14 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::Map;
+use clustersim_objects::{Key, Phase};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::Entry;
+
 use super::Report;
 use super::model::{Model, path_name};
 use super::picture::{count, grouped};
 use super::text::{Line, listed};
-use crate::base::Map;
-use crate::engine::record::Entry;
-use crate::objects::{Key, Phase};
-use crate::wire::fact::{Subject, What};
 
 /// Workloads and nodes beyond this number share a line.
 const FEW: usize = 2;

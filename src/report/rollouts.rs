@@ -3,14 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::Time;
+use clustersim_objects::kinds::stateful_set::SetStrategyKind;
+use clustersim_objects::{Deployment, Key, Kind, Object};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::ending::{not_pulled, unschedulable};
+
 use super::model::{Model, path_name};
 use super::text::{Line, listed, tenths};
 use super::{Report, restarts, waiting};
-use crate::base::Time;
-use crate::engine::ending::{not_pulled, unschedulable};
-use crate::objects::kinds::stateful_set::SetStrategyKind;
-use crate::objects::{Deployment, Key, Kind, Object};
-use crate::wire::fact::{Subject, What};
 
 /// Roll-outs beyond this number share a line.
 const FEW: usize = 2;

@@ -16,10 +16,10 @@ use std::fs;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
+use clustersim_simulator::engine::record::Record;
 use serde::Serialize;
 
 use super::files::{ReportError, write_whole};
-use crate::engine::record::Record;
 
 /// The file's name in an output folder.
 pub const FILE: &str = "record.bin.zst";
@@ -36,7 +36,7 @@ pub fn save(record: &Record, path: &Path) -> Result<(), ReportError> {
 }
 
 /// Writes a zstd frame with a checksum. It holds `version` and `value`, in MessagePack with names.
-pub(crate) fn pack(version: u8, value: &impl Serialize, output: impl Write) -> io::Result<()> {
+pub fn pack(version: u8, value: &impl Serialize, output: impl Write) -> io::Result<()> {
     let mut encoder = zstd::Encoder::new(output, LEVEL)?;
     encoder.include_checksum(true)?;
     let mut buffer = BufWriter::new(encoder);
@@ -64,9 +64,10 @@ pub fn read(path: &Path) -> Result<Record, ReportError> {
 
 #[cfg(test)]
 mod tests {
+    use clustersim_base::random::Seed;
+
     use super::*;
-    use crate::base::random::Seed;
-    use crate::report::synthetic::Full;
+    use crate::synthetic::Full;
 
     #[test]
     fn an_error_of_the_output_keeps_its_kind() {

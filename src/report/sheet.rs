@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::base::text;
+use clustersim_base::text;
 
 /// A CSV file. Cells hold numbers or text, never formulas, and each row is one line
 /// ([`text::cell`]).
@@ -47,7 +47,7 @@ fn io_error(error: csv::Error) -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::synthetic::Full;
+    use crate::synthetic::Full;
 
     #[test]
     fn rows_are_lines_and_hold_no_formulas() {

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_base::{Duration, Time};
+use clustersim_objects::Key;
+use clustersim_simulator::engine::record::WaitingPods;
+
 use super::model::{Workload, path_name};
 use super::picture::{count, grouped};
 use super::text::{Line, listed};
 use super::{Report, restarts, rollouts, waiting};
-use crate::base::{Duration, Time};
-use crate::engine::record::WaitingPods;
-use crate::objects::Key;
 
 /// More workloads than this share a line.
 const FEW: usize = 2;

@@ -9,12 +9,12 @@
 use std::io;
 use std::path::Path;
 
+use clustersim_scheduler::policies::Devices;
+use clustersim_simulator::engine::record::{Column, Curve, Results, Unplaced};
 use serde::Serialize;
 
 use super::picture::{count, grouped};
 use super::{Exporter, Report, sheet};
-use crate::engine::record::{Column, Curve, Results, Unplaced};
-use crate::scheduler::policies::Devices;
 
 /// The row of a run in a table.
 #[derive(Clone, Copy)]

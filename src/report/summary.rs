@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::record;
 use serde::Serialize;
 
 use super::summary_workloads::{self, Workloads};
 use super::{Exporter, Report, docker, study};
-use crate::base::{Duration, Time};
-use crate::engine::record;
-use crate::wire::fact::What;
 
 #[derive(Serialize)]
 struct Summary<'r> {

@@ -1,12 +1,12 @@
 //! The part of `summary.json` about workloads: requests, Jobs, containers that ended, and pods that
 //! were missing at the end. Times are in seconds since the start.
 
+use clustersim_base::Time;
 use serde::Serialize;
 
 use super::jobs::JobResult;
 use super::model::path_name;
 use super::{Report, restarts};
-use crate::base::Time;
 
 #[derive(Serialize)]
 pub(super) struct Workloads<'r> {

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-use crate::base::random::Seed;
-use crate::base::{Digest, Duration, FactId, Name, Revision, Stream, Term, Time};
-use crate::engine::record::{
+use clustersim_base::random::Seed;
+use clustersim_base::{Digest, Duration, FactId, Name, Revision, Stream, Term, Time};
+use clustersim_objects::{Key, Kind, Phase};
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::{Address, Member};
+use clustersim_simulator::engine::record::{
     Checkpoint, Counts, Entry, EtcdSample, FaultInfo, NodeInfo, Record, Role, Sample, ScenarioInfo, Verdict,
 };
-use crate::objects::{Key, Kind, Phase};
-use crate::wire::fact::{Fact, Subject, What};
-use crate::wire::{Address, Member};
 
 pub const GIB: i64 = 1 << 30;
 

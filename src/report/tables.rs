@@ -10,14 +10,15 @@ use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::Path;
 
+use clustersim_base::{Duration, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::history::Outcome;
+use clustersim_simulator::engine::record::{Entry, Role};
+
 use super::model::{PodState, path_name};
 use super::sheet::Sheet;
 use super::{Exporter, Recovery, Report, clients, images};
-use crate::base::{Duration, Time};
-use crate::engine::record::{Entry, Role};
-use crate::objects::Key;
-use crate::wire::fact::{Subject, What};
-use crate::wire::history::Outcome;
 
 /// A CSV file: its name, its header, and the function that writes its rows.
 struct Table {

@@ -3,13 +3,14 @@
 use std::fs;
 use std::path::Path;
 
+use clustersim_base::{Name, Time};
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Subject, What};
+
 use super::origin::Origin;
 use super::synthetic::{Story, at, etcd_samples, node_failure, zone_outage};
 use super::*;
-use crate::base::{Name, Time};
-use crate::objects::{Key, Kind};
-use crate::wire::Address;
-use crate::wire::fact::{Subject, What};
 
 fn lines(dir: &Path, file: &str) -> Vec<String> {
     fs::read_to_string(dir.join(file)).unwrap().lines().map(String::from).collect()
@@ -131,8 +132,8 @@ fn a_shortfall_that_a_step_began_is_not_charged_to_the_fault_before_it() {
     let web = story.deployment(0, "web");
     story.replicas(10, None, &web, 2, 2, 2);
     let fault = story.fault(50_000, "kill", &["etcd-1"], None);
-    let etcd = Subject::Actor(crate::wire::Address::Etcd(crate::wire::Member(2)));
-    story.tell(51_500, Some(fault), etcd, What::BecameLeader { term: crate::base::Term(3) });
+    let etcd = Subject::Actor(clustersim_protocol::wire::Address::Etcd(clustersim_protocol::wire::Member(2)));
+    story.tell(51_500, Some(fault), etcd, What::BecameLeader { term: clustersim_base::Term(3) });
     let step =
         story.tell(100_000, None, Subject::Run, What::StepDone { step: 0, description: Name::new("scale web to 5") });
     story.replicas(100_100, Some(step), &web, 5, 2, 2);
@@ -202,7 +203,7 @@ fn ready_again_waits_for_ten_steady_seconds_and_down_counts_the_time_with_none()
     let record = story.record(etcd_samples(1_000..1_000));
     let row = Report::new(&record).recovery.remove(0);
     assert_eq!((row.detected, row.ready_again), (Some(at(100_500)), Some(at(120_000))));
-    assert_eq!((row.unavailable, row.down), (14_000_000_000, crate::base::Duration::from_secs(14)));
+    assert_eq!((row.unavailable, row.down), (14_000_000_000, clustersim_base::Duration::from_secs(14)));
     assert_eq!((row.evicted, row.replaced, row.lost), (None, None, 0));
 }
 
@@ -431,7 +432,7 @@ fn an_instant_before_the_start_is_the_start() {
 #[test]
 #[ignore = "leaves pictures to look at"]
 fn pictures_to_look_at() {
-    let output = Path::new(env!("CARGO_MANIFEST_DIR")).join("output");
+    let output = clustersim_test_support::repository().join("output");
     for (name, record) in
         [("look-small", node_failure()), ("look-middle", zone_outage(30, 10)), ("look-large", zone_outage(500, 20))]
     {

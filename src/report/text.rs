@@ -6,19 +6,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::text::printable;
+use clustersim_base::{Duration, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_simulator::engine::ending::NOT_CREATED;
+use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
+use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
+
 use super::model::{Model, path_name};
 use super::picture::{count, grouped};
 use super::{
     Report, autoscalers, completeness, docker, images, job_lines, lost_pods, preemptions, recovery_table, requests,
     restarts, rollouts, shortages, store_lines, study, summary, timeline,
 };
-use crate::base::text::printable;
-use crate::base::{Duration, Time};
-use crate::engine::ending::NOT_CREATED;
-use crate::engine::plan::APPLY_WORKLOAD;
-use crate::engine::record::{Entry, UnfinishedStep};
-use crate::objects::Key;
-use crate::wire::fact::{Fact, Subject, What};
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
@@ -170,7 +171,7 @@ impl Line {
 }
 
 /// `a, b and c`, or `a, b, c and 5 more`.
-pub(crate) fn listed(names: impl Iterator<Item = String>) -> String {
+pub fn listed(names: impl Iterator<Item = String>) -> String {
     const MOST: usize = 3;
     let mut names: Vec<String> = names.collect();
     if names.len() > MOST {

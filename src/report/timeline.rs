@@ -1,11 +1,12 @@
 //! The faults of a run in order of time: when each began and ended, and what it was. Every report
 //! begins with this list.
 
+use clustersim_base::Time;
+use clustersim_base::text::printable;
+use clustersim_simulator::engine::record::{FaultInfo, Record};
+
 use super::text;
-use crate::base::Time;
-use crate::base::text::printable;
-use crate::engine::record::{FaultInfo, Record};
-use crate::report::picture::grouped;
+use crate::picture::grouped;
 
 /// The number of lines. If there are more faults, only the first are shown.
 const MOST: usize = 12;

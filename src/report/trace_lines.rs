@@ -1,8 +1,9 @@
 //! The lines of the summary about the pods of a trace, which belong to no workload.
 
+use clustersim_base::Duration;
+
 use super::model::Model;
 use super::picture::grouped;
-use crate::base::Duration;
 
 /// Fewer pods without a workload are no trace, and their percentiles would mean little.
 const FEWEST: usize = 100;

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::Time;
+use clustersim_objects::Key;
+use clustersim_simulator::engine::ending::{IS_NOT_READY, NOT_CREATED};
+use clustersim_simulator::engine::record::{Record, WaitingPods};
+
 use super::model::path_name;
 use super::picture::count;
 use super::text::{listed, tenths};
-use crate::base::Time;
-use crate::engine::ending::{IS_NOT_READY, NOT_CREATED};
-use crate::engine::record::{Record, WaitingPods};
-use crate::objects::Key;
 
 /// More reasons than this are left out.
 const REASONS: usize = 2;

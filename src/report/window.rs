@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use clustersim_base::Time;
+
 use super::{ReportError, exporters, files};
-use crate::base::Time;
 
 /// Removes the reports of windows that belong to an earlier run. Other files stay.
 pub fn remove_all(dir: &Path) -> Result<(), ReportError> {

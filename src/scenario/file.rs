@@ -4,6 +4,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use clustersim_base::KubernetesVersion;
+use clustersim_simulator::engine::imported::Knowledge;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
@@ -22,8 +24,6 @@ pub use super::file_trace::*;
 pub use super::file_traffic::*;
 use super::timings::Timings;
 use super::units::{Amount, Bandwidth, Instant, Probability, Span};
-use crate::base::KubernetesVersion;
-use crate::engine::imported::Knowledge;
 
 /// A scenario: a cluster, its workload, what happens to it, and what is expected of it.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

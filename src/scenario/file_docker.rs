@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use clustersim_containers::docker::spec::DockerVersion;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
 use super::units::{Bytes, Span};
-use crate::docker::spec::DockerVersion;
 
 /// A machine with Docker Engine, and without Kubernetes. The scenario's `steps` are the commands
 /// that people type there.

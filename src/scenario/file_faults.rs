@@ -1,13 +1,13 @@
 //! The fields of a fault in a scenario file. The fields of a single kind of fault are in
 //! `lower/faults`.
 
+use clustersim_simulator::engine::plan::{self, every_fault};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::file::Distribution;
 use super::lower::faults::Written;
 use super::units::{Probability, Span};
-use crate::engine::plan::{self, every_fault};
 
 macro_rules! fault {
     ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident;)*) => {

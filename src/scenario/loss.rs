@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use clustersim_base::Duration;
 use serde_json::{Value, json};
 
 use super::units::{format_duration, parse_duration};
-use crate::base::Duration;
 
 /// Which machines a name stands for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

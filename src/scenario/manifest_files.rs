@@ -5,8 +5,9 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use clustersim_manifest::{InputError, Node, Syntax, Value};
+
 use super::read_file;
-use crate::manifest::{self, InputError, Node, Syntax, Value};
 
 /// The name of standard input in messages.
 pub const STANDARD_INPUT: &str = "standard input";
@@ -23,7 +24,7 @@ pub struct ManifestFile {
 
 impl ManifestFile {
     pub(super) fn parse(name: &str, shown: String, bytes: &[u8]) -> Result<ManifestFile, InputError> {
-        let documents = manifest::parse(&shown, bytes, Syntax::of(&shown, bytes))?;
+        let documents = clustersim_manifest::parse(&shown, bytes, Syntax::of(&shown, bytes))?;
         Ok(ManifestFile { name: name.to_owned(), shown, documents })
     }
 
@@ -41,7 +42,7 @@ impl ManifestFile {
 pub fn standard_input() -> Result<&'static [u8], InputError> {
     static INPUT: LazyLock<std::io::Result<Vec<u8>>> = LazyLock::new(|| {
         let mut bytes = Vec::new();
-        std::io::stdin().lock().take(manifest::MAX_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+        std::io::stdin().lock().take(clustersim_manifest::MAX_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
     });
     INPUT.as_deref().map_err(|error| InputError::new(STANDARD_INPUT, None, "", format!("cannot be read: {error}")))
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::engine::plan::NodePlan;
-use crate::manifest::{InputError, short};
-use crate::objects::print::select::Selector;
+use clustersim_manifest::{InputError, short};
+use clustersim_objects::print::select::Selector;
+use clustersim_simulator::engine::plan::NodePlan;
 
 /// The nodes that `text` stands for: at least one. The caller adds file and place to the error.
 pub fn select<'n>(nodes: &[&'n NodePlan], text: &str) -> Result<Vec<&'n NodePlan>, InputError> {

@@ -4,6 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use clustersim_base::{Duration, Time};
+use clustersim_manifest::{Concern, InputError, Node, Syntax, Warning};
+use clustersim_objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_simulator::engine::plan::{Initial, Plan};
 use serde_json::{Value, json};
 
 use super::loss::Loss;
@@ -11,11 +16,6 @@ use super::lower::GIVEN_NAMESPACES;
 use super::manifest_files::{self, ManifestFile};
 use super::units::format_duration;
 use super::{Loaded, Source, is_manifest, load_with, read_file, shipped};
-use crate::base::{Duration, Time};
-use crate::engine::plan::{Initial, Plan};
-use crate::manifest::{self, Concern, InputError, Node, Syntax, Warning};
-use crate::objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
-use crate::objects::{Key, Kind, Object};
 
 /// When the manifests are applied. All nodes are Ready by then.
 const APPLY_AT: Duration = Duration::from_secs(30);
@@ -50,7 +50,12 @@ pub fn names_manifests(named: &str) -> bool {
         return shipped().iter().all(|scenario| scenario.name != named);
     }
     let has_manifests = |text: &[u8]| {
-        let documents = manifest::parse_on(named, text, Syntax::of(named, text), &mut manifest::Errors::default());
+        let documents = clustersim_manifest::parse_on(
+            named,
+            text,
+            Syntax::of(named, text),
+            &mut clustersim_manifest::Errors::default(),
+        );
         documents.is_ok_and(|documents| documents.iter().any(is_manifest))
     };
     match named {
@@ -176,7 +181,7 @@ pub fn load_losing(source: &Source, sets: &[String], losses: &[Loss]) -> Result<
 const GENERATED: &str = "\0generated.json";
 
 /// Points a message about the generated scenario to the option that caused it, or else to `shown`.
-fn attribute(shown: &str, file: &mut String, place: &mut Option<manifest::Place>, path: &mut String) {
+fn attribute(shown: &str, file: &mut String, place: &mut Option<clustersim_manifest::Place>, path: &mut String) {
     if file == GENERATED {
         let options = [("faults", "--lose"), ("duration", "--lose"), ("cluster.nodes[0].capacity", "--node-size")];
         let option = options.iter().find(|(field, _)| path.starts_with(field));
@@ -287,7 +292,7 @@ fn annotation<'n>(object: &'n Node, key: &str) -> Option<&'n str> {
 /// The claims and templates of claims in a manifest.
 fn claims(object: &Node) -> impl Iterator<Item = &Node> {
     let list = move |path| match object.at(path) {
-        Some(Node { value: manifest::Value::List(items), .. }) => items.as_slice(),
+        Some(Node { value: clustersim_manifest::Value::List(items), .. }) => items.as_slice(),
         _ => &[],
     };
     let volumes = ["spec.volumes", "spec.template.spec.volumes", "spec.jobTemplate.spec.template.spec.volumes"];

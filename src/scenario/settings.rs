@@ -7,11 +7,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use clustersim_manifest::{InputError, Node, Path, Step, Value};
+use clustersim_objects::Kind;
+use clustersim_objects::reference::FORMS;
+
 use super::manifest_files::ManifestFile;
 use super::{Source, read_file};
-use crate::manifest::{self, InputError, Node, Path, Step, Value};
-use crate::objects::Kind;
-use crate::objects::reference::FORMS;
 
 /// The fields that have lists of manifests.
 const LISTS_OF_MANIFESTS: [&str; 3] = ["workload", "apply", "staticPods"];
@@ -72,13 +73,13 @@ impl ChangedFiles {
         let Some((path, text)) = setting.split_once('=') else {
             return Err(fail("the value is missing".to_owned()).expecting("PATH=VALUE, for example duration=5m"));
         };
-        let steps = manifest::parse_path(path.trim()).map_err(fail)?;
+        let steps = clustersim_manifest::parse_path(path.trim()).map_err(fail)?;
         let Some((list, name, rest)) = object_in(&steps) else {
-            let steps = manifest::indexed(root, &steps).map_err(fail)?;
+            let steps = clustersim_manifest::indexed(root, &steps).map_err(fail)?;
             let value = value(text, root.follow(&steps));
-            return manifest::set(root, &steps, value).map_err(fail);
+            return clustersim_manifest::set(root, &steps, value).map_err(fail);
         };
-        let list = manifest::indexed(root, list).map_err(fail)?;
+        let list = clustersim_manifest::indexed(root, list).map_err(fail)?;
         let Found { manifest, inner, .. } = self.find(source, root, &list, name, setting)?;
         let (document, at, file) = match manifest {
             Manifest::Inline(at) => (root, at, source.file.clone()),
@@ -88,9 +89,9 @@ impl ChangedFiles {
             }
         };
         let steps = [&at[..], &inner[..], rest].concat();
-        let steps = manifest::indexed(document, &steps).map_err(fail)?;
+        let steps = clustersim_manifest::indexed(document, &steps).map_err(fail)?;
         let value = value(text, document.follow(&steps));
-        manifest::set(document, &steps, value).map_err(fail)?;
+        clustersim_manifest::set(document, &steps, value).map_err(fail)?;
         self.settings.push(Applied { file, path: shown(&steps), setting: setting.to_owned() });
         Ok(())
     }
@@ -229,7 +230,7 @@ impl Found {
 }
 
 impl fmt::Display for Found {
-    /// The shortest name that refers only to this object, as in [`crate::objects::Reference::to`].
+    /// The shortest name that refers only to this object, as in [`clustersim_objects::Reference::to`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = self.kind.to_lowercase();
         match self.namespace.as_str() {
@@ -300,7 +301,7 @@ fn shown(steps: &[Step]) -> String {
 mod tests {
     use std::fs;
 
-    use crate::scenario::{self, Loaded};
+    use crate::Loaded;
 
     const SHOP: &str = "\
 apiVersion: apps/v1
@@ -342,9 +343,9 @@ workload:
         fs::write(folder.path().join("shop.yaml"), SHOP).unwrap();
         let file = folder.path().join("settings.yaml");
         fs::write(&file, SCENARIO).unwrap();
-        let source = scenario::find(file.to_str().unwrap()).unwrap();
+        let source = crate::find(file.to_str().unwrap()).unwrap();
         let sets: Vec<String> = sets.iter().map(|&set| set.to_owned()).collect();
-        scenario::load(&source, &sets).map_err(|errors| errors[0].to_string())
+        crate::load(&source, &sets).map_err(|errors| errors[0].to_string())
     }
 
     fn resolved(loaded: &Loaded) -> serde_json::Value {
@@ -380,7 +381,7 @@ workload:
         let loaded = loaded.unwrap();
         assert_eq!(resolved(&loaded)["workload"][1]["manifest"]["spec"]["replicas"], 3);
         let text = loaded.resolved.clone().into_bytes();
-        let again = scenario::load(&scenario::Source { file: "s.json".to_owned(), text, folder: None }, &[]).unwrap();
+        let again = crate::load(&crate::Source { file: "s.json".to_owned(), text, folder: None }, &[]).unwrap();
         assert_eq!(again.resolved, loaded.resolved);
         assert_eq!(format!("{:?}", again.plan), format!("{:?}", loaded.plan));
     }

@@ -12,7 +12,7 @@ pub struct Shipped {
 macro_rules! shipped {
     ($($name:literal: $about:literal,)*) => {
         const SHIPPED: &[Shipped] = &[$(
-            Shipped { name: $name, about: $about, text: include_str!(concat!("../../scenarios/", $name, ".json")) },
+            Shipped { name: $name, about: $about, text: include_str!(concat!("embedded/", $name, ".json")) },
         )*];
     };
 }
@@ -74,8 +74,8 @@ shipped! {
 /// The shipped trace files, by their names in scenarios (Apache-2.0, see
 /// scenarios/openb/README.md).
 const DATA: [(&str, &[u8]); 2] = [
-    ("openb/openb_node_list_gpu_node.csv.gz", include_bytes!("../../scenarios/openb/openb_node_list_gpu_node.csv.gz")),
-    ("openb/openb_pod_list_default.csv.gz", include_bytes!("../../scenarios/openb/openb_pod_list_default.csv.gz")),
+    ("openb/openb_node_list_gpu_node.csv.gz", include_bytes!("embedded/openb/openb_node_list_gpu_node.csv.gz")),
+    ("openb/openb_pod_list_default.csv.gz", include_bytes!("embedded/openb/openb_pod_list_default.csv.gz")),
 ];
 
 pub fn data(name: &str) -> Option<&'static [u8]> {

@@ -1,13 +1,13 @@
 //! `cluster.timings`: settings of the components, named as in the components' own configuration.
 //! Every field is optional and has a range, which the schema states and the validator checks.
 
+use clustersim_base::Duration;
+use clustersim_clients::proxy;
+use clustersim_simulator::engine::plan;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::units::{Bytes, Percent, Range, Rate, Span};
-use crate::base::Duration;
-use crate::engine::plan;
-use crate::{apiserver, controllers, etcd, kubelet, proxy, scheduler};
 
 /// Periods and timeouts. The shortest one keeps a loop from running forever at one instant; the
 /// longest one is the longest run, 100 years.
@@ -120,7 +120,7 @@ pub struct Timings {
     /// A bug to plant in etcd, its Raft or its client, or in a controller, to test that a check
     /// finds it.
     #[cfg(feature = "planted-bugs")]
-    pub planted_bug: Option<crate::base::planted::Bug>,
+    pub planted_bug: Option<clustersim_base::planted::Bug>,
 }
 
 impl Timings {
@@ -152,7 +152,7 @@ impl Timings {
 
 overrides! {
     /// Settings of the etcd members.
-    EtcdTimings for etcd::Config {
+    EtcdTimings for clustersim_etcd::Config {
         /// How often the leader sends heartbeats. Default 100ms.
         heartbeat_interval: Span in PERIOD => heartbeat_interval,
         /// How long a follower waits for a heartbeat before it starts an election. Each wait is
@@ -184,7 +184,7 @@ overrides! {
 }
 overrides! {
     /// Settings of the API servers.
-    ApiServerTimings for apiserver::Config {
+    ApiServerTimings for clustersim_apiserver::Config {
         /// How long a request may take before it fails with status 504. The outcome of a write is
         /// then unknown. Default 60s.
         request_timeout: Span in PERIOD => request_timeout,
@@ -205,7 +205,7 @@ overrides! {
 }
 overrides! {
     /// Settings of the controller managers.
-    ControllerManagerTimings for controllers::Config {
+    ControllerManagerTimings for clustersim_controllers::Config {
         /// The average request rate of each controller's client. Default 20/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
         /// How many requests a controller's client may send at once above that rate. Default 30.
@@ -257,7 +257,7 @@ overrides! {
 }
 overrides! {
     /// Settings of the schedulers.
-    SchedulerTimings for scheduler::Config {
+    SchedulerTimings for clustersim_scheduler::Config {
         /// The average request rate of the scheduler's client. Default 50/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
         /// How many requests the client may send at once above that rate. Default 100.
@@ -282,7 +282,7 @@ overrides! {
 }
 overrides! {
     /// Settings of the kubelets.
-    KubeletTimings for kubelet::Config {
+    KubeletTimings for clustersim_kubelet::Config {
         /// The average request rate of each kubelet's client. Default 50/s.
         client_qps: Rate in REQUESTS => client_qps_milli,
         /// How many requests the client may send at once above that rate. Default 100.
@@ -373,11 +373,11 @@ mod tests {
     use serde_json::{Map, Value};
 
     use super::*;
-    use crate::scenario::{self, units::Unit};
+    use crate::units::Unit;
 
     /// (component, field, schema of the field) for every setting.
     fn settings() -> Vec<(String, String, Value)> {
-        let schema: Value = serde_json::from_str(&scenario::schema()).unwrap();
+        let schema: Value = serde_json::from_str(&crate::schema()).unwrap();
         let properties = |reference: &Value| {
             let name = reference["$ref"].as_str().unwrap().rsplit('/').next().unwrap();
             schema["$defs"][name]["properties"].as_object().unwrap().clone()

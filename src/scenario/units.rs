@@ -3,11 +3,10 @@
 
 use std::borrow::Cow;
 
+use clustersim_base::{Duration, Time};
+use clustersim_objects::Quantity;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer};
-
-use crate::base::{Duration, Time};
-use crate::objects::Quantity;
 
 /// A duration, such as `"5m30s"`, `"250ms"` or `"0"`: whole or decimal numbers with the units d, h,
 /// m, s, ms, us and ns.

@@ -4,15 +4,15 @@
 //! An error that may be caused by a removed part is left out. For example, a node may be unknown
 //! only because its group is invalid.
 
+use clustersim_manifest::{Entry, Errors, InputError, Node, Pruned, Step, Value, parse_path};
 use serde_json::Value as Json;
 
 use super::settings::ChangedFiles;
 use super::{Source, lower, validator, written};
-use crate::manifest::{self, Entry, Errors, InputError, Node, Pruned, Step, Value, parse_path};
 
 /// Removing a value may make its parent invalid, so this takes several rounds: at most one per
 /// level.
-const ROUNDS: usize = manifest::MAX_DEPTH;
+const ROUNDS: usize = clustersim_manifest::MAX_DEPTH;
 
 /// The fields of a scenario. Each may refer only to fields of earlier groups.
 const ORDER: [&[&str]; 5] = [

@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_manifest::{Errors, InputError, Node, Path, Value, short};
 use serde_json::Value as Json;
 
 use super::units::{MAXIMUM, MINIMUM, Range, Unit, ZERO};
-use crate::manifest::{Errors, InputError, Node, Path, Value, short};
 
 /// The most fields of an object that an error lists if another type was found.
 const FIELDS_SHOWN: usize = 12;

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_manifest::{Concern, Warning};
+
 use super::Loaded;
-use crate::manifest::{Concern, Warning};
 
 /// Up to this many warnings of a kind are shown one by one.
 const FEW: usize = 2;

@@ -8,12 +8,12 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use clustersim::base::random::Seed;
-use clustersim::engine::plan::Starts;
-use clustersim::host::real::docker::engine::Engine;
-use clustersim::host::real::journal::{Line, Reader};
-use clustersim::host::real::{cgroup, folder, frame, network};
-use clustersim::scenario::{self, Source};
+use clustersim_base::random::Seed;
+use clustersim_real::docker::engine::Engine;
+use clustersim_real::journal::{Line, Reader};
+use clustersim_real::{cgroup, folder, frame, network};
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::plan::Starts;
 
 /// Real runs go one after another, since each needs the machine for itself.
 fn alone() -> MutexGuard<'static, ()> {
@@ -66,7 +66,7 @@ fn a_cluster_starts_and_replaying_each_journal_gives_the_same_effects() {
         let Some(Line::Begin { setup, at, .. }) = begin else { panic!("{begin:?}") };
         // No process begins before its planned start.
         let resolved = Source { file: "scenario.json".into(), text: setup.scenario.into_bytes(), folder: None };
-        let mut plan = scenario::load(&resolved, &[]).expect("the scenario has been loaded before").plan;
+        let mut plan = clustersim_scenario::load(&resolved, &[]).expect("the scenario has been loaded before").plan;
         plan.starts.within = Starts::APART;
         assert!(at >= plan.begins(setup.actor), "{} began at {at}", setup.actor);
         journals += 1;

@@ -1,13 +1,13 @@
 //! What the API server deletes and admits, in whole clusters: propagation of deletions, the end of
 //! namespaces (both as recorded in `p-gc` of the real control plane), quotas and limit ranges.
 
-use clustersim::base::Time;
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim::{self, Run};
-use clustersim::objects::{Key, Kind};
-use clustersim::scenario::{self, Source};
-use clustersim::wire::fact::{Subject, What};
+use clustersim_base::Time;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim::{self, Run};
 use serde_json::{Value, json};
 
 fn source(workload: &Value, steps: &Value) -> Source {
@@ -25,7 +25,7 @@ fn source(workload: &Value, steps: &Value) -> Source {
 }
 
 fn play(workload: &Value, steps: &Value) -> Record {
-    let loaded = scenario::load(&source(workload, steps), &[]).unwrap_or_else(|errors| panic!("{errors:?}"));
+    let loaded = clustersim_scenario::load(&source(workload, steps), &[]).unwrap_or_else(|errors| panic!("{errors:?}"));
     sim::run(loaded.plan, Options::default(), &mut |_| {})
 }
 
@@ -95,7 +95,8 @@ fn several_servers_never_exceed_a_quota_and_the_usage_is_that_of_the_pods() {
         "spec": { "limits": [{ "type": "Container", "defaultRequest": { "cpu": "100m" }, "default": { "cpu": "1" } }] } });
     let workload = json!([namespace(), quota, range, deployment("a", 6), deployment("b", 6)]);
     let sets = ["cluster.controlPlane.apiServers=3".to_owned()];
-    let loaded = scenario::load(&source(&workload, &json!([])), &sets).unwrap_or_else(|errors| panic!("{errors:?}"));
+    let loaded =
+        clustersim_scenario::load(&source(&workload, &json!([])), &sets).unwrap_or_else(|errors| panic!("{errors:?}"));
     let mut run = Run::new(loaded.plan, Options::default());
     run.engine.run_until(run.end());
     let objects = run.engine.actors.observer().objects();
@@ -104,7 +105,7 @@ fn several_servers_never_exceed_a_quota_and_the_usage_is_that_of_the_pods() {
     let quota = &objects[&Key::new(Kind::ResourceQuota, "old", "pods")];
     let quota = quota.object.as_resource_quota().expect("the key is that of a ResourceQuota");
     assert_eq!(json!(quota.status.used), json!({ "pods": "7", "requests.cpu": "700m" }));
-    let failing = |stored: &&clustersim::objects::Stored| {
+    let failing = |stored: &&clustersim_objects::Stored| {
         stored.object.as_replica_set().is_some_and(|set| {
             set.status.conditions.iter().any(|condition| {
                 condition.kind == "ReplicaFailure"

@@ -207,7 +207,7 @@ fn list_names_every_scenario_and_each_is_valid() {
     let output = sim(&["list"]);
     assert_eq!(status(&output), 0);
     let names: Vec<&str> = printed(&output).lines().filter_map(|line| line.split_whitespace().next()).collect();
-    for shipped in clustersim::scenario::shipped() {
+    for shipped in clustersim_scenario::shipped() {
         assert!(names.contains(&shipped.name), "{names:?}");
     }
     assert_eq!(names[0], "node-failure", "the main scenario comes first");

@@ -1,7 +1,7 @@
 //! Limits on the work per pod and per idle node. They are counts, which are equal on every machine.
 //! Each limit is about a tenth above the current value; `--nocapture` prints the values.
 
-use clustersim::engine::Options;
+use clustersim_simulator::engine::Options;
 
 use crate::runs::play;
 

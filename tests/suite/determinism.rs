@@ -8,9 +8,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-use clustersim::base::Duration;
-use clustersim::engine::Options;
-use clustersim::scenario;
+use clustersim_base::Duration;
+use clustersim_simulator::engine::Options;
 
 use crate::runs::{for_each, for_seeds, play};
 
@@ -53,15 +52,15 @@ fn assert_equal(one: &Output, other: &Output, what: &str) {
 /// Each shipped scenario with how long it is played here: until two minutes after its first fault
 /// or step.
 fn lengths() -> Vec<(&'static str, String)> {
-    let length = |shipped: &scenario::Shipped| {
-        let plan = scenario::load(&scenario::find(shipped.name).unwrap(), &[]).unwrap().plan;
+    let length = |shipped: &clustersim_scenario::Shipped| {
+        let plan = clustersim_scenario::load(&clustersim_scenario::find(shipped.name).unwrap(), &[]).unwrap().plan;
         let first = plan.faults.iter().map(|fault| fault.at).chain(plan.steps.iter().map(|step| step.at)).min();
         let span = first.map_or(Duration::from_secs(60), |at| at - plan.start + Duration::from_secs(120));
         // For a large cluster, a minute is enough.
         let span = if shipped.name == "bench-cluster" { Duration::from_secs(60) } else { span };
         (shipped.name, format!("{}s", span.nanos() / 1_000_000_000))
     };
-    scenario::shipped().iter().map(length).collect()
+    clustersim_scenario::shipped().iter().map(length).collect()
 }
 
 #[test]

@@ -1,17 +1,17 @@
 //! Scenarios with a Docker host instead of a cluster.
 
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::scenario::{self, InputError, Source};
+use clustersim_scenario::{InputError, Source};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 
 const WEB: &str = r#""steps": [{ "at": "0s", "run": "docker run -d --name web nginx" }]"#;
 
 /// A scenario with a Docker host and these fields.
-fn load(fields: &str) -> Result<scenario::Loaded, Vec<InputError>> {
+fn load(fields: &str) -> Result<clustersim_scenario::Loaded, Vec<InputError>> {
     let text = format!(r#"{{ "version": 1, "name": "host", "duration": "1m", "docker": {{}}, {fields} }}"#);
     let source = Source { file: "host.json".to_owned(), text: text.into_bytes(), folder: None };
-    scenario::load(&source, &[])
+    clustersim_scenario::load(&source, &[])
 }
 
 fn run(fields: &str) -> Record {
@@ -72,9 +72,9 @@ fn a_compose_file_starts_its_services_and_implies_that_they_run() {
     std::fs::write(folder.path().join(".env"), "TAG=1\n").unwrap();
     let text = r#"{ "version": 1, "name": "shop", "duration": "1m", "docker": { "compose": "compose.yaml" } }"#;
     let source = |text: &str, folder| Source { file: "shop.json".to_owned(), text: text.into(), folder };
-    let loaded = scenario::load(&source(text, Some(folder.path().to_owned())), &[]).unwrap();
-    let resolved = scenario::load(&source(&loaded.resolved, None), &[]).unwrap();
-    let run = |loaded: scenario::Loaded| sim::run(loaded.plan, Options::default(), &mut |_| {});
+    let loaded = clustersim_scenario::load(&source(text, Some(folder.path().to_owned())), &[]).unwrap();
+    let resolved = clustersim_scenario::load(&source(&loaded.resolved, None), &[]).unwrap();
+    let run = |loaded: clustersim_scenario::Loaded| sim::run(loaded.plan, Options::default(), &mut |_| {});
     let record = run(loaded);
     let held: Vec<(&str, bool)> =
         record.expectations.iter().map(|verdict| (verdict.description.as_str(), verdict.held)).collect();
@@ -82,7 +82,7 @@ fn a_compose_file_starts_its_services_and_implies_that_they_run() {
     assert_eq!(run(resolved).digest, record.digest, "the resolved scenario has the files");
 
     std::fs::write(folder.path().join("compose.yaml"), "services:\n  web: {imag: x}\n").unwrap();
-    let errors = scenario::load(&source(text, Some(folder.path().to_owned())), &[]).unwrap_err();
+    let errors = clustersim_scenario::load(&source(text, Some(folder.path().to_owned())), &[]).unwrap_err();
     assert!(
         errors[0].to_string().contains("compose.yaml:2:9: services.web: additional properties 'imag'"),
         "{errors:?}"
@@ -91,7 +91,7 @@ fn a_compose_file_starts_its_services_and_implies_that_they_run() {
 
 #[test]
 fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
-    use clustersim::engine::profile::{FORMAT, Profile};
+    use clustersim_simulator::engine::profile::{FORMAT, Profile};
     use serde_json::json;
 
     let mut profile = json!(Profile { format: FORMAT, runtime: "docker".to_owned(), ..Profile::default() });
@@ -107,8 +107,8 @@ fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
         "steps": [{ "at": "0s", "run": "docker run -d --name db postgres" }],
         "expectations": [runs_by("6.8s"), runs_by("7.2s")],
     });
-    let source = clustersim::scenario::Source { text: scenario.to_string().into(), ..Default::default() };
-    let record = clustersim::sweep::play(clustersim::scenario::load(&source, &[]).unwrap().plan).unwrap();
+    let source = clustersim_scenario::Source { text: scenario.to_string().into(), ..Default::default() };
+    let record = clustersim_tools::sweep::play(clustersim_scenario::load(&source, &[]).unwrap().plan).unwrap();
     assert_eq!(record.expectations.iter().map(|it| it.held).collect::<Vec<_>>(), [false, true]);
 }
 
@@ -119,7 +119,7 @@ fn a_memory_limit_can_be_updated_and_zero_is_no_limit() {
         steps: [{at: 0s, run: docker run -d --name db -m 50m x}, {at: 1s, run: docker run -d --name free -m 0 x},
                 {at: 10s, run: docker update -m 200m --memory-swap 400m db}, {at: 20s, run: docker start db}]}";
     let source = Source { file: "host.yaml".to_owned(), text: text.into(), folder: None };
-    let record = sim::run(scenario::load(&source, &[]).unwrap().plan, Options::default(), &mut |_| {});
+    let record = sim::run(clustersim_scenario::load(&source, &[]).unwrap().plan, Options::default(), &mut |_| {});
     let lives: Vec<_> = record.docker.unwrap().lives().into_iter().map(|life| (life.starts, life.exits)).collect();
     assert_eq!(lives, [(2, vec![137]), (1, vec![])]);
 }

@@ -2,14 +2,14 @@
 //! server over simulated connections. The one-way latency is 10 ms unless a test sets another, so
 //! every time below can be computed by hand.
 
-use clustersim::base::{Duration, Time};
-use clustersim::engine::Options;
-use clustersim::engine::plan::{
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::{Address, MachineId};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::plan::{
     Fault, Freeze, Kill, Link, Partition, Pause, PowerLoss, Processes, Reboot, SlowLink, Starts,
 };
-use clustersim::models::distribution::Distribution;
-use clustersim::wire::fact::What;
-use clustersim::wire::{Address, MachineId};
+use clustersim_simulator::models::distribution::Distribution;
 
 use crate::engine_world::*;
 

@@ -4,21 +4,21 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use clustersim::base::{Digest, Duration, Incarnation, Name, Term, Time};
-use clustersim::engine::plan::{Fault, FaultPlan, Initial, Machine, Plan, Starts, Timings};
-use clustersim::engine::recorder::Recorder;
-use clustersim::engine::{Actors, Engine, Event, Options};
-use clustersim::host::sim::SimHost;
-use clustersim::models::distribution::Distribution;
-use clustersim::models::images::ImageCatalog;
-use clustersim::models::network::Network;
-use clustersim::wire::api::{Body, Verb};
-use clustersim::wire::fact::{Fact, Subject, What};
-use clustersim::wire::raft::HardState;
-use clustersim::wire::{
+use clustersim_base::{Digest, Duration, Incarnation, Name, Term, Time};
+use clustersim_protocol::wire::api::{Body, Verb};
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::raft::HardState;
+use clustersim_protocol::wire::{
     Address, ApiRequest, ApiResponse, Conn, DiskRecord, Input, KeepAlive, MachineId, Message, Outbox, Replica, Server,
     ServerMessage,
 };
+use clustersim_simulator::engine::plan::{Fault, FaultPlan, Initial, Machine, Plan, Starts, Timings};
+use clustersim_simulator::engine::recorder::Recorder;
+use clustersim_simulator::engine::{Actors, Engine, Event, Options};
+use clustersim_simulator::host::sim::SimHost;
+use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::images::ImageCatalog;
+use clustersim_simulator::models::network::Network;
 
 pub const CLIENT: Address = Address::Operator;
 pub const SECOND_CLIENT: Address = Address::Manager(Replica(1));
@@ -216,7 +216,14 @@ impl Actors for World {
         }
     }
 
-    fn applied(&mut self, _: Time, _: Address, _: clustersim::wire::etcd::Applied, _: &mut Recorder, _: &mut Outbox) {
+    fn applied(
+        &mut self,
+        _: Time,
+        _: Address,
+        _: clustersim_protocol::wire::etcd::Applied,
+        _: &mut Recorder,
+        _: &mut Outbox,
+    ) {
         unreachable!("there is no store");
     }
 

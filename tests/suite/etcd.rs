@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
-use clustersim::base::{Cause, Duration, Revision, Term};
-use clustersim::etcd::EtcdMember;
-use clustersim::wire::Member;
-use clustersim::wire::etcd::*;
-use clustersim::wire::raft::Configuration;
+use clustersim_base::{Cause, Duration, Revision, Term};
+use clustersim_etcd::EtcdMember;
+use clustersim_protocol::wire::Member;
+use clustersim_protocol::wire::etcd::*;
+use clustersim_protocol::wire::raft::Configuration;
 
 use crate::etcd_world::{World, member, play_directory, world_command};
 
@@ -327,7 +327,7 @@ fn a_member_that_is_woken_late_sends_a_new_watch_its_history() {
 #[test]
 #[ignore = "a measurement that needs 2 GiB"]
 fn figures_of_a_large_store() {
-    use clustersim::etcd::store::Store;
+    use clustersim_etcd::store::Store;
     let resident = || {
         let pages: u64 =
             std::fs::read_to_string("/proc/self/statm").unwrap().split(' ').nth(1).unwrap().parse().unwrap();
@@ -335,7 +335,7 @@ fn figures_of_a_large_store() {
     };
     const KEYS: u64 = 1_000_000;
     let names: Vec<StoreKey> = (0..KEYS).map(|number| format!("/load/{number:08}").into()).collect();
-    let mut chance = clustersim::base::random::Seed(1).stream("figures");
+    let mut chance = clustersim_base::random::Seed(1).stream("figures");
     // Puts keys in order up to `keys`, then random ones, in all stores. Returns CPU seconds.
     let mut put = |numbers: std::ops::Range<u64>, keys: u64, stores: &mut Vec<Store>| {
         let mut op = |number: u64| {

@@ -8,14 +8,14 @@
 //! 7 to 43 ms (99th percentile). The scenario's interval, network and disk give the same latencies.
 //! Everything else has etcd's defaults.
 
-use clustersim::base::{Duration, Time};
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::report::Clients;
-use clustersim::scenario::{self, Source};
-use clustersim::validate::statistics::{compare, median};
-use clustersim::wire::history::Outcome;
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::history::Outcome;
+use clustersim_report::Clients;
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
+use clustersim_tools::validate::statistics::{compare, median};
 
 use crate::runs::{fault, for_seeds, seeds};
 
@@ -83,7 +83,7 @@ fn assert_as_recorded(mode: &str, fault: &str, figures: &[Figure]) {
             Source { file: "etcd-leader-failure.json".to_owned(), text: text.clone().into_bytes(), folder: None };
         // Faults come at all phases of a tick, as in the recording.
         let sets = [format!("faults[0].at={}us", 8_000_000 + seed * 618_034 % 1_000_000), format!("seed={seed}")];
-        let loaded = scenario::load(&source, &sets).unwrap_or_else(|errors| panic!("{}", errors[0]));
+        let loaded = clustersim_scenario::load(&source, &sets).unwrap_or_else(|errors| panic!("{}", errors[0]));
         trial(&sim::run(loaded.plan, Options::default(), &mut |_| {}))
     });
     let real = recorded(mode);

@@ -1,13 +1,12 @@
 //! Faults below etcd: damaged logs, links that drop, duplicate and reorder messages, and partitions
 //! that flap.
 
-use clustersim::base::{Duration, Time};
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::scenario;
-use clustersim::wire::fact::{Subject, What};
-use clustersim::wire::{Address, Member};
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::{Address, Member};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 
 use crate::runs;
 
@@ -207,7 +206,8 @@ fn a_slow_clock_makes_lease_reads_stale_and_not_reads_by_read_index() {
             "expectations=[]".to_owned(),
             format!("cluster.timings.etcd.leaseReads={lease_reads}"),
         ];
-        let plan = scenario::load(&scenario::find("etcd-clock-drift").unwrap(), &sets).unwrap().plan;
+        let plan =
+            clustersim_scenario::load(&clustersim_scenario::find("etcd-clock-drift").unwrap(), &sets).unwrap().plan;
         let record = sim::run(plan, Options { check_full: true, ..Options::default() }, &mut |_| {});
         record.violations.iter().map(ToString::to_string).collect::<Vec<String>>()
     };

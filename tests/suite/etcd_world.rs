@@ -5,14 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use clustersim::base::random::Seed;
-use clustersim::base::{Cause, Duration, Incarnation, Index, Revision, Term, Time};
-use clustersim::engine::checks::members::Members;
-use clustersim::etcd::{Config, Database, EtcdMember, MemberStatus};
-use clustersim::wire::actor::{Boot, DiskRecord};
-use clustersim::wire::etcd::{Applied, Operation, Request, Response};
-use clustersim::wire::fact::Fact;
-use clustersim::wire::*;
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Incarnation, Index, Revision, Term, Time};
+use clustersim_etcd::{Config, Database, EtcdMember, MemberStatus};
+use clustersim_protocol::wire::actor::{Boot, DiskRecord};
+use clustersim_protocol::wire::etcd::{Applied, Operation, Request, Response};
+use clustersim_protocol::wire::fact::Fact;
+use clustersim_protocol::wire::*;
+use clustersim_simulator::engine::checks::members::Members;
 
 /// The one-way latency between any two processes.
 const DELAY: Duration = Duration::from_millis(1);
@@ -138,7 +138,7 @@ impl World {
     /// The leader with the highest term.
     pub fn leader(&self) -> Option<Member> {
         let leading =
-            |&member: &Member| self.status(member).filter(|status| status.role == clustersim::etcd::raft::Role::Leader);
+            |&member: &Member| self.status(member).filter(|status| status.role == clustersim_etcd::raft::Role::Leader);
         self.members()
             .into_iter()
             .filter(|member| leading(member).is_some())

@@ -4,12 +4,12 @@
 
 use std::path::Path;
 
-use clustersim::base::Duration;
-use clustersim::engine::Options;
-use clustersim::engine::plan::Plan;
-use clustersim::engine::record::{Counts, Record};
-use clustersim::host::sim;
-use clustersim::{import, scenario};
+use clustersim_base::Duration;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::record::{Counts, Record};
+use clustersim_simulator::host::sim;
+use clustersim_tools::import;
 use serde_json::Value;
 
 use crate::cli::{complaints, sim_in};
@@ -21,7 +21,9 @@ pub const BUGS: [&str; 4] = ["renewal-overtakes", "renewal-unseen", "renewal-not
 
 fn plan_of(name: &str, sets: &[&str]) -> Plan {
     let sets: Vec<String> = sets.iter().map(ToString::to_string).collect();
-    scenario::load(&scenario::find(name).unwrap(), &sets).unwrap_or_else(|errors| panic!("{name}: {}", errors[0])).plan
+    clustersim_scenario::load(&clustersim_scenario::find(name).unwrap(), &sets)
+        .unwrap_or_else(|errors| panic!("{name}: {}", errors[0]))
+        .plan
 }
 
 /// Runs a plan both ways. Returns the number of counted heartbeats, or the first difference.
@@ -82,7 +84,7 @@ fn with_frequent_statuses(sets: &[&str]) -> Plan {
 }
 
 fn compare_shipped(seed: u64, longest: Duration) {
-    let runs = for_each(scenario::shipped(), |shipped| {
+    let runs = for_each(clustersim_scenario::shipped(), |shipped| {
         let plan = Plan { stop_after: Some(longest), ..plan_of(shipped.name, &[&format!("seed={seed}")]) };
         !plan.nodes.is_empty() && counted(plan) > 0
     });
@@ -93,8 +95,12 @@ fn compare_shipped(seed: u64, longest: Duration) {
 /// the control plane alone, so that renewals are counted during the faults.
 fn random_plan(seed: u64) -> Plan {
     let scenario: Value = swarm::scenario_with_paused_runtimes(seed);
-    let source = scenario::Source { file: "swarm.json".into(), text: scenario.to_string().into_bytes(), folder: None };
-    let plan = scenario::load(&source, &["duration=13m".to_owned()]).unwrap().plan;
+    let source = clustersim_scenario::Source {
+        file: "swarm.json".into(),
+        text: scenario.to_string().into_bytes(),
+        folder: None,
+    };
+    let plan = clustersim_scenario::load(&source, &["duration=13m".to_owned()]).unwrap().plan;
     let kept = plan.faults.iter().filter(|fault| seed.is_multiple_of(2) || !fault.may_hit_control_plane(&plan));
     Plan { faults: kept.cloned().collect(), ..plan }
 }
@@ -118,7 +124,7 @@ fn random_plans_have_the_same_record() {
 #[test]
 #[ignore = "takes minutes"]
 fn a_hundred_seeds_have_the_same_record() {
-    let names = scenario::shipped().iter().map(|shipped| shipped.name);
+    let names = clustersim_scenario::shipped().iter().map(|shipped| shipped.name);
     let clusters: Vec<&str> = names.filter(|name| !plan_of(name, &[]).nodes.is_empty()).collect();
     for_seeds(seeds(100), |seed| {
         let set = format!("seed={seed}");
@@ -241,7 +247,7 @@ fn imported_clusters_that_lose_a_node_give_the_same_record() {
     for_each(&dumps, |(dump, node)| {
         let cluster = import::cluster(&format!("tests/dumps/{dump}"), &import::Options::default()).unwrap();
         let fault = format!(r#"faults=[{{"at":"2m","for":"7m","powerLoss":{{"nodes":["{node}"]}}}}]"#);
-        let plan = scenario::load(&cluster.source, &[fault, "duration=20m".to_owned()]).unwrap().plan;
+        let plan = clustersim_scenario::load(&cluster.source, &[fault, "duration=20m".to_owned()]).unwrap().plan;
         assert!(counted(plan) > 300, "{dump}");
     });
 }

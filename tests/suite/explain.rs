@@ -1,10 +1,10 @@
 //! Each effect of a fault has an unbroken chain of causes back to the fault.
 
-use clustersim::base::{FactId, Time};
-use clustersim::engine::Options;
-use clustersim::engine::record::{Entry, Record};
-use clustersim::objects::Kind;
-use clustersim::wire::fact::What;
+use clustersim_base::{FactId, Time};
+use clustersim_objects::Kind;
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::{Entry, Record};
 
 use crate::runs::{chain_text, facts_after, fault, for_seeds, is_about, object_name, play, shipped};
 

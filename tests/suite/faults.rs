@@ -1,10 +1,10 @@
 //! The effects of faults on a whole cluster. `engine.rs` tests faults on single processes, machines
 //! and links.
 
-use clustersim::base::{Duration, Time};
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::wire::fact::What;
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
 
 use crate::runs;
 
@@ -296,7 +296,7 @@ fn etcd_commits_nothing_while_the_disks_of_all_members_stall() {
 fn an_etcd_member_with_a_full_disk_is_down_until_there_is_space() {
     let record =
         play(r#"faults=[{ "at": "2m", "for": "1m", "diskFull": { "components": ["etcd-1"] } }]"#, &["duration=4m"]);
-    let of_etcd_1 = |entry: &&clustersim::engine::record::Entry| entry.fact.subject.to_string() == "etcd-1";
+    let of_etcd_1 = |entry: &&clustersim_simulator::engine::record::Entry| entry.fact.subject.to_string() == "etcd-1";
     let lives: Vec<(&str, Time)> = record
         .facts
         .iter()
@@ -325,7 +325,7 @@ fn an_etcd_member_with_a_full_disk_is_down_until_there_is_space() {
 fn a_client_with_a_fast_clock_sends_more_requests_and_drift_breaks_no_invariant() {
     let sent = |faults: &str| {
         let record = play(faults, &["duration=6m"]);
-        let of = |entry: &clustersim::engine::record::Entry| match entry.fact.what {
+        let of = |entry: &clustersim_simulator::engine::record::Entry| match entry.fact.what {
             What::Traffic { sent, .. } if entry.at > seconds(&record, 180) => u64::from(sent),
             _ => 0,
         };
@@ -430,7 +430,8 @@ fn times_of(record: &Record, what: impl Fn(&What) -> bool) -> Vec<u64> {
 fn pods_on_a_node_with_a_paused_runtime_serve_until_they_are_evicted_and_stop_when_it_resumes() {
     let pause = r#"faults=[{ "at": "2m", "for": "9m", "runtimePause": { "nodes": ["worker-3"] } }]"#;
     let record = play(pause, &["duration=14m"]);
-    let of_node = |entry: &&clustersim::engine::record::Entry| entry.fact.subject.to_string().contains("worker-3");
+    let of_node =
+        |entry: &&clustersim_simulator::engine::record::Entry| entry.fact.subject.to_string().contains("worker-3");
     let ready: Vec<(u64, String)> = record
         .facts
         .iter()
@@ -465,7 +466,8 @@ fn pods_on_a_node_with_a_paused_runtime_serve_until_they_are_evicted_and_stop_wh
 fn a_pull_pauses_with_the_container_runtime() {
     let pulled = |faults: &str| {
         let record = play(faults, &["duration=5m", r#"cluster.images.list={ "nginx:1.29": { "size": "2G" } }"#]);
-        let of_node = |entry: &&clustersim::engine::record::Entry| matches!(entry.fact.what, What::Pulled { .. });
+        let of_node =
+            |entry: &&clustersim_simulator::engine::record::Entry| matches!(entry.fact.what, What::Pulled { .. });
         record.facts.iter().filter(of_node).map(|entry| entry.at).max().expect("pods pull their image")
     };
     let usual = pulled("faults=[]");

@@ -4,12 +4,11 @@
 //! By default, tests play 10 seeds, or 100 of `node-failure`.
 //! `SIM_SEEDS=100 cargo test --release --test suite fidelity` plays 100 of each.
 
-use clustersim::base::{Duration, Time};
-use clustersim::engine::Options;
-use clustersim::engine::record::{Entry, Record};
-use clustersim::objects::Kind;
-use clustersim::scenario;
-use clustersim::wire::fact::What;
+use clustersim_base::{Duration, Time};
+use clustersim_objects::Kind;
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::{Entry, Record};
 
 use crate::runs::{facts_after, fault, for_seeds, is_about, object_name, play, seeds, shipped, spread};
 
@@ -245,7 +244,7 @@ fn failed_expectations(name: &'static str, count: u64) -> Vec<String> {
 fn the_expectations_of_shipped_scenarios_hold_for_every_seed() {
     // These have a thousand nodes, or last a week.
     let is_large = |name: &str| matches!(name, "bench-cluster" | "bench-etcd" | "random-failures");
-    let small = scenario::shipped().iter().map(|shipped| shipped.name).filter(|name| !is_large(name));
+    let small = clustersim_scenario::shipped().iter().map(|shipped| shipped.name).filter(|name| !is_large(name));
     let failed: Vec<String> = small.flat_map(|name| failed_expectations(name, seeds(OTHERS))).collect();
     assert!(failed.is_empty(), "{} expectations failed:\n{}", failed.len(), failed.join("\n"));
 }

@@ -1,7 +1,7 @@
 //! Heartbeats of nodes weigh nothing: nothing else in a run depends on them.
 
-use clustersim::engine::Options;
-use clustersim::wire::fact::What;
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::Options;
 
 use crate::runs::play;
 
@@ -11,7 +11,7 @@ fn facts(seed: u64, sets: &[&str]) -> Vec<String> {
     let images = r#"cluster.images={"list":{"nginx:1.28":{"preloaded":true},"nginx:1.29":{"preloaded":true}}}"#;
     let common = [images, "duration=4m", "expectations=[]"];
     let record = play("rolling-update", seed, &[&common[..], sets].concat(), Options::default());
-    let line = |entry: &clustersim::engine::record::Entry| {
+    let line = |entry: &clustersim_simulator::engine::record::Entry| {
         let what = match &entry.fact.what {
             What::Compacted { .. } => "compacted".to_owned(),
             what => what.to_string(),

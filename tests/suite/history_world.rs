@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use clustersim::base::{Revision, Stream, Time};
-use clustersim::wire::Member;
-use clustersim::wire::history::*;
+use clustersim_base::{Revision, Stream, Time};
+use clustersim_protocol::wire::Member;
+use clustersim_protocol::wire::history::*;
 
 pub type History = Vec<(Time, HistoryEvent)>;
 type State = BTreeMap<Key, Written>;

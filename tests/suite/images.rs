@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::report::{self, Report};
-use clustersim::scenario::{self, InputError, Loaded, Source};
-use clustersim::wire::container::RuntimeError::{NoSpace, Unauthorized};
+use clustersim_protocol::wire::container::RuntimeError::{NoSpace, Unauthorized};
+use clustersim_report::Report;
+use clustersim_scenario::{InputError, Loaded, Source};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 
 use crate::runs;
 
@@ -24,7 +24,7 @@ fn source(images: &str, rest: &str) -> Source {
 }
 
 pub fn load(images: &str, rest: &str) -> Result<Loaded, Vec<InputError>> {
-    scenario::load(&source(images, rest), &[])
+    clustersim_scenario::load(&source(images, rest), &[])
 }
 
 fn run(images: &str, rest: &str, steps: &[String]) -> Record {
@@ -118,7 +118,7 @@ fn the_story_of_a_failed_pull_leads_to_the_fault() {
         |fault: &str| run("", &format!("faults: [{{at: 25s, for: 20s, {fault}}}]"), &[pod(20, "a", "a", ON_FIRST)]);
     for fault in ["registryDown: true", &format!("{partition}, registries: true}}")] {
         let record = play(fault);
-        let story = |name| report::story::explain(&record, name, "default", None).unwrap().text();
+        let story = |name| clustersim_report::story::explain(&record, name, "default", None).unwrap().text();
         assert!(
             story("pod/a").contains("registry unavailable\n               because of a fault"),
             "{}",
@@ -163,12 +163,12 @@ fn a_context_on_disk_becomes_part_of_the_resolved_scenario() {
         [("Dockerfile", "FROM scratch\nCOPY *.txt /"), (".dockerignore", "b.txt"), ("a.txt", "12345"), ("b.txt", "6")];
     files.iter().for_each(|(name, text)| fs::write(folder.path().join(name), text).unwrap());
     let written = source("", "build: [{tag: a, context: ., rebuilds: [{at: 1s, change: [a.txt]}]}]");
-    let loaded = scenario::load(&Source { folder: Some(folder.path().to_owned()), ..written }, &[]).unwrap();
+    let loaded = clustersim_scenario::load(&Source { folder: Some(folder.path().to_owned()), ..written }, &[]).unwrap();
     let push = &loaded.plan.images.pushes[0];
     assert_eq!(push.build.summary, "1 of 1 steps ran, from COPY *.txt / (a.txt changed)");
     assert_eq!(push.index.blobs().map(|blob| blob.unpacked).collect::<Vec<_>>(), [5]);
     let resolved = Source { file: "scenario.json".to_owned(), text: loaded.resolved.into_bytes(), folder: None };
-    assert_eq!(scenario::load(&resolved, &[]).unwrap().plan.images, loaded.plan.images);
+    assert_eq!(clustersim_scenario::load(&resolved, &[]).unwrap().plan.images, loaded.plan.images);
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn the_layers_of_a_saved_image_are_read_from_its_file() {
     layer.append_path_with_name(folder.path().join("config.json"), "two-bytes").unwrap();
     layer.finish().unwrap();
     let written = Source { folder: Some(folder.path().to_owned()), ..source("list: {a: {file: .}, b: {file: .}}", "") };
-    let images = scenario::load(&written, &[]).unwrap().plan.images;
+    let images = clustersim_scenario::load(&written, &[]).unwrap().plan.images;
     assert_eq!(images.index("a").blobs().map(|blob| blob.unpacked).collect::<Vec<_>>(), [2]);
     assert_eq!(images.index("a"), images.index("b"));
 }
@@ -199,8 +199,8 @@ fn unknown_costs_of_a_build_are_named_as_assumptions() {
 fn reports_show_where_the_time_went_and_are_the_same_for_one_seed() {
     let files = |record: &Record| {
         let (folder, report) = (tempfile::tempdir().unwrap(), Report::new(record));
-        let exporters = report::exporters(true).into_iter().filter(|it| it.file().starts_with("images."));
-        let write = |exporter: Box<dyn report::Exporter>| {
+        let exporters = clustersim_report::exporters(true).into_iter().filter(|it| it.file().starts_with("images."));
+        let write = |exporter: Box<dyn clustersim_report::Exporter>| {
             let path = folder.path().join(exporter.file());
             exporter.export(&report, &path).and_then(|()| fs::read(path)).unwrap()
         };
@@ -210,9 +210,9 @@ fn reports_show_where_the_time_went_and_are_the_same_for_one_seed() {
     let written = files(&record);
     assert!(written == files(&runs::play("dockerfile-cache", 1, &[], Options::default())));
     assert!(String::from_utf8_lossy(&written[0]).contains("\n30.000000,build,shop/naive:2,"));
-    let summary = report::text::summary(&Report::new(&record), false);
+    let summary = clustersim_report::text::summary(&Report::new(&record), false);
     assert!(summary.contains("built in 15.0 s: 2 of 5 steps ran, from COPY . . (src/main.js changed)"), "{summary}");
-    let story = report::story::explain(&record, "pod/ordered*", "default", None).unwrap().text();
+    let story = clustersim_report::story::explain(&record, "pod/ordered*", "default", None).unwrap().text();
     assert!(story.contains("the node had 6 of 8 layers"), "{story}");
 }
 

@@ -5,12 +5,12 @@ mod formats;
 use std::collections::BTreeMap;
 use std::fs;
 
-use clustersim::base::Duration;
-use clustersim::host::sim::Run;
-use clustersim::import::{self, Cluster, Options};
-use clustersim::objects::imported::{LAST_APPLIED, REDACTED};
-use clustersim::objects::{Key, Kind, Object, Pod};
-use clustersim::{engine, scenario};
+use clustersim_base::Duration;
+use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
+use clustersim_objects::{Key, Kind, Object, Pod};
+use clustersim_simulator::engine;
+use clustersim_simulator::host::sim::Run;
+use clustersim_tools::import::{self, Cluster, Options};
 use serde_json::{Value, json};
 
 use crate::runs::for_each;
@@ -24,7 +24,9 @@ fn recorded(name: &str, options: &Options) -> Cluster {
 /// The items of a recorded list.
 fn items(name: &str) -> Vec<Value> {
     let packed = fs::read(format!("tests/dumps/{name}")).unwrap();
-    let list = clustersim::manifest::parse_quickly(std::str::from_utf8(&scenario::unpacked(&packed).unwrap()).unwrap());
+    let list = clustersim_manifest::parse_quickly(
+        std::str::from_utf8(&clustersim_scenario::unpacked(&packed).unwrap()).unwrap(),
+    );
     list.unwrap()["items"].as_array().unwrap().clone()
 }
 
@@ -53,7 +55,7 @@ fn text(cluster: &Cluster) -> &str {
 }
 
 fn start(cluster: &Cluster, sets: &[String]) -> Run {
-    let plan = scenario::load(&cluster.source, sets).unwrap().plan;
+    let plan = clustersim_scenario::load(&cluster.source, sets).unwrap().plan;
     Run::new(plan, engine::Options::default())
 }
 

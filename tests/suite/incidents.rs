@@ -5,11 +5,11 @@
 
 use std::path::PathBuf;
 
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::report::{Report, story, text};
-use clustersim::scenario::{self, warnings};
+use clustersim_report::{Report, story, text};
+use clustersim_scenario::warnings;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 
 use crate::runs::for_each;
 
@@ -29,8 +29,8 @@ fn the_conclusion_of_a_story_names_the_cause_of_an_incident() {
     files.sort();
     let wrong = for_each(&files, |file: &PathBuf| {
         let name = file.display().to_string();
-        let source = scenario::find(&name).unwrap_or_else(|error| panic!("{error}"));
-        let loaded = scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
+        let source = clustersim_scenario::find(&name).unwrap_or_else(|error| panic!("{error}"));
+        let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
         let warned = warnings::lines(&loaded, false).join("\n");
         let record = sim::run(loaded.plan, Options::default(), &mut |_| {});
         let told = text::summary(&Report::new(&record), false);

@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use clustersim::manifest::{self, Syntax};
-use clustersim::objects::ContainerState;
-use clustersim::scenario::{self, Source};
+use clustersim_manifest::Syntax;
+use clustersim_objects::ContainerState;
+use clustersim_scenario::Source;
 use proptest::prelude::*;
 
 #[expect(clippy::disallowed_methods, reason = "UPDATE_GOLDENS rewrites the expected output")]
@@ -34,7 +34,7 @@ fn each_bad_input_gives_the_expected_errors() {
         let text = std::fs::read(folder.join(name)).unwrap();
         // The name without a folder, so that errors don't depend on where the tests run.
         let source = Source { file: name.clone(), text, folder: Some(folder.to_owned()) };
-        let found = match scenario::load(&source, &[]) {
+        let found = match clustersim_scenario::load(&source, &[]) {
             Ok(_) => "no error\n".to_owned(),
             Err(errors) => errors.iter().map(|error| format!("{error}\n")).collect(),
         };
@@ -56,7 +56,7 @@ fn a_file_named_on_the_command_line_is_relative_to_the_working_directory() {
         text: std::fs::read(folder.join(file)).unwrap(),
         folder: Some(folder.to_owned()),
     };
-    let error = |set: &str| scenario::load(&source, &[set.to_owned()]).unwrap_err()[0].to_string();
+    let error = |set: &str| clustersim_scenario::load(&source, &[set.to_owned()]).unwrap_err()[0].to_string();
     assert!(error("profile=tests/inputs/bad-name.json").contains("not a profile"));
     assert!(error("profile=bad-name.json").contains("bad-name.json cannot be read"));
 }
@@ -66,11 +66,12 @@ fn a_field_or_kind_that_is_not_modelled_causes_a_warning_with_its_path() {
     let manifest = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\n---\napiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec:\n  \
                     volumes: [{name: a, emptyDir: {}}, {name: b, nfs: {server: s, path: /}}]\n  \
                     containers:\n  - name: c\n    image: i\n    tty: true\n    resources: {requests: {cpu: 2}}\n";
-    let mut errors = manifest::Errors::default();
+    let mut errors = clustersim_manifest::Errors::default();
     let mut warnings = Vec::new();
     let mut count = 0;
-    for document in manifest::parse("web.yaml", manifest.as_bytes(), Syntax::Yaml).unwrap() {
-        let read = manifest::objects("web.yaml", &document, &manifest::Path::default(), &mut errors);
+    for document in clustersim_manifest::parse("web.yaml", manifest.as_bytes(), Syntax::Yaml).unwrap() {
+        let read =
+            clustersim_manifest::objects("web.yaml", &document, &clustersim_manifest::Path::default(), &mut errors);
         warnings.extend(read.warnings.iter().map(ToString::to_string));
         count += read.objects.len();
     }
@@ -98,9 +99,9 @@ fn the_status_of_a_pod_is_read_as_an_api_server_returns_it() {
                  "state": {"running": {"startedAt": "2019-05-04T03:02:01Z"}}, "lastState": {}},
                 {"name": "d", "image": "i", "imageID": "i", "ready": false, "restartCount": 1, "state": {},
                  "lastState": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]}}"#;
-    let mut errors = manifest::Errors::default();
-    let document = manifest::parse("pod.json", manifest.as_bytes(), Syntax::Json).unwrap().remove(0);
-    let read = manifest::objects("pod.json", &document, &manifest::Path::default(), &mut errors);
+    let mut errors = clustersim_manifest::Errors::default();
+    let document = clustersim_manifest::parse("pod.json", manifest.as_bytes(), Syntax::Json).unwrap().remove(0);
+    let read = clustersim_manifest::objects("pod.json", &document, &clustersim_manifest::Path::default(), &mut errors);
     assert_eq!((errors.into_vec(), read.warnings.len()), (vec![], 0), "{:?}", read.warnings);
     let statuses = &read.objects[0].as_pod().unwrap().status.container_statuses;
     assert_eq!(statuses[0].last_state, None);
@@ -123,9 +124,9 @@ fn a_known_field_without_effect_causes_a_warning() {
         {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "patient"}, "spec": {
             "hostNetwork": false, "priorityClassName": "high", "preemptionPolicy": "Never",
             "containers": [{"name": "c", "image": "i"}]}}]}"#;
-    let mut errors = manifest::Errors::default();
-    let document = manifest::parse("list.json", manifest.as_bytes(), Syntax::Json).unwrap().remove(0);
-    let read = manifest::objects("list.json", &document, &manifest::Path::default(), &mut errors);
+    let mut errors = clustersim_manifest::Errors::default();
+    let document = clustersim_manifest::parse("list.json", manifest.as_bytes(), Syntax::Json).unwrap().remove(0);
+    let read = clustersim_manifest::objects("list.json", &document, &clustersim_manifest::Path::default(), &mut errors);
     assert_eq!((read.objects.len(), errors.into_vec()), (3, vec![]));
     let paths: Vec<&str> = read.warnings.iter().map(|warning| warning.path.as_str()).collect();
     assert_eq!(paths, ["items[1].spec.hostNetwork"]);
@@ -156,14 +157,14 @@ const SMALL: &str = r#"{
   "faults": [{ "at": "6s", "for": "2s", "powerLoss": { "nodes": ["w-1"] } }, { "at": "8s", "for": "1s", "kill": ["etcd-leader"] }]
 }"#;
 
-fn load_text(text: &str, sets: &[String]) -> Result<scenario::Loaded, Vec<manifest::InputError>> {
-    scenario::load(&Source { file: "x.json".to_owned(), text: text.as_bytes().to_vec(), folder: None }, sets)
+fn load_text(text: &str, sets: &[String]) -> Result<clustersim_scenario::Loaded, Vec<clustersim_manifest::InputError>> {
+    clustersim_scenario::load(&Source { file: "x.json".to_owned(), text: text.as_bytes().to_vec(), folder: None }, sets)
 }
 
 /// Every setting of `cluster.timings` but the flags: its path, its range, and a value far beyond
 /// it.
 fn timings() -> Vec<(String, [String; 2], &'static str)> {
-    let schema: serde_json::Value = serde_json::from_str(&scenario::schema()).unwrap();
+    let schema: serde_json::Value = serde_json::from_str(&clustersim_scenario::schema()).unwrap();
     let properties = |name: &str| schema["$defs"][name]["properties"].as_object().unwrap();
     let mut settings = Vec::new();
     for (component, group) in properties("Timings") {
@@ -199,8 +200,8 @@ fn every_timing_is_refused_or_gives_a_run_that_ends() {
             match load_text(SMALL, &[format!("{path}={value}")]) {
                 Ok(loaded) => {
                     assert_ne!(value, beyond, "{path} has no upper bound");
-                    let record = clustersim::host::sim::run(loaded.plan, Default::default(), &mut |_| {});
-                    assert_eq!(record.violations, Vec::<clustersim::base::Name>::new(), "{path}={value}");
+                    let record = clustersim_simulator::host::sim::run(loaded.plan, Default::default(), &mut |_| {});
+                    assert_eq!(record.violations, Vec::<clustersim_base::Name>::new(), "{path}={value}");
                     played += 1;
                 }
                 Err(errors) => {
@@ -218,8 +219,8 @@ fn a_period_of_zero_switches_compaction_off() {
     let compacted = |interval: &str| {
         let set = format!("cluster.timings.apiServer.compactionInterval={interval}");
         let plan = load_text(SMALL, &[set]).unwrap().plan;
-        let mut run = clustersim::host::sim::Run::new(plan, Default::default());
-        run.engine.run_until(clustersim::base::Time::from_secs(12));
+        let mut run = clustersim_simulator::host::sim::Run::new(plan, Default::default());
+        run.engine.run_until(clustersim_base::Time::from_secs(12));
         let members = run.engine.actors.etcd_members();
         members.iter().filter_map(|(_, member)| member.store()).map(|store| store.compacted().0).max().unwrap()
     };
@@ -301,8 +302,8 @@ fn every_file_may_be_utf_16() {
     ];
     let resolved = |encode: &dyn Fn(&str) -> Vec<u8>| {
         let folder = folder(&files.map(|(name, text)| (name, encode(text))));
-        let source = scenario::find(&folder.path().join("x.json").to_string_lossy()).unwrap();
-        scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0])).resolved
+        let source = clustersim_scenario::find(&folder.path().join("x.json").to_string_lossy()).unwrap();
+        clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0])).resolved
     };
     let plain = resolved(&|text| text.as_bytes().to_vec());
     assert_eq!(resolved(&utf16), plain);
@@ -315,8 +316,8 @@ fn the_resolved_scenario_holds_every_file_that_it_names() {
         SMALL.replace(r#""exitsAfter": { "constant": "100ms" }"#, r#""exitsAfter": { "empiricalFile": "times.json" }"#);
     let load = |times: &str| {
         let folder = folder(&[("x.json", text.clone().into_bytes()), ("times.json", times.as_bytes().to_vec())]);
-        let source = scenario::find(&folder.path().join("x.json").to_string_lossy()).unwrap();
-        scenario::load(&source, &[]).unwrap()
+        let source = clustersim_scenario::find(&folder.path().join("x.json").to_string_lossy()).unwrap();
+        clustersim_scenario::load(&source, &[]).unwrap()
     };
     let first = load(r#"["1s", "1.5s", "20s"]"#);
     let alone = load_text(&first.resolved, &[]).unwrap();
@@ -327,7 +328,7 @@ fn the_resolved_scenario_holds_every_file_that_it_names() {
 
 /// A valid scenario with difficult pieces of syntax inserted at random places.
 fn mutated() -> impl Strategy<Value = Vec<u8>> {
-    let base = scenario::find("node-failure").unwrap().text;
+    let base = clustersim_scenario::find("node-failure").unwrap().text;
     let pieces = prop::sample::select(vec![
         "{",
         "}",
@@ -364,21 +365,21 @@ proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         for syntax in [Syntax::Json, Syntax::Yaml] {
-            let _ = manifest::parse("x", &bytes, syntax);
+            let _ = clustersim_manifest::parse("x", &bytes, syntax);
         }
     }
 
     #[test]
     fn arbitrary_yaml_like_text_never_panics(text in "[ \\n\\t\\-?:,\\[\\]{}#&*!|>'\"%@`a1.~]{0,60}") {
-        let _ = manifest::parse("x", text.as_bytes(), Syntax::Yaml);
-        let _ = manifest::parse("x", text.as_bytes(), Syntax::Json);
+        let _ = clustersim_manifest::parse("x", text.as_bytes(), Syntax::Yaml);
+        let _ = clustersim_manifest::parse("x", text.as_bytes(), Syntax::Json);
     }
 
     #[test]
     fn a_broken_scenario_gives_a_plan_or_errors(text in mutated()) {
         for file in ["x.json", "x.yaml"] {
             let source = Source { file: file.to_owned(), text: text.clone(), folder: None };
-            if let Err(errors) = scenario::load(&source, &[]) {
+            if let Err(errors) = clustersim_scenario::load(&source, &[]) {
                 prop_assert!(!errors.is_empty());
             }
         }
@@ -387,8 +388,8 @@ proptest! {
     #[test]
     fn a_tree_written_as_json_is_read_back_unchanged(number in any::<i64>(), text in any::<String>(), flag in any::<bool>()) {
         let json = serde_json::json!({ "a": [number, text, { "b": flag, "c": null }], text.clone(): {} });
-        let node = manifest::Node::from_json(&json);
-        let again = manifest::parse("x.json", node.to_json_text().as_bytes(), Syntax::Json).unwrap();
+        let node = clustersim_manifest::Node::from_json(&json);
+        let again = clustersim_manifest::parse("x.json", node.to_json_text().as_bytes(), Syntax::Json).unwrap();
         prop_assert_eq!(again[0].to_json(), json);
     }
 }

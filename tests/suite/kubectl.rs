@@ -6,9 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use clustersim::report::kubectl::describe::{Describe, describe};
-use clustersim::report::kubectl::get::{Get, get};
-use clustersim::report::kubectl::{Instant, Printed, World, age};
+use clustersim_report::kubectl::describe::{Describe, describe};
+use clustersim_report::kubectl::get::{Get, get};
+use clustersim_report::kubectl::{Instant, Printed, World, age};
 use serde_json::{Value, json};
 
 /// Recorded commands whose output differs, each with the reason. Add one only if the recording

@@ -4,25 +4,25 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim::base::random::Seed;
-use clustersim::base::{Cause, Duration, Incarnation, Name, Queue, Revision, Time};
-use clustersim::kubelet::{Config, Kubelet, NodeShape};
-use clustersim::models::distribution::Distribution;
-use clustersim::models::images::ImageCatalog;
-use clustersim::models::memory::UsageLimits;
-use clustersim::models::workload::Behaviour;
-use clustersim::objects::pod::{PodIp, SleepAction};
-use clustersim::objects::{
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Incarnation, Name, Queue, Revision, Time};
+use clustersim_kubelet::{Config, Kubelet, NodeShape};
+use clustersim_objects::pod::{PodIp, SleepAction};
+use clustersim_objects::{
     Condition, Conditions, Container, ContainerState, Key, Kind, Meta, Object, Phase, Pod, PodSpec, Probe, Quantity,
     Shared, Stored,
 };
-use clustersim::wire::actor::Boot;
-use clustersim::wire::api::{ApiResponse, Body, Patch, Reason, Verb, WatchEvent};
-use clustersim::wire::container::ContainerEvent;
-use clustersim::wire::usage::Resource;
-use clustersim::wire::{
+use clustersim_protocol::wire::actor::Boot;
+use clustersim_protocol::wire::api::{ApiResponse, Body, Patch, Reason, Verb, WatchEvent};
+use clustersim_protocol::wire::container::ContainerEvent;
+use clustersim_protocol::wire::usage::Resource;
+use clustersim_protocol::wire::{
     Actor, Address, ApiError, ClientMessage, Conn, Effect, Input, MachineId, Message, NetOp, NodeId, Outbox,
 };
+use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::images::ImageCatalog;
+use clustersim_simulator::models::memory::UsageLimits;
+use clustersim_simulator::models::workload::Behaviour;
 
 use crate::kubelet_world::{Containers, fixed_times};
 
@@ -390,7 +390,7 @@ fn a_crashing_container_is_restarted_at_once_and_then_after_10_20_and_40_seconds
 fn with_restart_policy_never_a_pod_ends_with_its_container() {
     for (code, phase) in [(0, Phase::Succeeded), (3, Phase::Failed)] {
         let mut world = World::new(runs_for(5, code));
-        world.put(web(|spec| spec.restart_policy = Some(clustersim::objects::pod::RestartPolicy::Never)));
+        world.put(web(|spec| spec.restart_policy = Some(clustersim_objects::pod::RestartPolicy::Never)));
         world.run(Time::from_secs(30));
         assert_eq!(world.pod("web").status.phase, phase, "{:?}", world.log);
     }
@@ -401,9 +401,9 @@ fn a_deleted_pod_that_ignores_sigterm_is_killed_after_its_grace_period_and_remov
     let mut world = World::new(stubborn(Behaviour::default()));
     world.put(web(|spec| {
         spec.termination_grace_period_seconds = Some(10);
-        let hook = clustersim::objects::pod::Hook { sleep: Some(SleepAction { seconds: 4 }), ..Default::default() };
+        let hook = clustersim_objects::pod::Hook { sleep: Some(SleepAction { seconds: 4 }), ..Default::default() };
         spec.containers[0].lifecycle =
-            Some(clustersim::objects::pod::Lifecycle { pre_stop: Some(hook), ..Default::default() });
+            Some(clustersim_objects::pod::Lifecycle { pre_stop: Some(hook), ..Default::default() });
     }));
     world.run(Time::from_secs(20));
     world.delete("web");

@@ -3,18 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use clustersim::base::random::Seed;
-use clustersim::base::{Cause, Duration, Incarnation, Map, Name, Time};
-use clustersim::models::container_engine::{Answer, ContainerEngine, RuntimeTimes};
-use clustersim::models::distribution::Distribution;
-use clustersim::models::image_store::ImageStore;
-use clustersim::models::images::ImageCatalog;
-use clustersim::models::memory::UsageLimits;
-use clustersim::models::registry::{PullResult, Registry};
-use clustersim::models::workload::{Behaviour, Workloads};
-use clustersim::wire::container::ContainerOp;
-use clustersim::wire::usage::Resource;
-use clustersim::wire::{MachineId, NodeId};
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Time};
+use clustersim_protocol::wire::container::ContainerOp;
+use clustersim_protocol::wire::usage::Resource;
+use clustersim_protocol::wire::{MachineId, NodeId};
+use clustersim_simulator::models::container_engine::{Answer, ContainerEngine, RuntimeTimes};
+use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::image_store::ImageStore;
+use clustersim_simulator::models::images::ImageCatalog;
+use clustersim_simulator::models::memory::UsageLimits;
+use clustersim_simulator::models::registry::{PullResult, Registry};
+use clustersim_simulator::models::workload::{Behaviour, Workloads};
 
 /// The container runtimes of all nodes, indexed by node number, and the registry that they share.
 pub struct Containers {

@@ -4,9 +4,9 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use clustersim::base::random::Seed;
-use clustersim::engine::checks::linearizability::{BUDGET, Initial, Verdict, check};
-use clustersim::wire::history::HistoryEvent;
+use clustersim_base::random::Seed;
+use clustersim_protocol::wire::history::HistoryEvent;
+use clustersim_simulator::engine::checks::linearizability::{BUDGET, Initial, Verdict, check};
 
 use crate::history_world::*;
 

@@ -1,8 +1,8 @@
 //! The steps `replaceNodes`, `restart` and `taint`, and the expectations about restarts, reasons of
 //! waiting pods and a minimum of failed requests.
 
-use clustersim::engine::Options;
-use clustersim::engine::record::{Kind, Record, What};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::{Kind, Record, What};
 use serde_json::{Value, json};
 
 use crate::runs::{self, facts_after, is_about, object_name};

@@ -6,8 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use clustersim::report::{Report, text};
-use clustersim::scenario;
+use clustersim_report::{Report, text};
 
 use crate::runs::shipped;
 
@@ -117,10 +116,11 @@ fn the_manual_lists_every_shipped_scenario() {
     let files = fs::read_dir("scenarios").expect("scenarios/ can be read");
     let files = files.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned());
     let files: BTreeSet<String> = files.filter_map(|name| name.strip_suffix(".json").map(str::to_owned)).collect();
-    let shipped: BTreeSet<String> = scenario::shipped().iter().map(|scenario| scenario.name.to_string()).collect();
+    let shipped: BTreeSet<String> =
+        clustersim_scenario::shipped().iter().map(|scenario| scenario.name.to_string()).collect();
     assert_eq!(files, shipped);
     let manual = page("docs/scenarios.md");
-    for scenario in scenario::shipped() {
+    for scenario in clustersim_scenario::shipped() {
         let row = format!("| `{}` | {} |\n", scenario.name, scenario.about);
         assert!(manual.contains(&row), "docs/scenarios.md lacks {row}");
     }
@@ -150,7 +150,7 @@ fn the_example_of_the_manual_is_valid() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("one.json");
     fs::write(&file, example).unwrap();
-    let source = scenario::find(file.to_str().unwrap()).unwrap();
-    let loaded = scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{errors:?}"));
+    let source = clustersim_scenario::find(file.to_str().unwrap()).unwrap();
+    let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{errors:?}"));
     assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
 }

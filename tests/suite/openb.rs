@@ -9,9 +9,8 @@ use std::io::Read;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use clustersim::engine::record::{Record, Results};
-use clustersim::host::sim;
-use clustersim::scenario;
+use clustersim_simulator::engine::record::{Record, Results};
+use clustersim_simulator::host::sim;
 
 /// Each policy with the name that the study gives it.
 const LABELS: [(&str, &str); 6] = [
@@ -42,7 +41,7 @@ fn published() -> BTreeMap<(String, u64), Vec<i64>> {
 }
 
 fn play(name: &str, sets: &[String]) -> Record {
-    let plan = scenario::load(&scenario::find(name).unwrap(), sets).unwrap().plan;
+    let plan = clustersim_scenario::load(&clustersim_scenario::find(name).unwrap(), sets).unwrap().plan;
     sim::run(plan, Default::default(), &mut |_| {})
 }
 
@@ -313,11 +312,15 @@ fn placed(policy: &str, initial: &str, requests: &[(&str, u64)]) -> BTreeMap<Str
         "cluster": { "nodes": [{ "count": 3, "capacity": gpus }], "images": { "list": { "i:1": { "preloaded": true } } } },
         "workload": requests.iter().map(pod).collect::<Vec<_>>()
     });
-    let source = scenario::Source { file: "shared.json".into(), text: scenario.to_string().into_bytes(), folder: None };
-    let plan = scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{errors:?}")).plan;
+    let source = clustersim_scenario::Source {
+        file: "shared.json".into(),
+        text: scenario.to_string().into_bytes(),
+        folder: None,
+    };
+    let plan = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{errors:?}")).plan;
     let record = sim::run(plan, Default::default(), &mut |_| {});
-    assert_eq!(record.violations, [] as [clustersim::base::Name; 0]);
-    let model = clustersim::report::Model::new(&record);
+    assert_eq!(record.violations, [] as [clustersim_base::Name; 0]);
+    let model = clustersim_report::Model::new(&record);
     let mut nodes: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for pod in &model.pods {
         nodes
@@ -383,16 +386,16 @@ fn a_timed_trace_creates_pods_at_their_arrival_and_skips_those_that_have_ended()
             "nodeColumns": { "name": "host", "memory": "mem", "gpus": "cards", "gpuModel": "card" } }
     }"#;
     write("replay.json", scenario);
-    let source = scenario::find(folder.path().join("replay.json").to_str().unwrap()).unwrap();
-    let errors = scenario::load(&source, &[]).unwrap_err();
+    let source = clustersim_scenario::find(folder.path().join("replay.json").to_str().unwrap()).unwrap();
+    let errors = clustersim_scenario::load(&source, &[]).unwrap_err();
     assert!(errors[0].to_string().contains("pods.csv:2:15: share: \"\" is not valid here"), "{errors:?}");
     write("pods.csv", &std::fs::read_to_string(folder.path().join("pods.csv")).unwrap().replace("0,,", "0,0,"));
-    let loaded = scenario::load(&source, &[]).unwrap();
+    let loaded = clustersim_scenario::load(&source, &[]).unwrap();
     let record = sim::run(loaded.plan, Default::default(), &mut |_| {});
-    let model = clustersim::report::Model::new(&record);
+    let model = clustersim_report::Model::new(&record);
     let nodes: Vec<&str> = model.nodes.iter().map(|node| node.name).collect();
     assert_eq!(nodes, ["gpu-1", "gpu-2"]);
-    let seconds = |name: &str, at: fn(&clustersim::report::model::Pod) -> Option<clustersim::base::Time>| {
+    let seconds = |name: &str, at: fn(&clustersim_report::model::Pod) -> Option<clustersim_base::Time>| {
         let pod =
             model.pods.iter().find(|pod| pod.key.name() == name).unwrap_or_else(|| panic!("{name} was never created"));
         at(pod).map(|at| at.since(record.scenario.start).as_secs())
@@ -417,7 +420,7 @@ fn with_a_rate_the_seed_draws_the_arrivals() {
             "duration=2m".into(),
             "expectations=[]".into(),
         ];
-        let plan = scenario::load(&scenario::find("openb-timed").unwrap(), &sets).unwrap().plan;
+        let plan = clustersim_scenario::load(&clustersim_scenario::find("openb-timed").unwrap(), &sets).unwrap().plan;
         plan.steps
             .iter()
             .map(|step| (step.at.since(plan.start).as_secs(), step.description.to_string()))

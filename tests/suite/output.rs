@@ -4,21 +4,20 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::report::folder::{MARKER, Reserved};
-use clustersim::report::origin::Origin;
-use clustersim::report::{Report, story, text, write_all};
-use clustersim::scenario;
+use clustersim_report::folder::{MARKER, Reserved};
+use clustersim_report::origin::Origin;
+use clustersim_report::{Report, story, text, write_all};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/output").join(format!("{name}.json"))
 }
 
 fn play(name: &str) -> Record {
-    let source = scenario::find(file(name).to_str().unwrap()).unwrap();
-    let loaded = scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
+    let source = clustersim_scenario::find(file(name).to_str().unwrap()).unwrap();
+    let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
     sim::run(loaded.plan, Options::default(), &mut |_| {})
 }
 
@@ -240,17 +239,17 @@ fn the_summary_names_each_problem_with_its_reason() {
 }
 
 fn report_json(record: &Record) -> String {
-    clustersim::report::summary::json(&Report::new(record))
+    clustersim_report::summary::json(&Report::new(record))
 }
 
 #[test]
 fn a_window_has_the_rows_of_its_time_and_large_tables_can_be_left_out() {
-    use clustersim::report::{self, Report, Selection};
+    use clustersim_report::{Report, Selection};
 
     let folder = tempfile::tempdir().unwrap();
     let record = crate::runs::shipped("node-failure", 1);
     let selection = Selection { plots: false, large_tables: false, parquet: false };
-    report::write_run(&Report::new(&record), "{}", folder.path(), selection).unwrap();
+    clustersim_report::write_run(&Report::new(&record), "{}", folder.path(), selection).unwrap();
     let read = |name: &str| std::fs::read_to_string(folder.path().join(name));
     assert!(read("pods.csv").is_err() && read("events.csv").is_err());
 

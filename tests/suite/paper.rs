@@ -6,10 +6,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use clustersim::base::{Cause, Duration, Index, Term, Time};
-use clustersim::etcd::raft::{Raft, Ready, Role};
-use clustersim::wire::Member;
-use clustersim::wire::raft::{Body, Configuration, ConfigurationChange, HardState, MemberChange, Message, Snapshot};
+use clustersim_base::{Cause, Duration, Index, Term, Time};
+use clustersim_etcd::raft::{Raft, Ready, Role};
+use clustersim_protocol::wire::Member;
+use clustersim_protocol::wire::raft::{
+    Body, Configuration, ConfigurationChange, HardState, MemberChange, Message, Snapshot,
+};
 
 use crate::raft_group::*;
 
@@ -23,7 +25,7 @@ fn vote(last_index: u64, last_term: u64) -> Body {
     Body::Vote { last_index: Index(last_index), last_term: Term(last_term), transfer: false }
 }
 
-fn append(previous: (u64, u64), entries: Vec<clustersim::wire::raft::Entry>, commit: u64) -> Body {
+fn append(previous: (u64, u64), entries: Vec<clustersim_protocol::wire::raft::Entry>, commit: u64) -> Body {
     Body::Append {
         previous_index: Index(previous.0),
         previous_term: Term(previous.1),

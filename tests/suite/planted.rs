@@ -66,10 +66,11 @@ fn every_bug_is_in_the_list() {
 
 #[cfg(feature = "planted-bugs")]
 mod with_planted_bugs {
-    use super::*;
-    use clustersim::engine::Options;
-    use clustersim::{scenario, sweep};
+    use clustersim_simulator::engine::Options;
+    use clustersim_tools::sweep;
     use rayon::prelude::*;
+
+    use super::*;
 
     /// The violations that all checks find in a run.
     fn violations(scenario: &str, seed: u64, bug: Option<&str>) -> Vec<String> {
@@ -77,7 +78,7 @@ mod with_planted_bugs {
         let name = if path.exists() { path.display().to_string() } else { scenario.to_owned() };
         let mut sets = vec![format!("seed={seed}")];
         sets.extend(bug.map(|bug| format!("cluster.timings.plantedBug={bug}")));
-        let plan = scenario::load(&scenario::find(&name).unwrap(), &sets).unwrap().plan;
+        let plan = clustersim_scenario::load(&clustersim_scenario::find(&name).unwrap(), &sets).unwrap().plan;
         // Some bugs violate an assertion of the store itself, which ends the run.
         match sweep::play_with(plan, Options { check_full: true, ..Options::default() }) {
             Ok(record) => record.violations.iter().map(ToString::to_string).collect(),

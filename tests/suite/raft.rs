@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use clustersim::base::random::Seed;
-use clustersim::base::{Duration, Term};
-use clustersim::engine::checks::members::Members;
-use clustersim::wire::Member;
-use clustersim::wire::etcd::{Answer, LeaseId, Op, Operation, Txn, Value};
-use clustersim::wire::raft::{Body, Configuration, Message};
+use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Term};
+use clustersim_protocol::wire::Member;
+use clustersim_protocol::wire::etcd::{Answer, LeaseId, Op, Operation, Txn, Value};
+use clustersim_protocol::wire::raft::{Body, Configuration, Message};
+use clustersim_simulator::engine::checks::members::Members;
 
 use crate::etcd_world::{World, member, play_directory, world_command};
 

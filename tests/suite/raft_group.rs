@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use clustersim::base::planted::Planted;
-use clustersim::base::random::Seed;
-use clustersim::base::{Cause, Duration, Index, Revision, Term, Time};
-use clustersim::etcd::raft::{Config, Raft, Ready};
-use clustersim::wire::Member;
-use clustersim::wire::actor::DiskRecord;
-use clustersim::wire::etcd::{Command, Mutation};
-use clustersim::wire::raft::{Body, Entry, HardState, Message};
+use clustersim_base::planted::Planted;
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Index, Revision, Term, Time};
+use clustersim_etcd::raft::{Config, Raft, Ready};
+use clustersim_protocol::wire::Member;
+use clustersim_protocol::wire::actor::DiskRecord;
+use clustersim_protocol::wire::etcd::{Command, Mutation};
+use clustersim_protocol::wire::raft::{Body, Entry, HardState, Message};
 
 pub const MEMBERS: u16 = 5;
 

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use clustersim::base::random::Seed;
-use clustersim::base::{Cause, Duration, Name, Time};
-use clustersim::engine::record::ImageTransfer;
-use clustersim::models::image_store::ImageStore;
-use clustersim::models::registry::{PullResult, Registry, Trouble};
-use clustersim::objects::Pod;
-use clustersim::wire::MachineId;
-use clustersim::wire::container::{ImageGc, PullFor};
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Name, Time};
+use clustersim_objects::Pod;
+use clustersim_protocol::wire::MachineId;
+use clustersim_protocol::wire::container::{ImageGc, PullFor};
+use clustersim_simulator::engine::record::ImageTransfer;
+use clustersim_simulator::models::image_store::ImageStore;
+use clustersim_simulator::models::registry::{PullResult, Registry, Trouble};
 use proptest::prelude::*;
 
 use crate::images::load;

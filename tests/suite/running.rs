@@ -1,17 +1,17 @@
 //! A scenario with `initial: running` starts in a state in which no component has anything to do.
 
-use clustersim::engine::{Cluster, Engine, Options};
-use clustersim::host::sim::{Run, SimHost};
-use clustersim::objects::{Kind, Object, Stored};
-use clustersim::scenario::{self, Source};
+use clustersim_objects::{Kind, Object, Stored};
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::{Cluster, Engine, Options};
+use clustersim_simulator::host::sim::{Run, SimHost};
 
 fn start(name: &str, sets: &[&str]) -> Run {
-    start_source(&scenario::find(name).unwrap(), sets)
+    start_source(&clustersim_scenario::find(name).unwrap(), sets)
 }
 
 fn start_source(source: &Source, sets: &[&str]) -> Run {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
-    let loaded = scenario::load(source, &sets).unwrap_or_else(|errors| panic!("{errors:?}"));
+    let loaded = clustersim_scenario::load(source, &sets).unwrap_or_else(|errors| panic!("{errors:?}"));
     Run::new(loaded.plan, Options::default())
 }
 
@@ -51,7 +51,7 @@ fn a_cluster_that_starts_running_changes_nothing_but_heartbeats() {
             before.iter().filter_map(|stored| stored.object.as_pod()).all(|pod| pod.is_ready()),
             "{name}: a pod is not ready"
         );
-        run.engine.run_until(run.plan.start + clustersim::base::Duration::from_secs(120));
+        run.engine.run_until(run.plan.start + clustersim_base::Duration::from_secs(120));
         let after = objects(&run.engine);
         let (before, after) = (without_heartbeats(&before), without_heartbeats(&after));
         for (one, other) in before.iter().zip(&after) {

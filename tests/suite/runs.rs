@@ -5,18 +5,17 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use clustersim::base::{Duration, FactId, Time};
-use clustersim::engine::Options;
-use clustersim::engine::record::{Entry, Record};
-use clustersim::host::sim;
-use clustersim::scenario;
-use clustersim::wire::fact::{Subject, What};
+use clustersim_base::{Duration, FactId, Time};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::{Entry, Record};
+use clustersim_simulator::host::sim;
 
 /// Plays a scenario with settings as of `--set`.
 pub fn play(name: &str, seed: u64, sets: &[&str], options: Options) -> Record {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).chain([format!("seed={seed}")]).collect();
-    let source = scenario::find(name).unwrap();
-    let loaded = scenario::load(&source, &sets).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
+    let source = clustersim_scenario::find(name).unwrap();
+    let loaded = clustersim_scenario::load(&source, &sets).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
     let record = sim::run(loaded.plan, options, &mut |_| {});
     assert!(record.violations.is_empty(), "{name}, seed {seed}: {:?}", record.violations);
     record
@@ -89,7 +88,7 @@ pub fn object_name(entry: &Entry) -> &str {
 }
 
 /// Whether the fact is about an object of this kind.
-pub fn is_about(entry: &Entry, kind: clustersim::objects::Kind) -> bool {
+pub fn is_about(entry: &Entry, kind: clustersim_objects::Kind) -> bool {
     matches!(&entry.fact.subject, Subject::Object(key) if key.kind() == kind)
 }
 

@@ -1,13 +1,13 @@
 //! The shipped scenarios are valid and described, and their resolved form gives the same plan.
 
-use clustersim::base::{Duration, Time};
-use clustersim::engine::plan::{Fault, Plan};
-use clustersim::scenario::{self, Loaded};
+use clustersim_base::{Duration, Time};
+use clustersim_scenario::Loaded;
+use clustersim_simulator::engine::plan::{Fault, Plan};
 
 fn load(name: &str, sets: &[&str]) -> Loaded {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
-    let source = scenario::find(name).unwrap();
-    scenario::load(&source, &sets).unwrap_or_else(|errors| {
+    let source = clustersim_scenario::find(name).unwrap();
+    clustersim_scenario::load(&source, &sets).unwrap_or_else(|errors| {
         let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
         panic!("{name}:\n{}", lines.join("\n"))
     })
@@ -15,7 +15,7 @@ fn load(name: &str, sets: &[&str]) -> Loaded {
 
 #[test]
 fn each_shipped_scenario_is_valid_and_fully_modelled() {
-    for shipped in scenario::shipped() {
+    for shipped in clustersim_scenario::shipped() {
         let loaded = load(shipped.name, &[]);
         assert_eq!(loaded.plan.name, shipped.name, "a scenario is named after its file");
         assert_eq!(loaded.warnings, [], "{}", shipped.name);
@@ -27,14 +27,17 @@ fn each_shipped_scenario_is_valid_and_fully_modelled() {
 
 #[test]
 fn the_resolved_form_gives_the_same_plan() {
-    for shipped in scenario::shipped() {
+    for shipped in clustersim_scenario::shipped() {
         // Nodes of a trace can't be counted by this setting.
         let has_nodes = load(shipped.name, &[]).plan.nodes.iter().any(|node| node.group != *"trace");
         let sets: &[&str] = if has_nodes { &["seed=7", "cluster.nodes[0].count=12"] } else { &["seed=7"] };
         let loaded = load(shipped.name, sets);
-        let source =
-            scenario::Source { file: "scenario.json".into(), text: loaded.resolved.clone().into_bytes(), folder: None };
-        let again = scenario::load(&source, &[]).unwrap();
+        let source = clustersim_scenario::Source {
+            file: "scenario.json".into(),
+            text: loaded.resolved.clone().into_bytes(),
+            folder: None,
+        };
+        let again = clustersim_scenario::load(&source, &[]).unwrap();
         assert_eq!(format!("{:?}", again.plan), format!("{:?}", loaded.plan));
         assert_eq!(again.resolved, loaded.resolved);
         assert_eq!(loaded.plan.seed, 7);
@@ -42,7 +45,7 @@ fn the_resolved_form_gives_the_same_plan() {
     }
 }
 
-fn machine<'p>(plan: &'p Plan, name: &str) -> &'p clustersim::engine::plan::Machine {
+fn machine<'p>(plan: &'p Plan, name: &str) -> &'p clustersim_simulator::engine::plan::Machine {
     plan.machines.iter().find(|machine| machine.name == name).unwrap()
 }
 
@@ -82,8 +85,8 @@ fn node_failure_is_the_cluster_that_the_docs_describe() {
 
 #[test]
 fn the_schema_is_stable_and_describes_every_field() {
-    let schema = scenario::schema();
-    assert_eq!(schema, scenario::schema());
+    let schema = clustersim_scenario::schema();
+    assert_eq!(schema, clustersim_scenario::schema());
     let value: serde_json::Value = serde_json::from_str(&schema).unwrap();
 
     fn walk(at: &str, schema: &serde_json::Value) {
@@ -113,14 +116,14 @@ fn settings_override_fields_of_the_file() {
     assert_eq!(plan.faults[0].at, Time::from_secs(180));
     assert_eq!(plan.timings.controllers.node_monitor_grace_period, Duration::from_secs(40));
     assert!(plan.traffic.is_empty());
-    let source = scenario::find("node-failure").unwrap();
+    let source = clustersim_scenario::find("node-failure").unwrap();
     for (set, message) in [
         ("faults[0].at=30", "faults[0].at: \"30\" is not a duration"),
         ("faults[7].at=30s", "beyond the list's end"),
         ("nonsense", "the value is missing"),
         ("cluster.knodes=3", "unknown field \"knodes\" (did you mean \"nodes\"?)"),
     ] {
-        let errors = scenario::load(&source, &[set.to_owned()]).unwrap_err();
+        let errors = clustersim_scenario::load(&source, &[set.to_owned()]).unwrap_err();
         let text = errors[0].to_string();
         assert!(text.starts_with("--set: ") && text.contains(message), "{text}");
     }
@@ -142,9 +145,13 @@ fn a_limit_after_the_end_of_the_run_causes_a_warning() {
 fn the_schema_file_beside_the_scenarios_is_current() {
     let path = "scenarios/schema/scenario.json";
     if std::env::var_os("UPDATE_GOLDENS").is_some() {
-        std::fs::write(path, scenario::schema()).unwrap();
+        std::fs::write(path, clustersim_scenario::schema()).unwrap();
     }
-    assert_eq!(std::fs::read_to_string(path).unwrap(), scenario::schema(), "UPDATE_GOLDENS=1 rewrites the schema");
+    assert_eq!(
+        std::fs::read_to_string(path).unwrap(),
+        clustersim_scenario::schema(),
+        "UPDATE_GOLDENS=1 rewrites the schema"
+    );
 }
 
 #[test]
@@ -158,8 +165,12 @@ fn copies_create_several_workloads_from_one_manifest() {
 fn disk_stalls_raise_the_commit_latency_of_etcd() {
     let latencies = |stalls: &str| {
         let sets = ["cluster.controlPlane.etcd=1", "faults=[]", "expectations=[]", stalls].map(str::to_owned);
-        let loaded = scenario::load(&scenario::find("node-failure").unwrap(), &sets).unwrap();
-        let record = clustersim::host::sim::run(loaded.plan, clustersim::engine::Options::default(), &mut |_| {});
+        let loaded = clustersim_scenario::load(&clustersim_scenario::find("node-failure").unwrap(), &sets).unwrap();
+        let record = clustersim_simulator::host::sim::run(
+            loaded.plan,
+            clustersim_simulator::engine::Options::default(),
+            &mut |_| {},
+        );
         let all =
             record.samples.iter().flat_map(|sample| sample.etcd.iter().filter_map(|member| member.commit_latency_p99));
         all.max().unwrap()

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use clustersim::base::Name;
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::scenario::{self, Source};
-use clustersim::scheduler::plugins::{PluginId, Strategy};
-use clustersim::scheduler::{CandidateLimits, Config, Explained, FILTERS, ProfileConfig};
-use clustersim::wire::fact::{Subject, What};
+use clustersim_base::Name;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_scenario::Source;
+use clustersim_scheduler::plugins::{PluginId, Strategy};
+use clustersim_scheduler::{CandidateLimits, Config, Explained, FILTERS, ProfileConfig};
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
 /// A small cluster whose schedulers have this configuration, with one Deployment for each workload
@@ -36,13 +36,13 @@ fn scenario_with(config: Value, workloads: &[(&str, &str)]) -> Value {
     })
 }
 
-fn load(scenario: &Value, folder: Option<&std::path::Path>) -> scenario::Loaded {
+fn load(scenario: &Value, folder: Option<&std::path::Path>) -> clustersim_scenario::Loaded {
     let source = Source {
         file: "scenario.json".to_owned(),
         text: scenario.to_string().into_bytes(),
         folder: folder.map(Into::into),
     };
-    scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]))
+    clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
 fn config(scenario: &Value) -> Config {
@@ -162,7 +162,7 @@ fn a_configuration_file_is_contained_in_the_resolved_scenario() {
         text: scenario.to_string().into_bytes(),
         folder: Some(folder.path().into()),
     };
-    let error = scenario::load(&source, &[]).expect_err("the field is misspelled")[0].to_string();
+    let error = clustersim_scenario::load(&source, &[]).expect_err("the field is misspelled")[0].to_string();
     assert!(
         error.contains("scheduler.yaml:2:3: profiles[0].schedulerNam: unknown field")
             && error.contains("schedulerName"),
@@ -201,11 +201,11 @@ fn the_scheduler_alone_gives_freed_room_to_the_longest_waiting_pod_that_fits() {
         "version": 1, "name": "alone", "duration": "1m", "cluster": { "nodes": [{ "count": 1 }] },
         "trace": { "format": "csv", "pods": "p", "files": { "p": pods }, "schedulerAlone": { "bind": "0s" } },
     });
-    let source = clustersim::scenario::Source { text: scenario.to_string().into(), ..Default::default() };
-    let play = || clustersim::sweep::play(clustersim::scenario::load(&source, &[]).unwrap().plan).unwrap();
+    let source = clustersim_scenario::Source { text: scenario.to_string().into(), ..Default::default() };
+    let play = || clustersim_tools::sweep::play(clustersim_scenario::load(&source, &[]).unwrap().plan).unwrap();
     let record = play();
     assert!(record.held() && record.digest == play().digest);
-    let model = clustersim::report::Model::new(&record);
+    let model = clustersim_report::Model::new(&record);
     let started: Vec<_> = model.pods.iter().map(|pod| pod.started.map(|at| at.since(model.start).as_secs())).collect();
     assert_eq!(started, [Some(1), Some(2), Some(24), Some(13), Some(16), None]);
     assert_eq!(&*record.ending.waiting[0].reason, "Insufficient cpu on 1 node");
@@ -221,7 +221,7 @@ fn the_summary_of_a_trace_says_how_long_pods_waited() {
         "trace": { "format": "csv", "pods": "p", "files": files, "schedulerAlone": { "bind": "0s" } },
     });
     let record = sim::run(load(&scenario, None).plan, Options::default(), &mut |_| {});
-    let text = clustersim::report::text::summary(&clustersim::report::Report::new(&record), false);
+    let text = clustersim_report::text::summary(&clustersim_report::Report::new(&record), false);
     assert!(text.contains("100 pods without a controller arrived, 20 got a node, 19 ended"), "{text}");
     assert!(text.contains("median 27.00 s, p99 57.00 s"), "{text}");
 }

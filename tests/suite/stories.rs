@@ -3,11 +3,10 @@
 
 use std::path::Path;
 
-use clustersim::base::Time;
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::report::story;
-use clustersim::scenario;
+use clustersim_base::Time;
+use clustersim_report::story;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
 
 use crate::runs::{play, shipped};
 
@@ -20,7 +19,7 @@ fn answer(record: &Record, command: &str) -> String {
     let [_, object, options @ ..] = &words[..] else { panic!("{command}: there is no object") };
     let at: Option<Time> = match options {
         [] => None,
-        ["--at", at] => Some(record.scenario.start + scenario::units::parse_duration(at).unwrap()),
+        ["--at", at] => Some(record.scenario.start + clustersim_scenario::units::parse_duration(at).unwrap()),
         other => panic!("{command}: {other:?}"),
     };
     match story::explain(record, object.trim_matches('\''), "default", at) {
@@ -34,11 +33,11 @@ fn answer(record: &Record, command: &str) -> String {
 fn explain_prints_the_expected_stories_of_each_scenario() {
     let mut wrong = Vec::new();
     // Large and long runs have no main objects, and a study of the scheduler has no events.
-    let has_story = |scenario: &&scenario::Shipped| {
+    let has_story = |scenario: &&clustersim_scenario::Shipped| {
         !matches!(scenario.name, "bench-cluster" | "bench-etcd" | "random-failures")
             && scenario.text.contains("\"cluster\":")
     };
-    for scenario in scenario::shipped().iter().filter(has_story) {
+    for scenario in clustersim_scenario::shipped().iter().filter(has_story) {
         let path = Path::new("tests/stories").join(format!("{}.txt", scenario.name));
         let expected = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let record = shipped(scenario.name, 1);

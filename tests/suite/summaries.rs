@@ -1,7 +1,7 @@
 //! Summaries that could give a wrong impression.
 
-use clustersim::engine::Options;
-use clustersim::report::{Report, story, text};
+use clustersim_report::{Report, story, text};
+use clustersim_simulator::engine::Options;
 use serde_json::json;
 
 use crate::runs::play;

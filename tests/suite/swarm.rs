@@ -4,12 +4,11 @@
 //! A failure prints the scenario as JSON, to be saved to a file and played with `sim run FILE`.
 //! `SIM_SEEDS=100..400` plays other seeds, and `SIM_SEEDS=100` plays the seeds 1 to 100.
 
-use clustersim::base::Stream;
-use clustersim::base::random::Seed;
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::scenario;
+use clustersim_base::Stream;
+use clustersim_base::random::Seed;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
 use crate::runs::for_each;
@@ -82,8 +81,9 @@ fn an_api_server_that_waits_for_etcd_does_not_multiply_its_timers() {
 fn play(seed: u64, scenario: &Value) -> Result<Record, String> {
     let text = serde_json::to_string(scenario).expect("JSON can be written");
     let told = |what: String| format!("seed {seed}: {what}\n  sim run FILE --check full, with FILE:\n  {text}");
-    let source = scenario::Source { file: "swarm.json".into(), text: text.clone().into_bytes(), folder: None };
-    let loaded = scenario::load(&source, &[]).map_err(|errors| told(format!("{errors:?}")))?;
+    let source =
+        clustersim_scenario::Source { file: "swarm.json".into(), text: text.clone().into_bytes(), folder: None };
+    let loaded = clustersim_scenario::load(&source, &[]).map_err(|errors| told(format!("{errors:?}")))?;
     let options = Options { check_full: true, ..Options::default() };
     let run = || sim::run(loaded.plan.clone(), options, &mut |_| {});
     let record = std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)).map_err(|_| told("panic".to_owned()))?;

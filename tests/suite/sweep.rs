@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use clustersim::sweep::{self, Summary, Sweep, SweepError, resume};
+use clustersim_tools::sweep::{self, Summary, Sweep, SweepError, resume};
 
 /// A short run in which the cluster boots and loses a node. Its expectation holds.
 const SHORT: [&str; 5] = [

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use clustersim::manifest::{self, Syntax};
+use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
 use crate::cli::{complaints, printed, sim_in, status};
@@ -44,7 +44,9 @@ fn the_worked_answers_come_out() {
     let folder = tempfile::tempdir().unwrap();
     let with_webhook = folder.path().join("with-webhook.yaml").display().to_string();
     assert_eq!(status(&sim(&format!("import {SHOP} webhook.yaml -o"), &[&with_webhook])), 0);
-    let cases = manifest::parse("answers.yaml", &fs::read("tests/whatif/answers.yaml").unwrap(), Syntax::Yaml).unwrap();
+    let cases =
+        clustersim_manifest::parse("answers.yaml", &fs::read("tests/whatif/answers.yaml").unwrap(), Syntax::Yaml)
+            .unwrap();
     let wrong = for_each(list(&cases[0].to_json()), |case| {
         let (cluster, change) = case["ask"].as_str().unwrap().split_once(' ').unwrap();
         let cluster: &[&str] = match cluster {

@@ -1,16 +1,16 @@
 //! Each kind of workload works in scenarios, steps, faults, expectations and reports. The tests run
 //! over all modelled kinds that create pods, so that a new kind needs no test of its own for this.
 
-use clustersim::base::{Duration, Time};
-use clustersim::controllers::{self, steady_states};
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim::{self, Run};
-use clustersim::objects::{Key, Kind, ServedKinds};
-use clustersim::report::model::Model;
-use clustersim::report::{Report, story, text};
-use clustersim::scenario::{self, Source};
-use clustersim::wire::fact::What;
+use clustersim_base::{Duration, Time};
+use clustersim_controllers::steady_states;
+use clustersim_objects::{Key, Kind, ServedKinds};
+use clustersim_protocol::wire::fact::What;
+use clustersim_report::model::Model;
+use clustersim_report::{Report, story, text};
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim::{self, Run};
 use serde_json::{Value, json};
 
 use crate::runs;
@@ -137,7 +137,7 @@ pub fn finite_scenario() -> Source {
 
 #[test]
 fn each_finite_kind_of_workload_behaves_and_fails_as_the_scenario_says() {
-    let loaded = scenario::load(&finite_scenario(), &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
+    let loaded = clustersim_scenario::load(&finite_scenario(), &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
     let record = sim::run(loaded.plan, Options::default(), &mut |_| {});
     for verdict in &record.expectations {
         assert!(verdict.held, "{}: {}", verdict.description, verdict.seen);
@@ -151,7 +151,10 @@ fn each_finite_kind_of_workload_behaves_and_fails_as_the_scenario_says() {
 #[test]
 fn each_kind_of_workload_has_a_controller_that_also_sets_up_running_clusters() {
     for kind in kinds() {
-        let config = controllers::Config { kinds: ServedKinds::with([kind]), ..controllers::Config::default() };
+        let config = clustersim_controllers::Config {
+            kinds: ServedKinds::with([kind]),
+            ..clustersim_controllers::Config::default()
+        };
         assert!(
             steady_states(&config).iter().any(|state| state.kind == kind),
             "no controller runs for {kind} and has a `STEADY_STATE` for it. Does its `SERVED` have all kinds that the \
@@ -164,7 +167,8 @@ fn each_kind_of_workload_has_a_controller_that_also_sets_up_running_clusters() {
 fn each_kind_of_workload_works_in_scenarios_and_reports() {
     for (start, settings) in [("created", json!({ "workloadAt": "10s" })), ("running", json!({ "initial": "running" }))]
     {
-        let loaded = scenario::load(&scenario(settings), &[]).unwrap_or_else(|errors| panic!("{start}: {}", errors[0]));
+        let loaded = clustersim_scenario::load(&scenario(settings), &[])
+            .unwrap_or_else(|errors| panic!("{start}: {}", errors[0]));
         let mut run = Run::new(loaded.plan, Options::default());
         let deleted = run.plan.start + DELETED;
         run.engine.run_until(deleted);

@@ -1,12 +1,10 @@
 //! Measures whole clusters: the shipped scenario `bench-cluster` in several sizes. Each runs in its
 //! own process, so that its peak memory can be measured.
 
+use clustersim_bench::measure;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::host::sim;
 use serde::{Deserialize, Serialize};
-
-use super::measure;
-use crate::engine::Options;
-use crate::host::sim;
-use crate::scenario;
 
 /// The state of `bench-cluster` at the start of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,13 +59,13 @@ pub fn measure(nodes: u32, start: Start, sets: &[String]) -> Option<Cluster> {
 }
 
 /// Runs one size. The child process calls this.
-pub fn play(nodes: u32, sets: &[String]) -> Result<Cluster, Vec<scenario::InputError>> {
-    let source = scenario::find("bench-cluster").map_err(|error| vec![error])?;
+pub fn play(nodes: u32, sets: &[String]) -> Result<Cluster, Vec<clustersim_scenario::InputError>> {
+    let source = clustersim_scenario::find("bench-cluster").map_err(|error| vec![error])?;
     let mut all = vec![format!("cluster.nodes[0].count={nodes}"), format!("workload[0].copies={nodes}")];
     all.extend_from_slice(sets);
     let mut outcome = None;
     let cpu_seconds = measure::time(|| {
-        outcome = Some(scenario::load(&source, &all).map(|loaded| {
+        outcome = Some(clustersim_scenario::load(&source, &all).map(|loaded| {
             let seconds = loaded.plan.duration.as_secs();
             (seconds, sim::run(loaded.plan, Options::default(), &mut |_| {}))
         }));

@@ -1,12 +1,10 @@
 //! Measures etcd alone: the shipped scenario `bench-etcd`, as it is and with a million keys. Each
 //! runs in its own process, so that its peak memory can be measured.
 
+use clustersim_bench::measure;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::host::sim;
 use serde::{Deserialize, Serialize};
-
-use super::measure;
-use crate::engine::Options;
-use crate::host::sim;
-use crate::scenario;
 
 /// A variant of the shipped scenario `bench-etcd`.
 pub struct Size {
@@ -56,14 +54,16 @@ pub fn measure(number: usize, quick: bool) -> Option<Store> {
 }
 
 /// Runs one size. The child process calls this.
-pub fn play(number: usize) -> Result<Store, Vec<scenario::InputError>> {
+pub fn play(number: usize) -> Result<Store, Vec<clustersim_scenario::InputError>> {
     let size = &SIZES[number];
-    let source = scenario::find("bench-etcd").map_err(|error| vec![error])?;
+    let source = clustersim_scenario::find("bench-etcd").map_err(|error| vec![error])?;
     let sets: Vec<String> = size.sets.iter().map(ToString::to_string).collect();
     let mut outcome = None;
     let cpu_seconds = measure::time(|| {
-        outcome =
-            Some(scenario::load(&source, &sets).map(|loaded| sim::run(loaded.plan, Options::default(), &mut |_| {})));
+        outcome = Some(
+            clustersim_scenario::load(&source, &sets)
+                .map(|loaded| sim::run(loaded.plan, Options::default(), &mut |_| {})),
+        );
     });
     let record = outcome.expect("the closure has run")?;
     for violation in &record.violations {

@@ -4,11 +4,11 @@
 //! subtracted: it would hide a square. Counts decide, because they are equal on every machine.
 
 use clap::ValueEnum;
+use clustersim_base::maths;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::work::{Cost, Work};
-use crate::base::maths;
 
 const FACTOR: u64 = 10;
 /// The largest exponent that counts as linear.

@@ -2,13 +2,9 @@
 //! the same run and recorded figures of other programs.
 
 mod cluster;
-mod engine;
 mod etcd;
 mod growth;
-mod measure;
 mod picture;
-mod queue;
-mod scheduling;
 mod suite;
 mod work;
 
@@ -17,12 +13,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use cluster::Start;
+use clustersim_base::Duration;
+use clustersim_bench::{engine, measure, queue, scheduling};
+use clustersim_report::files::write_whole;
+use clustersim_simulator::models::distribution::Distribution;
 use serde::Serialize;
 
 use super::{Outcome, lacking, print_errors, print_out};
-use crate::base::Duration;
-use crate::models::distribution::Distribution;
-use crate::report::files::write_whole;
 
 /// Measure how fast the simulator is on this machine.
 ///
@@ -144,7 +141,7 @@ const RECORDED: &[Recorded] = &[
 
 impl Bench {
     pub fn run(self) -> Outcome {
-        fn tell<T: Serialize>(played: Result<T, Vec<crate::scenario::InputError>>) -> Outcome {
+        fn tell<T: Serialize>(played: Result<T, Vec<clustersim_scenario::InputError>>) -> Outcome {
             match played {
                 Ok(figures) => {
                     print_out(&serde_json::to_string(&figures).expect("figures can be written"));

@@ -1,9 +1,10 @@
 //! `sim bench --picture`: the CPU time and the memory of whole clusters against their size.
 
+use clustersim_base::maths::{ln, pow};
+use clustersim_report::picture::canvas::{Canvas, Colour, MARGIN, Swatch, WIDTH, palette};
+use clustersim_report::picture::grouped;
+
 use super::cluster::{Cluster, Start};
-use crate::base::maths::{ln, pow};
-use crate::report::picture::canvas::{Canvas, Colour, MARGIN, Swatch, WIDTH, palette};
-use crate::report::picture::grouped;
 
 const HEIGHT: f64 = 720.0;
 const TOP: f64 = 180.0;

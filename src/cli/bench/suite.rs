@@ -109,7 +109,7 @@ impl Suite {
         for &row in if named.is_empty() { Row::value_variants() } else { named } {
             let [first_release, must, aim] = row.references();
             let needed = first_release.gigabytes.unwrap_or(0.0) * 1e9 / shrink as f64;
-            let fits = crate::cli::memory::available().is_none_or(|available| available as f64 >= needed);
+            let fits = crate::memory::available().is_none_or(|available| available as f64 >= needed);
             let mut measured = None;
             if fits || !named.is_empty() {
                 eprintln!("measuring {}", name_of(&row));

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
+use clustersim_base::Duration;
+use clustersim_base::random::Seed;
+use clustersim_bench::measure;
+use clustersim_clients::operator::{Action, Step};
+use clustersim_report::Report;
+use clustersim_scenario::InputError;
+use clustersim_scheduler::study::timed::FixedDelays;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::plan::{Initial, Plan};
+use clustersim_simulator::host::sim;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::cluster::Start;
-use super::measure;
-use crate::base::Duration;
-use crate::base::random::Seed;
-use crate::engine::Options;
-use crate::engine::plan::{Initial, Plan};
-use crate::host::sim;
-use crate::operator::{Action, Step};
-use crate::report::Report;
-use crate::scenario::{self, InputError};
-use crate::scheduler::study::timed::FixedDelays;
 
 /// The pods of each Deployment of `bench-cluster`, which has one Deployment per node.
 const PODS_PER_NODE: u64 = 30;
@@ -150,8 +150,8 @@ impl Work {
     }
 
     fn add_run(&self, cost: &mut Cost) -> Result<(), Vec<InputError>> {
-        let source = scenario::find(&self.scenario).map_err(|error| vec![error])?;
-        let mut plan = scenario::load(&source, &self.sets)?.plan;
+        let source = clustersim_scenario::find(&self.scenario).map_err(|error| vec![error])?;
+        let mut plan = clustersim_scenario::load(&source, &self.sets)?.plan;
         if self.arrivals > 0 {
             spread_arrivals(&mut plan, self.arrivals);
         }
@@ -161,7 +161,7 @@ impl Work {
         let options = Options { check_full: self.seeds.is_some(), exact: self.exact, ..Options::default() };
         let record = sim::run(plan, options, &mut |_| {});
         if self.summarises {
-            std::hint::black_box(crate::report::text::summary(&Report::new(&record), false));
+            std::hint::black_box(clustersim_report::text::summary(&Report::new(&record), false));
         }
         for violation in &record.violations {
             eprintln!("error: an invariant is broken: {violation}");

@@ -1,14 +1,14 @@
 //! Implements `kubectl describe`, which prints a page for each object. Each kind formats its own
 //! page (`objects::print`).
 
+use clustersim_objects::Kind;
+use clustersim_objects::print::Page;
 use serde_json::Value;
 
 use super::look::Look;
 use super::select::Selector;
 use super::table::{align, escaped};
 use super::{Printed, Wanted, World, not_found, warning};
-use crate::objects::Kind;
-use crate::objects::print::Page;
 
 /// The arguments of `kubectl describe`.
 #[derive(Clone, Debug, Default)]

@@ -1,5 +1,6 @@
 //! Implements `kubectl get` with tables, names, YAML, JSON, JSONPath, templates and custom columns.
 
+use clustersim_objects::Kind;
 use serde_json::{Value, json};
 
 use super::jsonpath::{self, Path};
@@ -9,7 +10,6 @@ use super::select::{Selector, compare};
 use super::table::{custom_table, table};
 use super::{Printed, Wanted, World, not_found, warning, yaml};
 use super::{go_sort, go_template, go_value};
-use crate::objects::Kind;
 
 /// The arguments of `kubectl get`.
 #[derive(Clone, Debug, Default)]

@@ -471,8 +471,9 @@ fn printed(value: Option<&Value>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     /// The expected texts are the output of `kubectl config view -o go-template=...` (1.32.4) for a
     /// configuration with this content.

@@ -504,8 +504,9 @@ pub fn custom_columns(text: &str) -> Result<Vec<(String, Path)>, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     /// The expected texts are the output of `kubectl config view -o jsonpath=...` (1.32.4) for a
     /// configuration with this content.

@@ -21,11 +21,10 @@ pub mod yaml;
 
 use std::collections::BTreeSet;
 
-pub use crate::objects::print::{Instant, World, age, go_sort, look, select};
+use clustersim_objects::Kind;
+pub use clustersim_objects::print::{Instant, World, age, go_sort, look, select};
 pub use describe::Describe;
 pub use get::Get;
-
-use crate::objects::Kind;
 
 /// The output of a command.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

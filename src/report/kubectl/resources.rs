@@ -1,7 +1,8 @@
 //! Finds the kinds that command-line arguments name.
 
+use clustersim_objects::Kind;
+
 use super::World;
-use crate::objects::Kind;
 
 /// Returns the kind with this plural, singular or short name. Case is ignored, and the group may be
 /// appended. This includes the custom kinds of the cluster.
@@ -30,7 +31,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::report::kubectl::Instant;
+    use crate::kubectl::Instant;
 
     fn world(objects: Vec<Value>) -> World {
         World::new(objects, Instant::parse("2026-11-23T18:14:54Z").unwrap())

@@ -332,8 +332,9 @@ fn is_base_60(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     #[test]
     fn strings_are_quoted_only_where_they_would_be_read_as_something_else() {

@@ -1,7 +1,8 @@
 //! Panels with a time axis, and labels that do not overlap.
 
+use clustersim_base::{Duration, Time};
+
 use super::canvas::{Canvas, Colour, palette};
-use crate::base::{Duration, Time};
 
 /// A rectangle whose horizontal axis is time.
 #[derive(Clone, Copy)]

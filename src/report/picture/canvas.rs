@@ -87,7 +87,7 @@ pub enum Swatch {
 
 pub struct Canvas {
     /// The instant from which time axes count. `None`: from their left end.
-    pub origin: Option<crate::base::Time>,
+    pub origin: Option<clustersim_base::Time>,
     width: usize,
     height: usize,
     /// Three bytes per pixel, at `SCALE` times the final size.

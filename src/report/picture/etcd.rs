@@ -1,11 +1,12 @@
 //! `etcd.png`: the role and term of each etcd member, the latency of commits, and the number of
 //! writes.
 
+use clustersim_simulator::engine::record::{EtcdSample, Role};
+
 use super::axis::{Panel, round_up};
 use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{header, marks, nothing};
-use crate::engine::record::{EtcdSample, Role};
-use crate::report::Report;
+use crate::Report;
 
 const TITLE: &str = "The store: leaders, commits, load";
 const LANE: f64 = 44.0;

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::Time;
+
 use super::axis::Panel;
 use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{count, header, marks, shorten};
-use crate::base::Time;
-use crate::report::Report;
-use crate::report::images::PHASES;
+use crate::Report;
+use crate::images::PHASES;
 
 const TITLE: &str = "Where the time of image pulls went";
 const COLOURS: [Colour; 4] = [palette::TERMINATING, palette::ORANGE, palette::BLUE, palette::GREEN];

@@ -1,13 +1,14 @@
 //! The faults and steps of the scenario in the pictures: labels above a panel, bands and lines in
 //! it.
 
+use clustersim_base::Time;
+use clustersim_simulator::engine::record::FaultInfo;
+
 use super::axis::{Panel, Stagger};
 use super::canvas::{Canvas, Colour, palette};
 use super::shorten;
-use crate::base::Time;
-use crate::engine::record::FaultInfo;
-use crate::report::Report;
-use crate::report::origin::Step;
+use crate::Report;
+use crate::origin::Step;
 
 /// Above this number, faults get only their numbers. `summary.json` has their descriptions.
 const MOST_NAMED_FAULTS: usize = 6;
@@ -64,7 +65,7 @@ fn shown_steps<'m, 'r>(report: &'m Report<'r>) -> impl Iterator<Item = &'m Step<
 }
 
 fn lasts(step: &Step) -> bool {
-    step.ended.is_none_or(|end| end.since(step.began) >= crate::base::Duration::from_secs(1))
+    step.ended.is_none_or(|end| end.since(step.began) >= clustersim_base::Duration::from_secs(1))
 }
 
 /// Shades the time of each fault over the height of a panel.

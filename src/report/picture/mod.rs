@@ -19,9 +19,10 @@ mod utilisation;
 use std::io;
 use std::path::Path;
 
-use super::{Exporter, Report};
 use axis::Panel;
 use canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
+
+use super::{Exporter, Report};
 
 /// A picture: its file name and the function that draws it.
 struct Picture {

@@ -1,12 +1,13 @@
 //! `placement.png`: the pods on each node over time. Each node has a lane and each pod a bar. Large
 //! clusters get a heat map of ready pods.
 
+use clustersim_base::Time;
+
 use super::axis::Panel;
 use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{Band, bands, colour_bar, header, marks, nothing, shorten, zone_labels, zones};
-use crate::base::Time;
-use crate::report::Report;
-use crate::report::model::{Pod, PodState};
+use crate::Report;
+use crate::model::{Pod, PodState};
 
 const TITLE: &str = "Where the pods ran";
 /// The limits for lanes of nodes and for rows of bars. Above them a bar would be thinner than three

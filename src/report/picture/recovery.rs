@@ -1,13 +1,14 @@
 //! `recovery.png`: wanted, ready and available replicas over time, and how the cluster reacted to
 //! each fault.
 
+use clustersim_base::Time;
+
 use super::axis::{Panel, Stagger, clock, round_up};
 use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{grouped, header, marks, nothing, shorten};
-use crate::base::Time;
-use crate::report::Report;
-use crate::report::model::Replicas;
-use crate::report::recovery::Recovery;
+use crate::Report;
+use crate::model::Replicas;
+use crate::recovery::Recovery;
 
 const TITLE: &str = "How the workloads recovered";
 /// The number of workloads in the picture. `recovery.csv` has all.
@@ -198,5 +199,5 @@ fn instant(report: &Report, at: Time) -> String {
     let model = &report.model;
     let whole = model.end.since(model.start);
     let clock = clock(at.since(model.start), whole);
-    if whole <= crate::base::Duration::from_secs(180) { format!("at {clock} s") } else { format!("at {clock}") }
+    if whole <= clustersim_base::Duration::from_secs(180) { format!("at {clock} s") } else { format!("at {clock}") }
 }

@@ -2,12 +2,13 @@
 //! function of the requested GPUs. A sweep draws one line per policy, and a band for the range of
 //! its seeds.
 
+use clustersim_base::Time;
+use clustersim_simulator::engine::record::{Column, Curve};
+
 use super::super::Report;
 use super::axis::Panel;
 use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{count, shorten};
-use crate::base::Time;
-use crate::engine::record::{Column, Curve};
 
 const TITLE: &str = "How much of the GPUs can be handed out";
 /// The colours of the lines. Further lines repeat them and are dashed.

@@ -1,13 +1,14 @@
 //! `traffic.png`: the results, failures and latencies of requests per second. `clients.png`: the
 //! same for the operations of etcd clients, with the changes of etcd's leader.
 
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::fact::What;
+
 use super::axis::{Panel, round_up};
 use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{grouped, header, marks, nothing, shorten};
-use crate::base::{Duration, Time};
-use crate::report::Report;
-use crate::report::model::{Bucket, Traffic, path_name};
-use crate::wire::fact::What;
+use crate::Report;
+use crate::model::{Bucket, Traffic, path_name};
 
 const TITLE: &str = "What clients saw";
 /// The number of services in the picture: those with the most requests. `traffic.csv` has all.
@@ -27,7 +28,7 @@ const OUTCOMES: [Outcome; 4] = [
 ];
 
 /// The results of operations on etcd. They use the fields that
-/// [`crate::report::clients::Clients::buckets`] describes.
+/// [`crate::clients::Clients::buckets`] describes.
 const CLIENT_OUTCOMES: [Outcome; 3] = [
     ("ok", OK, |bucket| bucket.ok),
     ("failed", palette::ORANGE, |bucket| bucket.refused),
@@ -230,8 +231,9 @@ fn draw_latency(report: &Report, canvas: &mut Canvas, panel: &Panel, buckets: &[
         high = low + 2;
     }
     let decades = f64::from(high - low);
-    let y =
-        |nanos: u64| panel.y(crate::base::maths::ln(nanos as f64) / std::f64::consts::LN_10 - f64::from(low), decades);
+    let y = |nanos: u64| {
+        panel.y(clustersim_base::maths::ln(nanos as f64) / std::f64::consts::LN_10 - f64::from(low), decades)
+    };
     for decade in low..=high {
         let height = panel.y(f64::from(decade - low), decades);
         canvas.rect(panel.left, height - 0.5, panel.right, height + 0.5, palette::GRID);

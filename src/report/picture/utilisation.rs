@@ -1,10 +1,11 @@
 //! `utilisation.png`: the CPU and memory that pods request, for the cluster and for each node.
 
+use clustersim_simulator::engine::record::Sample;
+
 use super::axis::{Panel, round_up};
 use super::canvas::{Canvas, Colour, HEADER, Swatch, WIDTH, palette};
 use super::{bands, colour_bar, grouped, header, marks, nothing, shorten, zone_labels};
-use crate::engine::record::Sample;
-use crate::report::Report;
+use crate::Report;
 
 const TITLE: &str = "What the pods requested of the nodes";
 /// The highest number of nodes that each get a row with their name.
@@ -17,7 +18,7 @@ struct Resource {
     unit: &'static str,
     divisor: f64,
     requested: fn(&(u32, i64, i64)) -> i64,
-    capacity: fn(&crate::report::model::Node) -> i64,
+    capacity: fn(&crate::model::Node) -> i64,
     colour: Colour,
 }
 
@@ -136,7 +137,7 @@ fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resou
 /// Draws the allocatable amount of the nodes that are not known to have failed.
 fn ready_capacity(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resource, most: f64) {
     let model = &report.model;
-    let mut changes: Vec<(crate::base::Time, i64)> = Vec::new();
+    let mut changes: Vec<(clustersim_base::Time, i64)> = Vec::new();
     for node in &model.nodes {
         for (from, until) in node.not_ready(model.end) {
             changes.extend([(from, -(resource.capacity)(node)), (until, (resource.capacity)(node))]);

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::{Map, Time};
-use crate::objects::Key;
-use crate::report::model::{Model, Pod};
-use crate::report::origin::Origin;
-use crate::wire::fact::{Subject, What};
+use clustersim_base::{Map, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::{Subject, What};
+
+use crate::model::{Model, Pod};
+use crate::origin::Origin;
 
 /// The workloads that one fault may have hurt, and the reactions of the control plane to it.
 #[derive(Default)]

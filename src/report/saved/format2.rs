@@ -8,11 +8,10 @@ mod conversion;
 
 use std::sync::Arc;
 
+use clustersim_base::Name;
+use clustersim_objects::Key;
+use clustersim_simulator::engine::record;
 use serde::Deserialize;
-
-use crate::base::Name;
-use crate::engine::record;
-use crate::objects::Key;
 
 /// Reads a record of format 2. `body` is the data after the version byte.
 pub fn read(body: &[u8]) -> Result<record::Record, postcard::Error> {
@@ -384,7 +383,7 @@ struct KeyValue {
     mod_revision: u64,
     version: u64,
     lease: u64,
-    cause: crate::base::Cause,
+    cause: clustersim_base::Cause,
 }
 
 /// The values in a history. Only load generators write them. (Variant 1 was an API object.)

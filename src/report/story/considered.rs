@@ -1,7 +1,7 @@
 //! The table below an attempt to schedule a pod. It shows how many nodes each plugin rejected, with
 //! the reason as in `kubectl describe`, and the scores of the best remaining nodes.
 
-use crate::wire::fact::What;
+use clustersim_protocol::wire::fact::What;
 
 /// The lines of the table; empty if the fact is not an attempt to schedule a pod.
 pub fn table(what: &What) -> Vec<String> {

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_base::text::printable;
+use clustersim_base::{Name, Time};
+use clustersim_containers::docker::host::UpResult;
+use clustersim_containers::docker::results::{HostResults, describe};
+use clustersim_containers::docker::story::{Note, NoteId};
+use clustersim_manifest::{short, suggestion};
+use clustersim_simulator::engine::record::ScenarioInfo;
 use serde_json::{Value, json};
 
 use super::words::{tenths, thousandths};
-use crate::base::text::printable;
-use crate::base::{Name, Time};
-use crate::docker::host::UpResult;
-use crate::docker::results::{HostResults, describe};
-use crate::docker::story::{Note, NoteId};
-use crate::engine::record::ScenarioInfo;
-use crate::manifest::{short, suggestion};
-use crate::report::text::listed;
+use crate::text::listed;
 
 /// The stories of the containers that a name refers to.
 pub struct ContainerStories<'r> {

@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::{Duration, FactId, Name, Time};
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
+use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
+
 use super::object::{Led, Topic};
 use super::words::{self, impersonal, who};
-use crate::base::{Duration, FactId, Name, Time};
-use crate::engine::plan::APPLY_WORKLOAD;
-use crate::engine::record::{Entry, FaultInfo, Record};
-use crate::objects::{Key, Kind};
-use crate::report::images;
-use crate::report::model::{Bucket, Model, path_name};
-use crate::wire::Address;
-use crate::wire::fact::{Subject, What};
+use crate::images;
+use crate::model::{Bucket, Model, path_name};
 
 /// Similar facts share a line if less time than this passes between them. The pods of a roll-out
 /// follow each other faster, and the steps of a recovery more slowly.

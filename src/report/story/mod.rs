@@ -18,21 +18,21 @@ mod object;
 mod waiting;
 mod words;
 
-pub use conclusion::scheduling::plain as why_unschedulable;
-pub use containers::ContainerStories;
-
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::text::printable;
-use crate::base::{Duration, FactId, Time};
-use crate::engine::record::{Entry, Record};
-use crate::report::{images, timeline};
-use crate::wire::fact::{Subject, What};
-use crate::wire::{Address, NodeId};
+use clustersim_base::text::printable;
+use clustersim_base::{Duration, FactId, Time};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::{Address, NodeId};
+use clustersim_simulator::engine::record::{Entry, Record};
 use conclusion::World;
+pub use conclusion::scheduling::plain as why_unschedulable;
+pub use containers::ContainerStories;
 use facts::Line;
 use object::Topic;
 use words::{Aspect, Ends};
+
+use crate::{images, timeline};
 
 /// The facts that a text has shown so far.
 struct Shown {

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_objects::{Key, Kind, Reference};
+use clustersim_protocol::wire::fact::Subject;
+use clustersim_simulator::engine::record::Record;
+
 use super::facts::Play;
-use crate::engine::record::Record;
-use crate::objects::{Key, Kind, Reference};
-use crate::wire::fact::Subject;
 
 /// The subject of a story.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

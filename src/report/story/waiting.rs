@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_base::Time;
+use clustersim_objects::{Kind, Phase};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
 use serde_json::{Value, json};
 
 use super::object::Topic;
 use super::words;
-use crate::base::Time;
-use crate::engine::record::{Entry, EventObject, EventVersion, Record};
-use crate::objects::{Kind, Phase};
-use crate::wire::fact::{Subject, What};
 
 /// Number of events that are shown.
 const SHOWN: usize = 3;

@@ -1,11 +1,11 @@
 //! The phrases for each kind of fact: one for the event, and one for the state that it begins. The
 //! match is exhaustive, so each new kind needs its phrases.
 
-use crate::base::{Duration, Name};
-use crate::engine::record::{Entry, Record};
-use crate::objects::{Key, Kind};
-use crate::wire::Address;
-use crate::wire::fact::{Subject, What, out_of_memory_text};
+use clustersim_base::{Duration, Name};
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Subject, What, out_of_memory_text};
+use clustersim_simulator::engine::record::{Entry, Record};
 
 /// An aspect of an object that has one state at a time. A later fact about the same aspect replaces
 /// the earlier one.

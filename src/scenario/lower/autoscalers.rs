@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::Name;
+use clustersim_manifest::Concern;
+use clustersim_objects::autoscaler::{Metric, MetricKind, ResourceMetric};
+use clustersim_objects::{Container, HorizontalPodAutoscaler, Key, Kind, Quantity, Resource};
+use clustersim_simulator::engine::plan::{self, NamedSource};
+
 use super::references::of_one;
 use super::{Lowering, at};
-use crate::base::Name;
-use crate::engine::plan::{self, NamedSource};
-use crate::manifest::Concern;
-use crate::objects::autoscaler::{Metric, MetricKind, ResourceMetric};
-use crate::objects::{Container, HorizontalPodAutoscaler, Key, Kind, Quantity, Resource};
-use crate::scenario::file;
+use crate::file;
 
 impl Lowering<'_> {
     pub fn metrics(&mut self, written: &BTreeMap<String, file::NamedMetric>) -> BTreeMap<Name, NamedSource> {

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Duration, Name};
+use clustersim_manifest::Concern;
+use clustersim_objects::{Quantity, Reference};
+use clustersim_protocol::wire::usage::{Level, Usage};
+use clustersim_simulator::engine::plan;
+use clustersim_simulator::models::distribution::Distribution;
+
 use super::references::of_one;
 use super::{Lowering, at};
-use crate::base::{Duration, Name};
-use crate::engine::plan;
-use crate::manifest::Concern;
-use crate::models::distribution::Distribution;
-use crate::objects::{Quantity, Reference};
-use crate::scenario::file;
-use crate::scenario::units::Amount;
-use crate::wire::usage::{Level, Usage};
+use crate::file;
+use crate::units::Amount;
 
 /// How long the containers of a Job run if the scenario doesn't say it. A round figure.
 const JOB_RUNS_FOR: Duration = Duration::from_secs(10);
@@ -199,7 +200,8 @@ impl Lowering<'_> {
     /// Otherwise such Jobs would never end.
     pub fn jobs(&mut self, behaviours: &mut BTreeMap<Name, plan::Behaviour>) {
         let jobs = self.objects.keys().filter(|key| key.kind().is_finite());
-        let is_imported = |key: &crate::objects::Key| key.kind() == crate::objects::Kind::Job && self.is_imported(key);
+        let is_imported =
+            |key: &clustersim_objects::Key| key.kind() == clustersim_objects::Kind::Job && self.is_imported(key);
         let jobs: Vec<(Name, Name, bool)> =
             jobs.map(|key| (Name::new(key.name()), of_one(key), is_imported(key))).collect();
         let (mut without, mut endless) = (Vec::new(), Vec::new());
@@ -262,7 +264,7 @@ mod tests {
     use serde_json::json;
 
     use super::TERMINATED;
-    use crate::scenario::{Source, load};
+    use crate::{Source, load};
 
     #[test]
     fn a_job_without_a_behaviour_ends_after_a_while_and_a_warning_says_so() {

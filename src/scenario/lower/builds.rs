@@ -3,22 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use clustersim_base::{Digest, Duration, Name};
+use clustersim_containers::build::dockerfile::{Dockerfile, Fault, parse};
+use clustersim_containers::build::files::{clean, combine, digest_texts};
+use clustersim_containers::build::outcome::{Built, Kind, Step};
+use clustersim_containers::build::report::bytes;
+use clustersim_containers::build::series::{Series, Sketch};
+use clustersim_containers::build::{DEFAULT_PLATFORM, Options, disk};
+use clustersim_manifest::{Concern, short};
+use clustersim_simulator::models::image_manifest::{Blob, ImageIndex, Manifest};
+use clustersim_simulator::models::images::{ImageCatalog, PushPlan};
+use clustersim_simulator::models::registry::log::ImageBuild;
 use serde_json::{Value, json};
 
 use super::{Lowering, at};
-use crate::base::{Digest, Duration, Name};
-use crate::build::dockerfile::{Dockerfile, Fault, parse};
-use crate::build::files::{clean, combine, digest_texts};
-use crate::build::outcome::{Built, Kind, Step};
-use crate::build::report::bytes;
-use crate::build::series::{Series, Sketch};
-use crate::build::{DEFAULT_PLATFORM, Options, disk};
-use crate::manifest::{Concern, short};
-use crate::models::image_manifest::{Blob, ImageIndex, Manifest};
-use crate::models::images::{ImageCatalog, PushPlan};
-use crate::models::registry::log::ImageBuild;
-use crate::scenario::file::{Build, Rebuild, StepCost};
-use crate::scenario::units::{Span, format_duration};
+use crate::file::{Build, Rebuild, StepCost};
+use crate::units::{Span, format_duration};
 
 /// The time of a `RUN` without a cost, as in `sim build`.
 const ASSUMED_TIME: Duration = Duration::from_secs(60);

@@ -3,17 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::{Duration, Name};
+use clustersim_kubelet::NodeShape;
+use clustersim_objects::node::labels;
+use clustersim_objects::{Quantity, Shared, Taint, TaintEffect, validation};
+use clustersim_protocol::wire::address::{MachineId, NodeId};
+use clustersim_simulator::engine::plan;
+use clustersim_simulator::models::disk::StallPattern;
+use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::presets;
+
 use super::{Lowering, MAX_NODES, at, is_label, short};
-use crate::base::{Duration, Name};
-use crate::engine::plan;
-use crate::kubelet::NodeShape;
-use crate::models::disk::StallPattern;
-use crate::models::distribution::Distribution;
-use crate::models::presets;
-use crate::objects::node::labels;
-use crate::objects::{Quantity, Shared, Taint, TaintEffect, validation};
-use crate::scenario::file::{self, Cluster, Disk, NodeGroup};
-use crate::wire::address::{MachineId, NodeId};
+use crate::file::{self, Cluster, Disk, NodeGroup};
 
 /// The valid form of a label's value, and of the name in a label's key, for error messages.
 pub const LABEL: &str = "up to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends";
@@ -332,7 +333,7 @@ impl Lowering<'_> {
     fn capacity(&mut self, group: &NodeGroup, path: &str) -> (BTreeMap<Name, Quantity>, BTreeMap<Name, Quantity>) {
         let written = &group.capacity;
         let gibibytes = |n: i64| Quantity::from_bytes(n << 30);
-        let or = |written: Option<crate::scenario::units::Amount>, default| written.map_or(default, |amount| amount.0);
+        let or = |written: Option<crate::units::Amount>, default| written.map_or(default, |amount| amount.0);
         let mut capacity = BTreeMap::from([
             (Name::new("cpu"), or(written.cpu, Quantity::from_units(4))),
             (Name::new("memory"), or(written.memory, gibibytes(16))),

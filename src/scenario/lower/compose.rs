@@ -3,15 +3,16 @@
 use std::io;
 use std::path::{Path as FilePath, PathBuf};
 
+use clustersim_base::{Name, Time};
+use clustersim_containers::compose::{self, Project, Request, find, play};
+use clustersim_containers::docker::host::describe;
+use clustersim_containers::docker::results::{Claim, Condition};
+use clustersim_containers::docker::state::Status;
+use clustersim_manifest::{Concern, Node, Warning};
+use clustersim_simulator::engine::plan::{Expectation, Predicate, When};
+
 use super::Lowering;
-use crate::base::{Name, Time};
-use crate::compose::{self, Project, Request, find, play};
-use crate::docker::host::describe;
-use crate::docker::results::{Claim, Condition};
-use crate::docker::state::Status;
-use crate::engine::plan::{Expectation, Predicate, When};
-use crate::manifest::{self, Concern, Node, Warning};
-use crate::scenario::file::{DockerHost, Scenario};
+use crate::file::{DockerHost, Scenario};
 
 const PATH: &str = "docker.compose";
 
@@ -51,7 +52,7 @@ impl Lowering<'_> {
             Err(errors) => {
                 for error in errors {
                     // An object has no lines of its own.
-                    let path = manifest::Path::new(PATH).join(&error.path);
+                    let path = clustersim_manifest::Path::new(PATH).join(&error.path);
                     match inline.is_some() {
                         true => self.error(path.as_str(), error.message, |error| error),
                         false => self.errors.push(error),
@@ -71,8 +72,9 @@ impl Lowering<'_> {
                 message,
             });
         }
-        let steps = manifest::parse_path(PATH).expect("a path");
-        manifest::set(&mut self.resolved, &steps, Node::from_json(&project.resolved)).expect("the path is in the tree");
+        let steps = clustersim_manifest::parse_path(PATH).expect("a path");
+        clustersim_manifest::set(&mut self.resolved, &steps, Node::from_json(&project.resolved))
+            .expect("the path is in the tree");
         Some(project)
     }
 }

@@ -3,23 +3,24 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use clustersim_base::random::Seed;
+use clustersim_base::text::per_mille_range;
+use clustersim_base::{Duration, Name, Time};
+use clustersim_containers::compose::play;
+use clustersim_containers::docker::command::Verb;
+use clustersim_containers::docker::host::{Act, HostPlan, Machine};
+use clustersim_containers::docker::program::{Behaviour, Exit, Need, OnStop, Without};
+use clustersim_containers::docker::results::{Claim, Condition, Requests};
+use clustersim_containers::docker::signal::Signal;
+use clustersim_containers::docker::spec::DockerVersion;
+use clustersim_containers::docker::state::{Health, Status};
+use clustersim_manifest::{Concern, short, suggestion};
+use clustersim_simulator::engine::docker::{Command, DockerPlan};
+use clustersim_simulator::engine::plan::{Expectation, Plan, Predicate, When};
+
 use super::faults::reboot;
 use super::{Lowering, at, compose};
-use crate::base::random::Seed;
-use crate::base::text::per_mille_range;
-use crate::base::{Duration, Name, Time};
-use crate::compose::play;
-use crate::docker::command::Verb;
-use crate::docker::host::{Act, HostPlan, Machine};
-use crate::docker::program::{Behaviour, Exit, Need, OnStop, Without};
-use crate::docker::results::{Claim, Condition, Requests};
-use crate::docker::signal::Signal;
-use crate::docker::spec::DockerVersion;
-use crate::docker::state::{Health, Status};
-use crate::engine::docker::{Command, DockerPlan};
-use crate::engine::plan::{Expectation, Plan, Predicate, When};
-use crate::manifest::{Concern, short, suggestion};
-use crate::scenario::file::{self, DockerContainer, DockerHost, DockerState, Scenario};
+use crate::file::{self, DockerContainer, DockerHost, DockerState, Scenario};
 
 impl Lowering<'_> {
     pub fn docker(&mut self, scenario: &Scenario, written: &DockerHost) -> Plan {
@@ -318,7 +319,7 @@ fn behaviour(written: &DockerContainer) -> Behaviour {
     let usual = Behaviour::default();
     let need = |(name, need): (&String, &file::DockerNeed)| {
         let code = need.exit_code.unwrap_or(1);
-        let exits = |span: crate::scenario::units::Span| Without::Exits(Exit { after: span.0, code });
+        let exits = |span: crate::units::Span| Without::Exits(Exit { after: span.0, code });
         Need { container: Name::new(name), without: need.exits_after.map_or(Without::Unready, exits) }
     };
     let ready_after = written.ready_after.map(|span| span.0).or(usual.ready_after);

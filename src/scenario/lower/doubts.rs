@@ -4,13 +4,14 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_manifest::{Concern, Warning, short};
+use clustersim_objects::{Container, Key, Object, PodSpec, Reference};
+use clustersim_simulator::engine::plan::Step;
+use clustersim_simulator::models::images::ImageCatalog;
+
 use super::unplaceable::many_cores;
 use super::{Lowering, at};
-use crate::engine::plan::Step;
-use crate::manifest::{Concern, Warning, short};
-use crate::models::images::ImageCatalog;
-use crate::objects::{Container, Key, Object, PodSpec, Reference};
-use crate::scenario::file;
+use crate::file;
 
 /// More warnings of a kind than this are only counted.
 const MOST: usize = 10;

@@ -1,17 +1,18 @@
 //! Lowers everything about etcd: its clients, the steps of etcdctl, and expectations.
 
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::address::Member;
+use clustersim_simulator::engine::plan::etcdctl::{Action, Step};
+use clustersim_simulator::engine::plan::{EtcdLoad, Mix, Pace, Predicate};
+
 use super::{Lowering, at, short};
-use crate::base::{Duration, Time};
-use crate::engine::plan::etcdctl::{Action, Step};
-use crate::engine::plan::{EtcdLoad, Mix, Pace, Predicate};
-use crate::scenario::file;
-use crate::scenario::units::format_duration;
-use crate::wire::address::Member;
+use crate::file;
+use crate::units::format_duration;
 
 /// The most clients of etcd in all groups.
 const MAX_CLIENTS: u64 = 10_000;
 /// Higher numbers are the keys that clients put under their leases.
-const MAX_KEYS: u64 = crate::wire::history::Key::LEASED as u64;
+const MAX_KEYS: u64 = clustersim_protocol::wire::history::Key::LEASED as u64;
 /// The largest value in bytes. A transaction with two of them is within etcd's default request
 /// limit (`--max-request-bytes`, 1.5 MiB).
 const MAX_VALUE: u64 = 700_000;

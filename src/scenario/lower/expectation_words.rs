@@ -1,9 +1,10 @@
 //! The descriptions of expectations that don't have their own.
 
-use crate::engine::plan::Traffic;
-use crate::objects::{Key, Kind};
-use crate::scenario::file;
-use crate::scenario::units::format_duration;
+use clustersim_objects::{Key, Kind};
+use clustersim_simulator::engine::plan::Traffic;
+
+use crate::file;
+use crate::units::format_duration;
 
 /// A state of pods, after one pod and after several: `is ready`, `are ready`.
 pub type Verbs = [&'static str; 2];
@@ -87,7 +88,7 @@ pub fn former(written: &file::Expectation, traffic: &[Traffic]) -> Option<String
         return Some(format!("{}{name} runs of {}", counted(at_least, jobs.at_most), jobs.workload));
     }
     if let Some(spread) = &written.spread {
-        let key = spread.topology_key.as_deref().unwrap_or(crate::objects::node::labels::ZONE);
+        let key = spread.topology_key.as_deref().unwrap_or(clustersim_objects::node::labels::ZONE);
         return Some(format!("pods of {} differ by at most {} over {key}", spread.workload, spread.max_skew));
     }
     if let Some(bounds) = &written.etcd_leader_changes {

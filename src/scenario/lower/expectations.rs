@@ -1,13 +1,14 @@
 //! Lowers `expectations`.
 
+use clustersim_base::text::per_mille_range;
+use clustersim_base::{Name, Time};
+use clustersim_objects::{Kind, Phase, RolloutState};
+use clustersim_simulator::engine::plan::{Expectation, JobState, PodState, Predicate, Traffic, When};
+
 use super::workload::{workloads, workloads_and_pods};
 use super::{Lowering, at, expectation_words as words};
-use crate::base::text::per_mille_range;
-use crate::base::{Name, Time};
-use crate::engine::plan::{Expectation, JobState, PodState, Predicate, Traffic, When};
-use crate::objects::{Kind, Phase, RolloutState};
-use crate::scenario::file;
-use crate::scenario::units::format_duration;
+use crate::file;
+use crate::units::format_duration;
 
 impl Lowering<'_> {
     /// `first`: for each written fault, the number of its first fault in the plan.
@@ -190,7 +191,8 @@ impl Lowering<'_> {
             let kinds = workloads();
             let workload =
                 self.workload_key(&spread.workload, &spread.namespace, &format!("{path}.spread.workload"), &kinds)?;
-            let topology_key = Name::new(spread.topology_key.as_deref().unwrap_or(crate::objects::node::labels::ZONE));
+            let topology_key =
+                Name::new(spread.topology_key.as_deref().unwrap_or(clustersim_objects::node::labels::ZONE));
             let labels: std::collections::BTreeSet<String> =
                 self.topology.nodes.iter().flat_map(|node| node.shape.labels.keys()).map(ToString::to_string).collect();
             if !labels.contains(topology_key.as_str()) {

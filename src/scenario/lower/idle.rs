@@ -3,15 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::Name;
+use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
+use clustersim_manifest::{Concern, suggestion};
+use clustersim_objects::service::selects;
+use clustersim_objects::{Key, Kind, Labels, Object, Reference};
+use clustersim_simulator::engine::plan::{Action, FaultPlan, LookupOf, Step};
+
 use super::Lowering;
 use super::doubts::Doubt;
-use crate::base::Name;
-use crate::engine::plan::{Action, FaultPlan, LookupOf, Step};
-use crate::manifest::selection::{missing_port, pod_labels, wanted};
-use crate::manifest::{Concern, suggestion};
-use crate::objects::service::selects;
-use crate::objects::{Key, Kind, Labels, Object, Reference};
-use crate::scenario::file;
+use crate::file;
 
 /// Labels that controllers add to the pods that they create.
 const OF_CONTROLLERS: [&str; 9] = [

@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::{Digest, Name};
+use clustersim_containers::build::files::digest_texts;
+use clustersim_containers::build::{DEFAULT_PLATFORM, image_file};
+use clustersim_manifest::short;
+use clustersim_objects::image_reference;
+use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_simulator::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
+use clustersim_simulator::models::images::ImageCatalog;
 use serde_json::{Value, json};
 
 use super::doubts::containers;
 use super::{Lowering, at};
-use crate::base::{Digest, Name};
-use crate::build::files::digest_texts;
-use crate::build::{DEFAULT_PLATFORM, image_file, reference};
-use crate::engine::plan::{Action, Plan};
-use crate::kubelet;
-use crate::manifest::short;
-use crate::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
-use crate::models::images::ImageCatalog;
-use crate::scenario::file::{Image, ImageLayer, Images};
+use crate::file::{Image, ImageLayer, Images};
 
 const LIST: &str = "cluster.images.list";
 
@@ -80,7 +80,7 @@ impl Lowering<'_> {
             }
             if let Some(size) = image.size {
                 images.sizes.insert(Name::new(name), size.0);
-                images.sizes.entry(reference::canonical(name).into()).or_insert(size.0);
+                images.sizes.entry(image_reference::canonical(name).into()).or_insert(size.0);
             }
             if image.missing {
                 images.missing.extend([name].into_iter().chain(&image.aliases).map(|name| Name::new(name)));
@@ -100,7 +100,7 @@ impl Lowering<'_> {
             let aliases = image.aliases.iter().enumerate().map(|(at, alias)| (alias, format!("{path}.aliases[{at}]")));
             for (name, path) in aliases.chain([(name, path.clone())]) {
                 self.image_name(name, &path);
-                if images.tags.0.insert(reference::canonical(name).into(), index.clone()).is_some() {
+                if images.tags.0.insert(image_reference::canonical(name).into(), index.clone()).is_some() {
                     self.error(&path, format!("{} is the name of two images", short(name)), |error| error);
                 }
             }
@@ -207,7 +207,7 @@ impl Lowering<'_> {
         let platform = if platform == ANY_PLATFORM { DEFAULT_PLATFORM } else { platform };
         let found = image_file::read(&file, platform).and_then(|all| {
             let is_alone = all.len() == 1;
-            let found = all.into_iter().find(|image| is_alone || image.names.contains(&reference::normal(name)));
+            let found = all.into_iter().find(|image| is_alone || image.names.contains(&image_reference::normal(name)));
             found.ok_or_else(|| format!("has no image {}", short(name)))
         });
         let found = found.map_err(|message| self.error(&path, format!("{shown}: {message}"), |error| error)).ok()?;
@@ -238,13 +238,13 @@ impl Lowering<'_> {
     }
 
     pub fn image_name(&mut self, name: &str, path: &str) {
-        if let Err(message) = reference::check(name) {
+        if let Err(message) = image_reference::check(name) {
             self.error(path, message.to_owned(), |error| error.expecting("a name such as \"shop/web:1.2\""));
         }
     }
 
     /// Rejects the settings about images that a real kubelet rejects.
-    pub fn image_settings(&mut self, config: &kubelet::Config) {
+    pub fn image_settings(&mut self, config: &clustersim_kubelet::Config) {
         const PATH: &str = "cluster.timings.kubelet";
         if config.serialize_image_pulls && (2..usize::MAX).contains(&config.max_parallel_image_pulls) {
             self.error(&at(PATH, "maxParallelImagePulls"), "pulls are serial".to_owned(), |error| {

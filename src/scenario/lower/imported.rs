@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use clustersim_base::Name;
+use clustersim_kubelet::eviction::Pressure;
+use clustersim_objects::imported::{POOL_LABELS, SAME_SPEC, defect};
+use clustersim_objects::node::{labels, taints};
+use clustersim_objects::{Conditions, Key, Node, Object, Taint};
+use clustersim_simulator::engine::imported::Imported;
+use clustersim_simulator::engine::plan::Timings;
 use serde_json::Value;
 
 use super::cluster::{DEFAULT_REGION, Parts, Spot};
 use super::{Lowering, short};
-use crate::base::Name;
-use crate::engine::imported::Imported;
-use crate::engine::plan::Timings;
-use crate::kubelet::{self, eviction::Pressure};
-use crate::objects::imported::{POOL_LABELS, SAME_SPEC, defect};
-use crate::objects::node::{labels, taints};
-use crate::objects::{Conditions, Key, Node, Object, Taint};
-use crate::scenario::file;
+use crate::file;
 
 /// The most nodes: each needs a block of pod addresses beside those that the dump uses.
 const MAX_NODES: usize = 20_000;
@@ -63,7 +63,8 @@ impl Lowering<'_> {
             machine.region = Name::new(region);
         }
         nodes.iter().for_each(|node| self.imported_node(node, region, parts));
-        for pod in objects.iter().filter_map(|object| object.as_pod()).filter(|pod| kubelet::is_mirror(pod)) {
+        for pod in objects.iter().filter_map(|object| object.as_pod()).filter(|pod| clustersim_kubelet::is_mirror(pod))
+        {
             if let Some(id) = pod.node.as_ref().and_then(|node| self.topology.node_by_name.get(node)) {
                 self.topology.nodes[id.0 as usize].shape.static_pods.push(Arc::new(pod.clone()));
             }

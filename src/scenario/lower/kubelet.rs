@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use clustersim_kubelet::shutdown;
+use clustersim_objects::{Key, Object, Pod};
+
 use super::{Lowering, at};
-use crate::kubelet::shutdown;
-use crate::objects::{Key, Object, Pod};
-use crate::scenario::file;
+use crate::file;
 
 impl Lowering<'_> {
     /// The static pods of a node group, with the defaults of their specs.

@@ -1,15 +1,16 @@
 //! Lowers the steps `replaceNodes`, `restart` and `taint`.
 
+use clustersim_base::{Duration, Name};
+use clustersim_clients::operator::{NodePair, Replacement, TaintChange};
+use clustersim_manifest::InputError;
+use clustersim_objects::Kind;
+use clustersim_objects::node::labels;
+use clustersim_protocol::wire::{MachineId, NodeId};
+use clustersim_simulator::engine::plan::{Action, Drain, Machine, NodePlan};
+
 use super::workload::workloads;
 use super::{Lowering, at};
-use crate::base::{Duration, Name};
-use crate::engine::plan::{Action, Drain, Machine, NodePlan};
-use crate::manifest::InputError;
-use crate::objects::Kind;
-use crate::objects::node::labels;
-use crate::operator::{NodePair, Replacement, TaintChange};
-use crate::scenario::{file, node_selection};
-use crate::wire::{MachineId, NodeId};
+use crate::{file, node_selection};
 
 /// From the order of a virtual machine until its kubelet starts (our choice).
 const PROVISIONING: Duration = Duration::from_secs(60);

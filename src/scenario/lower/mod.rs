@@ -37,17 +37,18 @@ mod written_out;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use clustersim_base::{Duration, Name, Time};
+use clustersim_manifest::{Concern, Entry, Errors, InputError, Node, Path, Syntax, Warning, parse_path, short};
+use clustersim_objects::{Key, Kind, Object, ServedKinds};
+use clustersim_simulator::engine::plan::{self, Plan};
+use clustersim_simulator::models::distribution::Distribution;
+use topology::Topology;
+pub use workload::GIVEN_NAMESPACES;
+
 use super::file::Scenario;
 use super::settings::ChangedFiles;
 use super::units::{Span, format_duration};
 use super::{Loaded, Source, file};
-use crate::base::{Duration, Name, Time};
-use crate::engine::plan::{self, Plan};
-use crate::manifest::{self, Concern, Entry, Errors, InputError, Node, Path, Syntax, Warning, parse_path, short};
-use crate::models::distribution::Distribution;
-use crate::objects::{Key, Kind, Object, ServedKinds};
-use topology::Topology;
-pub use workload::GIVEN_NAMESPACES;
 
 /// The most nodes of a cluster.
 const MAX_NODES: u64 = 100_000;
@@ -60,8 +61,9 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
     let mut resolved = root.clone();
     // Always write the seed, so that the default seed and the same seed from `--set` give the same
     // file.
-    let seed = manifest::Step::Key("seed".to_owned());
-    manifest::set(&mut resolved, &[seed], Node::from_json(&scenario.seed.into())).expect("a scenario is an object");
+    let seed = clustersim_manifest::Step::Key("seed".to_owned());
+    clustersim_manifest::set(&mut resolved, &[seed], Node::from_json(&scenario.seed.into()))
+        .expect("a scenario is an object");
     let mut lowering = Lowering {
         source,
         files,
@@ -81,7 +83,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         deleted_names: BTreeSet::new(),
         rejected_names: BTreeSet::new(),
         has_unknown_names: false,
-        used_kinds: manifest::UsedKinds::default(),
+        used_kinds: clustersim_manifest::UsedKinds::default(),
         pods: 0,
         seed: scenario.seed,
         random_streams: BTreeMap::new(),
@@ -136,7 +138,7 @@ pub struct Lowering<'a> {
     /// Every object that the workload or a step applies. Names refer to these.
     objects: BTreeMap<Key, Arc<Object>>,
     /// The file and place of each object's manifest.
-    places: BTreeMap<Key, (String, Option<manifest::Place>)>,
+    places: BTreeMap<Key, (String, Option<clustersim_manifest::Place>)>,
     /// Namespaces that no manifest has created so far, each with the error about its first object.
     missing_namespaces: BTreeMap<String, InputError>,
     /// The number of objects with fields that have no effect.
@@ -151,7 +153,7 @@ pub struct Lowering<'a> {
     /// Whether a file of manifests can't be read, or the name in a manifest is wrong. Then an
     /// object of any name may be missing because of that error.
     has_unknown_names: bool,
-    used_kinds: manifest::UsedKinds,
+    used_kinds: clustersim_manifest::UsedKinds,
     /// The number of pods of the workload.
     pods: u64,
     seed: u64,
@@ -364,12 +366,12 @@ impl Lowering<'_> {
     fn resolve_field(&mut self, path: &str, value: &serde_json::Value) {
         // A path with a key that cannot be parsed belongs to a name that is rejected anyway.
         if let Ok(steps) = parse_path(path) {
-            let _ = manifest::set(&mut self.resolved, &steps, Node::from_json(value));
+            let _ = clustersim_manifest::set(&mut self.resolved, &steps, Node::from_json(value));
         }
     }
 
     /// The file and the place of a field.
-    fn place(&self, path: &str) -> (String, Option<crate::manifest::Place>) {
+    fn place(&self, path: &str) -> (String, Option<clustersim_manifest::Place>) {
         let mut node = &self.root;
         for step in parse_path(path).unwrap_or_default() {
             match node.child(&step) {
@@ -421,9 +423,9 @@ impl Lowering<'_> {
         let spans = match self.read_spans(name, &path_of_file) {
             Some((spans, values)) => {
                 let inline = Entry { key: "empirical".to_owned(), key_place: None, node: values };
-                let node = Node { value: manifest::Value::Map(vec![inline]), place: None };
+                let node = Node { value: clustersim_manifest::Value::Map(vec![inline]), place: None };
                 let steps = parse_path(path).expect("the path of a field");
-                manifest::set(&mut self.resolved, &steps, node).expect("the field exists");
+                clustersim_manifest::set(&mut self.resolved, &steps, node).expect("the field exists");
                 spans
             }
             // The error is already reported; lowering goes on with one value.
@@ -454,7 +456,7 @@ impl Lowering<'_> {
     fn read_spans(&mut self, name: &str, path: &str) -> Option<(Vec<Span>, Node)> {
         const EXPECTED: &str = "a list of durations such as [\"1ms\", \"2ms\"]";
         let (shown, bytes) = self.read_beside(name, path)?;
-        let node = match manifest::parse(&shown, &bytes, Syntax::of(&shown, &bytes)) {
+        let node = match clustersim_manifest::parse(&shown, &bytes, Syntax::of(&shown, &bytes)) {
             Ok(mut documents) => documents.pop(),
             Err(error) => {
                 self.errors.push(error);

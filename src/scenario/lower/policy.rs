@@ -3,15 +3,16 @@
 
 use std::sync::Arc;
 
-use super::{Lowering, at};
-use crate::base::Name;
-use crate::objects::Quantity;
-use crate::scenario::file;
-use crate::scheduler::plugins::PluginId;
-use crate::scheduler::policies::{
+use clustersim_base::Name;
+use clustersim_objects::Quantity;
+use clustersim_scheduler::plugins::PluginId;
+use clustersim_scheduler::policies::{
     self, Choice, Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Largest, MOST_GPUS, MOST_MODELS, Prospect, WHOLE_GPU,
 };
-use crate::scheduler::{Part, PlacementPolicy, SCORES, demand_of_spec};
+use clustersim_scheduler::{Part, PlacementPolicy, SCORES, demand_of_spec};
+
+use super::{Lowering, at};
+use crate::file;
 
 /// The maximum number of expected pods that a policy gets. More pods would hardly add new kinds of
 /// requests.

@@ -1,11 +1,12 @@
 //! Lowers `profile`: replaces the latencies of the plan by those that `sim calibrate` measured. The
 //! resolved scenario has the text of the profile instead of the file's name.
 
+use clustersim_containers::docker::timing::Calibration;
+use clustersim_manifest::Node;
+use clustersim_simulator::engine::profile::Profile;
+
 use super::Lowering;
-use crate::docker::timing::Calibration;
-use crate::engine::profile::Profile;
-use crate::manifest::{self, Node};
-use crate::scenario::file::Scenario;
+use crate::file::Scenario;
 
 const PATH: &str = "profile";
 
@@ -26,12 +27,12 @@ impl Lowering<'_> {
             written.clone()
         } else {
             let (shown, bytes) = self.read_named(written, PATH)?;
-            manifest::text(&shown, &bytes).map_err(|error| self.errors.push(error)).ok()?.into_owned()
+            clustersim_manifest::text(&shown, &bytes).map_err(|error| self.errors.push(error)).ok()?.into_owned()
         };
         match Profile::parse(&text) {
             Ok(profile) => {
-                let step = manifest::Step::Key(PATH.to_owned());
-                manifest::set(&mut self.resolved, &[step], Node::from_json(&text.trim().into()))
+                let step = clustersim_manifest::Step::Key(PATH.to_owned());
+                clustersim_manifest::set(&mut self.resolved, &[step], Node::from_json(&text.trim().into()))
                     .expect("a scenario is an object");
                 Some(profile)
             }

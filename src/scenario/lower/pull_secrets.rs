@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_base::{Name, Time};
+use clustersim_objects::image_reference::DEFAULT_HOST;
+use clustersim_objects::pod::pull_secrets;
+use clustersim_objects::print::look::from_base64;
+use clustersim_objects::shared::Rest;
+use clustersim_objects::{Key, Object};
+use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_simulator::models::registry::credentials::Credentials;
 use serde_json::Value;
 
 use super::Lowering;
-use crate::base::{Name, Time};
-use crate::build::reference::DEFAULT_HOST;
-use crate::engine::plan::{Action, Plan};
-use crate::models::registry::credentials::Credentials;
-use crate::objects::pod::pull_secrets;
-use crate::objects::print::look::from_base64;
-use crate::objects::shared::Rest;
-use crate::objects::{Key, Object};
 
 impl Lowering<'_> {
     pub fn credentials(&mut self, plan: &Plan, strict: bool) -> Credentials {

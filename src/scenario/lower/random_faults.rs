@@ -5,14 +5,15 @@
 //! Each machine or process has a random stream of its own, named after the fault and the machine.
 //! Its times therefore stay the same when other machines are added or removed.
 
+use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Name, Stream, Time};
+use clustersim_simulator::engine::plan::{Choice, Ends, Fault, FaultPlan, Machines, Processes};
+use clustersim_simulator::models::distribution::Distribution;
+
 use super::faults::Draft;
 use super::{Lowering, at};
-use crate::base::random::Seed;
-use crate::base::{Duration, Name, Stream, Time};
-use crate::engine::plan::{Choice, Ends, Fault, FaultPlan, Machines, Processes};
-use crate::models::distribution::Distribution;
-use crate::scenario::file;
-use crate::scenario::units::{Span, format_duration};
+use crate::file;
+use crate::units::{Span, format_duration};
 
 /// How many faults one entry of a scenario can become.
 const MAX_OCCURRENCES: usize = 10_000;

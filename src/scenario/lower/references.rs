@@ -1,11 +1,12 @@
 //! Finds the objects that a scenario names. See [`Reference`] for the forms of a name.
 
+use clustersim_base::Name;
+use clustersim_manifest::{Concern, InputError, nearest};
+use clustersim_objects::reference::{FORMS, Reference};
+use clustersim_objects::{Key, Kind};
+
 use super::workload::workloads_and_pods;
 use super::{Lowering, short};
-use crate::base::Name;
-use crate::manifest::{Concern, InputError, nearest};
-use crate::objects::reference::{FORMS, Reference};
-use crate::objects::{Key, Kind};
 
 impl Lowering<'_> {
     /// The object that `text` refers to, of one of these kinds. `namespace` is the value of the
@@ -126,11 +127,11 @@ pub fn of_one(key: &Key) -> Name {
 
 #[cfg(test)]
 mod tests {
+    use clustersim_objects::Reference;
+    use clustersim_simulator::engine::plan::{Action, Plan};
     use serde_json::{Value, json};
 
-    use crate::engine::plan::{Action, Plan};
-    use crate::objects::Reference;
-    use crate::scenario::{Source, load};
+    use crate::{Source, load};
 
     /// A scenario in which a step sets the image of `workload`.
     fn step_on(workload: &str) -> Result<Plan, String> {

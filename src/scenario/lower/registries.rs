@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use clustersim_base::{Duration, Name};
+use clustersim_manifest::{Concern, short};
+use clustersim_objects::image_reference::{DEFAULT_HOST, host, is_host};
+use clustersim_simulator::engine::plan::Registry;
+use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::images::{ImageCatalog, MirrorPlan, RateLimit, ServerPlan};
+use clustersim_simulator::models::presets;
+
 use super::doubts::containers;
 use super::{Lowering, at};
-use crate::base::{Duration, Name};
-use crate::build::reference::{DEFAULT_HOST, host, is_host};
-use crate::engine::plan::Registry;
-use crate::manifest::{Concern, short};
-use crate::models::distribution::Distribution;
-use crate::models::images::{ImageCatalog, MirrorPlan, RateLimit, ServerPlan};
-use crate::models::presets;
-use crate::scenario::file::{self, WhichRegistry};
+use crate::file::{self, WhichRegistry};
 
 const REGISTRIES: &str = "cluster.images.registries";
 const MIRRORS: &str = "cluster.images.mirrors";
@@ -66,7 +67,7 @@ impl Lowering<'_> {
                 error.expecting(format!("the first part of the names of images, such as \"{DEFAULT_HOST}\""))
             });
         } else if !used.contains(name) {
-            let nearest = crate::manifest::suggestion(name, used.iter().map(String::as_str));
+            let nearest = clustersim_manifest::suggestion(name, used.iter().map(String::as_str));
             self.warn(Concern::Mistake, path, format!("no image is in the registry {}{nearest}", short(name)));
         }
     }

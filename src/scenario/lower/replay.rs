@@ -11,22 +11,22 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Name, Stream, Time};
+use clustersim_manifest::{Concern, InputError, Node, Path, Warning};
+use clustersim_objects::{Object, Quantity, validation};
+use clustersim_scheduler::policies::{Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Models, WHOLE_GPU};
+use clustersim_scheduler::study::{Arrival, Pod, draw};
+use clustersim_simulator::engine::plan::{Action, Behaviour, Step};
+use clustersim_simulator::models::distribution::Distribution;
 use serde_json::json;
 
 use super::cluster::{DEFAULT_REGION, LABEL, Parts, Spot};
 use super::study::PODS;
 use super::trace::{NodeRow, PodRow, Text};
 use super::{Lowering, MAX_NODES, is_label, short};
-use crate::base::random::Seed;
-use crate::base::{Duration, Name, Stream, Time};
-use crate::engine::plan::{Action, Behaviour, Step};
-use crate::manifest::{self, Concern, InputError, Node, Path, Warning};
-use crate::models::distribution::Distribution;
-use crate::objects::{Object, Quantity, validation};
-use crate::scenario::file::{self, Scenario, Trace};
-use crate::scenario::units::format_duration;
-use crate::scheduler::policies::{Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Models, WHOLE_GPU};
-use crate::scheduler::study::{Arrival, Pod, draw};
+use crate::file::{self, Scenario, Trace};
+use crate::units::format_duration;
 
 /// The node group of the trace's nodes, which faults can name.
 const GROUP: &str = "trace";
@@ -178,7 +178,7 @@ impl Lowering<'_> {
         gpus
     }
 
-    fn row_error(&mut self, text: &Text, place: manifest::Place, message: String) {
+    fn row_error(&mut self, text: &Text, place: clustersim_manifest::Place, message: String) {
         self.errors.push(InputError::new(&text.shown, Some(place), "name", message));
     }
 
@@ -287,7 +287,12 @@ impl Lowering<'_> {
             let like =
                 checked.entry((pod.cpu, pod.memory, pod.gpus, pod.gpu_milli, &pod.models)).or_insert_with(|| {
                     let manifest = Node::from_json(&manifest_of(&name, pod, trace.image.as_deref().unwrap_or(IMAGE)));
-                    let read = manifest::objects(&text.shown, &manifest, &Path::new("trace.pods"), &mut self.errors);
+                    let read = clustersim_manifest::objects(
+                        &text.shown,
+                        &manifest,
+                        &Path::new("trace.pods"),
+                        &mut self.errors,
+                    );
                     read.objects.into_iter().next()
                 });
             let Some(mut object) = like.clone() else { continue };

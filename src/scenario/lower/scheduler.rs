@@ -1,18 +1,18 @@
 //! Lowers `cluster.scheduler`: merges the plugins of each scheduler profile with the defaults, as
 //! upstream does (`apis/config/v1/default_plugins.go`, `framework/runtime/framework.go`).
 
+use clustersim_base::{Duration, Name};
+use clustersim_manifest::{Concern, Errors, InputError, Node, Path, Syntax, Value, Warning};
+use clustersim_objects::scheduling::{self, TopologySpreadConstraint};
+use clustersim_protocol::client::LeaderTimings;
+use clustersim_scheduler::plugins::{Ignored, PluginId, Strategy, WeightedResource};
+use clustersim_scheduler::{Arguments, CandidateLimits, Config, DEFAULT_SCHEDULER, FILTERS, ProfileConfig, SCORES};
 use serde::de::DeserializeOwned;
 
 use super::{Lowering, at};
-use crate::base::{Duration, Name};
-use crate::client::LeaderTimings;
-use crate::manifest::{self, Concern, Errors, InputError, Node, Path, Syntax, Value, Warning};
-use crate::objects::scheduling::{self, TopologySpreadConstraint};
-use crate::scenario::file_scheduler::*;
-use crate::scenario::units::format_duration;
-use crate::scenario::{located, validator};
-use crate::scheduler::plugins::{Ignored, PluginId, Strategy, WeightedResource};
-use crate::scheduler::{Arguments, CandidateLimits, Config, DEFAULT_SCHEDULER, FILTERS, ProfileConfig, SCORES};
+use crate::file_scheduler::*;
+use crate::units::format_duration;
+use crate::{located, validator};
 
 /// The default plugins in upstream's order. Some have no [`PluginId`] and are only known by name:
 /// resource claims are not modelled, and the queue and binding can't be changed.
@@ -88,7 +88,7 @@ impl Lowering<'_> {
                 let path = at(PATH, "configFile");
                 let Some((shown, bytes)) = self.read_beside(name, &path) else { return };
                 let mut documents =
-                    match manifest::parse_on(&shown, &bytes, Syntax::of(&shown, &bytes), &mut self.errors) {
+                    match clustersim_manifest::parse_on(&shown, &bytes, Syntax::of(&shown, &bytes), &mut self.errors) {
                         Ok(documents) => documents,
                         Err(error) => return self.errors.push(error),
                     };
@@ -104,8 +104,8 @@ impl Lowering<'_> {
                 }
                 // The resolved scenario contains the file.
                 let inline = Node::from_json(&serde_json::json!({"config": node.to_json()}));
-                let steps = manifest::parse_path(PATH).expect("a path");
-                manifest::set(&mut self.resolved, &steps, inline).expect("the path is in the tree");
+                let steps = clustersim_manifest::parse_path(PATH).expect("a path");
+                clustersim_manifest::set(&mut self.resolved, &steps, inline).expect("the path is in the tree");
             }
         }
     }
@@ -261,14 +261,18 @@ impl Written<'_> {
                 // Upstream refuses to start.
                 if field == "enabled" && list[..index].iter().any(|other| other.name == plugin.name) {
                     let path = format!("{path}.{field}[{index}].name");
-                    self.error(&path, format!("\"{}\" is enabled twice", manifest::short(&plugin.name)), |error| {
-                        error.expecting("each plugin once")
-                    });
+                    self.error(
+                        &path,
+                        format!("\"{}\" is enabled twice", clustersim_manifest::short(&plugin.name)),
+                        |error| error.expecting("each plugin once"),
+                    );
                 } else if !is_all && !DEFAULTS.contains(&plugin.name.as_str()) {
                     let path = format!("{path}.{field}[{index}].name");
-                    self.error(&path, format!("there is no plugin \"{}\"", manifest::short(&plugin.name)), |error| {
-                        error.expecting("a plugin of the default profile").suggesting(&plugin.name, DEFAULTS)
-                    });
+                    self.error(
+                        &path,
+                        format!("there is no plugin \"{}\"", clustersim_manifest::short(&plugin.name)),
+                        |error| error.expecting("a plugin of the default profile").suggesting(&plugin.name, DEFAULTS),
+                    );
                 }
             }
         }
@@ -288,7 +292,7 @@ impl Written<'_> {
         for (index, one) in written.iter().enumerate() {
             let path = format!("{path}[{index}]");
             if written[..index].iter().any(|other| other.name == one.name) {
-                let message = format!("\"{}\" already has arguments", manifest::short(&one.name));
+                let message = format!("\"{}\" already has arguments", clustersim_manifest::short(&one.name));
                 self.error(&at(&path, "name"), message, |error| {
                     error.expecting("all arguments of a plugin in one item")
                 });
@@ -317,7 +321,8 @@ impl Written<'_> {
                     if let Some(NodeAffinityArgs { added_affinity: Some(_) }) = self.read(&node, args) {
                         let added = node.get("addedAffinity").expect("the arguments have the field");
                         let path = self.path(&at(args, "addedAffinity"));
-                        arguments.added_affinity = manifest::node_affinity(self.file, added, &path, self.errors);
+                        arguments.added_affinity =
+                            clustersim_manifest::node_affinity(self.file, added, &path, self.errors);
                     }
                 }
                 "VolumeBinding" => {
@@ -351,7 +356,7 @@ impl Written<'_> {
                 }
                 other => self.error(
                     &at(&path, "name"),
-                    format!("the arguments of \"{}\" are not modelled", manifest::short(other)),
+                    format!("the arguments of \"{}\" are not modelled", clustersim_manifest::short(other)),
                     |error| {
                         error
                             .expecting(format!("one of {}", WITH_ARGUMENTS.join(", ")))
@@ -372,9 +377,9 @@ impl Written<'_> {
                 let Some(position) = entries.iter().position(|entry| entry.key == field) else { continue };
                 let given = entries.remove(position).node;
                 if given.value != Value::Null && given.as_str() != Some(wanted) {
-                    let given = given
-                        .as_str()
-                        .map_or(given.type_name().to_owned(), |text| format!("\"{}\"", manifest::short(text)));
+                    let given = given.as_str().map_or(given.type_name().to_owned(), |text| {
+                        format!("\"{}\"", clustersim_manifest::short(text))
+                    });
                     self.error(&at(path, field), format!("{given} is not valid here"), |error| {
                         error.expecting(format!("\"{wanted}\""))
                     });
@@ -392,7 +397,7 @@ impl Written<'_> {
             } else {
                 "a domain such as \"example.com\""
             };
-            let message = format!("\"{}\" is not valid here", manifest::short(name));
+            let message = format!("\"{}\" is not valid here", clustersim_manifest::short(name));
             self.error(&format!("{path}[{index}]"), message, |error| error.expecting(expected));
         }
         written.iter().map(|name| Name::new(name)).collect()

@@ -1,11 +1,12 @@
 //! Lowers `steps`: what an operator does with kubectl or etcdctl.
 
+use clustersim_base::Name;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::api::Propagation;
+use clustersim_simulator::engine::plan::{Action, Drain, Step};
+
 use super::{Lowering, at, short};
-use crate::base::Name;
-use crate::engine::plan::{Action, Drain, Step};
-use crate::objects::{Key, Kind};
-use crate::scenario::file;
-use crate::wire::api::Propagation;
+use crate::file;
 
 impl Lowering<'_> {
     pub fn steps(&mut self, written: &[file::Step]) -> Vec<Step> {

@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
+use clustersim_base::digest::Digester;
+use clustersim_base::{Duration, Name};
+use clustersim_manifest::InputError;
+use clustersim_scheduler::policies::{Choice, Demand, MOST_MODELS, Machine, Models};
+use clustersim_scheduler::study::timed::FixedDelays;
+use clustersim_scheduler::study::{Arrival, Node, Order, Pod, Study};
+use clustersim_simulator::engine::plan::{Expectation, Plan, Predicate, When};
+
 use super::trace::{NodeRow, PodRow, Text};
 use super::{Lowering, at, short};
-use crate::base::digest::Digester;
-use crate::base::{Duration, Name};
-use crate::engine::plan::{Expectation, Plan, Predicate, When};
-use crate::manifest::InputError;
-use crate::scenario::file::{self, Scenario, Trace, TraceFormat};
-use crate::scenario::units::Span;
-use crate::scheduler::policies::{Choice, Demand, MOST_MODELS, Machine, Models};
-use crate::scheduler::study::timed::FixedDelays;
-use crate::scheduler::study::{Arrival, Node, Order, Pod, Study};
+use crate::file::{self, Scenario, Trace, TraceFormat};
+use crate::units::Span;
 
 /// How many pods fit on a node of a trace: as in the study of the openb trace.
 pub const PODS: i64 = 1001;
@@ -219,7 +220,7 @@ impl Lowering<'_> {
                 });
             }
             let path = at(&path, "gpuAllocation");
-            let bound = |bound: Option<crate::scenario::units::Percent>| bound.map(|bound| bound.0);
+            let bound = |bound: Option<crate::units::Percent>| bound.map(|bound| bound.0);
             self.bounds(bound(allocation.at_least), bound(allocation.at_most), &path);
             let arrived = allocation.arrived.map(|arrived| arrived.0);
             if arrived.is_some_and(|arrived| arrived / 10 > most || arrived % 10 != 0) {

@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::Name;
+use clustersim_protocol::wire::address::{Address, MachineId, Member, NodeId, Replica, Server};
+use clustersim_simulator::engine::plan::{
+    Choice, Fault, Leader, Lookup, LookupOf, Machine, Machines, NodePlan, Processes,
+};
+
 use super::faults::Draft;
 use super::workload::workloads_and_pods;
 use super::{Lowering, at, short};
-use crate::base::Name;
-use crate::engine::plan::{Choice, Fault, Leader, Lookup, LookupOf, Machine, Machines, NodePlan, Processes};
-use crate::scenario::file::Places;
-use crate::wire::address::{Address, MachineId, Member, NodeId, Replica, Server};
+use crate::file::Places;
 
 /// The machines of the cluster, by role and by name.
 #[derive(Default)]

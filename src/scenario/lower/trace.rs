@@ -6,15 +6,15 @@
 
 use std::borrow::Cow;
 
+use clustersim_base::Duration;
+use clustersim_manifest::{InputError, Node, Place, Step, Warning, nearest};
+use clustersim_scheduler::policies::{MOST_GPUS, WHOLE_GPU};
 use csv::StringRecord;
 
 use super::{Lowering, at, short};
-use crate::base::Duration;
-use crate::manifest::{self, InputError, Node, Place, Step, Warning, nearest};
-use crate::scenario::file::{NodeColumns, PodColumns, Trace, TraceFormat};
-use crate::scenario::units::{Unit, parse_duration, parse_quantity};
-use crate::scenario::{shipped, unpacked};
-use crate::scheduler::policies::{MOST_GPUS, WHOLE_GPU};
+use crate::file::{NodeColumns, PodColumns, Trace, TraceFormat};
+use crate::units::{Unit, parse_duration, parse_quantity};
+use crate::{shipped, unpacked};
 
 /// The most CPU and memory of a pod or node: the sum over all of them still fits an `i64`.
 const MOST_AMOUNT: i64 = 1 << 50;
@@ -269,9 +269,9 @@ impl Lowering<'_> {
             }
             let text_of = |text: &str| Node::from_json(&serde_json::Value::from(text));
             let steps = |names: &[&str]| names.iter().map(|name| Step::Key((*name).to_owned())).collect::<Vec<_>>();
-            manifest::set(&mut self.resolved, &steps(&["trace", field]), text_of(&kept))
+            clustersim_manifest::set(&mut self.resolved, &steps(&["trace", field]), text_of(&kept))
                 .expect("the trace is an object");
-            manifest::set(&mut self.resolved, &steps(&["trace", "files", &kept]), text_of(&text))
+            clustersim_manifest::set(&mut self.resolved, &steps(&["trace", "files", &kept]), text_of(&text))
                 .expect("files are an object");
         }
         Some(Text { shown, stem: stem(name), text })
@@ -337,7 +337,7 @@ fn stem(name: &str) -> String {
 /// The text of a file, which may be compressed with gzip.
 fn text_of(shown: &str, bytes: &[u8]) -> Result<String, InputError> {
     let plain = unpacked(bytes).map_err(|why| InputError::new(shown, None, "", why))?;
-    manifest::text(shown, &plain).map(Cow::into_owned)
+    clustersim_manifest::text(shown, &plain).map(Cow::into_owned)
 }
 
 /// A column that is looked for by its name.
@@ -482,7 +482,13 @@ impl Table {
 
     fn warning(&self, position: usize, message: String) -> Warning {
         let place = Some(place(self.header_line, &self.header, position));
-        Warning { concern: manifest::Concern::Other, file: self.shown.clone(), place, path: String::new(), message }
+        Warning {
+            concern: clustersim_manifest::Concern::Other,
+            file: self.shown.clone(),
+            place,
+            path: String::new(),
+            message,
+        }
     }
 }
 
@@ -542,7 +548,7 @@ impl<'t> Reading<'t> {
         }
     }
 
-    fn quantity(&mut self, column: usize, of: fn(&crate::objects::Quantity) -> i64) -> i64 {
+    fn quantity(&mut self, column: usize, of: fn(&clustersim_objects::Quantity) -> i64) -> i64 {
         let text = self.text(column);
         match parse_quantity(text).map(|quantity| of(&quantity)).filter(|amount| (0..=MOST_AMOUNT).contains(amount)) {
             Some(amount) => amount,

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Duration, Name, Time};
+use clustersim_objects::service::selects;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_simulator::engine::plan::{
+    self, Behaviour, Expectation, Predicate, Retries, ServiceLevel, Users, quantile_name,
+};
+
 use super::references::of_one;
 use super::{Lowering, at, short};
-use crate::base::{Duration, Name, Time};
-use crate::engine::plan::{self, Behaviour, Expectation, Predicate, Retries, ServiceLevel, Users, quantile_name};
-use crate::objects::service::selects;
-use crate::objects::{Key, Kind, Object};
-use crate::scenario::file;
-use crate::scenario::units::format_duration;
+use crate::file;
+use crate::units::format_duration;
 
 /// The longest wait before a second attempt: Envoy's default base interval
 /// (`config.route.v3.RetryPolicy.retry_back_off`).

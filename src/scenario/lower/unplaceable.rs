@@ -3,17 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Lowering;
-use super::doubts::{Doubt, containers};
-use crate::base::Name;
-use crate::engine::plan::{Action, Step};
-use crate::kubelet::NodeShape;
-use crate::manifest::suggestion;
-use crate::objects::node::labels;
-use crate::objects::selector::Operator;
-use crate::objects::{
+use clustersim_base::Name;
+use clustersim_kubelet::NodeShape;
+use clustersim_manifest::suggestion;
+use clustersim_objects::node::labels;
+use clustersim_objects::selector::Operator;
+use clustersim_objects::{
     Key, Kind, Object, PersistentVolumeClaim, PodSpec, Quantity, Reference, StorageClass, Taint, TaintEffect,
 };
+use clustersim_simulator::engine::plan::{Action, Step};
+
+use super::Lowering;
+use super::doubts::{Doubt, containers};
 
 /// 100 cores. Whoever writes `cpu: 100` or more usually means thousandths.
 const MANY_CORES_MILLI: i64 = 100_000;

@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use clustersim_apiserver::Creator;
+use clustersim_base::random::Seed;
+use clustersim_clients::operator::apply;
+use clustersim_manifest::{Entry, Manifests, Node, Path, Place, Syntax, Value};
+use clustersim_objects::pod::Reference;
+use clustersim_objects::validation::{self, Violation};
+use clustersim_objects::{Key, Kind, Object, PodSpec};
+
 use super::doubts::containers;
 use super::{Lowering, MAX_PODS, at, short};
-use crate::apiserver::{self, Creator};
-use crate::base::random::Seed;
-use crate::manifest::{self, Entry, Manifests, Node, Path, Place, Syntax, Value};
-use crate::objects::pod::Reference;
-use crate::objects::validation::{self, Violation};
-use crate::objects::{Key, Kind, Object, PodSpec};
-use crate::operator::apply;
-use crate::scenario::file::{self, Scenario};
+use crate::file::{self, Scenario};
 
 /// Namespaces that every cluster has.
 pub const GIVEN_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
@@ -82,7 +83,7 @@ impl Lowering<'_> {
                     // Copies differ only in a number, so report only the warnings of the first one,
                     // and stop at the first error.
                     if copy == 1 {
-                        self.partly_modelled += manifest::partly_modelled(&read.warnings);
+                        self.partly_modelled += clustersim_manifest::partly_modelled(&read.warnings);
                         self.warnings.extend(read.warnings);
                     }
                     if read.objects.is_empty() {
@@ -108,7 +109,7 @@ impl Lowering<'_> {
     /// exist already may be applied again.
     fn document(&mut self, file: &str, node: &Node, path_of_document: &str, again: bool) -> Manifests {
         let path = Path::new(path_of_document);
-        let read = manifest::objects_of(&mut self.used_kinds, file, node, &path, &mut self.errors);
+        let read = clustersim_manifest::objects_of(&mut self.used_kinds, file, node, &path, &mut self.errors);
         let mut placed = Manifests { warnings: read.warnings, ..Manifests::default() };
         // Static pods have other names in the API: see `mirror_pod`.
         let is_static = path_of_document.starts_with("cluster");
@@ -117,14 +118,14 @@ impl Lowering<'_> {
                 None if is_static => placed.objects.push(object),
                 None => {
                     for violation in self.forbidden_changes(&object) {
-                        let path = path.join(&manifest::quoted(&violation.path)).as_str().to_owned();
+                        let path = path.join(&clustersim_manifest::quoted(&violation.path)).as_str().to_owned();
                         let place = place_in(node, path_of_document, &path);
-                        self.errors.push(manifest::InputError::new(file, place, &path, violation.message));
+                        self.errors.push(clustersim_manifest::InputError::new(file, place, &path, violation.message));
                     }
                     let key = object.key();
                     if let Some(image) = object.pod_spec().and_then(|spec| unusable_image(spec)) {
                         let message = format!("the image \"{}\" of {key} has a space in its name", short(image));
-                        self.errors.push(manifest::InputError::new(file, place, path.as_str(), message));
+                        self.errors.push(clustersim_manifest::InputError::new(file, place, path.as_str(), message));
                     }
                     self.homeless(&key, file, place, &path);
                     self.places.insert(key.clone(), (file.to_owned(), place));
@@ -136,15 +137,17 @@ impl Lowering<'_> {
                 // error.
                 Some(message) if matches!(*object, Object::Data(_)) => {
                     let (file, path) = (file.to_owned(), path.as_str().to_owned());
-                    placed.warnings.push(manifest::Warning {
-                        concern: manifest::Concern::Other,
+                    placed.warnings.push(clustersim_manifest::Warning {
+                        concern: clustersim_manifest::Concern::Other,
                         file,
                         place,
                         path,
                         message: format!("{message}: not stored"),
                     });
                 }
-                Some(message) => self.errors.push(manifest::InputError::new(file, place, path.as_str(), message)),
+                Some(message) => {
+                    self.errors.push(clustersim_manifest::InputError::new(file, place, path.as_str(), message))
+                }
             }
         }
         placed
@@ -162,7 +165,7 @@ impl Lowering<'_> {
         if [&meta.name, &meta.namespace].iter().any(|name| self.deleted_names.contains(name.as_str())) {
             return Vec::new();
         }
-        let mut creator = Creator::new(apiserver::Config::default(), self.start, Seed(0).stream("check"));
+        let mut creator = Creator::new(clustersim_apiserver::Config::default(), self.start, Seed(0).stream("check"));
         let Ok(live) = creator.create(first) else { return Vec::new() };
         let mut new = apply::merged(object, Some(first), &live);
         new.prepare_update(&live);
@@ -183,8 +186,9 @@ impl Lowering<'_> {
             let place = place_in(document, base, &path);
             let key = Key::new(kind, &object.meta().namespace, &name);
             let message = format!("no manifest creates the {kind} \"{}\"", short(&name));
-            let concern = manifest::Concern::Other;
-            self.references.push((key, manifest::Warning { concern, file: file.to_owned(), place, path, message }));
+            let concern = clustersim_manifest::Concern::Other;
+            self.references
+                .push((key, clustersim_manifest::Warning { concern, file: file.to_owned(), place, path, message }));
         }
     }
 
@@ -211,7 +215,7 @@ impl Lowering<'_> {
     }
 
     /// Notes an object whose namespace no earlier manifest creates.
-    fn homeless(&mut self, key: &Key, file: &str, place: Option<manifest::Place>, path: &Path) {
+    fn homeless(&mut self, key: &Key, file: &str, place: Option<clustersim_manifest::Place>, path: &Path) {
         let namespace = key.namespace();
         let exists = namespace.is_empty()
             || GIVEN_NAMESPACES.contains(&namespace)
@@ -219,7 +223,7 @@ impl Lowering<'_> {
             || self.may_be_rejected(namespace);
         if !exists && !self.missing_namespaces.contains_key(namespace) {
             let message = format!("{key} is in the namespace \"{namespace}\", which no earlier manifest creates");
-            let error = manifest::InputError::new(file, place, path.as_str(), message);
+            let error = clustersim_manifest::InputError::new(file, place, path.as_str(), message);
             self.missing_namespaces.insert(namespace.to_owned(), error);
         }
     }
@@ -233,9 +237,9 @@ impl Lowering<'_> {
         let of_scenario = self.objects.keys().filter(|key| key.kind() == Kind::Namespace);
         let known: Vec<String> = of_scenario.map(|key| key.name().to_owned()).collect();
         for (name, error) in std::mem::take(&mut self.missing_namespaces) {
-            if let Some(near) = manifest::nearest(&name, known.iter().map(String::as_str)) {
+            if let Some(near) = clustersim_manifest::nearest(&name, known.iter().map(String::as_str)) {
                 let suggestion = (near != name).then(|| near.into());
-                self.errors.push(manifest::InputError { suggestion, ..error });
+                self.errors.push(clustersim_manifest::InputError { suggestion, ..error });
                 continue;
             }
             let manifest = serde_json::json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
@@ -246,11 +250,11 @@ impl Lowering<'_> {
             names.push(name);
             first.get_or_insert(error);
         }
-        if let Some(manifest::InputError { file, place, path, .. }) = first {
+        if let Some(clustersim_manifest::InputError { file, place, path, .. }) = first {
             let which = if names.len() == 1 { "namespace" } else { "namespaces" };
             let message = format!("no manifest creates the {which} {}: assumed to exist", names.join(", "));
-            let concern = manifest::Concern::Other;
-            self.assumptions.push(manifest::Warning { concern, file, place, path, message });
+            let concern = clustersim_manifest::Concern::Other;
+            self.assumptions.push(clustersim_manifest::Warning { concern, file, place, path, message });
         }
         assumed
     }
@@ -267,9 +271,9 @@ impl Lowering<'_> {
     /// Replaces the names of files by the manifests in them, so that the resolved scenario needs no
     /// files.
     fn resolve_list(&mut self, path: &str, entries: Vec<Node>) {
-        if let (Ok(steps), Some(list)) = (manifest::parse_path(path), self.resolved.at(path)) {
+        if let (Ok(steps), Some(list)) = (clustersim_manifest::parse_path(path), self.resolved.at(path)) {
             let node = Node { value: Value::List(entries), place: list.place };
-            manifest::set(&mut self.resolved, &steps, node).expect("the path is in the tree");
+            clustersim_manifest::set(&mut self.resolved, &steps, node).expect("the path is in the tree");
         }
     }
 
@@ -283,7 +287,7 @@ impl Lowering<'_> {
             self.has_unknown_names = true;
             return Vec::new();
         };
-        match manifest::parse_on(&shown, &bytes, Syntax::of(&shown, &bytes), &mut self.errors) {
+        match clustersim_manifest::parse_on(&shown, &bytes, Syntax::of(&shown, &bytes), &mut self.errors) {
             Err(error) => {
                 self.errors.push(error);
                 self.has_unknown_names = true;

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_manifest::Node;
+use clustersim_simulator::engine::plan::{FaultPlan, Processes};
 use serde_json::{Value, json};
 
 use super::Lowering;
-use crate::engine::plan::{FaultPlan, Processes};
-use crate::manifest::Node;
-use crate::scenario::file;
-use crate::scenario::units::format_duration;
+use crate::file;
+use crate::units::format_duration;
 
 impl Lowering<'_> {
     /// `first`: the number of the first fault of each entry. Returns `None` if no fault was drawn

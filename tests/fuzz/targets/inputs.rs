@@ -9,8 +9,8 @@
 
 mod mutate;
 
-use clustersim::manifest::{self, Errors, InputError, Syntax};
-use clustersim::scenario::{self, Source};
+use clustersim_manifest::{Errors, InputError, Syntax};
+use clustersim_scenario::{Source};
 use libfuzzer_sys::{fuzz_mutator, fuzz_target};
 
 /// The largest count of machines, or of copies of a manifest, in an input. Up to 100,000 are valid,
@@ -22,21 +22,21 @@ fuzz_target!(|text: &[u8]| {
         return;
     }
     let source = Source { file: "input".to_owned(), text: text.to_vec(), folder: None };
-    match scenario::load(&source, &[]) {
+    match clustersim_scenario::load(&source, &[]) {
         Ok(loaded) => {
             // The resolved scenario must be valid, too.
             let again = Source { file: "scenario.json".to_owned(), text: loaded.resolved.into_bytes(), folder: None };
-            if let Err(errors) = scenario::load(&again, &[]) {
+            if let Err(errors) = clustersim_scenario::load(&again, &[]) {
                 panic!("the resolved scenario is refused: {}", errors[0]);
             }
         }
         Err(errors) => pointed(&errors),
     }
     let mut errors = Errors::default();
-    match manifest::parse_on("input", text, Syntax::of("input", text), &mut errors) {
+    match clustersim_manifest::parse_on("input", text, Syntax::of("input", text), &mut errors) {
         Ok(documents) => {
             for document in &documents {
-                let read = manifest::objects("input", document, &manifest::Path::default(), &mut errors);
+                let read = clustersim_manifest::objects("input", document, &clustersim_manifest::Path::default(), &mut errors);
                 for warning in &read.warnings {
                     assert!(warning.place.is_some(), "no place: {warning}");
                 }
@@ -52,7 +52,7 @@ fuzz_target!(|text: &[u8]| {
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| { mutate::mutate(data, size, max_size, seed) });
 
 fn is_large(text: &[u8]) -> bool {
-    let documents = manifest::parse("input", text, Syntax::of("input", text)).unwrap_or_default();
+    let documents = clustersim_manifest::parse("input", text, Syntax::of("input", text)).unwrap_or_default();
     documents.iter().any(|document| largest(&document.to_json()) > MOST)
 }
 

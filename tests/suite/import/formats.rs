@@ -2,10 +2,10 @@
 
 use std::io::{Cursor, Write};
 
-use clustersim::import::Options;
-use clustersim::manifest::{self, Syntax};
-use clustersim::objects::Kind;
-use clustersim::report::kubectl::yaml;
+use clustersim_manifest::Syntax;
+use clustersim_objects::Kind;
+use clustersim_report::kubectl::yaml;
+use clustersim_tools::import::Options;
 use serde_json::{Value, json};
 
 use super::{SHOP, imported, items, list, of_text, recorded, start, text};
@@ -179,11 +179,12 @@ fn a_cluster_info_dump_of_some_namespaces_lacks_pods() {
 #[test]
 fn the_quick_parser_agrees_with_the_general_one() {
     let check = |text: &str| {
-        let general = manifest::parse("a", text.as_bytes(), Syntax::Yaml).ok();
-        let general = general.map(|documents| documents.first().map_or(Value::Null, manifest::Node::to_json));
+        let general = clustersim_manifest::parse("a", text.as_bytes(), Syntax::Yaml).ok();
+        let general =
+            general.map(|documents| documents.first().map_or(Value::Null, clustersim_manifest::Node::to_json));
         // Only the general parser adds missing spaces. The import falls back to it.
         let is_strict = saphyr_parser::Parser::new_from_str(text).all(|event| event.is_ok());
-        assert_eq!(manifest::parse_quickly(text), general.filter(|_| is_strict), "{text:?}");
+        assert_eq!(clustersim_manifest::parse_quickly(text), general.filter(|_| is_strict), "{text:?}");
     };
     let lines = [
         "",
@@ -212,5 +213,5 @@ fn the_quick_parser_agrees_with_the_general_one() {
         check(&(0..3).map(line).collect::<String>());
     }
     let packed = std::fs::read(format!("tests/dumps/{SHOP}")).unwrap();
-    check(std::str::from_utf8(&clustersim::scenario::unpacked(&packed).unwrap()).unwrap());
+    check(std::str::from_utf8(&clustersim_scenario::unpacked(&packed).unwrap()).unwrap());
 }

@@ -1,6 +1,6 @@
 //! What happens to the pods of a node because of the node itself.
 
-use clustersim::wire::usage::{Level, Usage};
+use clustersim_protocol::wire::usage::{Level, Usage};
 
 use super::*;
 
@@ -113,7 +113,7 @@ fn a_static_pod_runs_on_while_its_mirror_pod_is_deleted_and_comes_back() {
 
 #[test]
 fn a_graceful_shutdown_ends_the_pods_and_rejects_new_ones() {
-    let shutdown = clustersim::kubelet::shutdown::Settings {
+    let shutdown = clustersim_kubelet::shutdown::Settings {
         grace_period: Duration::from_secs(30),
         critical_pods: Duration::from_secs(10),
         by_priority: Vec::new(),

@@ -14,11 +14,12 @@ mod trials;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::runs::for_each;
 use measures::Value;
 use recording::{Recording, Run};
 use table::{Comparison, Values};
 use trials::Trials;
+
+use crate::runs::for_each;
 
 /// The number of simulated runs of each scenario.
 const SEEDS: u64 = 5;

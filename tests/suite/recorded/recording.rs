@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use clustersim::{manifest, scenario};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -85,7 +84,7 @@ impl Recording {
             serde_json::from_str(&steps).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
         let file = folder.join("manifest.yaml");
         let text = fs::read(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-        let documents = manifest::parse("manifest.yaml", &text, manifest::Syntax::Yaml)
+        let documents = clustersim_manifest::parse("manifest.yaml", &text, clustersim_manifest::Syntax::Yaml)
             .unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
         let runs = written.into_iter().map(|(name, run)| Run {
             timeline: timeline(folder, &name),
@@ -96,7 +95,7 @@ impl Recording {
         });
         let runs = runs.collect();
         let name = folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        Some(Recording { name, manifests: documents.iter().map(manifest::Node::to_json).collect(), runs })
+        Some(Recording { name, manifests: documents.iter().map(clustersim_manifest::Node::to_json).collect(), runs })
     }
 }
 
@@ -105,7 +104,8 @@ fn timeline(folder: &Path, run: &str) -> Timeline {
     let file = files.iter().find(|file| file.exists()).unwrap_or_else(|| panic!("{} is missing", files[0].display()));
     let read = || -> Result<Timeline, String> {
         let bytes = fs::read(file).map_err(|error| error.to_string())?;
-        let text = String::from_utf8(scenario::unpacked(&bytes)?.into_owned()).map_err(|error| error.to_string())?;
+        let text = String::from_utf8(clustersim_scenario::unpacked(&bytes)?.into_owned())
+            .map_err(|error| error.to_string())?;
         Timeline::read(&text)
     };
     read().unwrap_or_else(|error| panic!("{}: {error}", file.display()))

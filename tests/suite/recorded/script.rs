@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use clustersim::objects::Kind;
+use clustersim_objects::Kind;
 use serde_json::{Value, json};
 
 use super::recording::{Recording, Run, Step};

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use clustersim::base::{Duration, Revision, Time};
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::scenario::{self, Source};
-use clustersim::wire::etcd::KeyRange;
-use clustersim::wire::fact::What;
+use clustersim_base::{Duration, Revision, Time};
+use clustersim_protocol::wire::etcd::KeyRange;
+use clustersim_protocol::wire::fact::What;
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 
 use super::recording::{Recording, Run, Step};
 use super::script::{self, Known, Script};
@@ -52,7 +52,8 @@ pub fn play(recording: &Recording, run: &Run, seed: u64) -> Result<Played, Strin
 fn simulate(name: &str, script: &Script) -> Result<(Timeline, Record), String> {
     let text = serde_json::to_vec_pretty(&script.scenario).expect("a scenario is plain JSON");
     let source = Source { file: format!("{name}.json"), text, folder: None };
-    let loaded = scenario::load(&source, &[]).map_err(|errors| format!("the scenario is not valid: {}", errors[0]))?;
+    let loaded = clustersim_scenario::load(&source, &[])
+        .map_err(|errors| format!("the scenario is not valid: {}", errors[0]))?;
     let mut run = sim::Run::new(loaded.plan, Options::default());
     let mut timeline = Timeline::default();
     let (start, end) = (run.engine.now(), run.end());

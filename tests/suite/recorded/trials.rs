@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use clustersim::base::Time;
-use clustersim::engine::Options;
-use clustersim::engine::record::Record;
-use clustersim::host::sim;
-use clustersim::manifest;
-use clustersim::scenario::{self, Source};
-use clustersim::wire::fact::What;
-use clustersim::wire::history::{HistoryEvent, Outcome};
+use clustersim_base::Time;
+use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::history::{HistoryEvent, Outcome};
+use clustersim_scenario::Source;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim;
 use serde_json::{Value as Json, json};
 
 use super::measures::Value;
@@ -42,7 +41,7 @@ impl Trials {
     pub fn read(folder: &Path) -> Option<Trials> {
         let text = fs::read_to_string(folder.join("trials.csv")).ok()?;
         let settings = fs::read(folder.join("members.yaml")).expect("a folder with trials.csv has members.yaml");
-        let settings = manifest::parse("members.yaml", &settings, manifest::Syntax::Yaml);
+        let settings = clustersim_manifest::parse("members.yaml", &settings, clustersim_manifest::Syntax::Yaml);
         let settings = settings.unwrap_or_else(|error| panic!("{}: {error}", folder.display()))[0].to_json();
         let mut lines = text.lines().map(|line| line.split(',').map(str::to_owned));
         let names: Vec<String> = lines.next().into_iter().flatten().collect();
@@ -100,7 +99,7 @@ impl Trials {
         });
         let text = serde_json::to_vec_pretty(&scenario).expect("a scenario is plain JSON");
         let source = Source { file: format!("{}.json", self.name), text, folder: None };
-        let loaded = scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
+        let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
         let record = sim::run(loaded.plan, Options::default(), &mut |_| {});
         assert!(record.violations.is_empty(), "{mode}, seed {seed}: {:?}", record.violations);
         measure(&record, at)

@@ -1,11 +1,11 @@
 //! Converts the frozen types of format 2 to the current ones.
 
+use clustersim_base::{Digest, Duration, FactId, Index, Revision, Term, Time};
+use clustersim_protocol::wire::etcd::{self, LeaseId};
+use clustersim_protocol::wire::{self, NodeId, Replica, Server, fact, history};
+use clustersim_scheduler::study;
+
 use super::*;
-use crate::base::{Digest, Duration, FactId, Index, Revision, Term, Time};
-use crate::objects;
-use crate::scheduler::study;
-use crate::wire::etcd::{self, LeaseId};
-use crate::wire::{self, NodeId, Replica, Server, fact, history};
 
 fn all<T, U: From<T>>(items: Vec<T>) -> Vec<U> {
     items.into_iter().map(U::from).collect()
@@ -147,21 +147,21 @@ impl From<Address> for wire::Address {
             Address::Operator => wire::Address::Operator,
             Address::Traffic(number) => wire::Address::Traffic(number),
             Address::ApiBalancer => wire::Address::ApiBalancer,
-            Address::Service(ip) => wire::Address::Service(objects::pod::PodIp(ip)),
-            Address::Pod(ip) => wire::Address::Pod(objects::pod::PodIp(ip)),
+            Address::Service(ip) => wire::Address::Service(clustersim_objects::pod::PodIp(ip)),
+            Address::Pod(ip) => wire::Address::Pod(clustersim_objects::pod::PodIp(ip)),
             Address::EtcdClient(number) => wire::Address::EtcdClient(number),
             Address::Etcdctl => wire::Address::Etcdctl,
         }
     }
 }
 
-impl From<Phase> for objects::Phase {
-    fn from(old: Phase) -> objects::Phase {
+impl From<Phase> for clustersim_objects::Phase {
+    fn from(old: Phase) -> clustersim_objects::Phase {
         match old {
-            Phase::Pending => objects::Phase::Pending,
-            Phase::Running => objects::Phase::Running,
-            Phase::Succeeded => objects::Phase::Succeeded,
-            Phase::Failed => objects::Phase::Failed,
+            Phase::Pending => clustersim_objects::Phase::Pending,
+            Phase::Running => clustersim_objects::Phase::Running,
+            Phase::Succeeded => clustersim_objects::Phase::Succeeded,
+            Phase::Failed => clustersim_objects::Phase::Failed,
         }
     }
 }

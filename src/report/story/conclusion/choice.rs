@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Duration, Name};
+use clustersim_controllers::replicaset::deletion_order::{Rule, decisive};
+use clustersim_objects::{Condition, ContainerStatus, Key, Kind, Meta, Pod, PodStatus};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::Record;
+
 use super::world::{self, World};
-use crate::base::{Duration, Name};
-use crate::controllers::replicaset::deletion_order::{Rule, decisive};
-use crate::engine::record::Record;
-use crate::objects::{Condition, ContainerStatus, Key, Kind, Meta, Pod, PodStatus};
-use crate::wire::fact::{Subject, What};
 
 /// The rule that put the pod in front of the pods that its ReplicaSet kept. `None` if another
 /// reason led to its deletion, or if the facts don't tell.

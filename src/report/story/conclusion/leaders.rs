@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::Time;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::{Address, Member};
+use clustersim_simulator::engine::record::{Entry, Sample};
+
 use super::world::World;
 use super::{capital, since};
-use crate::base::Time;
-use crate::engine::record::{Entry, Sample};
-use crate::report::story::object::Led;
-use crate::report::story::{causes, words};
-use crate::wire::fact::{Subject, What};
-use crate::wire::{Address, Member};
+use crate::story::object::Led;
+use crate::story::{causes, words};
 
 /// What the facts say about a group of processes that elect a leader.
 #[derive(Default)]

@@ -17,17 +17,18 @@ mod trouble;
 mod workload;
 mod world;
 
+use clustersim_base::Time;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
+use clustersim_simulator::engine::record::{Entry, Record};
+pub use leaders::outages;
+pub use world::World;
+
 use super::causes;
 use super::facts::count;
 use super::object::Topic;
 use super::words::{self, tenths};
-use crate::base::Time;
-use crate::engine::plan::APPLY_WORKLOAD;
-use crate::engine::record::{Entry, Record};
-use crate::objects::{Key, Kind};
-use crate::wire::fact::What;
-pub use leaders::outages;
-pub use world::World;
 
 /// The sentences, without full stops. Empty if the facts say nothing about the topic. `outages` are
 /// those of [`outages`] at the same time.
@@ -105,7 +106,7 @@ fn capital(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::synthetic::{at, node_failure};
+    use crate::synthetic::{at, node_failure};
 
     /// The conclusion about an object at this second of a run in which worker-3 loses power.
     fn concluded(key: Key, second: u64) -> Vec<String> {

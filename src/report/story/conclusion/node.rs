@@ -1,12 +1,13 @@
 //! The conclusion about a node: its state, and what becomes of its pods.
 
+use clustersim_base::Duration;
+use clustersim_controllers::node_lifecycle::stops_evictions;
+use clustersim_objects::{Key, Phase};
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::record::Entry;
+
 use super::world::{Node, Pod, World};
 use super::{count, reason, since, trouble};
-use crate::base::Duration;
-use crate::controllers::node_lifecycle::stops_evictions;
-use crate::engine::record::Entry;
-use crate::objects::{Key, Phase};
-use crate::wire::fact::What;
 
 /// The taint that evicts the pods of a lost node follows within one pass of the controller, unless
 /// a rate or the state of the zone delays it.

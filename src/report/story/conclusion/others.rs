@@ -1,17 +1,18 @@
 //! The conclusions about objects without pods of their own: autoscalers, disruption budgets,
 //! quotas and claims. Of any other object, the last fact is the conclusion.
 
-use super::world::World;
-use super::{capital, since};
-use crate::base::Duration;
-use crate::engine::record::{Entry, EventObject, EventVersion};
-use crate::manifest::selection::{pod_labels, wanted};
-use crate::manifest::suggestion;
-use crate::objects::{
+use clustersim_base::Duration;
+use clustersim_manifest::selection::{pod_labels, wanted};
+use clustersim_manifest::suggestion;
+use clustersim_objects::{
     Condition, ConditionStatus, HorizontalPodAutoscaler, Key, Kind, Object, PodDisruptionBudget, ResourceQuota,
 };
-use crate::report::story::{causes, words};
-use crate::wire::fact::{Subject, What};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion};
+
+use super::world::World;
+use super::{capital, since};
+use crate::story::{causes, words};
 
 /// An older warning about an autoscaler no longer holds. After 25 events about an object, client-go
 /// lets one through every 5 minutes.

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::Entry;
+
 use super::world::World;
 use super::{count, since, workload};
-use crate::engine::record::Entry;
-use crate::objects::{Key, Kind};
-use crate::report::failures::Failures;
-use crate::report::model::{Model, path_name};
-use crate::report::origin::Origin;
-use crate::report::recovery::{Recoveries, Recovery, recoveries};
-use crate::report::story::facts::{Play, of_play};
-use crate::report::story::words::tenths;
-use crate::wire::fact::{Subject, What};
+use crate::failures::Failures;
+use crate::model::{Model, path_name};
+use crate::origin::Origin;
+use crate::recovery::{Recoveries, Recovery, recoveries};
+use crate::story::facts::{Play, of_play};
+use crate::story::words::tenths;
 
 /// More workloads than this are only counted.
 const NAMED: usize = 4;

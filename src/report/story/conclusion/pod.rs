@@ -1,12 +1,13 @@
 //! The conclusion about a pod.
 
+use clustersim_objects::{Key, Phase};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::Entry;
+
 use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
 use super::{capital, choice, fault_behind, since};
-use crate::engine::record::Entry;
-use crate::objects::{Key, Phase};
-use crate::report::story::{causes, words};
-use crate::wire::fact::{Subject, What};
+use crate::story::{causes, words};
 
 pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let Some(pod) = world.pods.get(key) else { return Vec::new() };

@@ -2,18 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
+use clustersim_objects::kinds::deployment::StrategyKind;
+use clustersim_objects::service::selects;
+use clustersim_objects::{Key, Object, Service};
+use clustersim_protocol::wire::fact::{Subject, What};
+
 use super::world::{Pod, World};
 use super::{capital, count, play, shortage, workload};
-use crate::manifest::selection::{missing_port, pod_labels, wanted};
-use crate::objects::kinds::deployment::StrategyKind;
-use crate::objects::service::selects;
-use crate::objects::{Key, Object, Service};
-use crate::report::model::Model;
-use crate::report::origin::Origin;
-use crate::report::recovery::recoveries;
-use crate::report::requests::{Attempts, overload};
-use crate::report::story::facts::is_slice;
-use crate::wire::fact::{Subject, What};
+use crate::model::Model;
+use crate::origin::Origin;
+use crate::recovery::recoveries;
+use crate::requests::{Attempts, overload};
+use crate::story::facts::is_slice;
 
 pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let service = world.record.object(key).and_then(Object::as_service);

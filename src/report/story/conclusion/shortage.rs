@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::{Duration, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::Entry;
+
 use super::world::World;
 use super::{is_from_outside, origin, reason, since};
-use crate::base::{Duration, Time};
-use crate::engine::record::Entry;
-use crate::objects::Key;
-use crate::wire::fact::{Subject, What};
 
 /// A time with fewer available pods or ready endpoints than wanted.
 #[derive(Clone, Copy)]

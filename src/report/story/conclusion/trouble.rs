@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_base::Duration;
+use clustersim_objects::{Key, Kind, Object, Phase, PodDisruptionBudget};
+use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::ending::is_volume_timeout;
+use clustersim_simulator::engine::record::Entry;
+
 use super::scheduling::plain;
 use super::world::{Container, Pod, World};
 use super::{capital, fault_behind};
-use crate::base::Duration;
-use crate::engine::ending::is_volume_timeout;
-use crate::engine::record::Entry;
-use crate::objects::{Key, Kind, Object, Phase, PodDisruptionBudget};
-use crate::report::story::words::{object, tenths};
-use crate::wire::fact::What;
+use crate::story::words::{object, tenths};
 
 /// Reasons of events that say why a kubelet can't start a pod.
 const NOT_STARTED: [&str; 6] =

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use clustersim_objects::kinds::deployment::StrategyKind;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::ending::why_refused;
+use clustersim_simulator::engine::record::Entry;
+
 use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
 use super::{capital, count, others, reason, shortage, since};
-use crate::engine::ending::why_refused;
-use crate::engine::record::Entry;
-use crate::objects::kinds::deployment::StrategyKind;
-use crate::objects::{Key, Kind, Object};
-use crate::report::{job_lines, rollouts};
-use crate::wire::fact::{Subject, What};
+use crate::{job_lines, rollouts};
 
 /// Reasons of events about a controller that can't create pods.
 const REFUSED: [&str; 2] = ["FailedCreate", "ReplicaSetCreateError"];

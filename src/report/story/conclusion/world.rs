@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Name, Time};
-use crate::engine::record::{Entry, EventObject, EventVersion, Record};
-use crate::objects::{Key, Kind, Phase};
-use crate::wire::fact::{Subject, What};
+use clustersim_base::{Name, Time};
+use clustersim_objects::{Key, Kind, Phase};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
 
 /// What the facts until `at` say.
 pub struct World<'r> {

@@ -1,11 +1,11 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan;
-use crate::scenario::file::Places;
-use crate::scenario::lower::{Lowering, at};
+use crate::file::Places;
+use crate::lower::{Lowering, at};
 
 /// Machines whose clocks run fast or slow. All timers (election timeouts, leases, probes) use a
 /// clock that only runs forward, as Go's timers do. A *step* of the wall clock (`date`, NTP) would

@@ -1,12 +1,12 @@
+use clustersim_base::{Duration, Name};
+use clustersim_simulator::engine::plan::{self, Containers};
+use clustersim_simulator::models::container_engine::KILLED;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Draft, Written};
-use crate::base::{Duration, Name};
-use crate::engine::plan::{self, Containers};
-use crate::models::container_engine::KILLED;
-use crate::scenario::lower::workload::workloads_and_pods;
-use crate::scenario::lower::{Lowering, at};
+use crate::lower::workload::workloads_and_pods;
+use crate::lower::{Lowering, at};
 
 /// Containers that exit.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

@@ -1,11 +1,11 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan;
-use crate::scenario::file::Places;
-use crate::scenario::lower::{Lowering, at};
+use crate::file::Places;
+use crate::lower::{Lowering, at};
 
 /// Logs of etcd members in which bits flip.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

@@ -1,8 +1,9 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::DiskStall;
+
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::DiskStall;
-use crate::scenario::file::Places;
-use crate::scenario::lower::Lowering;
+use crate::file::Places;
+use crate::lower::Lowering;
 
 impl Written for DiskStall {
     type Form = Places;

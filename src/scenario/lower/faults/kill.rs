@@ -1,7 +1,8 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::Kill;
+
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::Kill;
-use crate::scenario::lower::Lowering;
+use crate::lower::Lowering;
 
 impl Written for Kill {
     type Form = Vec<String>;

@@ -1,8 +1,9 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::{KubeletDown, Processes};
+
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::{KubeletDown, Processes};
-use crate::scenario::file::Places;
-use crate::scenario::lower::Lowering;
+use crate::file::Places;
+use crate::lower::Lowering;
 
 impl Written for KubeletDown {
     type Form = Places;

@@ -22,11 +22,12 @@ mod slow_link;
 mod slow_machine;
 mod unreliable_link;
 
+use clustersim_base::{Duration, Name, Time};
+use clustersim_simulator::engine::plan::{self, Ends, Fault, FaultPlan, Lookup, every_fault};
+
 use super::{Lowering, at};
-use crate::base::{Duration, Name, Time};
-use crate::engine::plan::{self, Ends, Fault, FaultPlan, Lookup, every_fault};
-use crate::scenario::file;
-use crate::scenario::units::format_duration;
+use crate::file;
+use crate::units::format_duration;
 
 /// How a scenario describes a fault of the plan.
 pub trait Written: Into<Fault> {

@@ -1,12 +1,12 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::{self, Link};
+use clustersim_simulator::models::distribution::Distribution;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::{self, Link};
-use crate::models::distribution::Distribution;
-use crate::scenario::file::{self, Places};
-use crate::scenario::lower::{Lowering, at};
+use crate::file::{self, Places};
+use crate::lower::{Lowering, at};
 
 /// Two sets of machines between which nothing passes.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

@@ -1,8 +1,9 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::PowerLoss;
+
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::PowerLoss;
-use crate::scenario::file::Places;
-use crate::scenario::lower::Lowering;
+use crate::file::Places;
+use crate::lower::Lowering;
 
 impl Written for PowerLoss {
     type Form = Places;

@@ -1,8 +1,9 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::Reboot;
+
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::Reboot;
-use crate::scenario::file::Places;
-use crate::scenario::lower::Lowering;
+use crate::file::Places;
+use crate::lower::Lowering;
 
 /// One minute (our choice): what firmware and kernel of a common virtual machine need.
 pub const USUAL: Duration = Duration::from_secs(60);

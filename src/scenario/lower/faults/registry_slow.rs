@@ -1,8 +1,9 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::RegistrySlow;
+
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::RegistrySlow;
-use crate::scenario::file::{RegistryBandwidth, WhichRegistry};
-use crate::scenario::lower::{Lowering, at};
+use crate::file::{RegistryBandwidth, WhichRegistry};
+use crate::lower::{Lowering, at};
 
 impl Written for RegistrySlow {
     type Form = RegistryBandwidth;

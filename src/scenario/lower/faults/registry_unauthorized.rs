@@ -1,8 +1,9 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan::RegistryUnauthorized;
+
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan::RegistryUnauthorized;
-use crate::scenario::file::WhichRegistry;
-use crate::scenario::lower::Lowering;
+use crate::file::WhichRegistry;
+use crate::lower::Lowering;
 
 impl Written for RegistryUnauthorized {
     type Form = WhichRegistry;

@@ -1,11 +1,11 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan;
-use crate::scenario::file::{Distribution, Places};
-use crate::scenario::lower::{Lowering, at};
+use crate::file::{Distribution, Places};
+use crate::lower::{Lowering, at};
 
 /// Machines with slow disks.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

@@ -1,12 +1,12 @@
+use clustersim_base::Duration;
+use clustersim_simulator::engine::plan;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Draft, Written};
-use crate::base::Duration;
-use crate::engine::plan;
-use crate::scenario::file::Places;
-use crate::scenario::lower::{Lowering, at};
-use crate::scenario::units::Probability;
+use crate::file::Places;
+use crate::lower::{Lowering, at};
+use crate::units::Probability;
 
 /// Machines that are slow and do not fail.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

@@ -1,0 +1,151 @@
+//! Collections of stored objects.
+
+use std::collections::BTreeMap;
+
+use clustersim_base::name::same_text;
+use clustersim_base::slot_index::{Part, key_hash};
+use clustersim_base::{LazyOrder, SlotIndex, prefetch};
+
+use super::{Key, Stored};
+
+/// One version of each object, in numbered slots. An object keeps its slot until it is removed.
+#[derive(Default)]
+pub struct ObjectSlots {
+    slots: Vec<Option<Stored>>,
+    free: Vec<u32>,
+    index: SlotIndex,
+}
+
+impl ObjectSlots {
+    pub fn len(&self) -> usize {
+        self.index.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.index.is_empty()
+    }
+
+    /// Makes room for so many objects, and for some that will follow.
+    pub fn reserve(&mut self, more: usize) {
+        self.slots.reserve_exact(more + more / 8 + 1);
+        self.index.reserve(more);
+    }
+
+    /// The slot of the object whose key has this text.
+    pub fn find(&self, path: &str) -> Option<u32> {
+        self.index.get(key_hash(path), |slot| same_text(self[slot].key.path(), path))
+    }
+
+    /// See [`SlotIndex::prefetch`]. `hash` is that of a key.
+    #[inline]
+    pub fn prefetch(&self, hash: u64, part: Part) {
+        self.index.prefetch(hash, part, |slot| prefetch(&self.slots[slot as usize]));
+    }
+
+    /// Begins to load what a change of this object reads, provided that it is the newest object or
+    /// a new one.
+    pub fn prefetch_newest(&self, key: &Key) {
+        self.prefetch(key_hash(key.path()), Part::Entry);
+        prefetch(&self.slots[self.slots.len().saturating_sub(1)..]);
+    }
+
+    /// Adds an object whose key has no slot yet. Returns its slot.
+    pub fn add(&mut self, stored: Stored) -> u32 {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.slots.push(None);
+            u32::try_from(self.slots.len() - 1).expect("there are fewer than 2^32 objects")
+        });
+        self.index.insert(key_hash(stored.key.path()), slot);
+        self.slots[slot as usize] = Some(stored);
+        slot
+    }
+
+    /// Stores another version of the object in a slot. Returns the previous one.
+    pub fn replace(&mut self, slot: u32, stored: Stored) -> Stored {
+        self.slots[slot as usize].replace(stored).expect(FILLED)
+    }
+
+    pub fn remove(&mut self, slot: u32) -> Stored {
+        let stored = self.slots[slot as usize].take().expect(FILLED);
+        self.index.remove(key_hash(stored.key.path()), slot);
+        self.free.push(slot);
+        stored
+    }
+
+    /// Panics if the index or the list of free slots doesn't match the slots.
+    pub fn check(&self) {
+        assert_eq!(self.unordered().count(), self.len(), "every key has an object");
+        assert_eq!(self.free.len() + self.len(), self.slots.len(), "every slot is free or filled");
+        assert!(self.unordered().all(|(stored, slot)| self.find(stored.key.path()) == Some(slot)), "by key");
+    }
+
+    /// All objects with their slots, in an order that must not reach an output.
+    pub fn unordered(&self) -> impl Iterator<Item = (&Stored, u32)> {
+        self.slots.iter().zip(0..).filter_map(|(stored, slot)| Some((stored.as_ref()?, slot)))
+    }
+}
+
+const FILLED: &str = "the slot of an object is filled";
+
+impl std::ops::Index<u32> for ObjectSlots {
+    type Output = Stored;
+
+    fn index(&self, slot: u32) -> &Stored {
+        self.slots[slot as usize].as_ref().expect(FILLED)
+    }
+}
+
+/// One version of each object, found by its key.
+#[derive(Default)]
+pub struct ObjectsByKey {
+    slots: ObjectSlots,
+    order: LazyOrder<Key, Stored>,
+}
+
+impl ObjectsByKey {
+    pub fn reserve(&mut self, more: usize) {
+        self.slots.reserve(more);
+    }
+
+    pub fn get(&self, key: &Key) -> Option<&Stored> {
+        self.slots.find(key.path()).map(|slot| &self.slots[slot])
+    }
+
+    pub fn slots(&self) -> &ObjectSlots {
+        &self.slots
+    }
+
+    /// Stores a version, or removes the object. Returns the previous version.
+    pub fn set(&mut self, key: &Key, new: Option<Stored>) -> Option<Stored> {
+        self.set_in_slot(key, new)?.1
+    }
+
+    /// Like [`ObjectsByKey::set`], but also returns the slot that the object has or had. `None` if
+    /// there is neither version.
+    pub fn set_in_slot(&mut self, key: &Key, new: Option<Stored>) -> Option<(u32, Option<Stored>)> {
+        self.order.set(key, new.as_ref());
+        match (self.slots.find(key.path()), new) {
+            (Some(slot), Some(new)) => Some((slot, Some(self.slots.replace(slot, new)))),
+            (Some(slot), None) => Some((slot, Some(self.slots.remove(slot)))),
+            (None, new) => Some((self.slots.add(new?), None)),
+        }
+    }
+
+    /// All objects in an order that must not reach an output.
+    pub fn unordered(&self) -> impl Iterator<Item = &Stored> {
+        self.slots.unordered().map(|(stored, _)| stored)
+    }
+
+    /// Some objects, in key order. Unlike [`ObjectsByKey::sorted`], it leaves no index behind.
+    pub fn select(&self, is_wanted: impl Fn(&Stored) -> bool) -> Vec<&Stored> {
+        let wanted = self.unordered().filter(|stored| is_wanted(stored));
+        let mut wanted: Vec<(&str, &Stored)> = wanted.map(|stored| (&**stored.key.path(), stored)).collect();
+        wanted.sort_unstable_by_key(|(path, _)| *path);
+        wanted.into_iter().map(|(_, stored)| stored).collect()
+    }
+
+    /// All objects in key order. The first call sorts them, and later changes take longer.
+    pub fn sorted(&self) -> &BTreeMap<Key, Stored> {
+        self.order.get(self.unordered().map(|stored| (stored.key.clone(), stored.clone())))
+    }
+}

@@ -1,0 +1,98 @@
+//! Controller revisions: the pod templates that a StatefulSet or a DaemonSet has had. They allow
+//! several revisions to run side by side and make rollbacks possible.
+
+use clustersim_base::Name;
+use k8s_openapi::api::apps::v1 as apps;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::meta::Meta;
+use crate::pod::PodTemplate;
+use crate::print::look::Look;
+use crate::print::{Printer, World, age, generic, name};
+use crate::resource::{Names, Resource};
+use crate::validation::Violation;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ControllerRevision {
+    #[serde(rename = "metadata")]
+    pub meta: Meta,
+    pub data: RevisionData,
+    /// The newest revision has the highest number.
+    pub revision: u64,
+}
+
+/// A patch that restores the template of the workload.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RevisionData {
+    pub spec: RevisionSpec,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RevisionSpec {
+    pub template: RevisionTemplate,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RevisionTemplate {
+    /// Always `replace`: the patch replaces the whole template.
+    #[serde(rename = "$patch")]
+    pub directive: Name,
+    #[serde(flatten)]
+    pub template: PodTemplate,
+}
+
+impl Resource for ControllerRevision {
+    type Upstream = apps::ControllerRevision;
+
+    const NAMES: Names = Names {
+        kind: "ControllerRevision",
+        plural: "controllerrevisions",
+        short: &[],
+        api_version: "apps/v1",
+        namespaced: true,
+        subresources: &[],
+        in_all: false,
+    };
+    const PRINTER: Printer =
+        Printer { columns: &["Name", "Controller", "Revision", "Age"], cells, describe: generic::any };
+
+    fn validate_update(&self, old: &ControllerRevision, found: &mut Vec<Violation>) {
+        if self.data != old.data {
+            found.push(Violation::new("data", "Invalid value: field is immutable"));
+        }
+    }
+
+    fn size(&self) -> usize {
+        1200
+    }
+}
+
+impl ControllerRevision {
+    pub fn new(meta: Meta, template: PodTemplate, revision: u64) -> ControllerRevision {
+        let template = RevisionTemplate { directive: "replace".into(), template };
+        ControllerRevision { meta, data: RevisionData { spec: RevisionSpec { template } }, revision }
+    }
+
+    pub fn template(&self) -> &PodTemplate {
+        &self.data.spec.template.template
+    }
+}
+
+fn cells(object: &Value, world: &World) -> Vec<String> {
+    let owner = object.list("metadata.ownerReferences").iter().find(|owner| owner.flag("controller"));
+    let controller = owner.map_or("<none>".to_owned(), |owner| {
+        let group = owner.text("apiVersion").split_once('/').map_or("", |(group, _)| group);
+        let kind = owner.text("kind").to_lowercase();
+        if group.is_empty() {
+            format!("{kind}/{}", owner.text("name"))
+        } else {
+            format!("{kind}.{group}/{}", owner.text("name"))
+        }
+    });
+    vec![name(object), controller, object.int("revision").to_string(), age(object, world)]
+}

@@ -1,0 +1,338 @@
+//! Kinds without behaviour: built-in ones and those of custom resources. Their objects can be
+//! applied, listed, watched, owned, garbage-collected and printed, but no other controller reads
+//! them.
+//!
+//! To give a kind behaviour, move its line from here to the list in [`super`] and add a file for
+//! it.
+
+mod config;
+mod event;
+mod network;
+mod network_policy;
+mod rbac;
+mod workloads;
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::RwLock;
+
+use clustersim_base::Name;
+use serde_json::{Map, Value};
+
+use super::Kind;
+use crate::meta::Meta;
+use crate::print::Printer;
+use crate::resource::{Names, group_of};
+use crate::shared::Rest;
+use crate::validation::{self, NameRule};
+
+/// An object without behaviour.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct DataObject {
+    pub kind: DataKind,
+    /// The version in the manifest, because a kind can have several.
+    pub api_version: Name,
+    pub meta: Meta,
+    /// All fields but `apiVersion`, `kind` and `metadata`.
+    pub fields: Rest,
+}
+
+impl DataObject {
+    pub(super) fn from_value(kind: DataKind, api_version: &str, value: Value) -> serde_json::Result<DataObject> {
+        let mut fields: Map<String, Value> = serde_json::from_value(value)?;
+        let meta = fields.remove("metadata").map_or_else(|| Ok(Meta::default()), serde_json::from_value)?;
+        Ok(DataObject { kind, api_version: Name::new(api_version), meta, fields: fields.into() })
+    }
+
+    pub(super) fn to_value(&self) -> serde_json::Result<Value> {
+        let mut value = serde_json::to_value(&self.fields)?;
+        value["metadata"] = serde_json::to_value(&self.meta)?;
+        Ok(value)
+    }
+
+    pub(super) fn size(&self) -> usize {
+        self.fields.keys().map(|key| key.len() + 4 + self.fields.get(key).map_or(0, json_size)).sum()
+    }
+}
+
+/// The length as JSON text, without escape characters.
+fn json_size(value: &Value) -> usize {
+    match value {
+        Value::Null | Value::Bool(_) => 4,
+        Value::Number(number) => number.to_string().len(),
+        Value::String(text) => text.len() + 2,
+        Value::Array(items) => 2 + items.iter().map(|item| json_size(item) + 1).sum::<usize>(),
+        Value::Object(fields) => 2 + fields.iter().map(|(key, value)| key.len() + 4 + json_size(value)).sum::<usize>(),
+    }
+}
+
+/// A kind without behaviour. The number is an index into [`BUILT_IN`], or into the custom kinds
+/// that follow.
+///
+/// The numbers of custom kinds depend on what the process has read before. Order, hash and text of
+/// a kind therefore don't use them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct DataKind(u16);
+
+/// The properties of a kind without behaviour.
+struct Entry {
+    names: Names,
+    /// See [`Kind::path`](super::Kind::path).
+    path: &'static str,
+    printer: Printer,
+}
+
+/// Declares built-in kinds. Each line has the kind, plural, group and version, scope, short names
+/// and printer.
+macro_rules! built_in {
+    ($($kind:literal $plural:literal $version:literal $scope:ident $short:tt $printer:expr;)*) => {
+        static BUILT_IN: &[Entry] = &[$(Entry {
+            names: Names {
+                kind: $kind,
+                plural: $plural,
+                short: &$short,
+                api_version: $version,
+                namespaced: built_in!(@$scope),
+                subresources: &[],
+                in_all: false,
+            },
+            path: $plural,
+            printer: $printer,
+        }),*];
+    };
+    (@namespaced) => { true };
+    (@cluster) => { false };
+}
+
+// The kinds of Kubernetes 1.34 without behaviour, by group.
+built_in! {
+    "Binding" "bindings" "v1" namespaced [] Printer::PLAIN;
+    "ConfigMap" "configmaps" "v1" namespaced ["cm"] config::CONFIG_MAP;
+    "Endpoints" "endpoints" "v1" namespaced ["ep"] network::ENDPOINTS;
+    "Event" "events" "v1" namespaced ["ev"] event::EVENT;
+    "PodTemplate" "podtemplates" "v1" namespaced [] workloads::POD_TEMPLATE;
+    "Secret" "secrets" "v1" namespaced [] config::SECRET;
+    "ServiceAccount" "serviceaccounts" "v1" namespaced ["sa"] config::SERVICE_ACCOUNT;
+    "MutatingAdmissionPolicy" "mutatingadmissionpolicies" "admissionregistration.k8s.io/v1beta1" cluster [] Printer::PLAIN;
+    "MutatingAdmissionPolicyBinding" "mutatingadmissionpolicybindings" "admissionregistration.k8s.io/v1beta1" cluster [] Printer::PLAIN;
+    "MutatingWebhookConfiguration" "mutatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ValidatingAdmissionPolicy" "validatingadmissionpolicies" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ValidatingAdmissionPolicyBinding" "validatingadmissionpolicybindings" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ValidatingWebhookConfiguration" "validatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
+    "CustomResourceDefinition" "customresourcedefinitions" "apiextensions.k8s.io/v1" cluster ["crd", "crds"] Printer::CREATED;
+    "APIService" "apiservices" "apiregistration.k8s.io/v1" cluster [] Printer::PLAIN;
+    "CertificateSigningRequest" "certificatesigningrequests" "certificates.k8s.io/v1" cluster ["csr"] Printer::PLAIN;
+    "FlowSchema" "flowschemas" "flowcontrol.apiserver.k8s.io/v1" cluster [] Printer::PLAIN;
+    "PriorityLevelConfiguration" "prioritylevelconfigurations" "flowcontrol.apiserver.k8s.io/v1" cluster [] Printer::PLAIN;
+    "IPAddress" "ipaddresses" "networking.k8s.io/v1" cluster ["ip"] Printer::PLAIN;
+    "Ingress" "ingresses" "networking.k8s.io/v1" namespaced ["ing"] network::INGRESS;
+    "IngressClass" "ingressclasses" "networking.k8s.io/v1" cluster [] network::INGRESS_CLASS;
+    "NetworkPolicy" "networkpolicies" "networking.k8s.io/v1" namespaced ["netpol"] network_policy::NETWORK_POLICY;
+    "ServiceCIDR" "servicecidrs" "networking.k8s.io/v1" cluster [] Printer::PLAIN;
+    "RuntimeClass" "runtimeclasses" "node.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ClusterRole" "clusterroles" "rbac.authorization.k8s.io/v1" cluster [] rbac::ROLE;
+    "ClusterRoleBinding" "clusterrolebindings" "rbac.authorization.k8s.io/v1" cluster [] rbac::BINDING;
+    "Role" "roles" "rbac.authorization.k8s.io/v1" namespaced [] rbac::ROLE;
+    "RoleBinding" "rolebindings" "rbac.authorization.k8s.io/v1" namespaced [] rbac::BINDING;
+    "VolumeAttributesClass" "volumeattributesclasses" "storage.k8s.io/v1" cluster ["vac"] Printer::PLAIN;
+    "DeviceClass" "deviceclasses" "resource.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ResourceClaim" "resourceclaims" "resource.k8s.io/v1" namespaced [] Printer::PLAIN;
+    "ResourceClaimTemplate" "resourceclaimtemplates" "resource.k8s.io/v1" namespaced [] Printer::PLAIN;
+    "ResourceSlice" "resourceslices" "resource.k8s.io/v1" cluster [] Printer::PLAIN;
+}
+
+/// The custom kinds that this process has seen. Entries are never removed, because there are only a
+/// few dozen.
+static CUSTOM: RwLock<Vec<&'static Entry>> = RwLock::new(Vec::new());
+
+/// Maximum number of custom kinds. Objects of further kinds are not stored. A large cluster has
+/// some hundreds.
+const CUSTOM_MAX: usize = 10_000;
+
+impl DataKind {
+    fn entry(self) -> &'static Entry {
+        let number = usize::from(self.0);
+        match BUILT_IN.get(number) {
+            Some(entry) => entry,
+            None => CUSTOM.read().expect("no thread panics while it holds the lock")[number - BUILT_IN.len()],
+        }
+    }
+
+    pub fn names(self) -> &'static Names {
+        &self.entry().names
+    }
+
+    pub(super) fn path(self) -> &'static str {
+        self.entry().path
+    }
+
+    /// The names of roles and their bindings may have colons, as in `system:node` (k/k
+    /// `pkg/apis/rbac/validation`).
+    pub(super) fn name_rule(self) -> NameRule {
+        let is_of_roles = self.names().group() == "rbac.authorization.k8s.io";
+        if is_of_roles { validation::path_segment } else { validation::dns_subdomain }
+    }
+
+    pub(super) fn printer(self) -> &'static Printer {
+        &self.entry().printer
+    }
+
+    /// The built-in kinds without behaviour.
+    pub fn built_in() -> impl Iterator<Item = DataKind> {
+        (0..BUILT_IN.len() as u16).map(DataKind)
+    }
+
+    /// The kind of a custom resource. Equal arguments always give the same kind. `None` if there
+    /// are too many kinds.
+    pub fn custom(group: &str, kind: &str, plural: &str, namespaced: bool) -> Option<DataKind> {
+        let path = format!("{group}/{kind}:{plural}{}", if namespaced { "" } else { ":cluster" });
+        let find = |known: &[&Entry]| known.iter().position(|entry| entry.path == path);
+        let number = |place: usize| DataKind((BUILT_IN.len() + place) as u16);
+        let known = find(&CUSTOM.read().expect("no thread panics while it holds the lock"));
+        if let Some(place) = known {
+            return Some(number(place));
+        }
+        let mut all = CUSTOM.write().expect("no thread panics while it holds the lock");
+        // Another thread may have added the kind in the meantime.
+        if let Some(place) = find(&all) {
+            return Some(number(place));
+        }
+        if all.len() == CUSTOM_MAX {
+            return None;
+        }
+        let text = |text: &str| -> &'static str { Box::leak(text.to_owned().into_boxed_str()) };
+        let names = Names {
+            kind: text(kind),
+            plural: text(plural),
+            short: &[],
+            api_version: text(&format!("{group}/v1")),
+            namespaced,
+            subresources: &[],
+            in_all: false,
+        };
+        let entry = Entry { names, path: text(&path), printer: Printer::PLAIN };
+        all.push(Box::leak(Box::new(entry)));
+        Some(number(all.len() - 1))
+    }
+
+    /// The inverse of [`DataKind::path`] for custom kinds. `names` is `Kind:plural`, or
+    /// `Kind:plural:cluster` for a kind without namespaces.
+    pub(super) fn from_path(group: &str, names: &str) -> Option<DataKind> {
+        let mut parts = names.split(':');
+        let (kind, plural) = (parts.next()?, parts.next()?);
+        let namespaced = match (parts.next(), parts.next()) {
+            (None, _) => true,
+            (Some("cluster"), None) => false,
+            _ => return None,
+        };
+        DataKind::custom(group, kind, plural, namespaced)
+    }
+}
+
+/// The plural that kubectl guesses for a kind (apimachinery `meta.UnsafeGuessKindToResource`).
+pub fn guess_plural(kind: &str) -> String {
+    let singular = kind.to_lowercase();
+    if singular.ends_with("endpoints") {
+        singular
+    } else if singular.ends_with('s') {
+        singular + "es"
+    } else if let Some(stem) = singular.strip_suffix('y') {
+        format!("{stem}ies")
+    } else {
+        singular + "s"
+    }
+}
+
+/// The custom kinds of a cluster: their plurals, scopes and short names.
+#[derive(Clone, Debug, Default)]
+pub struct CustomKinds {
+    /// By group and kind.
+    known: BTreeMap<(String, String), Kind>,
+    short_names: BTreeMap<Kind, Vec<String>>,
+}
+
+impl CustomKinds {
+    /// Reads a CustomResourceDefinition. Other objects have no effect.
+    pub fn define(&mut self, object: &Value) {
+        let spec = &object["spec"];
+        let (Some(group), Some(name)) = (spec["group"].as_str(), spec["names"]["kind"].as_str()) else { return };
+        if object["kind"] != "CustomResourceDefinition" {
+            return;
+        }
+        let plural = spec["names"]["plural"].as_str().map_or_else(|| guess_plural(name), str::to_owned);
+        let Some(kind) = DataKind::custom(group, name, &plural, spec["scope"] != "Cluster").map(Kind::Data) else {
+            return;
+        };
+        let short = spec["names"]["shortNames"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        self.short_names.insert(kind, short.map(str::to_owned).collect());
+        self.known.insert((group.to_owned(), name.to_owned()), kind);
+    }
+
+    /// The kind of an object, built-in or custom. A custom kind without a definition gets
+    /// namespaces and the plural that kubectl guesses. `None` if the kind can't exist in any
+    /// cluster.
+    pub fn find(&mut self, api_version: &str, name: &str) -> Option<Kind> {
+        if let Some(kind) = Kind::find(api_version, name) {
+            return Some(kind);
+        }
+        let group = group_of(api_version);
+        // The group of a custom resource must be a domain.
+        if !group.contains('.') || name.is_empty() || Kind::built_in().any(|kind| kind.group() == group) {
+            return None;
+        }
+        let key = (group.to_owned(), name.to_owned());
+        if let Some(kind) = self.known.get(&key) {
+            return Some(*kind);
+        }
+        let kind = DataKind::custom(group, name, &guess_plural(name), true).map(Kind::Data)?;
+        self.known.insert(key, kind);
+        Some(kind)
+    }
+
+    /// The custom kinds that are defined or that [`CustomKinds::find`] has returned.
+    pub fn all(&self) -> impl Iterator<Item = Kind> {
+        self.known.values().copied()
+    }
+
+    pub fn short_names(&self, kind: Kind) -> &[String] {
+        self.short_names.get(&kind).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl PartialOrd for DataKind {
+    fn partial_cmp(&self, other: &DataKind) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for DataKind {
+    fn cmp(&self, other: &DataKind) -> Ordering {
+        if self == other { Ordering::Equal } else { self.path().cmp(other.path()) }
+    }
+}
+
+impl Hash for DataKind {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.path().hash(state);
+    }
+}
+
+impl fmt::Debug for DataKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.names().kind)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_names_of_roles_and_bindings_may_have_colons() {
+        let accepts =
+            |kind: &str| Kind::from_name(kind).expect("the kind is built in").name_rule()("system:node").is_none();
+        assert_eq!(["ClusterRole", "RoleBinding", "ConfigMap"].map(accepts), [true, true, false]);
+    }
+}

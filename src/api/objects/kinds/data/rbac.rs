@@ -1,0 +1,84 @@
+//! Roles and their bindings.
+
+use serde_json::Value;
+
+use crate::print::look::{Look, plain};
+use crate::print::page::{Page, go_list, line};
+use crate::print::{Printer, World, age, name};
+
+pub const ROLE: Printer = Printer { describe: describe_role, ..Printer::CREATED };
+pub const BINDING: Printer = Printer {
+    columns: &["Name", "Role", "Age", "+Users", "+Groups", "+ServiceAccounts"],
+    cells: binding,
+    describe: describe_binding,
+};
+
+fn binding(binding: &Value, world: &World) -> Vec<String> {
+    let subjects = |kind: &str| {
+        let of_kind = binding.list("subjects").iter().filter(|subject| subject.text("kind") == kind);
+        let named = |subject: &Value| match subject.text("namespace") {
+            namespace if kind == "ServiceAccount" && !namespace.is_empty() => {
+                format!("{namespace}/{}", subject.text("name"))
+            }
+            _ => subject.plain("name"),
+        };
+        of_kind.map(named).collect::<Vec<_>>().join(", ")
+    };
+    let role = binding.at("roleRef");
+    vec![
+        name(binding),
+        format!("{}/{}", role.text("kind"), role.text("name")),
+        age(binding, world),
+        subjects("User"),
+        subjects("Group"),
+        subjects("ServiceAccount"),
+    ]
+}
+
+/// Splits the rules so that each line has a single resource. The lines are sorted by verbs, group
+/// and resource.
+fn describe_role(role: &Value, _: &World, page: &mut Page) {
+    line!(page, 0, "Name:\t{}", role.text("metadata.name"));
+    page.labels_and_annotations(role);
+    page.line(0, "PolicyRule:");
+    page.line(1, "Resources\tNon-Resource URLs\tResource Names\tVerbs");
+    page.line(1, "---------\t-----------------\t--------------\t-----");
+    let mut rows: Vec<(String, String)> = Vec::new();
+    for rule in role.list("rules") {
+        let verbs = go_list(rule.list("verbs"));
+        for url in rule.list("nonResourceURLs") {
+            rows.push((format!("{verbs},[],[],[],[{}]", plain(url)), format!("\t[{}]\t[]\t{verbs}", plain(url))));
+        }
+        for group in rule.list("apiGroups") {
+            let group = plain(group);
+            let of_group = if group.is_empty() { String::new() } else { format!(".{group}") };
+            for resource in rule.list("resources").iter().map(plain) {
+                let mut names: Vec<String> =
+                    rule.list("resourceNames").iter().map(|name| format!("[{}]", plain(name))).collect();
+                if names.is_empty() {
+                    names.push("[]".to_owned());
+                }
+                for name in names {
+                    let order = format!("{verbs},[{group}],[{resource}],{name}");
+                    rows.push((order, format!("{resource}{of_group}\t[]\t{name}\t{verbs}")));
+                }
+            }
+        }
+    }
+    rows.sort();
+    rows.iter().for_each(|(_, row)| page.line(1, row));
+}
+
+fn describe_binding(binding: &Value, _: &World, page: &mut Page) {
+    line!(page, 0, "Name:\t{}", binding.text("metadata.name"));
+    page.labels_and_annotations(binding);
+    page.line(0, "Role:");
+    line!(page, 1, "Kind:\t{}", binding.text("roleRef.kind"));
+    line!(page, 1, "Name:\t{}", binding.text("roleRef.name"));
+    page.line(0, "Subjects:");
+    page.line(1, "Kind\tName\tNamespace");
+    page.line(1, "----\t----\t---------");
+    for subject in binding.list("subjects") {
+        line!(page, 1, "{}\t{}\t{}", subject.text("kind"), subject.text("name"), subject.text("namespace"));
+    }
+}

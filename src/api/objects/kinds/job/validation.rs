@@ -1,0 +1,241 @@
+//! Validation of Jobs (k/k `pkg/apis/batch/validation/validation.go`).
+
+use serde_json::json;
+
+use super::{
+    CompletionMode, ExitCodeOperator, FailureAction, Job, JobSpec, PodFailurePolicyRule, PodReplacementPolicy,
+};
+use crate::pod::{PodTemplate, RestartPolicy};
+use crate::validation::{Violation, dns_label};
+
+/// Maximum parallelism of an Indexed Job (`maxParallelismForIndexedJob`).
+const INDEXED_PARALLELISM_MAX: u64 = 100_000;
+const INDEXED_ONLY: &str = "requires indexed completion mode";
+
+impl JobSpec {
+    /// Adds the violations of the spec, which is at the path `at`.
+    pub(in crate::kinds) fn validate(&self, at: &str, found: &mut Vec<Violation>) {
+        if self.selector.as_ref().is_some_and(|selector| !selector.matches(&self.template.meta.labels)) {
+            let why = "`selector` does not match template `labels`";
+            found.push(Violation::invalid(
+                format!("{at}.template.metadata.labels"),
+                json!(&*self.template.meta.labels),
+                why,
+            ));
+        }
+        if self.max_failed_indexes.is_some() && self.backoff_limit_per_index.is_none() {
+            let message = "Required value: when maxFailedIndexes is specified";
+            found.push(Violation::new(format!("{at}.backoffLimitPerIndex"), message));
+        }
+        match self.completion_mode.unwrap_or_default() {
+            CompletionMode::Indexed => self.validate_indexed(at, found),
+            CompletionMode::NonIndexed => {
+                let numbers = [
+                    ("backoffLimitPerIndex", self.backoff_limit_per_index),
+                    ("maxFailedIndexes", self.max_failed_indexes),
+                ];
+                for (field, value) in numbers {
+                    found.extend(value.map(|value| Violation::invalid(format!("{at}.{field}"), value, INDEXED_ONLY)));
+                }
+                if let Some(policy) = &self.success_policy {
+                    found.push(Violation::invalid(format!("{at}.successPolicy"), json!(policy), INDEXED_ONLY));
+                }
+            }
+        }
+        for (number, rule) in self.pod_failure_policy.iter().flat_map(|policy| &policy.rules).enumerate() {
+            self.validate_rule(rule, &format!("{at}.podFailurePolicy.rules[{number}]"), found);
+        }
+        if self.pod_failure_policy.is_some()
+            && self.pod_replacement_policy == Some(PodReplacementPolicy::TerminatingOrFailed)
+        {
+            let path = format!("{at}.podReplacementPolicy");
+            found.push(Violation::unsupported(path, "TerminatingOrFailed", &["Failed"]));
+        }
+        let path = format!("{at}.template.spec.restartPolicy");
+        match self.template.spec.restart_policy() {
+            RestartPolicy::Always => {
+                found.push(Violation::new(path, "Required value: valid values: \"OnFailure\", \"Never\""));
+            }
+            RestartPolicy::OnFailure if self.pod_failure_policy.is_some() => {
+                let why = "only \"Never\" is supported when podFailurePolicy is specified";
+                found.push(Violation::invalid(path, "OnFailure", why));
+            }
+            RestartPolicy::OnFailure | RestartPolicy::Never => {}
+        }
+    }
+
+    fn validate_indexed(&self, at: &str, found: &mut Vec<Violation>) {
+        let Some(completions) = self.completions else {
+            let message = "Required value: when completion mode is Indexed";
+            return found.push(Violation::new(format!("{at}.completions"), message));
+        };
+        if let Some(parallelism) = self.parallelism.filter(|parallelism| *parallelism > INDEXED_PARALLELISM_MAX) {
+            let why =
+                format!("must be less than or equal to {INDEXED_PARALLELISM_MAX} when completion mode is Indexed");
+            found.push(Violation::invalid(format!("{at}.parallelism"), parallelism, &why));
+        }
+        if let Some(most) = self.max_failed_indexes.filter(|most| *most > completions) {
+            let why = "must be less than or equal to completions";
+            found.push(Violation::invalid(format!("{at}.maxFailedIndexes"), most, why));
+        }
+        let Some(policy) = &self.success_policy else { return };
+        let at = format!("{at}.successPolicy.rules");
+        if policy.rules.is_empty() {
+            let message = "Required value: at least one rules must be specified when the successPolicy is specified";
+            found.push(Violation::new(&at, message));
+        }
+        for (number, rule) in policy.rules.iter().enumerate() {
+            if rule.succeeded_count.is_none() && rule.succeeded_indexes.is_none() {
+                let message = "Required value: at least one of succeededCount or succeededIndexes must be specified";
+                found.push(Violation::new(format!("{at}[{number}]"), message));
+            }
+            if let Some(count) = rule.succeeded_count.filter(|count| *count > completions) {
+                let why = format!("must be less than or equal to {completions} (the number of specified completions)");
+                found.push(Violation::invalid(format!("{at}[{number}].succeededCount"), count, &why));
+            }
+        }
+    }
+
+    fn validate_rule(&self, rule: &PodFailurePolicyRule, at: &str, found: &mut Vec<Violation>) {
+        if rule.action == FailureAction::FailIndex && self.backoff_limit_per_index.is_none() {
+            let why = "requires the backoffLimitPerIndex to be set";
+            found.push(Violation::invalid(format!("{at}.action"), "FailIndex", why));
+        }
+        let why = match (rule.on_exit_codes.is_some(), !rule.on_pod_conditions.is_empty()) {
+            (true, true) => Some("specifying both OnExitCodes and OnPodConditions is not supported"),
+            (false, false) => Some("specifying one of OnExitCodes and OnPodConditions is required"),
+            _ => None,
+        };
+        found.extend(why.map(|why| Violation::new(at, format!("Invalid value: {why}"))));
+        let Some(codes) = &rule.on_exit_codes else { return };
+        let spec = &self.template.spec;
+        let mut containers = spec.containers.iter().chain(&spec.init_containers);
+        if let Some(name) = &codes.container_name
+            && !containers.any(|container| container.name == *name)
+        {
+            let why = "must be one of the container or initContainer names in the pod template";
+            found.push(Violation::invalid(format!("{at}.onExitCodes.containerName"), &**name, why));
+        }
+        if codes.values.is_empty() {
+            let path = format!("{at}.onExitCodes.values");
+            found.push(Violation::invalid(path, json!([]), "at least one value is required"));
+        }
+        if codes.operator == ExitCodeOperator::In
+            && let Some(number) = codes.values.iter().position(|code| *code == 0)
+        {
+            let path = format!("{at}.onExitCodes.values[{number}]");
+            found.push(Violation::invalid(path, 0, "must not be 0 for the In operator"));
+        }
+    }
+}
+
+/// The host names of an Indexed Job's pods, `JOB-INDEX`, must be valid.
+pub(super) fn host_names(job: &Job, found: &mut Vec<Violation>) {
+    let last = job.spec.completions.and_then(|completions| completions.checked_sub(1)).filter(|_| job.is_indexed());
+    let Some(last) = last else { return };
+    let name = format!("{}-{last}", job.meta.name);
+    if !job.meta.name.is_empty() && dns_label(&name).is_some() {
+        let why = format!("will not able to create pod with invalid DNS label: {name}");
+        found.push(Violation::invalid("metadata.name", &*job.meta.name, &why));
+    }
+}
+
+/// Most fields can't change after the Job has been created.
+pub(super) fn update(old: &Job, new: &Job, found: &mut Vec<Violation>) {
+    const IMMUTABLE: &str = "field is immutable";
+    let (before, after) = (&old.spec, &new.spec);
+    if before.completions != after.completions {
+        if !new.is_indexed() {
+            found.push(Violation::invalid("spec.completions", json!(after.completions), IMMUTABLE));
+        } else if after.completions != after.parallelism {
+            let why = "can only be modified in tandem with spec.parallelism";
+            found.push(Violation::invalid("spec.completions", json!(after.completions), why));
+        }
+    }
+    let mut fixed = |field: &str, is_same: bool, value: serde_json::Value| {
+        if !is_same {
+            found.push(Violation::invalid(format!("spec.{field}"), value, IMMUTABLE));
+        }
+    };
+    fixed("selector", before.selector == after.selector, json!(after.selector));
+    // The template of a Job that has never started may be moved to other nodes.
+    let has_same_template = match old.is_suspended() && old.status.start_time.is_none() {
+        true => before.template == with_placement_of(&after.template, &before.template),
+        false => before.template == after.template,
+    };
+    fixed("template", has_same_template, json!(after.template));
+    fixed("completionMode", before.completion_mode == after.completion_mode, json!(after.completion_mode));
+    fixed("podFailurePolicy", before.pod_failure_policy == after.pod_failure_policy, json!(after.pod_failure_policy));
+    fixed(
+        "backoffLimitPerIndex",
+        before.backoff_limit_per_index == after.backoff_limit_per_index,
+        json!(after.backoff_limit_per_index),
+    );
+    fixed("managedBy", before.managed_by == after.managed_by, json!(after.managed_by));
+    fixed("successPolicy", before.success_policy == after.success_policy, json!(after.success_policy));
+}
+
+/// The template with the labels, annotations and constraints on nodes of another one.
+fn with_placement_of(template: &PodTemplate, other: &PodTemplate) -> PodTemplate {
+    let mut moved = template.clone();
+    moved.meta = other.meta.clone();
+    moved.spec.update(|spec| {
+        spec.affinity.clone_from(&other.spec.affinity);
+        spec.node_selector.clone_from(&other.spec.node_selector);
+        spec.tolerations.clone_from(&other.spec.tolerations);
+        spec.scheduling_gates.clone_from(&other.spec.scheduling_gates);
+    });
+    moved
+}
+
+#[cfg(test)]
+mod tests {
+    use clustersim_base::Time;
+
+    use super::*;
+    use crate::validation::{message, validate};
+    use crate::{Kind, Object, Resource};
+
+    fn job(spec: serde_json::Value) -> Job {
+        let manifest = json!({"metadata": {"name": "work", "namespace": "default", "uid": "1-2"}, "spec": spec});
+        let mut job: Job = serde_json::from_value(manifest).expect("a Job");
+        job.set_defaults();
+        job.prepare_create(Time::ZERO);
+        job
+    }
+
+    fn template(restart_policy: &str) -> serde_json::Value {
+        json!({"spec": {"restartPolicy": restart_policy, "containers": [{"name": "main", "image": "x:1"}]}})
+    }
+
+    #[test]
+    fn pods_that_always_restart_are_refused_in_the_servers_words() {
+        let violations = validate(&Object::from(job(json!({"template": template("Always")}))));
+        assert_eq!(
+            message(Kind::Job, "work", &violations),
+            "Job.batch \"work\" is invalid: spec.template.spec.restartPolicy: Required value: valid values: \
+             \"OnFailure\", \"Never\""
+        );
+        assert_eq!(validate(&Object::from(job(json!({"template": template("Never")})))), []);
+    }
+
+    #[test]
+    fn the_selector_is_generated() {
+        let live = job(json!({"template": template("Never")}));
+        assert_eq!(live.spec.template.meta.labels.get("job-name").map(|name| &**name), Some("work"));
+        assert!(live.spec.selector.as_ref().is_some_and(|selector| selector.matches(&live.spec.template.meta.labels)));
+    }
+
+    #[test]
+    fn the_template_can_only_change_before_a_suspended_job_starts() {
+        let old = |suspend: bool| job(json!({"suspend": suspend, "template": template("Never")}));
+        let changes = |suspend: bool| {
+            let mut new = old(suspend);
+            new.spec.template.spec.update(|spec| drop(spec.node_selector.insert("disk".into(), "ssd".into())));
+            let mut found = Vec::new();
+            update(&old(suspend), &new, &mut found);
+            found.len()
+        };
+        assert_eq!((changes(true), changes(false)), (0, 1));
+    }
+}

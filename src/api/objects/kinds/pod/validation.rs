@@ -1,0 +1,189 @@
+//! Validation of pod specs and of updates of pods (k/k `pkg/apis/core/validation`).
+
+mod containers;
+
+use super::{Kind, Pod, PodSpec, RestartPolicy};
+use crate::node::TaintEffect;
+use crate::persistent_volume_claim::validate_spec as validate_claim;
+use crate::scheduling::{Affinity, PodAffinityTerm, Toleration, TolerationOperator};
+use crate::validation::{Violation, dns_label, labels, qualified_name};
+
+impl PodSpec {
+    /// All violations of a spec that already has its defaults. `at` is the path of the spec in the
+    /// object. `kind` is the kind of the object: a pod, or a workload with its own rules.
+    pub fn validate(&self, at: &str, kind: Kind) -> Vec<Violation> {
+        let mut found = Vec::new();
+        if self.containers.is_empty() {
+            found.push(Violation::required(format!("{at}.containers")));
+        }
+        containers::check(self, at, !kind.adds_volumes(), &mut found);
+        if kind.always_restarts() && self.restart_policy() != RestartPolicy::Always {
+            let policy = if self.restart_policy() == RestartPolicy::Never { "Never" } else { "OnFailure" };
+            found.push(Violation::unsupported(format!("{at}.restartPolicy"), policy, &["Always"]));
+        }
+        if kind.always_restarts() && self.active_deadline_seconds.is_some() {
+            // Deployments are checked like ReplicaSets.
+            let kind = if kind == Kind::Deployment { Kind::ReplicaSet } else { kind };
+            let why = format!("Forbidden: activeDeadlineSeconds in {kind} is not Supported");
+            found.push(Violation::new(format!("{at}.activeDeadlineSeconds"), why));
+        }
+        if self.active_deadline_seconds == Some(0) {
+            found.push(Violation::invalid(
+                format!("{at}.activeDeadlineSeconds"),
+                0,
+                "must be between 1 and 2147483647, inclusive",
+            ));
+        }
+        labels(&self.node_selector, &format!("{at}.nodeSelector"), &mut found);
+        if let Some(resources) = &self.resources {
+            containers::check_resources(resources, &format!("{at}.resources"), &mut found);
+        }
+        for (number, toleration) in self.tolerations.iter().enumerate() {
+            check_toleration(toleration, &format!("{at}.tolerations[{number}]"), &mut found);
+        }
+        for (number, constraint) in self.topology_spread_constraints.iter().enumerate() {
+            let at = format!("{at}.topologySpreadConstraints[{number}]");
+            if constraint.max_skew <= 0 {
+                found.push(Violation::invalid(
+                    format!("{at}.maxSkew"),
+                    constraint.max_skew,
+                    "must be greater than zero",
+                ));
+            }
+            if constraint.topology_key.is_empty() {
+                found.push(Violation::new(format!("{at}.topologyKey"), "Required value: can not be empty"));
+            }
+        }
+        if let Some(affinity) = &self.affinity {
+            check_affinity(affinity, &format!("{at}.affinity"), &mut found);
+        }
+        check_volumes(self, at, &mut found);
+        found
+    }
+}
+
+/// `validateAffinity`
+fn check_affinity(affinity: &Affinity, at: &str, found: &mut Vec<Violation>) {
+    const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+    const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+    let check_weight = |weight: i64, at: &str, found: &mut Vec<Violation>| {
+        if !(1..=100).contains(&weight) {
+            found.push(Violation::invalid(format!("{at}.weight"), weight, "must be in the range 1-100"));
+        }
+    };
+    let check_term = |term: &PodAffinityTerm, at: &str, found: &mut Vec<Violation>| {
+        if term.topology_key.is_empty() {
+            found.push(Violation::new(format!("{at}.topologyKey"), "Required value: can not be empty"));
+        }
+    };
+    if let Some(nodes) = &affinity.node_affinity {
+        for (number, term) in nodes.preferred.iter().enumerate() {
+            check_weight(term.weight, &format!("{at}.nodeAffinity.{PREFERRED}[{number}]"), found);
+        }
+        if nodes.required.as_ref().is_some_and(|selector| selector.node_selector_terms.is_empty()) {
+            let why = "Required value: must have at least one node selector term";
+            found.push(Violation::new(format!("{at}.nodeAffinity.{REQUIRED}.nodeSelectorTerms"), why));
+        }
+    }
+    for (name, pods) in [("podAffinity", &affinity.pod_affinity), ("podAntiAffinity", &affinity.pod_anti_affinity)] {
+        let Some(pods) = pods else { continue };
+        for (number, term) in pods.required.iter().enumerate() {
+            check_term(term, &format!("{at}.{name}.{REQUIRED}[{number}]"), found);
+        }
+        for (number, term) in pods.preferred.iter().enumerate() {
+            let at = format!("{at}.{name}.{PREFERRED}[{number}]");
+            check_weight(term.weight, &at, found);
+            check_term(&term.pod_affinity_term, &format!("{at}.podAffinityTerm"), found);
+        }
+    }
+}
+
+fn check_toleration(toleration: &Toleration, at: &str, found: &mut Vec<Violation>) {
+    if !toleration.key.is_empty() {
+        if let Some(why) = qualified_name(&toleration.key) {
+            found.push(Violation::invalid(format!("{at}.key"), &*toleration.key, &why));
+        }
+    } else if toleration.operator != Some(TolerationOperator::Exists) {
+        let why = "operator must be Exists when `key` is empty, which means \"match all values and all keys\"";
+        found.push(Violation::invalid(format!("{at}.operator"), "Equal", why));
+    }
+    if toleration.operator == Some(TolerationOperator::Exists) && !toleration.value.is_empty() {
+        found.push(Violation::invalid(
+            format!("{at}.operator"),
+            &*toleration.value,
+            "value must be empty when `operator` is 'Exists'",
+        ));
+    }
+    if toleration.toleration_seconds.is_some() && toleration.effect != Some(TaintEffect::NoExecute) {
+        let why = "effect must be 'NoExecute' when `tolerationSeconds` is set";
+        let effect = toleration.effect.map_or(String::new(), |effect| format!("{effect:?}"));
+        found.push(Violation::invalid(format!("{at}.effect"), effect, why));
+    }
+}
+
+/// Checks the volumes, and that containers only mount volumes of the pod.
+fn check_volumes(spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
+    for (number, volume) in spec.volumes.iter().enumerate() {
+        let at = format!("{at}.volumes[{number}]");
+        if volume.name.is_empty() {
+            found.push(Violation::required(format!("{at}.name")));
+        } else if let Some(why) = dns_label(&volume.name) {
+            found.push(Violation::invalid(format!("{at}.name"), &*volume.name, &why));
+        } else if spec.volumes[..number].iter().any(|other| other.name == volume.name) {
+            found.push(Violation::new(format!("{at}.name"), format!("Duplicate value: \"{}\"", volume.name)));
+        }
+        let kinds = usize::from(volume.persistent_volume_claim.is_some())
+            + usize::from(volume.ephemeral.is_some())
+            + volume.rest.keys().count();
+        match kinds {
+            0 => found.push(Violation::new(at.clone(), "Required value: must specify a volume type")),
+            1 => {}
+            _ => found.push(Violation::new(at.clone(), "Forbidden: may not specify more than 1 volume type")),
+        }
+        if volume.persistent_volume_claim.as_ref().is_some_and(|claim| claim.claim_name.is_empty()) {
+            found.push(Violation::required(format!("{at}.persistentVolumeClaim.claimName")));
+        }
+        if let Some(ephemeral) = &volume.ephemeral {
+            let at = format!("{at}.ephemeral.volumeClaimTemplate.spec");
+            validate_claim(&ephemeral.volume_claim_template.spec, &at, found);
+        }
+    }
+}
+
+/// Checks an update of a pod. It may change images, add tolerations, remove scheduling gates, and
+/// set or shorten the active deadline.
+pub(super) fn update(old: &Pod, new: &Pod, found: &mut Vec<Violation>) {
+    if old.spec == new.spec && old.node == new.node {
+        return;
+    }
+    let mut allowed = (*old.spec).clone();
+    for (before, after) in
+        [(&mut allowed.containers, &new.spec.containers), (&mut allowed.init_containers, &new.spec.init_containers)]
+    {
+        if before.len() != after.len() {
+            found.push(Violation::new("spec.containers", "Forbidden: pod updates may not add or remove containers"));
+            return;
+        }
+        for (before, after) in before.iter_mut().zip(after) {
+            before.image.clone_from(&after.image);
+        }
+    }
+    match (old.spec.active_deadline_seconds, new.spec.active_deadline_seconds) {
+        (None, after) => allowed.active_deadline_seconds = after,
+        (Some(before), Some(after)) if after <= before => allowed.active_deadline_seconds = Some(after),
+        _ => {}
+    }
+    if old.spec.tolerations.iter().all(|toleration| new.spec.tolerations.contains(toleration)) {
+        allowed.tolerations.clone_from(&new.spec.tolerations);
+    }
+    if new.spec.scheduling_gates.iter().all(|gate| old.spec.scheduling_gates.contains(gate)) {
+        allowed.scheduling_gates.clone_from(&new.spec.scheduling_gates);
+    }
+    if allowed != *new.spec || old.node != new.node {
+        found.push(Violation::new("spec", POD_UPDATE));
+    }
+}
+
+const POD_UPDATE: &str = "Forbidden: pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,\
+`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to \
+be set to 1 if it was previously negative)";

@@ -1,0 +1,343 @@
+//! Validation of containers (k/k `pkg/apis/core/validation`).
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::super::{Container, Lifecycle, PodSpec, Probe, Resources};
+use crate::validation::{PORT_RANGE, Violation, dns_label, port_name, qualified_name};
+
+/// Why an init container may not have a field.
+const ONLY_SIDECARS: &str = "Forbidden: may not be set for init containers without restartPolicy=Always";
+
+/// Checks all containers of a spec. `at` is the path of the spec. If `has_all_volumes`, containers
+/// may only mount volumes of the spec.
+pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut Vec<Violation>) {
+    let mut names: Vec<&str> = Vec::new();
+    for (list, containers) in [("containers", &spec.containers), ("initContainers", &spec.init_containers)] {
+        let mut host_ports = BTreeSet::new();
+        for (number, container) in containers.iter().enumerate() {
+            let at = format!("{at}.{list}[{number}]");
+            check_container(container, spec, &at, found);
+            if list == "initContainers" && !container.is_sidecar() {
+                only_sidecars(container, &at, found);
+            }
+            if names.contains(&container.name.as_str()) {
+                found.push(Violation::new(format!("{at}.name"), format!("Duplicate value: \"{}\"", container.name)));
+            }
+            names.push(&container.name);
+            for (number, port) in container.ports.iter().enumerate() {
+                let Some(host_port) = port.host_port.filter(|host_port| *host_port > 0) else { continue };
+                let protocol = if port.protocol.is_empty() { "TCP" } else { &port.protocol };
+                let id = format!("{protocol}/{}/{host_port}", port.host_ip);
+                if !host_ports.insert(id.clone()) {
+                    let message = format!("Duplicate value: \"{id}\"");
+                    found.push(Violation::new(format!("{at}.ports[{number}].hostPort"), message));
+                }
+            }
+            check_mounts(spec, container, &at, has_all_volumes, found);
+        }
+    }
+}
+
+fn check_container(container: &Container, spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
+    if container.image.is_empty() {
+        found.push(Violation::required(format!("{at}.image")));
+    }
+    if container.name.is_empty() {
+        found.push(Violation::required(format!("{at}.name")));
+    } else if let Some(why) = dns_label(&container.name) {
+        found.push(Violation::invalid(format!("{at}.name"), &*container.name, &why));
+    }
+    let mut names: Vec<&str> = Vec::new();
+    for (number, port) in container.ports.iter().enumerate() {
+        let at = format!("{at}.ports[{number}]");
+        if port.container_port == 0 {
+            found.push(Violation::required(format!("{at}.containerPort")));
+        }
+        if port.host_port == Some(0) {
+            found.push(Violation::invalid(format!("{at}.hostPort"), 0, PORT_RANGE));
+        }
+        if !port.name.is_empty() {
+            if let Some(why) = port_name(&port.name) {
+                found.push(Violation::invalid(format!("{at}.name"), &*port.name, &why));
+            } else if names.contains(&port.name.as_str()) {
+                found.push(Violation::new(format!("{at}.name"), format!("Duplicate value: \"{}\"", port.name)));
+            }
+            names.push(&port.name);
+        }
+        if !matches!(&*port.protocol, "" | "TCP" | "UDP" | "SCTP") {
+            found.push(Violation::unsupported(format!("{at}.protocol"), &port.protocol, &["SCTP", "TCP", "UDP"]));
+        }
+    }
+    for (name, probe) in probes(container) {
+        if let Some(probe) = probe {
+            check_probe(name, probe, &format!("{at}.{name}"), found);
+        }
+    }
+    if let Some(lifecycle) = &container.lifecycle {
+        check_sleeps(lifecycle, spec.grace_period_seconds(), &format!("{at}.lifecycle"), found);
+    }
+    check_environment(container, at, found);
+    check_resources(&container.resources, &format!("{at}.resources"), found);
+}
+
+fn probes(container: &Container) -> [(&'static str, &Option<Probe>); 3] {
+    [
+        ("livenessProbe", &container.liveness_probe),
+        ("readinessProbe", &container.readiness_probe),
+        ("startupProbe", &container.startup_probe),
+    ]
+}
+
+fn only_sidecars(container: &Container, at: &str, found: &mut Vec<Violation>) {
+    if container.lifecycle.is_some() {
+        found.push(Violation::new(format!("{at}.lifecycle"), ONLY_SIDECARS));
+    }
+    for (name, _) in probes(container).iter().filter(|(_, probe)| probe.is_some()) {
+        found.push(Violation::new(format!("{at}.{name}"), ONLY_SIDECARS));
+    }
+}
+
+fn check_probe(name: &str, probe: &Probe, at: &str, found: &mut Vec<Violation>) {
+    let handlers = [&probe.exec, &probe.http_get, &probe.tcp_socket, &probe.grpc].into_iter().flatten().count();
+    if handlers == 0 {
+        found.push(Violation::new(at, "Required value: must specify a handler type"));
+    } else if handlers > 1 {
+        found.push(Violation::new(at, "Forbidden: may not specify more than 1 handler type"));
+    }
+    for (handler, fields) in [("httpGet", &probe.http_get), ("tcpSocket", &probe.tcp_socket), ("grpc", &probe.grpc)] {
+        let Some(port) = fields.as_ref().and_then(|fields| fields.get("port")) else { continue };
+        let why = match port {
+            Value::String(name) => port_name(name),
+            number => {
+                let is_port = number.as_u64().is_some_and(|number| (1..=65_535).contains(&number));
+                (!is_port).then(|| PORT_RANGE.to_owned())
+            }
+        };
+        if let Some(why) = why {
+            found.push(Violation::invalid(format!("{at}.{handler}.port"), port.clone(), &why));
+        }
+    }
+    if name != "readinessProbe" && probe.success_threshold.is_some_and(|successes| successes != 1) {
+        let successes = probe.success_threshold.unwrap_or_default();
+        found.push(Violation::invalid(format!("{at}.successThreshold"), successes, "must be 1"));
+    }
+}
+
+/// A hook can't sleep for longer than the pod's grace period (`validateSleepAction`).
+fn check_sleeps(lifecycle: &Lifecycle, grace: u64, at: &str, found: &mut Vec<Violation>) {
+    for (name, hook) in [("postStart", &lifecycle.post_start), ("preStop", &lifecycle.pre_stop)] {
+        let sleep = hook.as_ref().and_then(|hook| hook.sleep.as_ref());
+        if let Some(sleep) = sleep.filter(|sleep| sleep.seconds > grace) {
+            let why = format!("must be non-negative and less than terminationGracePeriodSeconds ({grace})");
+            found.push(Violation::invalid(format!("{at}.{name}.sleep"), sleep.seconds, &why));
+        }
+    }
+}
+
+/// `ValidateEnv`, with the feature RelaxedEnvironmentVariableValidation.
+fn check_environment(container: &Container, at: &str, found: &mut Vec<Violation>) {
+    let variables = container.rest.get("env").and_then(Value::as_array).into_iter().flatten();
+    for (number, variable) in variables.enumerate() {
+        let at = format!("{at}.env[{number}]");
+        let name = variable["name"].as_str().unwrap_or_default();
+        if name.is_empty() {
+            found.push(Violation::required(format!("{at}.name")));
+        } else if name.chars().any(|letter| !(' '..='~').contains(&letter) || letter == '=') {
+            let why =
+                "a valid environment variable name must consist only of printable ASCII characters other than '='";
+            found.push(Violation::invalid(format!("{at}.name"), name, why));
+        }
+        let Some(source) = variable["valueFrom"].as_object() else { continue };
+        let at = format!("{at}.valueFrom");
+        if variable["value"].as_str().is_some_and(|value| !value.is_empty()) {
+            found.push(Violation::invalid(at, "", "may not be specified when `value` is not empty"));
+        } else if source.is_empty() {
+            let why = "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`";
+            found.push(Violation::invalid(at, "", why));
+        } else if source.len() > 1 {
+            found.push(Violation::invalid(at, "", "may not have more than one field specified at a time"));
+        }
+    }
+}
+
+/// Whether a resource is one of Kubernetes itself (`IsNativeResource`).
+fn is_native(name: &str) -> bool {
+    !name.contains('/') || name.contains("kubernetes.io/")
+}
+
+/// `ValidateResourceRequirements`
+pub(super) fn check_resources(resources: &Resources, at: &str, found: &mut Vec<Violation>) {
+    for (list, amounts) in [("limits", &resources.limits), ("requests", &resources.requests)] {
+        for (name, amount) in amounts {
+            let at = format!("{at}.{list}[{name}]");
+            let is_known = matches!(&**name, "cpu" | "memory" | "ephemeral-storage") || name.starts_with("hugepages-");
+            if let Some(why) = qualified_name(name) {
+                found.push(Violation::invalid(at.clone(), &**name, &why));
+            } else if !name.contains('/') && !is_known {
+                let why = "must be a standard resource type or fully qualified";
+                found.push(Violation::invalid(at.clone(), &**name, why));
+                found.push(Violation::invalid(at.clone(), &**name, "must be a standard resource for containers"));
+            }
+            if amount.is_negative() {
+                let why = "must be greater than or equal to 0";
+                found.push(Violation::invalid(at, amount.to_string(), why));
+            } else if !is_native(name) && amount.milli_value() % 1000 != 0 {
+                found.push(Violation::invalid(at, amount.to_string(), "must be an integer"));
+            }
+        }
+    }
+    for (name, request) in &resources.requests {
+        // Extended resources and huge pages can't be overcommitted.
+        let is_exact = !is_native(name) || name.starts_with("hugepages-");
+        match resources.limits.get(name) {
+            Some(limit) if is_exact && request != limit => {
+                let why = format!("must be equal to {name} limit of {limit}");
+                found.push(Violation::invalid(format!("{at}.requests"), request.to_string(), &why));
+            }
+            Some(limit) if request > limit => {
+                let why = format!("must be less than or equal to {name} limit of {limit}");
+                found.push(Violation::invalid(format!("{at}.requests"), request.to_string(), &why));
+            }
+            None if is_exact => {
+                let why = "Required value: Limit must be set for non overcommitable resources";
+                found.push(Violation::new(format!("{at}.limits"), why));
+            }
+            _ => {}
+        }
+    }
+}
+
+fn check_mounts(spec: &PodSpec, container: &Container, at: &str, has_all_volumes: bool, found: &mut Vec<Violation>) {
+    for (list, target) in [("volumeMounts", "mountPath"), ("volumeDevices", "devicePath")] {
+        let mounts = container.rest.get(list).and_then(Value::as_array);
+        let mut targets = BTreeSet::new();
+        for (number, mount) in mounts.into_iter().flatten().enumerate() {
+            let at = format!("{at}.{list}[{number}]");
+            let name = mount["name"].as_str().unwrap_or("");
+            if name.is_empty() {
+                found.push(Violation::required(format!("{at}.name")));
+            } else if has_all_volumes && !spec.volumes.iter().any(|volume| volume.name == *name) {
+                found.push(Violation::new(format!("{at}.name"), format!("Not found: \"{name}\"")));
+            }
+            let path = mount[target].as_str().unwrap_or("");
+            if path.is_empty() {
+                found.push(Violation::required(format!("{at}.{target}")));
+            } else if !targets.insert(path) {
+                found.push(Violation::invalid(format!("{at}.{target}"), path, "must be unique"));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use crate::{Kind, Object, validation};
+
+    /// The violations of a pod, or of a workload, whose spec has these fields.
+    fn violations(kind: Kind, fields: Value) -> String {
+        let mut spec = json!({"containers": [{"name": "a", "image": "x:1"}]});
+        for (name, value) in fields.as_object().expect("fields") {
+            match name.strip_prefix("containers[0].") {
+                Some(field) => spec["containers"][0][field] = value.clone(),
+                None => spec[name] = value.clone(),
+            }
+        }
+        let labels = json!({"app": "e"});
+        let json = match kind.template_path() {
+            None => json!({"metadata": {"name": "e", "namespace": "demo"}, "spec": spec}),
+            Some(_) => json!({"metadata": {"name": "e", "namespace": "demo"}, "spec": {
+                "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}}}),
+        };
+        let object = Object::from_json_as(kind, json).expect("the fields have the right types");
+        let texts: Vec<String> = validation::validate(&object).iter().map(ToString::to_string).collect();
+        texts.join("; ").replace("spec.containers[0]", "C")
+    }
+
+    #[test]
+    fn bad_containers_get_the_errors_of_a_real_server() {
+        let resources = |requests: Value, limits: Value| json!({"containers[0].resources": {"requests": requests, "limits": limits}});
+        let cases = [
+            (
+                resources(json!({"memroy": "1Gi"}), json!({})),
+                "C.resources.requests[memroy]: Invalid value: \"memroy\": must be a standard resource type or fully \
+                 qualified; C.resources.requests[memroy]: Invalid value: \"memroy\": must be a standard resource for \
+                 containers",
+            ),
+            (
+                resources(json!({"nvidia.com/gpu": "1"}), json!({})),
+                "C.resources.limits: Required value: Limit must be set for non overcommitable resources",
+            ),
+            (
+                resources(json!({"nvidia.com/gpu": "1"}), json!({"nvidia.com/gpu": "2"})),
+                "C.resources.requests: Invalid value: \"1\": must be equal to nvidia.com/gpu limit of 2",
+            ),
+            (
+                resources(json!({}), json!({"nvidia.com/gpu": "500m"})),
+                "C.resources.limits[nvidia.com/gpu]: Invalid value: \"500m\": must be an integer",
+            ),
+            (
+                json!({"containers[0].ports": [{"containerPort": 80, "name": "a-very-long-port"}]}),
+                "C.ports[0].name: Invalid value: \"a-very-long-port\": must be no more than 15 bytes",
+            ),
+            (
+                json!({"containers[0].ports": [{"containerPort": 80, "hostPort": 80}, {"containerPort": 81, "hostPort": 80}]}),
+                "C.ports[1].hostPort: Duplicate value: \"TCP//80\"",
+            ),
+            (
+                json!({"containers[0].lifecycle": {"preStop": {"sleep": {"seconds": 31}}}}),
+                "C.lifecycle.preStop.sleep: Invalid value: 31: must be non-negative and less than \
+                 terminationGracePeriodSeconds (30)",
+            ),
+            (
+                json!({"containers[0].env": [{"name": "A=B"}, {"name": "my.var"}]}),
+                "C.env[0].name: Invalid value: \"A=B\": a valid environment variable name must consist only of \
+                 printable ASCII characters other than '='",
+            ),
+            (
+                json!({"containers[0].readinessProbe": {"httpGet": {"port": 70000}}}),
+                "C.readinessProbe.httpGet.port: Invalid value: 70000: must be between 1 and 65535, inclusive",
+            ),
+            (
+                json!({"volumes": [{"name": "v", "emptyDir": {}}], "containers[0].volumeMounts": [
+                    {"name": "v", "mountPath": "/v"}, {"name": "v", "mountPath": "/v"}, {"name": "v"}]}),
+                "C.volumeMounts[1].mountPath: Invalid value: \"/v\": must be unique; C.volumeMounts[2].mountPath: \
+                 Required value",
+            ),
+            (
+                json!({"initContainers": [{"name": "i", "image": "x:1", "livenessProbe": {"exec": {}}}]}),
+                "spec.initContainers[0].livenessProbe: Forbidden: may not be set for init containers without \
+                 restartPolicy=Always",
+            ),
+            (
+                json!({"initContainers": [
+                    {"name": "i", "image": "x:1", "restartPolicy": "Always", "livenessProbe": {"exec": {}}}]}),
+                "",
+            ),
+        ];
+        for (fields, want) in cases {
+            assert_eq!(violations(Kind::Pod, fields.clone()), want, "{fields}");
+        }
+    }
+
+    #[test]
+    fn pods_of_a_workload_have_no_deadline_and_affinity_has_a_topology() {
+        assert_eq!(
+            violations(Kind::Deployment, json!({"activeDeadlineSeconds": 30})),
+            "spec.template.spec.activeDeadlineSeconds: Forbidden: activeDeadlineSeconds in ReplicaSet is not Supported"
+        );
+        let term = json!({"topologyKey": ""});
+        let affinity = json!({"podAntiAffinity": {
+            "requiredDuringSchedulingIgnoredDuringExecution": [term],
+            "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 0, "podAffinityTerm": {"topologyKey": "zone"}}]}});
+        assert_eq!(
+            violations(Kind::Pod, json!({"affinity": affinity})),
+            "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey: Required value: \
+             can not be empty; spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight: \
+             Invalid value: 0: must be in the range 1-100"
+        );
+    }
+}

@@ -1,0 +1,81 @@
+//! The scopes of quotas, which select pods (k/k `pkg/quota/v1/evaluator/core/pods.go`).
+
+use super::{ResourceQuotaSpec, ScopeRequirement};
+use crate::meta::Labels;
+use crate::pod::Pod;
+use crate::scheduling::{PodAffinity, PodAffinityTerm};
+use crate::selector::{Operator, Requirement};
+use crate::validation::Violation;
+
+const TERMINATING: &str = "Terminating";
+const NOT_TERMINATING: &str = "NotTerminating";
+const BEST_EFFORT: &str = "BestEffort";
+const NOT_BEST_EFFORT: &str = "NotBestEffort";
+pub const PRIORITY_CLASS: &str = "PriorityClass";
+const CROSS_NAMESPACE: &str = "CrossNamespacePodAffinity";
+const SCOPES: [&str; 6] = [BEST_EFFORT, CROSS_NAMESPACE, NOT_BEST_EFFORT, NOT_TERMINATING, PRIORITY_CLASS, TERMINATING];
+
+/// Whether a pod matches a scope (`podMatchesScopeFunc`).
+pub fn matches(pod: &Pod, scope: &ScopeRequirement) -> bool {
+    let is_best_effort = || pod.spec.qos_class() == "BestEffort";
+    match &*scope.scope_name {
+        TERMINATING => pod.spec.active_deadline_seconds.is_some(),
+        NOT_TERMINATING => pod.spec.active_deadline_seconds.is_none(),
+        BEST_EFFORT => is_best_effort(),
+        NOT_BEST_EFFORT => !is_best_effort(),
+        PRIORITY_CLASS => {
+            let class = &pod.spec.priority_class_name;
+            let labels = (!class.is_empty()).then(|| (PRIORITY_CLASS.into(), class.clone()));
+            let ScopeRequirement { scope_name, operator, values } = scope.clone();
+            Requirement { key: scope_name, operator, values }.matches(&Labels::from_iter(labels))
+        }
+        CROSS_NAMESPACE => {
+            let affinity = pod.spec.affinity.as_ref();
+            let kinds = affinity.map(|affinity| [&affinity.pod_affinity, &affinity.pod_anti_affinity]);
+            kinds.into_iter().flatten().flatten().flat_map(terms).any(is_cross_namespace)
+        }
+        _ => false,
+    }
+}
+
+fn terms(affinity: &PodAffinity) -> impl Iterator<Item = &PodAffinityTerm> {
+    affinity.required.iter().chain(affinity.preferred.iter().map(|weighted| &weighted.pod_affinity_term))
+}
+
+fn is_cross_namespace(term: &PodAffinityTerm) -> bool {
+    !term.namespaces.is_empty() || term.namespace_selector.is_some()
+}
+
+/// `validateResourceQuotaScopes` and `validateScopedResourceSelectorRequirement`
+pub fn validate(spec: &ResourceQuotaSpec, found: &mut Vec<Violation>) {
+    for scope in &spec.scopes {
+        if !SCOPES.contains(&&**scope) {
+            found.push(Violation::invalid("spec.scopes", &**scope, "unsupported scope"));
+        }
+    }
+    let has = |scope: &str| spec.scopes.iter().any(|given| *given == *scope);
+    if has(BEST_EFFORT) && has(NOT_BEST_EFFORT) || has(TERMINATING) && has(NOT_TERMINATING) {
+        found.push(Violation::invalid("spec.scopes", serde_json::json!(spec.scopes), "conflicting scopes"));
+    }
+    for (number, expression) in spec.scope_selector.iter().flat_map(|it| &it.match_expressions).enumerate() {
+        let at = format!("spec.scopeSelector.matchExpressions[{number}]");
+        let (name, needs_values) =
+            (&*expression.scope_name, matches!(expression.operator, Operator::In | Operator::NotIn));
+        if !SCOPES.contains(&name) {
+            found.push(Violation::invalid(format!("{at}.scopeName"), name, "unsupported scope"));
+        } else if name != PRIORITY_CLASS && expression.operator != Operator::Exists {
+            let why = "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, \
+                       ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, \
+                       ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity";
+            found.push(Violation::invalid(format!("{at}.operator"), format!("{:?}", expression.operator), why));
+        }
+        if needs_values && expression.values.is_empty() {
+            let why =
+                "Required value: must be at least one value when `operator` is 'In' or 'NotIn' for scope selector";
+            found.push(Violation::new(format!("{at}.values"), why));
+        } else if !needs_values && !expression.values.is_empty() {
+            let why = "must be no value when `operator` is 'Exists' or 'DoesNotExist' for scope selector";
+            found.push(Violation::invalid(format!("{at}.values"), serde_json::json!(expression.values), why));
+        }
+    }
+}

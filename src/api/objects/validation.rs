@@ -1,0 +1,271 @@
+//! The validation rules of the API server: names, labels, required fields, ranges, immutable fields
+//! (k/k `pkg/apis/*/validation`, apimachinery `util/validation`). The messages are those of a real
+//! server, as recorded.
+//!
+//! This module has the rules that several kinds share. Rules of a single kind are in that kind's
+//! file. Values that the types exclude, such as negative counts or unknown enumeration values, are
+//! already rejected when a manifest is read.
+
+use serde_json::json;
+
+use super::kinds::{Kind, Object};
+use super::meta::{Labels, Meta};
+use super::resource::Workload;
+
+/// An invalid field of an object, with the reason.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Violation {
+    /// For example `spec.containers[0].name`.
+    pub path: String,
+    /// For example `Required value`.
+    pub message: String,
+}
+
+impl Violation {
+    pub(super) fn new(path: impl Into<String>, message: impl Into<String>) -> Violation {
+        Violation { path: path.into(), message: message.into() }
+    }
+
+    pub(super) fn required(path: impl Into<String>) -> Violation {
+        Violation::new(path, "Required value")
+    }
+
+    /// `value` is printed as JSON, so strings have quotes and numbers don't.
+    pub(super) fn invalid(path: impl Into<String>, value: impl Into<serde_json::Value>, why: &str) -> Violation {
+        Violation::new(path, format!("Invalid value: {}: {why}", value.into()))
+    }
+
+    pub(super) fn unsupported(path: impl Into<String>, value: &str, supported: &[&str]) -> Violation {
+        let supported: Vec<String> = supported.iter().map(|value| format!("\"{value}\"")).collect();
+        Violation::new(path, format!("Unsupported value: \"{value}\": supported values: {}", supported.join(", ")))
+    }
+}
+
+impl std::fmt::Display for Violation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {}", self.path, self.message)
+    }
+}
+
+/// The message of a 422: `Deployment.apps "web" is invalid: spec.selector: Required value`. Several
+/// violations are enclosed in brackets.
+pub fn message(kind: Kind, name: &str, violations: &[Violation]) -> String {
+    let mut texts: Vec<String> = Vec::new();
+    for violation in violations {
+        let text = violation.to_string();
+        if !texts.contains(&text) {
+            texts.push(text);
+        }
+    }
+    let all = if texts.len() == 1 { texts.remove(0) } else { format!("[{}]", texts.join(", ")) };
+    format!("{} \"{name}\" is invalid: {all}", kind.qualified_name())
+}
+
+/// All violations of a new object that already has its defaults. Empty if it is valid.
+pub fn validate(object: &Object) -> Vec<Violation> {
+    let mut found = validate_but_pod_spec(object);
+    if let Some((spec, at)) = object.pod_spec_to_validate() {
+        found.extend(spec.validate(&at, object.kind()));
+    }
+    found
+}
+
+/// Like [`validate`], but without the pod spec. Many objects share their pod spec, so admission
+/// validates it only once.
+pub fn validate_but_pod_spec(object: &Object) -> Vec<Violation> {
+    let mut found = Vec::new();
+    metadata(object.kind(), object.meta(), &mut found);
+    selector(object, &mut found);
+    object.validate(&mut found);
+    found
+}
+
+/// All violations of an update from `old` to `new`: those of `new` itself, and forbidden changes.
+pub fn validate_update(old: &Object, new: &Object) -> Vec<Violation> {
+    // An unchanged spec was validated when it was stored.
+    let mut found = if old.pod_spec() == new.pod_spec() { validate_but_pod_spec(new) } else { validate(new) };
+    if old.meta().is_deleting() {
+        let is_new = |finalizer: &&clustersim_base::Name| !old.meta().finalizers.contains(finalizer);
+        let added: Vec<&str> =
+            new.meta().finalizers.iter().filter(is_new).map(|finalizer| finalizer.as_str()).collect();
+        if !added.is_empty() {
+            let why = "Forbidden: no new finalizers can be added if the object is being deleted, found new finalizers []string";
+            found.push(Violation::new("metadata.finalizers", format!("{why}{{\"{}\"}}", added.join("\", \""))));
+        }
+    }
+    immutable_selector(old, new, &mut found);
+    new.validate_update(old, &mut found);
+    found
+}
+
+fn metadata(kind: Kind, meta: &Meta, found: &mut Vec<Violation>) {
+    let check = kind.name_rule();
+    if meta.name.is_empty() && meta.generate_name.is_empty() {
+        found.push(Violation::new("metadata.name", "Required value: name or generateName is required"));
+    }
+    for (field, name) in
+        [("metadata.generateName", meta.generate_name.trim_end_matches('-')), ("metadata.name", meta.name.as_str())]
+    {
+        if !name.is_empty()
+            && let Some(why) = check(name)
+        {
+            found.push(Violation::invalid(field, name, &why));
+        }
+    }
+    if kind.namespaced() && meta.namespace.is_empty() {
+        found.push(Violation::required("metadata.namespace"));
+    }
+    labels(&meta.labels, "metadata.labels", found);
+    let size: usize = meta.annotations.iter().map(|(key, value)| key.len() + value.len()).sum();
+    for key in meta.annotations.keys() {
+        if let Some(why) = qualified_name(&key.to_lowercase()) {
+            found.push(Violation::invalid("metadata.annotations", &**key, &why));
+        }
+    }
+    if size > ANNOTATIONS_MAX {
+        found.push(Violation::new(
+            "metadata.annotations",
+            format!("Too long: may not be more than {ANNOTATIONS_MAX} bytes"),
+        ));
+    }
+}
+
+/// Maximum total size of all keys and values: 256 KiB (apimachinery `TotalAnnotationSizeLimitB`).
+const ANNOTATIONS_MAX: usize = 262_144;
+pub(super) const PORT_RANGE: &str = "must be between 1 and 65535, inclusive";
+
+pub(super) fn labels(labels: &Labels, at: &str, found: &mut Vec<Violation>) {
+    for (key, value) in labels {
+        if let Some(why) = qualified_name(key) {
+            found.push(Violation::invalid(at, &**key, &why));
+        }
+        if let Some(why) = label_value(value) {
+            found.push(Violation::invalid(at, &**value, &why));
+        }
+    }
+}
+
+/// The selector of a workload must select the pods of its template.
+fn selector(object: &Object, found: &mut Vec<Violation>) {
+    let Some(Workload { selector: Some(selector), template, .. }) = object.workload() else { return };
+    let path = object.kind().template_path().expect("a workload has a pod template");
+    if selector.is_empty() {
+        found.push(Violation::required("spec.selector"));
+    }
+    if selector.is_empty() || !selector.matches(&template.meta.labels) {
+        let why = "`selector` does not match template `labels`";
+        found.push(Violation::invalid(format!("{path}.metadata.labels"), json!(&*template.meta.labels), why));
+    }
+    labels(&template.meta.labels, &format!("{path}.labels"), found);
+}
+
+fn immutable_selector(old: &Object, new: &Object, found: &mut Vec<Violation>) {
+    if let (Some(old), Some(new)) = (old.workload(), new.workload())
+        && let (Some(old), Some(new)) = (old.selector, new.selector)
+        && old != new
+    {
+        found.push(Violation::invalid("spec.selector", json!(new), "field is immutable"));
+    }
+}
+
+pub(super) const NOT_A_PERCENTAGE: &str = "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', \
+                                           regex used for validation is '[0-9]+%')";
+
+/// Returns the reason if a name is invalid.
+pub type NameRule = fn(&str) -> Option<String>;
+
+/// Whether the text only has characters that `end` or `inner` accepts, and begins and ends with a
+/// character that `end` accepts.
+fn is_word(text: &str, end: impl Fn(char) -> bool, inner: impl Fn(char) -> bool) -> bool {
+    text.starts_with(&end) && text.ends_with(&end) && text.chars().all(|c| end(c) || inner(c))
+}
+
+fn lower_alphanumeric(c: char) -> bool {
+    c.is_ascii_lowercase() || c.is_ascii_digit()
+}
+
+fn too_long(text: &str, max: usize) -> Option<String> {
+    (text.len() > max).then(|| format!("must be no more than {max} bytes"))
+}
+
+/// An RFC 1123 subdomain: labels joined by dots, at most 253 bytes.
+pub(super) fn dns_subdomain(name: &str) -> Option<String> {
+    let why = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with \
+               an alphanumeric character (e.g. 'example.com', regex used for validation is \
+               '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
+    let valid = name.split('.').all(|label| is_word(label, lower_alphanumeric, |c| c == '-'));
+    too_long(name, 253).or_else(|| (!valid).then(|| why.to_owned()))
+}
+
+/// A name that can be a part of a URL's path (apimachinery `IsValidPathSegmentName`).
+pub(super) fn path_segment(name: &str) -> Option<String> {
+    if matches!(name, "." | "..") {
+        return Some(format!("may not be '{name}'"));
+    }
+    ['/', '%'].into_iter().find(|sign| name.contains(*sign)).map(|sign| format!("may not contain '{sign}'"))
+}
+
+/// An RFC 1123 label: at most 63 bytes.
+pub(super) fn dns_label(name: &str) -> Option<String> {
+    let why = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an \
+               alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
+    too_long(name, 63).or_else(|| (!is_word(name, lower_alphanumeric, |c| c == '-')).then(|| why.to_owned()))
+}
+
+/// An RFC 1035 label: like an RFC 1123 label, but it begins with a letter.
+pub(super) fn dns_1035_label(name: &str) -> Option<String> {
+    let why = "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with \
+               an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')";
+    let valid = name.starts_with(|c: char| c.is_ascii_lowercase()) && is_word(name, lower_alphanumeric, |c| c == '-');
+    too_long(name, 63).or_else(|| (!valid).then(|| why.to_owned()))
+}
+
+/// The name of a port (apimachinery `IsValidPortName`): at most 15 bytes.
+pub(super) fn port_name(name: &str) -> Option<String> {
+    let is_valid = |c: char| lower_alphanumeric(c) || c == '-';
+    let why = match () {
+        () if name.len() > 15 => return too_long(name, 15),
+        () if name.is_empty() || !name.chars().all(is_valid) => {
+            "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)"
+        }
+        () if !name.contains(|c: char| c.is_ascii_lowercase()) => "must contain at least one letter (a-z)",
+        () if name.contains("--") => "must not contain consecutive hyphens",
+        () if name.starts_with('-') || name.ends_with('-') => "must not begin or end with a hyphen",
+        () => return None,
+    };
+    Some(why.to_owned())
+}
+
+/// The key of a label: `prefix/name`. The prefix is optional and must be a subdomain.
+pub fn qualified_name(key: &str) -> Option<String> {
+    let why = "name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character \
+               (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')";
+    let name = match key.split_once('/') {
+        None => key,
+        Some((prefix, name)) => {
+            if prefix.is_empty() {
+                return Some("prefix part must be non-empty".to_owned());
+            }
+            if let Some(why) = dns_subdomain(prefix) {
+                return Some(format!("prefix part {why}"));
+            }
+            name
+        }
+    };
+    if name.is_empty() {
+        return Some("name part must be non-empty".to_owned());
+    }
+    too_long(name, 63).map(|why| format!("name part {why}")).or_else(|| (!is_label_word(name)).then(|| why.to_owned()))
+}
+
+/// The value of a label, which may be empty.
+pub fn label_value(value: &str) -> Option<String> {
+    let why = "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an \
+               alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is \
+               '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
+    too_long(value, 63).or_else(|| (!value.is_empty() && !is_label_word(value)).then(|| why.to_owned()))
+}
+
+fn is_label_word(text: &str) -> bool {
+    is_word(text, |c| c.is_ascii_alphanumeric(), |c| matches!(c, '-' | '_' | '.'))
+}

@@ -1,0 +1,345 @@
+//! The protocol between a kubelet and its container runtime: the verbs and events of the CRI
+//! (kubernetes/cri-api, `pkg/apis/runtime/v1/api.proto`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clustersim_base::{Duration, Name, Prefixed, Time};
+use clustersim_objects::pod::{PodIp, pull_secrets};
+use clustersim_objects::{Key, Pod, Uid};
+use serde::{Deserialize, Serialize};
+
+use crate::wire::usage::Resource;
+
+/// One run of a container of a pod. `index` counts the init containers first, then the app
+/// containers. `attempt` counts the restarts.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct ContainerId {
+    pub pod: Uid,
+    pub index: u16,
+    pub attempt: u32,
+}
+
+impl Prefixed for ContainerId {
+    fn prefix(&self) -> u32 {
+        self.pod.prefix()
+    }
+}
+
+/// A kubelet's request to its container runtime.
+///
+/// Every verb except `List` is answered by exactly one [`ContainerEvent`] of the same name. The
+/// answer is missing only if the runtime or the machine dies first, or if the kubelet's process
+/// ends while the runtime is paused. Exits are also reported without a request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ContainerOp {
+    /// Lists all containers and sandboxes on the machine. A kubelet sends this first.
+    List,
+    /// Pulls `image` unless it is already present.
+    Pull {
+        image: Name,
+        puller: PullFor,
+    },
+    /// Creates the pod's sandbox and network, which gives the pod its IP address. `identity`
+    /// selects the modelled behaviour of the pod's containers (`models/workload`).
+    RunSandbox {
+        pod: Uid,
+        identity: PodIdentity,
+    },
+    Create {
+        container: ContainerId,
+        from: NewContainer,
+    },
+    Start {
+        container: ContainerId,
+    },
+    /// Sends SIGTERM, then SIGKILL after `grace`. Answered when the container has exited.
+    Stop {
+        container: ContainerId,
+        grace: Duration,
+    },
+    Remove {
+        container: ContainerId,
+    },
+    StopSandbox {
+        pod: Uid,
+    },
+    /// Runs a probe against a running container.
+    Probe {
+        container: ContainerId,
+        probe: ProbeKind,
+        timeout: Duration,
+    },
+    /// Reads what each running container uses. The kubelet reads it from the kernel, so that a
+    /// paused runtime does not matter.
+    Usage,
+    /// Removes unused images if the disk is fuller than the policy allows.
+    RemoveImages {
+        policy: ImageGc,
+        in_use: BTreeSet<Name>,
+    },
+}
+
+/// The pod that needs an image, and its credentials.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct PullFor {
+    pub pod: Key,
+    /// When the pod was created.
+    pub created: Time,
+    /// The pod's `imagePullSecrets`.
+    pub secrets: Vec<Name>,
+    pub service_account: Name,
+    /// How long the pull was in the kubelet's queue.
+    pub waited: Duration,
+}
+
+impl PullFor {
+    pub fn of(pod: &Pod) -> PullFor {
+        let account = pod.spec.rest.get("serviceAccountName").and_then(|name| name.as_str());
+        PullFor {
+            pod: Key::pod(&pod.meta.namespace, &pod.meta.name),
+            created: pod.meta.creation_timestamp.unwrap_or_default(),
+            secrets: pull_secrets(&pod.spec.rest),
+            service_account: Name::new(account.unwrap_or("default")),
+            waited: Duration::ZERO,
+        }
+    }
+}
+
+/// The policy of image garbage collection.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ImageGc {
+    /// Images are removed if they use this much of their disk.
+    pub high_percent: u64,
+    /// Removal stops at this use.
+    pub low_percent: u64,
+    /// Images that were pulled more recently are kept.
+    pub minimum_age: Duration,
+}
+
+/// The result of [`ContainerOp::RemoveImages`].
+#[derive(Clone, Default, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ImagesRemoved {
+    /// Each image with the bytes that its removal freed.
+    pub images: Vec<(Name, u64)>,
+    /// The bytes that the policy wanted to free.
+    pub wanted: u64,
+    /// The bytes in use before the removal.
+    pub used: u64,
+    /// The size of the disk in bytes.
+    pub capacity: u64,
+}
+
+/// What a container is created from.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct NewContainer {
+    pub image: Name,
+    /// Its name in the pod's specification. A modelled runtime needs this and the following fields;
+    /// a real one ignores them.
+    pub name: Name,
+    /// Whether it is an init container that has to run to completion.
+    pub init: bool,
+    pub memory: MemoryRules,
+    /// The most local storage that it may use, in bytes. `None`: no limit of its own.
+    pub storage_limit: Option<u64>,
+    /// The CPU limit in thousandths of a core. `None`: only the machine limits the container.
+    #[serde(default)]
+    pub cpu_milli: Option<u64>,
+}
+
+/// How much of each resource the containers of a machine use.
+pub type ContainersUsage = BTreeMap<Resource, BTreeMap<ContainerId, u64>>;
+
+/// How the kernel treats a container that uses much memory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct MemoryRules {
+    /// The most memory that it may use, in bytes. `None`: no limit of its own.
+    pub limit: Option<u64>,
+    /// -1000 to 1000. A container with a higher value is killed earlier when the machine has no
+    /// memory left.
+    pub oom_score_adj: i64,
+}
+
+/// Identifies a pod for the random draws of its behaviour: the n-th pod of its workload. Two
+/// policies therefore meet the same pods, whatever the generated names are.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct PodIdentity {
+    pub namespace: Name,
+    pub pod: Name,
+    /// The workload that the scenario's behaviour refers to: the deployment's name, or the pod's
+    /// own name.
+    pub workload: Name,
+}
+
+impl PodIdentity {
+    /// The identity of a pod. A workload in between, such as a Deployment's ReplicaSet, has the
+    /// name of the one above it and the hash that its pods have as a label.
+    pub fn of(pod: &Pod) -> PodIdentity {
+        let meta = &pod.meta;
+        let workload = match meta.controller() {
+            None => meta.name.clone(),
+            Some(owner) => {
+                let hash = meta.label("pod-template-hash");
+                let above = hash.and_then(|hash| owner.name.strip_suffix(hash.as_str())?.strip_suffix('-'));
+                above.map_or_else(|| owner.name.clone(), Name::new)
+            }
+        };
+        PodIdentity { namespace: meta.namespace.clone(), pod: meta.name.clone(), workload }
+    }
+}
+
+/// The probes of a container, as in its pod's specification.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum ProbeKind {
+    Liveness,
+    Readiness,
+    Startup,
+}
+
+/// An answer or a report of a container runtime to its kubelet.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ContainerEvent {
+    Listed {
+        sandboxes: Vec<SandboxInfo>,
+        containers: Vec<ContainerInfo>,
+        images: Vec<(Name, u64)>,
+    },
+    /// `Ok` holds the image's size in bytes.
+    Pulled {
+        image: Name,
+        result: Result<u64, RuntimeError>,
+    },
+    SandboxRunning {
+        pod: Uid,
+        result: Result<PodIp, RuntimeError>,
+    },
+    Created {
+        container: ContainerId,
+        result: Result<(), RuntimeError>,
+    },
+    Started {
+        container: ContainerId,
+        result: Result<(), RuntimeError>,
+    },
+    /// The container's process ended, with or without a `Stop`. Reported once per start.
+    Exited {
+        container: ContainerId,
+        exit: Exit,
+    },
+    Removed {
+        container: ContainerId,
+    },
+    SandboxStopped {
+        pod: Uid,
+    },
+    /// The result cannot change before `holds_until`. The simulated host promises this; the real
+    /// host always sends `ZERO`.
+    Probed {
+        container: ContainerId,
+        probe: ProbeKind,
+        success: bool,
+        holds_until: Time,
+    },
+    /// The runtime no longer answers requests; only probes that the kubelet makes itself still get
+    /// answers. A real kubelet notices this by polling. The modelled kubelet receives this event
+    /// instead and computes when its polls would have noticed. A kubelet that starts meanwhile
+    /// receives the event when it asks for its list.
+    Unresponsive,
+    /// The runtime answers again. It now processes the waiting requests and reports the events that
+    /// it held back.
+    Responsive,
+    /// The machine is about to shut down and waits until the kubelet exits (systemd-logind,
+    /// PrepareForShutdown).
+    ShuttingDown,
+    /// The containers have begun to use more of a resource than the kubelet's eviction thresholds
+    /// or their own limits of storage allow. A real kubelet notices this by polling. Sent again
+    /// after the next [`ContainerOp::Usage`] if it is still the case.
+    UsageHigh,
+    /// How much of each resource the running containers use. Containers whose use is not known are
+    /// left out.
+    Usage {
+        usage: ContainersUsage,
+    },
+    ImagesRemoved(ImagesRemoved),
+}
+
+impl ContainerEvent {
+    /// Whether the kubelet gets this from the system or from the container itself, so that it does
+    /// not depend on the container runtime.
+    pub const fn is_without_runtime(&self) -> bool {
+        match self {
+            ContainerEvent::Probed { .. }
+            | ContainerEvent::ShuttingDown
+            | ContainerEvent::UsageHigh
+            | ContainerEvent::Usage { .. } => true,
+            ContainerEvent::Listed { .. }
+            | ContainerEvent::Pulled { .. }
+            | ContainerEvent::ImagesRemoved(_)
+            | ContainerEvent::SandboxRunning { .. }
+            | ContainerEvent::Created { .. }
+            | ContainerEvent::Started { .. }
+            | ContainerEvent::Exited { .. }
+            | ContainerEvent::Removed { .. }
+            | ContainerEvent::SandboxStopped { .. }
+            | ContainerEvent::Unresponsive
+            | ContainerEvent::Responsive => false,
+        }
+    }
+}
+
+/// How and when a container's process ended.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Exit {
+    pub code: i32,
+    pub oom_killed: bool,
+    pub at: Time,
+}
+
+/// Why a request to a container runtime failed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum RuntimeError {
+    /// The registry does not know the image.
+    ImageNotFound,
+    /// The registry did not answer, or the transfer was interrupted.
+    RegistryUnavailable,
+    /// The runtime failed or did not answer in time.
+    Engine,
+    /// The registry's rate limit is reached.
+    TooManyRequests,
+    /// The registry wants a login, or has rejected it.
+    Unauthorized,
+    /// The image does not exist for the node's platform.
+    NoPlatform,
+    /// The image does not fit on the node's disk.
+    NoSpace,
+}
+
+impl RuntimeError {
+    /// The error in facts, events and reports.
+    pub const fn words(self) -> &'static str {
+        match self {
+            RuntimeError::ImageNotFound => "image not found",
+            RuntimeError::RegistryUnavailable => "registry unavailable",
+            RuntimeError::Engine => "engine failed",
+            RuntimeError::TooManyRequests => "429 Too Many Requests",
+            RuntimeError::Unauthorized => "401 Unauthorized",
+            RuntimeError::NoPlatform => "no match for platform in manifest",
+            RuntimeError::NoSpace => "no space left on device",
+        }
+    }
+}
+
+/// A sandbox in the list of a container runtime.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SandboxInfo {
+    pub pod: Uid,
+    pub identity: PodIdentity,
+    pub ip: PodIp,
+}
+
+/// A container in the list of a container runtime.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ContainerInfo {
+    pub container: ContainerId,
+    pub started_at: Option<Time>,
+    pub exit: Option<Exit>,
+}

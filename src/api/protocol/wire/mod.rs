@@ -1,0 +1,72 @@
+//! The boundary between actors and hosts. It holds addresses, the [`Actor`] contract,
+//! effects, and the messages of the protocols: Raft, the etcd client protocol, the Kubernetes API,
+//! the container runtime's verbs, and plain requests to a service. [`usage`] says what containers
+//! use.
+//!
+//! An actor owns its state, receives `(now, input)` and writes effects to an [`Outbox`]. It never
+//! reads a clock, a socket, a file, a thread or a global random source. An actor may use only this
+//! module, `objects` and `base`, and on layer 4 also `client`.
+
+pub mod actor;
+pub mod address;
+pub mod api;
+pub mod codec;
+pub mod container;
+pub mod etcd;
+pub mod fact;
+pub mod history;
+pub mod object_event;
+pub mod raft;
+pub mod usage;
+
+pub use actor::{
+    Actor, Boot, CloseReason, Conn, DiskOp, DiskRecord, Effect, EndpointChange, Input, KeepAlive, NetOp, Outbox,
+    Provision, SyncId, Work, WorkId,
+};
+pub use address::{Address, MachineId, Member, NodeId, Replica, Server};
+pub use api::{ApiError, ApiRequest, ApiResponse};
+pub use fact::{Fact, What};
+pub use object_event::{InvolvedObject, ObjectEvent};
+use serde::{Deserialize, Serialize};
+
+/// A message on a connection. Large payloads are boxed or shared.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Message {
+    Raft(Box<raft::Message>),
+    /// Lease questions between etcd members, which are not part of Raft.
+    EtcdPeer(Box<etcd::PeerLease>),
+    EtcdRequest(Box<etcd::Request>),
+    EtcdResponse(Box<etcd::Response>),
+    ApiRequest(Box<ApiRequest>),
+    ApiResponse(Box<ApiResponse>),
+    /// A client's request to a pod of a service.
+    HttpRequest,
+    /// The pod's response.
+    HttpResponse(HttpResponse),
+}
+
+/// The messages that an etcd member can receive.
+#[derive(Clone, Debug)]
+pub enum EtcdMessage {
+    Raft(Box<raft::Message>),
+    Peer(Box<etcd::PeerLease>),
+    Client(Box<etcd::Request>),
+}
+
+/// The messages that an API server can receive.
+#[derive(Clone, Debug)]
+pub enum ServerMessage {
+    Client(Box<ApiRequest>),
+    Etcd(Box<etcd::Response>),
+}
+
+/// The messages that a client of the Kubernetes API can receive.
+pub type ClientMessage = Box<ApiResponse>;
+
+/// The response to a request of a traffic client.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum HttpResponse {
+    Ok,
+    /// 503 Service Unavailable: the pod has too many other requests.
+    Unavailable,
+}

@@ -1,0 +1,262 @@
+//! The command line: verbs, flags, exit statuses and progress bars, with one file per verb. Raw
+//! arguments become typed ones here. No other module knows about the terminal.
+//!
+//! Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 the input or the
+//! command line is wrong; 3 the environment lacks something, such as a writable output folder;
+//! 4 the answer is unsure.
+
+mod bench;
+mod build;
+mod check;
+mod compare;
+mod completions;
+mod compose;
+mod describe;
+mod explain;
+mod files;
+mod get;
+mod import;
+mod instant;
+mod list;
+mod memory;
+mod merge;
+mod minimize;
+mod new;
+mod oracle;
+mod plain;
+mod plan;
+mod real;
+mod real_options;
+mod regress;
+mod replay;
+mod report;
+mod role;
+mod run;
+mod run_progress;
+mod schema;
+mod sweep;
+mod validate;
+mod whatif;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+
+/// The result of a verb, which decides the exit status.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Outcome {
+    Held,
+    /// An expectation or an invariant did not hold.
+    Failed,
+    BadInput,
+    /// The environment lacks something: memory, a writable folder, a container runtime.
+    Lacking,
+    /// The answer depends on something that is not known.
+    Unsure,
+}
+
+impl From<Outcome> for ExitCode {
+    fn from(outcome: Outcome) -> ExitCode {
+        ExitCode::from(match outcome {
+            Outcome::Held => 0,
+            Outcome::Failed => 1,
+            Outcome::BadInput => 2,
+            Outcome::Lacking => 3,
+            Outcome::Unsure => 4,
+        })
+    }
+}
+
+/// The end of `sim run --help`.
+const RUN_HELP: &str = "\
+Exit status: 0 all expectations and invariants held; 1 some failed; 2 the scenario or the command line is wrong; \
+3 the folder can't be written, or the machine lacks memory; 4 plain manifests have workloads that are not simulated.
+
+Examples:
+  sim run node-failure
+  sim run node-failure --seed 7 --set 'traffic[0].rate=50/s' --out again
+  sim run my.yaml --no-output --json
+  sim run k8s/ --nodes 5 --lose node/worker-1@3m
+  helm template . | sim run -
+  sim run compose.yaml --kill db@30s
+
+To write your own scenario: sim new --help";
+
+/// Simulates a whole Kubernetes cluster, to show what it does when something fails or changes.
+///
+/// The same scenario and seed always give the same run, byte for byte.
+#[derive(Parser)]
+#[command(
+    name = "sim",
+    version,
+    arg_required_else_help = true,
+    after_help = "\
+Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 the input or the command line is wrong; \
+3 the environment lacks something, such as memory or a writable folder; 4 sim whatif is unsure.
+
+Start with: sim list, then sim run node-failure. Each verb has its own help: sim run --help
+
+To write a scenario:
+  sim new my-cluster          writes a commented scenario to start from
+  sim new --help              shows every kind of step, fault and expectation
+  sim schema faults           explains a field
+  sim check my-cluster.yaml   finds errors"
+)]
+struct Arguments {
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+/// The verbs. The doc comments of their types are their help.
+#[derive(Subcommand)]
+enum Verb {
+    Run(run::Run),
+    Import(import::Import),
+    Whatif(whatif::Whatif),
+    Sweep(sweep::Sweep),
+    Merge(merge::Merge),
+    Minimize(minimize::Minimize),
+    Regress(regress::Regress),
+    Compare(compare::Compare),
+    Check(check::Check),
+    List(list::List),
+    New(new::New),
+    Explain(explain::Explain),
+    Get(get::Get),
+    Describe(describe::Describe),
+    Report(report::Report),
+    #[command(hide = true)]
+    Real(real::Real),
+    Validate(validate::Validate),
+    Calibrate(validate::Calibrate),
+    Replay(replay::Replay),
+    #[command(hide = true)]
+    Role(role::Role),
+    #[command(hide = true)]
+    Payload(role::Payload),
+    Bench(bench::Bench),
+    Plan(plan::Plan),
+    Build(build::Build),
+    Oracle(oracle::Oracle),
+    Schema(schema::Schema),
+    Completions(completions::Completions),
+}
+
+/// Runs the verb of the command line.
+#[expect(clippy::disallowed_methods, reason = "the program's own command line")]
+pub fn main() -> ExitCode {
+    run(std::env::args_os()).into()
+}
+
+fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
+    let words: Vec<OsString> = arguments.into_iter().collect();
+    let matches = Arguments::command().try_get_matches_from(&words);
+    let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
+        Ok(parsed) => parsed,
+        Err(error) => {
+            // `--help` and `--version` are errors for clap, but have status 0.
+            let outcome = if error.use_stderr() { Outcome::BadInput } else { Outcome::Held };
+            // If the terminal is gone, a second error can't be shown either.
+            let _ = error.print();
+            return outcome;
+        }
+    };
+    match arguments.verb {
+        Verb::Run(verb) => verb.run(),
+        Verb::Import(verb) => verb.run(),
+        Verb::Whatif(verb) => verb.run(&matches, &words),
+        Verb::Sweep(verb) => verb.run(),
+        Verb::Merge(verb) => verb.run(),
+        Verb::Minimize(verb) => verb.run(),
+        Verb::Regress(verb) => verb.run(),
+        Verb::Compare(verb) => verb.run(),
+        Verb::Check(verb) => verb.run(),
+        Verb::List(verb) => verb.run(),
+        Verb::New(verb) => verb.run(),
+        Verb::Explain(verb) => verb.run(),
+        Verb::Get(verb) => verb.run(),
+        Verb::Describe(verb) => verb.run(),
+        Verb::Report(verb) => verb.run(),
+        Verb::Real(verb) => verb.run(),
+        Verb::Validate(verb) => verb.run(),
+        Verb::Calibrate(verb) => verb.run(),
+        Verb::Replay(verb) => verb.run(),
+        Verb::Role(verb) => verb.run(),
+        Verb::Payload(verb) => verb.run(),
+        Verb::Bench(verb) => verb.run(),
+        Verb::Plan(verb) => verb.run(),
+        Verb::Build(verb) => verb.run(),
+        Verb::Oracle(verb) => verb.run(),
+        Verb::Schema(verb) => verb.run(),
+        Verb::Completions(verb) => verb.run::<Arguments>(),
+    }
+}
+
+/// Parses a seed.
+fn whole(text: &str) -> Result<u64, String> {
+    text.parse().map_err(|_| format!("a seed is a whole number from 0 to {}", u64::MAX))
+}
+
+/// Prints to standard output. Control characters in names and descriptions are escaped.
+fn print_out(text: &str) {
+    print_unchanged(&clustersim_base::text::printable_lines(text));
+}
+
+/// Prints to standard output; a reader that went away (`sim list | head`) is no error.
+fn print_unchanged(text: &str) {
+    use std::io::Write;
+    let mut output = std::io::stdout().lock();
+    if let Err(error) = output.write_all(text.as_bytes()).and_then(|()| output.flush())
+        && error.kind() != std::io::ErrorKind::BrokenPipe
+    {
+        eprintln!("error: standard output: {error}");
+        std::process::exit(3);
+    }
+}
+
+/// Prints kubectl's output and errors.
+fn print(printed: &clustersim_report::kubectl::Printed) -> Outcome {
+    print_unchanged(&printed.stdout);
+    eprint!("{}", printed.stderr);
+    if printed.status == 0 { Outcome::Held } else { Outcome::Failed }
+}
+
+/// Prints why results were not written, if they were not. `Ok` may hold an error in the input that
+/// was found while they were written.
+fn saved(
+    written: Result<Option<clustersim_scenario::InputError>, clustersim_report::ReportError>,
+) -> Result<(), Outcome> {
+    match written {
+        Ok(None) => Ok(()),
+        Ok(Some(error)) => Err(print_errors(&[error])),
+        Err(error) => Err(lacking(error)),
+    }
+}
+
+/// Prints an error of the environment.
+fn lacking(error: impl std::fmt::Display) -> Outcome {
+    eprintln!("error: {error}");
+    Outcome::Lacking
+}
+
+/// Prints all errors of an input to standard error.
+fn print_errors(errors: &[clustersim_scenario::InputError]) -> Outcome {
+    for error in errors {
+        eprintln!("error: {error}");
+    }
+    Outcome::BadInput
+}
+
+#[cfg(test)]
+mod tests {
+    /// Tries an edit without a second build of the library for the program.
+    #[test]
+    #[ignore = "runs the program with the arguments in SIM_ARGS"]
+    #[expect(clippy::disallowed_methods, reason = "test programs have a command line of their own")]
+    fn program() {
+        let arguments = std::env::var("SIM_ARGS").expect("SIM_ARGS has the arguments, as in `run node-failure`");
+        let outcome = super::run(std::iter::once("sim").chain(arguments.split_whitespace()).map(Into::into));
+        println!("status: {:?}", std::process::ExitCode::from(outcome));
+    }
+}

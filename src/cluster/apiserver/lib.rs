@@ -1,0 +1,85 @@
+//! The API server (upstream k8s.io/apiserver). It stores objects in etcd, which it reaches
+//! only through `client::EtcdClient`. It contains no controllers.
+//!
+//! A write goes through these steps (`transaction`): admission, read from the cache, change of the
+//! object, etcd transaction that compares the revision, response. If the comparison fails, the
+//! server reads the live object and tries again. The changes themselves are pure functions in
+//! `write`, `admission`, `limit_ranger`, `patch` and `eviction`. A new object that a quota counts
+//! is first added to the quota's usage (`quota`).
+//!
+//! Lists and watches are served from a watch cache, which one etcd watch per kind keeps up to date
+//! (`watch_cache`, `event_ring`). `watches` handles watch requests, and `watchers` finds the
+//! watches that an event concerns. A consistent list waits until the cache has reached etcd's
+//! revision. Until every kind has been listed, the server is not ready and answers 503.
+//!
+//! Not modelled: authentication and authorization, priority and fairness, server-side apply and
+//! managed fields, dry runs, paged lists, webhooks, node ports.
+//!
+//! Invariants:
+//! - Each watcher gets the events of a kind once and in the order of their revisions
+//!   (`event_ring`).
+//! - If a write is answered with an object, that object is in etcd.
+//! - If the outcome of a write is unknown, the server answers with 504 or 500, never with an error
+//!   that means that the write has failed.
+
+mod admission;
+mod compaction;
+mod creator;
+mod event_ring;
+mod eviction;
+mod limit_ranger;
+mod patch;
+mod quota;
+mod recent_conditions;
+mod server;
+#[cfg(test)]
+mod tests;
+mod transaction;
+mod watch_cache;
+mod watchers;
+mod watches;
+mod write;
+
+use clustersim_base::Duration;
+use clustersim_base::planted::Planted;
+use clustersim_objects::ServedKinds;
+pub use creator::Creator;
+pub use server::{ApiServer, uid};
+
+/// The settings of an API server. The defaults are those of kube-apiserver.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Config {
+    /// When a request times out. The server then answers 504, and the outcome of a write is
+    /// unknown. Default: 60 s.
+    pub request_timeout: Duration,
+    /// Time between two compactions of etcd's history. Default: 5 min.
+    pub compaction_interval: Duration,
+    /// How long new pods tolerate the taint `not-ready`, in seconds. Default: 300.
+    pub default_not_ready_toleration_seconds: i64,
+    /// How long new pods tolerate the taint `unreachable`, in seconds. Default: 300.
+    pub default_unreachable_toleration_seconds: i64,
+    /// A watch without a timeout of its own ends after a random time between this value and twice
+    /// this value. Default: 30 min.
+    pub min_request_timeout: Duration,
+    /// Time between two bookmarks of a watch. Default: 1 min.
+    pub bookmark_period: Duration,
+    /// The kinds that the server serves. kube-apiserver has no such setting.
+    pub kinds: ServedKinds,
+    /// A bug, for tests of the checks.
+    pub planted: Planted,
+}
+
+impl Default for Config {
+    fn default() -> Config {
+        Config {
+            request_timeout: Duration::from_secs(60),
+            compaction_interval: Duration::from_secs(300),
+            default_not_ready_toleration_seconds: 300,
+            default_unreachable_toleration_seconds: 300,
+            min_request_timeout: Duration::from_secs(1800),
+            bookmark_period: Duration::from_secs(60),
+            kinds: ServedKinds::default(),
+            planted: Planted::default(),
+        }
+    }
+}

@@ -1,0 +1,657 @@
+//! The API server's actor: start-up, connections and reads.
+
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
+use std::sync::Arc;
+
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Revision, Set, Stream, Time, stable_hash};
+use clustersim_objects::{Key, Kind, Meta, Namespace, PerKind, Stored, Uid};
+use clustersim_protocol::client::{EtcdClient, EtcdOutput};
+use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
+use clustersim_protocol::wire::etcd::{
+    Answer, EtcdError, KeyRange, Operation, Range, Response, Watch, WatchEvent as StoreEvent,
+};
+use clustersim_protocol::wire::{
+    Actor, ApiError, ApiRequest, ApiResponse, Boot, Conn, Input, Member, Message, Outbox, Server, ServerMessage, Work,
+    WorkId,
+};
+
+use super::Config;
+use super::admission::{INITIAL_NAMESPACES, Specs};
+use super::compaction::Compaction;
+use super::quota::Quotas;
+use super::recent_conditions::RecentConditions;
+use super::transaction::Write;
+use super::watch_cache::{self, KindCache};
+use super::watchers::{WatcherId, Watchers};
+
+/// How long a consistent list waits for the cache to reach etcd's revision (upstream
+/// `storage/cacher`, `blockTimeout`, 3 s).
+const FRESHNESS_LIMIT: Duration = Duration::from_secs(3);
+/// Time between two progress requests to etcd while a list waits (upstream `progressRequestPeriod`,
+/// 100 ms).
+const PROGRESS_PERIOD: Duration = Duration::from_millis(100);
+/// How long a client's connection may stay blocked before the server closes it. Upstream closes a
+/// watcher if its buffer (10 to 1000 events) is full and dispatching an event to it takes longer
+/// than the timeout of at most 100 ms. On a busy server, a connection that has accepted nothing for
+/// a second would have reached that limit.
+const BLOCKED_LIMIT: Duration = Duration::from_secs(1);
+/// Time between two attempts to list a kind (upstream reflector back-off: first 800 ms).
+const RETRY_PERIOD: Duration = Duration::from_millis(800);
+/// Lists with more objects than this take time on the server's machine (`Work::List`).
+const HEAVY_LIST: usize = 500;
+/// The `Retry-After` of temporary errors (upstream: 1 s).
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// An API server. It stores objects in etcd and serves reads and watches from its watch cache.
+///
+/// Start it with [`Input::Boot`]. It answers 503 until [`ApiServer::is_ready`].
+pub struct ApiServer {
+    pub(super) config: Config,
+    me: Server,
+    incarnation: Incarnation,
+    pub(super) stream: Stream,
+    pub(super) etcd: EtcdClient<Token>,
+    pub(super) kinds: PerKind<KindState>,
+    ready: bool,
+    pub(super) clients: Set<Conn>,
+    /// The clients that accept no messages.
+    pub(super) blocked_since: Map<Conn, Time>,
+    pub(super) watchers: Watchers,
+    /// Reads that wait for an answer from etcd.
+    reads: Map<u64, Read>,
+    /// Lists that wait until the cache has reached a revision.
+    waiting: Vec<(Revision, Read)>,
+    /// Whether the timer that checks `waiting` is armed.
+    freshness_timer_armed: bool,
+    /// Large lists that the server's machine is still processing.
+    pub(super) heavy: Map<WorkId, (Asker, Kind, Body)>,
+    pub(super) writes: Map<u64, Write>,
+    pub(super) quotas: Quotas,
+    pub(super) next_number: u64,
+    pub(super) specs: Specs,
+    pub(super) conditions: RecentConditions,
+    uids: u64,
+    pub(super) compaction: Compaction,
+    timers: BinaryHeap<Reverse<(Time, Timer)>>,
+    /// The timers of bookmarks, sorted. They are most timers, and are armed almost in this order.
+    bookmarks: VecDeque<(Time, Timer)>,
+    /// See [`ApiServer::eventful_only_in`].
+    pub(super) eventful: Arc<[std::ops::Range<Time>]>,
+    outputs: Vec<EtcdOutput<Token>>,
+    pub(super) concerned: Vec<WatcherId>,
+}
+
+#[derive(Default)]
+pub(super) struct KindState {
+    pub cache: KindCache,
+    /// The id of the etcd watch that updates the cache.
+    watch: Option<u64>,
+    /// See [`ApiServer::expect_watch`].
+    pub watch_expected_until: Time,
+}
+
+/// The recipient of an answer: connection and id of the request, and the request's cause.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Asker {
+    pub conn: Conn,
+    pub id: u64,
+    pub cause: Cause,
+}
+
+/// A get or list that waits for etcd or for the cache.
+struct Read {
+    client: Asker,
+    verb: Verb,
+    since: Time,
+}
+
+/// The purpose of a request to etcd, which identifies its answer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Token {
+    Fill(Kind),
+    /// A consistent get, or a read that returns the revision that a consistent list must reach.
+    Read(u64),
+    /// The namespace of a new object, read because the cache doesn't contain it.
+    Namespace(u64),
+    /// The live version of an object that is being written.
+    Live(u64),
+    Txn(u64),
+    /// The new usage of a quota: the first write that it counts, and the number of the quota.
+    Quota {
+        write: u64,
+        nth: usize,
+    },
+    CompactionTurn,
+    Compact,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Timer {
+    Fill(Kind),
+    Namespaces,
+    Bookmark(WatcherId),
+    WatchEnds(WatcherId),
+    Blocked(Conn),
+    Freshness,
+    Compaction,
+}
+
+impl ApiServer {
+    /// `stream` belongs to this incarnation. It provides name suffixes, cluster IPs, watch timeouts
+    /// and the random choices of the etcd client.
+    pub fn new(config: Config, me: Server, members: Vec<Member>, mut stream: Stream) -> ApiServer {
+        let etcd_stream = Seed(stream.next_u64()).stream("etcd client");
+        let mut kinds = PerKind::default();
+        for kind in config.kinds.iter() {
+            kinds.get_mut(*kind);
+        }
+        ApiServer {
+            config,
+            me,
+            incarnation: Incarnation::default(),
+            stream,
+            etcd: EtcdClient::new(members, etcd_stream),
+            kinds,
+            ready: false,
+            clients: Set::default(),
+            blocked_since: Map::default(),
+            watchers: Watchers::default(),
+            reads: Map::default(),
+            waiting: Vec::new(),
+            freshness_timer_armed: false,
+            heavy: Map::default(),
+            writes: Map::default(),
+            quotas: Quotas::default(),
+            next_number: 0,
+            specs: Specs::default(),
+            conditions: RecentConditions::default(),
+            uids: 0,
+            compaction: Compaction::default(),
+            timers: BinaryHeap::new(),
+            bookmarks: VecDeque::new(),
+            eventful: Arc::new([Time::ZERO..Time::NEVER]),
+            outputs: Vec::new(),
+            concerned: Vec::new(),
+        }
+    }
+
+    /// Whether the server has listed every kind and can serve requests.
+    pub fn is_ready(&self) -> bool {
+        self.ready
+    }
+
+    /// Whether the server is ready and connected to all members, and etcd has confirmed all its
+    /// watches.
+    pub fn follows_etcd(&self) -> bool {
+        self.ready && self.all_filled() && self.etcd.is_complete() && self.etcd.has_confirmed_watches()
+    }
+
+    /// The number of clients' watches of Leases, if the server waits for nothing from etcd.
+    pub fn idle_lease_watches(&self) -> Option<usize> {
+        let is_idle =
+            self.ready && self.etcd.is_idle() && self.waiting.is_empty() && self.cache(Kind::Lease).is_filled();
+        self.watchers.count_unindexed(Kind::Lease).filter(|_| is_idle)
+    }
+
+    /// Accounts for renewals of node Leases that are not played. This server has received so many
+    /// of them from kubelets. `revision` is the last of them, if they have been applied.
+    pub fn count_renewals(&mut self, revision: Option<Revision>, received: usize) {
+        self.etcd.count_heartbeats(received);
+        if let Some(revision) = revision {
+            self.kinds.get_mut(Kind::Lease).cache.advance(revision);
+            self.watchers.count_event(Kind::Lease, revision);
+        }
+    }
+
+    /// Whether this is the newest version of an object in the cache.
+    pub fn has_version(&self, stored: &Stored) -> bool {
+        self.cached(&stored.key).is_some_and(|cached| cached.revision == stored.revision)
+    }
+
+    /// Accounts for a node status that is not played. `is_receiver` is true for the server to which
+    /// the kubelet is connected.
+    pub fn count_status(&mut self, now: Time, revision: Revision, is_receiver: bool) {
+        self.etcd.count_heartbeats(usize::from(is_receiver));
+        self.kinds.get_mut(Kind::Node).cache.count_event(now, revision);
+    }
+
+    /// Assumes that clients lose connections only in these times, which must be in order. Outside
+    /// of them, the server sends no periodic bookmarks, and stores the events of a busy kind only
+    /// if it expects a watch. A watch that needs a missing event ends with an `InternalError`.
+    pub fn eventful_only_in(self, eventful: Arc<[std::ops::Range<Time>]>) -> ApiServer {
+        ApiServer { eventful, ..self }
+    }
+}
+
+impl Actor for ApiServer {
+    type Message = ServerMessage;
+
+    fn step(&mut self, now: Time, input: Input<ServerMessage>, out: &mut Outbox) {
+        if let Input::Boot(boot) = input {
+            return self.boot(now, &boot, out);
+        }
+        let mut outputs = std::mem::take(&mut self.outputs);
+        match self.etcd.handle(now, input, out, &mut outputs) {
+            None => {}
+            Some(Input::Wake) => {
+                self.etcd.wake(now, out, &mut outputs);
+                self.fire(now, out);
+            }
+            Some(Input::Accepted(conn, _)) => {
+                self.clients.insert(conn);
+            }
+            Some(Input::Data(conn, ServerMessage::Client(request))) => self.request(now, conn, *request, out),
+            Some(Input::Closed(conn, _)) => self.drop_client(conn),
+            Some(Input::Blocked(conn)) if self.clients.contains(&conn) => {
+                self.blocked_since.insert(conn, now);
+                self.arm(now + BLOCKED_LIMIT, Timer::Blocked(conn));
+            }
+            Some(Input::Writable(conn)) => {
+                self.blocked_since.remove(&conn);
+            }
+            Some(Input::Done(work)) => {
+                if let Some((client, kind, body)) = self.heavy.remove(&work) {
+                    self.expect_watch(now, kind);
+                    self.reply(client, client.cause, body, out);
+                }
+            }
+            // The remaining inputs come from connections that the server has already closed.
+            Some(_) => {}
+        }
+        for output in outputs.drain(..) {
+            self.etcd_output(now, output, out);
+        }
+        self.outputs = outputs;
+    }
+
+    fn deadline(&self) -> Time {
+        let timer = self.timers.peek().map_or(Time::NEVER, |Reverse((at, _))| *at);
+        timer.min(self.bookmarks.front().map_or(Time::NEVER, |(at, _)| *at)).min(self.etcd.deadline())
+    }
+}
+
+impl ApiServer {
+    fn boot(&mut self, now: Time, boot: &Boot, out: &mut Outbox) {
+        self.incarnation = boot.incarnation;
+        out.health(false);
+        self.etcd.start(now, out);
+        for kind in self.config.kinds.clone().iter() {
+            self.fill(now, *kind, out);
+        }
+        // The first server of a machine is somewhere in its interval when the run begins.
+        let interval = self.config.compaction_interval;
+        let is_first = boot.incarnation == Incarnation(1);
+        let first = if is_first { self.stream.instant(now, interval) } else { now + interval };
+        self.arm(first, Timer::Compaction);
+    }
+
+    pub(super) fn arm(&mut self, at: Time, timer: Timer) {
+        if matches!(timer, Timer::Bookmark(_)) && self.bookmarks.back().is_none_or(|last| *last < (at, timer)) {
+            self.bookmarks.push_back((at, timer));
+        } else {
+            self.timers.push(Reverse((at, timer)));
+        }
+    }
+
+    /// Removes the earliest timer if it is due.
+    fn due_timer(&mut self, now: Time) -> Option<Timer> {
+        let other = self.timers.peek().map(|Reverse(other)| *other).filter(|(at, _)| *at <= now);
+        let bookmark = self.bookmarks.pop_front_if(|it| it.0 <= now && other.is_none_or(|other| *it < other));
+        bookmark.or_else(|| other.inspect(|_| _ = self.timers.pop())).map(|(_, timer)| timer)
+    }
+
+    pub(super) fn number(&mut self) -> u64 {
+        self.next_number += 1;
+        self.next_number
+    }
+
+    pub(super) fn cache(&self, kind: Kind) -> &KindCache {
+        &self.kinds.get(kind).expect("the kind is served").cache
+    }
+
+    /// The cached objects of a kind, if the server has that kind.
+    pub fn slots(&self, kind: Kind) -> Option<&clustersim_objects::ObjectSlots> {
+        self.kinds.get(kind).map(|state| state.cache.slots())
+    }
+
+    /// The newest version in the cache. `None` if the cache doesn't contain the object or is not
+    /// filled yet.
+    pub(super) fn cached(&self, key: &Key) -> Option<&Stored> {
+        let cache = self.cache(key.kind());
+        if cache.is_filled() { cache.get(key) } else { None }
+    }
+
+    /// A new uid in the form of a version-4 UUID. It is unique because it is the hash of the
+    /// server, its incarnation and a counter.
+    pub(super) fn new_uid(&mut self) -> Uid {
+        self.uids += 1;
+        let half = |part: u8| stable_hash(&("uid", self.me, self.incarnation, self.uids, part));
+        uid(half(0), half(1))
+    }
+
+    fn fire(&mut self, now: Time, out: &mut Outbox) {
+        while let Some(timer) = self.due_timer(now) {
+            out.because(Cause::NONE);
+            match timer {
+                Timer::Fill(kind) => self.fill(now, kind, out),
+                Timer::Namespaces => self.create_namespaces(now, out),
+                Timer::Bookmark(id) => self.bookmark(now, id, out),
+                Timer::WatchEnds(id) => self.end_watch(now, id, out),
+                Timer::Blocked(conn) => self.check_blocked(now, conn, out),
+                Timer::Freshness => {
+                    self.freshness_timer_armed = false;
+                    self.serve_waiting(now, None, out);
+                }
+                Timer::Compaction => self.compaction_turn(now, out),
+            }
+        }
+    }
+
+    // Watch cache.
+
+    fn fill(&mut self, now: Time, kind: Kind, out: &mut Outbox) {
+        let range = Range::of(KeyRange::Prefix(kind.prefix().into()));
+        self.etcd.send(now, Operation::Range(range.into()), now + self.config.request_timeout, Token::Fill(kind), out);
+    }
+
+    fn filled(&mut self, now: Time, kind: Kind, result: Result<Response, EtcdError>, out: &mut Outbox) {
+        let Ok(Response { revision, result: Ok(Answer::Range(range)), .. }) = result else {
+            return self.arm(now + RETRY_PERIOD, Timer::Fill(kind));
+        };
+        // Unlike upstream, this watch needs no previous values, because the cache has them.
+        let watch = Watch::of(KeyRange::Prefix(kind.prefix().into()), revision.next());
+        let watch = self.etcd.watch_as(now, Watch { progress_notify: true, ..watch }, out);
+        let state = self.kinds.get_mut(kind);
+        state.cache.fill(&range.kvs, revision);
+        state.watch = Some(watch);
+        if !self.ready && self.all_filled() {
+            self.create_namespaces(now, out);
+            self.check_ready(out);
+        }
+        self.serve_waiting(now, Some(kind), out);
+    }
+
+    /// etcd has compacted revisions that the watch had not delivered yet. Ends all client watches
+    /// of this kind, so that the clients start new ones, and lists the kind again.
+    fn watch_lost(&mut self, now: Time, watch: u64, out: &mut Outbox) {
+        let Some(kind) = self.kind_of(watch) else { return };
+        let state = self.kinds.get_mut(kind);
+        state.watch = None;
+        state.cache.invalidate();
+        for id in self.watchers.of_kind(kind) {
+            self.end_watch(now, id, out);
+        }
+        self.fill(now, kind, out);
+    }
+
+    fn kind_of(&self, watch: u64) -> Option<Kind> {
+        self.kinds.iter().find(|(_, state)| state.watch == Some(watch)).map(|(kind, _)| kind)
+    }
+
+    fn all_filled(&self) -> bool {
+        self.config.kinds.iter().all(|kind| self.cache(*kind).is_filled())
+    }
+
+    /// Reports the server as ready when every kind is listed and the initial namespaces exist.
+    fn check_ready(&mut self, out: &mut Outbox) {
+        let namespaces =
+            || INITIAL_NAMESPACES.iter().all(|name| self.cached(&Key::new(Kind::Namespace, "", name)).is_some());
+        if !self.ready && self.all_filled() && namespaces() {
+            self.ready = true;
+            out.health(true);
+        }
+    }
+
+    fn create_namespaces(&mut self, now: Time, out: &mut Outbox) {
+        let mut missing = false;
+        for name in INITIAL_NAMESPACES {
+            if self.cached(&Key::new(Kind::Namespace, "", name)).is_none() {
+                let object = Arc::new(Namespace { meta: Meta::named("", name), ..Namespace::default() }.into());
+                self.begin_write(now, None, Verb::Create { object }, out);
+                missing = true;
+            }
+        }
+        if missing {
+            // The creation may fail because etcd is slow or another server was faster. Check again
+            // later.
+            self.arm(now + self.config.request_timeout.min(Duration::from_secs(10)), Timer::Namespaces);
+        }
+    }
+
+    fn store_events(&mut self, now: Time, watch: u64, events: &[StoreEvent], out: &mut Outbox) {
+        let Some(kind) = self.kind_of(watch) else { return };
+        self.dispatch(now, kind, events, out);
+        if kind == Kind::Namespace && !self.ready {
+            self.check_ready(out);
+        }
+        self.serve_waiting(now, Some(kind), out);
+    }
+
+    fn etcd_output(&mut self, now: Time, output: EtcdOutput<Token>, out: &mut Outbox) {
+        match output {
+            EtcdOutput::Events { watch, events, .. } => self.store_events(now, watch, &events, out),
+            EtcdOutput::Progress { watch, revision } => {
+                if let Some(kind) = self.kind_of(watch) {
+                    self.kinds.get_mut(kind).cache.advance(revision);
+                    self.serve_waiting(now, Some(kind), out);
+                }
+            }
+            EtcdOutput::Compacted { watch, .. } => self.watch_lost(now, watch, out),
+            EtcdOutput::Answer { token, cause, result } => {
+                out.because(cause);
+                // Errors of the member and errors of the client are handled in the same way.
+                let result = result.and_then(|response| match response.result {
+                    Ok(_) => Ok(response),
+                    Err(error) => Err(error),
+                });
+                match token {
+                    Token::Fill(kind) => self.filled(now, kind, result, out),
+                    Token::Read(number) => self.read_answered(now, number, result, out),
+                    Token::Namespace(number) => self.namespace_answered(now, number, result, out),
+                    Token::Live(number) => self.live_answered(now, number, result, out),
+                    Token::Txn(number) => self.txn_answered(now, number, result, out),
+                    Token::Quota { write, nth } => self.quota_answered(now, write, nth, result, out),
+                    Token::CompactionTurn => self.compaction_answered(now, result, out),
+                    Token::Compact => {}
+                }
+            }
+        }
+    }
+
+    // Requests.
+
+    pub(super) fn reply(&self, client: Asker, cause: Cause, body: Body, out: &mut Outbox) {
+        if self.clients.contains(&client.conn) {
+            out.because(cause);
+            out.write(client.conn, response(client.id, body));
+        }
+    }
+
+    fn request(&mut self, now: Time, conn: Conn, request: ApiRequest, out: &mut Outbox) {
+        let client = Asker { conn, id: request.id, cause: out.cause() };
+        if !self.ready {
+            return self.reply(client, client.cause, Body::Error(unavailable()), out);
+        }
+        match request.verb {
+            Verb::Get { ref key, fresh: false } if self.cache(key.kind()).is_filled() => {
+                let body = self
+                    .cache(key.kind())
+                    .get(key)
+                    .map_or_else(|| Body::Error(ApiError::not_found(key)), |it| Body::Object(it.clone()));
+                self.reply(client, client.cause, body, out);
+            }
+            Verb::Get { ref key, .. } => {
+                let range = Range::one(key.path().clone());
+                self.read(now, client, range, request.verb, out);
+            }
+            Verb::List { kind, ref scope, fresh: false } => self.list(now, client, kind, scope, out),
+            Verb::List { kind, .. } => {
+                // Only the revision in the answer's header matters, so the request counts a single
+                // key.
+                let range = Range { count_only: true, ..Range::one(kind.prefix().into()) };
+                self.read(now, client, range, request.verb, out);
+            }
+            Verb::Watch { kind, scope, from, timeout } => self.watch(now, client, kind, scope, from, timeout, out),
+            Verb::CancelWatch { watch } => {
+                if let Some(id) = self.watchers.find(conn, watch) {
+                    self.watchers.remove(id);
+                }
+            }
+            verb => self.begin_write(now, Some(client), verb, out),
+        }
+    }
+
+    fn read(&mut self, now: Time, client: Asker, range: Range, verb: Verb, out: &mut Outbox) {
+        let number = self.number();
+        self.reads.insert(number, Read { client, verb, since: now });
+        self.etcd.send(
+            now,
+            Operation::Range(range.into()),
+            now + self.config.request_timeout,
+            Token::Read(number),
+            out,
+        );
+    }
+
+    fn read_answered(&mut self, now: Time, number: u64, result: Result<Response, EtcdError>, out: &mut Outbox) {
+        let Some(read) = self.reads.remove(&number) else { return };
+        let (revision, range) = match result {
+            Ok(Response { revision, result: Ok(Answer::Range(range)), .. }) => (revision, range),
+            Ok(other) => unreachable!("etcd answered a range request with {other:?}"),
+            Err(error) => return self.reply(read.client, read.client.cause, Body::Error(etcd_error(error)), out),
+        };
+        if let Verb::Get { key, .. } = &read.verb {
+            let stored = range.kvs.first().and_then(watch_cache::stored);
+            let body = stored.map_or_else(|| Body::Error(ApiError::not_found(key)), Body::Object);
+            return self.reply(read.client, read.client.cause, body, out);
+        }
+        let &Verb::List { kind, .. } = &read.verb else { unreachable!("a read that is not a get must be a list") };
+        if self.cache(kind).revision() < revision {
+            self.request_progress(now, kind, out);
+        }
+        self.waiting.push((revision, Read { since: now, ..read }));
+        self.serve_waiting(now, Some(kind), out);
+    }
+
+    /// Asks etcd for its current revision. Without this, the cache of a kind whose objects don't
+    /// change would never reach that revision.
+    fn request_progress(&mut self, now: Time, kind: Kind, out: &mut Outbox) {
+        if let Some(watch) = self.kinds.get(kind).and_then(|state| state.watch) {
+            self.etcd.request_progress(watch, out);
+        }
+        // All kinds share one timer. If each kind armed its own, each expiry would arm several new
+        // ones.
+        if !std::mem::replace(&mut self.freshness_timer_armed, true) {
+            self.arm(now + PROGRESS_PERIOD, Timer::Freshness);
+        }
+    }
+
+    /// Answers the waiting lists whose revision the cache has reached. With `only`, handles just
+    /// that kind. Without it, also rejects lists that have waited too long and requests progress
+    /// for the others.
+    fn serve_waiting(&mut self, now: Time, only: Option<Kind>, out: &mut Outbox) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        let expired = only.is_none();
+        let mut waiting = std::mem::take(&mut self.waiting);
+        waiting.retain(|(revision, read)| {
+            let Verb::List { kind, scope, .. } = &read.verb else { unreachable!("only lists wait") };
+            let cache = self.cache(*kind);
+            if cache.is_filled() && cache.revision() >= *revision {
+                self.list(now, read.client, *kind, scope, out);
+                return false;
+            }
+            if expired && read.since + FRESHNESS_LIMIT <= now {
+                let current = self.cache(*kind).revision();
+                let why = format!("Timeout: Too large resource version: {revision}, current: {current}");
+                let error = ApiError { retry_after: Some(RETRY_AFTER), ..ApiError::new(Reason::Timeout, why) };
+                self.reply(read.client, read.client.cause, Body::Error(error), out);
+                return false;
+            }
+            true
+        });
+        if expired {
+            for &kind in self.config.kinds.clone().iter() {
+                let waits = |(_, read): &&(Revision, Read)| matches!(read.verb, Verb::List { kind: wanted, .. } if wanted == kind);
+                if let Some((_, read)) = waiting.iter().find(waits) {
+                    out.because(read.client.cause);
+                    self.request_progress(now, kind, out);
+                }
+            }
+        }
+        self.waiting = waiting;
+    }
+
+    fn list(&mut self, now: Time, client: Asker, kind: Kind, scope: &Scope, out: &mut Outbox) {
+        let cache = self.cache(kind);
+        if !cache.is_filled() {
+            return self.reply(client, client.cause, Body::Error(unavailable()), out);
+        }
+        let items = cache.list(kind, scope);
+        let objects = items.len();
+        let body = Body::List { revision: cache.revision(), items };
+        if objects > HEAVY_LIST {
+            out.because(client.cause);
+            let work = out.compute(Work::List { objects: objects as u32 });
+            self.heavy.insert(work, (client, kind, body));
+        } else {
+            self.expect_watch(now, kind);
+            self.reply(client, client.cause, body, out);
+        }
+    }
+
+    // Connections.
+
+    fn check_blocked(&mut self, now: Time, conn: Conn, out: &mut Outbox) {
+        if self.blocked_since.get(&conn).is_some_and(|since| *since + BLOCKED_LIMIT <= now) {
+            out.close(conn);
+            self.drop_client(conn);
+        }
+    }
+
+    fn drop_client(&mut self, conn: Conn) {
+        self.clients.remove(&conn);
+        self.blocked_since.remove(&conn);
+        self.watchers.remove_conn(conn);
+        self.waiting.retain(|(_, read)| read.client.conn != conn);
+    }
+}
+
+pub(super) fn response(id: u64, body: Body) -> Message {
+    Message::ApiResponse(Box::new(ApiResponse { id, body }))
+}
+
+pub(super) fn unavailable() -> ApiError {
+    let why = "the server is currently unable to handle the request";
+    ApiError { retry_after: Some(RETRY_AFTER), ..ApiError::new(Reason::ServiceUnavailable, why) }
+}
+
+/// The API error for an error of etcd.
+pub(super) fn etcd_error(error: EtcdError) -> ApiError {
+    match error {
+        EtcdError::Timeout => ApiError::new(
+            Reason::Timeout,
+            "the server was unable to return a response in the time allotted, but may still be processing the request",
+        ),
+        EtcdError::TooLarge => ApiError::new(Reason::BadRequest, error.to_string()),
+        EtcdError::TooManyRequests => {
+            ApiError { retry_after: Some(RETRY_AFTER), ..ApiError::new(Reason::TooManyRequests, error.to_string()) }
+        }
+        other => ApiError::new(Reason::InternalError, other.to_string()),
+    }
+}
+
+/// Formats 128 bits as a version-4 UUID.
+pub fn uid(high: u64, low: u64) -> Uid {
+    // Six bits state the version and the variant (RFC 9562).
+    let mut bits = u128::from(high & !0xf000 | 0x4000) << 64 | u128::from(low & !(3 << 62) | 1 << 63);
+    let mut text = *b"00000000-0000-0000-0000-000000000000";
+    for digit in text.iter_mut().rev().filter(|digit| **digit != b'-') {
+        *digit = b"0123456789abcdef"[bits as usize % 16];
+        bits >>= 4;
+    }
+    Name::new(str::from_utf8(&text).expect("hex digits are valid UTF-8"))
+}

@@ -1,0 +1,157 @@
+//! Serves the watches of clients: their start, events, bookmarks and end.
+
+use clustersim_base::{Cause, Duration, Revision, Time};
+use clustersim_objects::Kind;
+use clustersim_protocol::wire::api::{Body, Reason, Scope, WatchEvent};
+use clustersim_protocol::wire::etcd::WatchEvent as StoreEvent;
+use clustersim_protocol::wire::{ApiError, Outbox};
+
+use super::ApiServer;
+use super::event_ring::Missing;
+use super::server::{Asker, Timer, response, unavailable};
+use super::watchers::{Watcher, WatcherId, seen_by};
+
+/// How long after a list or the end of a watch the client's next watch may arrive. Our choice: it
+/// is enough for five retransmissions.
+const NEXT_WATCH: Duration = Duration::from_secs(10);
+
+impl ApiServer {
+    /// Applies events of etcd to the cache, and sends them to the watches that they concern.
+    pub(super) fn dispatch(&mut self, now: Time, kind: Kind, events: &[StoreEvent], out: &mut Outbox) {
+        let is_eventful = self.eventful_after(now).is_some_and(|span| span.start <= now);
+        let state = self.kinds.get_mut(kind);
+        let may_be_asked_for = is_eventful || now < state.watch_expected_until || !self.heavy.is_empty();
+        for event in events {
+            let Some(event) = state.cache.apply(event) else { continue };
+            self.watchers.concerned(&event, &mut self.concerned);
+            for id in &self.concerned {
+                let watcher = self.watchers.get_mut(*id).expect("an indexed watcher exists");
+                // The watcher started at a later revision and must not get older events.
+                if event.revision <= watcher.from {
+                    continue;
+                }
+                if let Some(seen) = seen_by(&event, &watcher.scope) {
+                    watcher.sent = event.revision;
+                    out.because(event.because());
+                    out.write(watcher.conn, response(watcher.id, Body::Watch(seen)));
+                }
+            }
+            if may_be_asked_for {
+                state.cache.ring.push(now, event);
+            } else {
+                state.cache.ring.push_unwanted(now, event);
+            }
+        }
+    }
+
+    /// Stores the next events of a kind, because a client will probably watch from this revision.
+    pub(super) fn expect_watch(&mut self, now: Time, kind: Kind) {
+        self.kinds.get_mut(kind).watch_expected_until = now + NEXT_WATCH;
+    }
+
+    /// The first eventful span that ends after this time.
+    fn eventful_after(&self, time: Time) -> Option<&std::ops::Range<Time>> {
+        self.eventful.get(self.eventful.partition_point(|span| span.end <= time))
+    }
+
+    #[expect(clippy::too_many_arguments, reason = "a watch request has this many parts")]
+    pub(super) fn watch(
+        &mut self,
+        now: Time,
+        client: Asker,
+        kind: Kind,
+        scope: Scope,
+        from: Revision,
+        timeout: Duration,
+        out: &mut Outbox,
+    ) {
+        let cache = self.cache(kind);
+        if !cache.is_filled() {
+            return self.reply(client, client.cause, Body::Error(unavailable()), out);
+        }
+        let write = |out: &mut Outbox, event| out.write(client.conn, response(client.id, Body::Watch(event)));
+        let mut sent = from;
+        if from == Revision::ZERO {
+            sent = cache.revision();
+            for stored in cache.list(kind, &scope) {
+                out.because(stored.because());
+                write(out, WatchEvent::Added(stored));
+            }
+        } else {
+            let events = match cache.ring.since(from) {
+                Ok(events) => events,
+                Err(missing) => return write(out, WatchEvent::End(Some(refusal(from, missing)))),
+            };
+            for event in events {
+                if let Some(seen) = seen_by(event, &scope) {
+                    out.because(event.because());
+                    write(out, seen);
+                    sent = event.revision;
+                }
+            }
+        }
+        let from = from.max(cache.revision());
+        let timeout = if timeout == Duration::ZERO {
+            self.stream.duration_between(self.config.min_request_timeout, self.config.min_request_timeout * 2)
+        } else {
+            timeout
+        };
+        let until = now + timeout;
+        let id = self.watchers.add(Watcher { conn: client.conn, id: client.id, kind, scope, from, sent, until });
+        if until != Time::NEVER {
+            self.arm(until, Timer::WatchEnds(id));
+        }
+        self.arm_bookmark(now, id, until);
+    }
+
+    /// Plans the next periodic bookmark of a watch that ends at `until`.
+    fn arm_bookmark(&mut self, now: Time, id: WatcherId, until: Time) {
+        let period = self.config.bookmark_period;
+        let Some(span) = self.eventful_after(now + period) else { return };
+        let at = span.start.next_tick(now + period, period);
+        if at < until {
+            self.arm(at, Timer::Bookmark(id));
+        }
+    }
+
+    /// Sends a bookmark with the cache's revision if the client hasn't seen that revision yet.
+    fn send_bookmark(&mut self, id: WatcherId, out: &mut Outbox) {
+        let Some(watcher) = self.watchers.get_mut(id) else { return };
+        let revision = self.kinds.get(watcher.kind).expect("the kind is served").cache.revision();
+        let is_writable = self.clients.contains(&watcher.conn) && !self.blocked_since.contains_key(&watcher.conn);
+        if revision > watcher.sent && is_writable {
+            watcher.sent = revision;
+            // Whether there is a new revision to report depends on heartbeats, too.
+            let cause = out.cause();
+            out.because(Cause::HEARTBEAT);
+            out.write(watcher.conn, response(watcher.id, Body::Watch(WatchEvent::Bookmark(revision))));
+            out.because(cause);
+        }
+    }
+
+    pub(super) fn bookmark(&mut self, now: Time, id: WatcherId, out: &mut Outbox) {
+        if let Some(until) = self.watchers.get(id).map(|watcher| watcher.until) {
+            self.send_bookmark(id, out);
+            self.arm_bookmark(now, id, until);
+        }
+    }
+
+    /// Ends a watch. A last bookmark tells the client from which revision to continue.
+    pub(super) fn end_watch(&mut self, now: Time, id: WatcherId, out: &mut Outbox) {
+        self.send_bookmark(id, out);
+        if let Some(watcher) = self.watchers.remove(id) {
+            self.expect_watch(now, watcher.kind);
+            out.write(watcher.conn, response(watcher.id, Body::Watch(WatchEvent::End(None))));
+        }
+    }
+}
+
+/// The error with which a watch from this revision ends at once.
+fn refusal(from: Revision, missing: Missing) -> ApiError {
+    match missing {
+        Missing::Expired { floor } => {
+            ApiError::new(Reason::Expired, format!("too old resource version: {from} ({floor})"))
+        }
+        Missing::NotStored => ApiError::new(Reason::InternalError, "the simulator has not stored the events"),
+    }
+}

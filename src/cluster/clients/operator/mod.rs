@@ -1,0 +1,619 @@
+//! The operator runs the steps of a scenario as a person would with kubectl: apply, delete, scale,
+//! set image, patch, rollout restart, taint, cordon, drain (kubernetes/kubectl `pkg/cmd`). It also
+//! replaces nodes ([`Replacement`]).
+//!
+//! Each step is a task of its own, and tasks run side by side. A step ends when its command would
+//! return: `set image` and `scale` at once, `drain` and `delete` when the pods or objects are gone.
+//! A task repeats a request every second while the API server is unavailable.
+//!
+//! A drain evicts all pods at once. It retries every 5 s where a PodDisruptionBudget refuses the
+//! eviction, and checks every second whether the evicted pods are gone. [`Drain`] decides which
+//! pods it evicts.
+//!
+//! Invariant: `due` holds each task that has a next time, under that time.
+
+pub mod apply;
+pub mod drain;
+pub mod etcdctl;
+mod replace;
+mod taint;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use clustersim_base::{Cause, Duration, Map, Name, Stream, Time};
+use clustersim_objects::{Key, Kind, Node, Object, Stored};
+use clustersim_protocol::client::{Reply, Session, SessionConfig, SessionOutput};
+use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Scope, Verb};
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, Outbox};
+pub use drain::Drain;
+use replace::PairTask;
+pub use replace::{NodePair, Replacement};
+pub use taint::TaintChange;
+
+/// The number in facts about the workload that is applied at the start, which is not a step.
+pub const WORKLOAD: u32 = u32::MAX;
+
+/// The description of what applies the workload, at the start or as a step.
+pub const APPLY_WORKLOAD: &str = "apply the workload";
+
+/// An action of a person, with its time.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Step {
+    /// With [`Time::NEVER`], the step waits for [`Operator::begin`].
+    pub at: Time,
+    /// `scale deployment/web to 5`
+    pub description: Name,
+    pub action: Action,
+    /// Whether the run may succeed although this step fails or does not end.
+    pub may_fail: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Action {
+    Apply(Vec<Arc<Object>>),
+    Delete {
+        key: Key,
+        grace_seconds: Option<u64>,
+        propagation: Propagation,
+    },
+    Scale {
+        key: Key,
+        replicas: u64,
+    },
+    SetImage {
+        key: Key,
+        container: Name,
+        image: Name,
+    },
+    /// A strategic merge patch.
+    Patch {
+        key: Key,
+        fields: serde_json::Value,
+    },
+    Cordon {
+        node: Name,
+    },
+    Uncordon {
+        node: Name,
+    },
+    Drain(Drain),
+    /// `kubectl rollout restart`
+    Restart {
+        key: Key,
+    },
+    Taint(TaintChange),
+    ReplaceNodes(Replacement),
+}
+
+/// Pause before kubectl retries an eviction that a PodDisruptionBudget refused.
+const EVICTION_RETRY: Duration = Duration::from_secs(5);
+/// Pause between kubectl's checks whether the drained pods are gone. We also wait this long before
+/// we repeat a failed request.
+const POLL: Duration = Duration::from_secs(1);
+
+/// How far a task has come.
+#[derive(Clone, Debug, PartialEq)]
+enum Stage {
+    /// Reads the object with this index, then creates or updates it.
+    Apply {
+        nth: usize,
+    },
+    /// Sends the only request of an action that needs just one.
+    Simple,
+    /// Waits until the deleted object with this UID is gone (`kubectl delete --wait`, the default).
+    DeleteWait {
+        uid: Name,
+    },
+    /// A drain first cordons the node,
+    DrainCordon,
+    /// then lists its pods, until none is left,
+    DrainList,
+    /// and evicts those that it found.
+    DrainEvict {
+        left: Vec<Key>,
+    },
+    /// Reads a Node, then updates its taints.
+    Taint,
+    /// The numbers of the pairs of nodes whose replacement has begun, and has ended.
+    Replace {
+        begun: usize,
+        ended: usize,
+    },
+    /// The machine of a new node starts,
+    Boot,
+    /// and the task waits until the node is Ready.
+    Join,
+    /// Turns off the machine of a drained node, and deletes its Node.
+    Remove,
+    Finished,
+}
+
+struct Task {
+    /// The number of the scenario's step; `None` for the workload that is applied at the start,
+    /// and for a pair of nodes.
+    step: Option<u32>,
+    action: Action,
+    description: Name,
+    stage: Stage,
+    /// The fact that records the beginning of the step. It causes everything that the step does.
+    cause: Cause,
+    has_failed: bool,
+    /// A request was repeated because its answer was lost. The first one may have taken effect.
+    is_repeated: bool,
+    /// When the task continues; `NEVER` while it waits for answers and once it is finished.
+    next: Time,
+    /// Number of requests without an answer.
+    waiting: usize,
+    /// Apply, taint: the object was read, and its create or update was sent.
+    written: bool,
+    /// Drain: when it fails.
+    gives_up: Time,
+    /// Drain: pods whose eviction a budget has refused. Only the first refusal is recorded.
+    protected: BTreeSet<Key>,
+    /// Drain: set if it is a part of the replacement of nodes.
+    pair: Option<Box<PairTask>>,
+}
+
+impl Task {
+    fn new(step: Option<u32>, action: Action, description: Name, at: Time) -> Task {
+        let stage = match &action {
+            Action::Apply(_) => Stage::Apply { nth: 0 },
+            Action::Drain(_) => Stage::DrainCordon,
+            Action::Taint(_) => Stage::Taint,
+            Action::ReplaceNodes(_) => Stage::Replace { begun: 0, ended: 0 },
+            Action::Delete { .. }
+            | Action::Restart { .. }
+            | Action::Scale { .. }
+            | Action::SetImage { .. }
+            | Action::Patch { .. }
+            | Action::Cordon { .. }
+            | Action::Uncordon { .. } => Stage::Simple,
+        };
+        let gives_up = match &action {
+            Action::Drain(Drain { timeout: Some(timeout), .. }) => at + *timeout,
+            _ => Time::NEVER,
+        };
+        Task {
+            step,
+            action,
+            description,
+            stage,
+            cause: Cause::NONE,
+            has_failed: false,
+            is_repeated: false,
+            next: at,
+            waiting: 0,
+            written: false,
+            gives_up,
+            protected: BTreeSet::new(),
+            pair: None,
+        }
+    }
+}
+
+/// Identifies the request that an answer belongs to, by the index of its task.
+#[derive(Clone, Debug)]
+enum Token {
+    Task(usize),
+    /// Eviction of a pod by a drain.
+    Evict(usize, Key),
+}
+
+/// The actor that carries out a scenario's steps against one API server.
+pub struct Operator {
+    session: Session<Token>,
+    tasks: Vec<Task>,
+    /// Indexes of tasks by the time at which they continue. A trace has 100,000 tasks, so no event
+    /// may look at all of them.
+    due: BTreeSet<(Time, usize)>,
+    /// The last applied manifest of each object.
+    applied: Map<Key, Arc<Object>>,
+    outputs: Vec<SessionOutput<Token>>,
+}
+
+impl Operator {
+    /// Applies `workload` at `start`, and runs each step at its time.
+    pub fn new(server: Address, workload: Vec<Arc<Object>>, steps: Vec<Step>, start: Time, stream: Stream) -> Operator {
+        let config =
+            SessionConfig { server, limits: vec![(0, 0)], timeout: Duration::from_secs(60), reflect: Vec::new() };
+        let mut tasks = Vec::new();
+        if !workload.is_empty() {
+            tasks.push(Task::new(None, Action::Apply(workload), APPLY_WORKLOAD.into(), start));
+        }
+        for (number, step) in steps.into_iter().enumerate() {
+            tasks.push(Task::new(Some(number as u32), step.action, step.description, step.at));
+        }
+        let due = tasks.iter().enumerate().map(|(number, task)| (task.next, number)).collect();
+        let session = Session::new(config, stream);
+        Operator { session, tasks, due, applied: Map::default(), outputs: Vec::new() }
+    }
+
+    /// Remembers manifests that were applied before the run began.
+    pub fn having_applied(mut self, manifests: &[Arc<Object>]) -> Operator {
+        self.applied = manifests.iter().map(|object| (object.key(), object.clone())).collect();
+        self
+    }
+
+    /// Lets a step without a time begin.
+    pub fn begin(&mut self, now: Time, step: u32) {
+        let number = self.tasks.iter().position(|task| task.step == Some(step)).expect("the plan has the step");
+        self.with_task(number, |operator| operator.tasks[number].next = now);
+    }
+
+    /// Continues the tasks whose time has come, in the order of their numbers.
+    fn run_due(&mut self, now: Time, out: &mut Outbox) {
+        let mut numbers: Vec<usize> = self.due.iter().take_while(|(at, _)| *at <= now).map(|&(_, at)| at).collect();
+        numbers.sort_unstable();
+        for number in numbers {
+            self.with_task(number, |operator| operator.go_on(now, number, out));
+        }
+    }
+
+    /// Runs `work`, which may change when this one task continues, and keeps `due` up to date.
+    fn with_task(&mut self, number: usize, work: impl FnOnce(&mut Operator)) {
+        let before = self.tasks[number].next;
+        work(self);
+        let after = self.tasks[number].next;
+        if before != after {
+            self.due.remove(&(before, number));
+            if after != Time::NEVER {
+                self.due.insert((after, number));
+            }
+        }
+    }
+
+    /// Sends the requests of the task's current stage.
+    fn go_on(&mut self, now: Time, number: usize, out: &mut Outbox) {
+        let task = &mut self.tasks[number];
+        task.next = Time::NEVER;
+        if let Some(step) = task.step.filter(|_| task.cause == Cause::NONE) {
+            out.because(Cause::NONE);
+            let what = What::StepBegan { step, description: task.description.clone() };
+            task.cause = out.record(Fact { subject: Subject::Actor(Address::Operator), what });
+        }
+        out.because(task.cause);
+        if now >= task.gives_up && matches!(task.stage, Stage::DrainList | Stage::DrainEvict { .. }) {
+            let Action::Drain(Drain { timeout: Some(timeout), .. }) = &task.action else {
+                unreachable!("only a drain gives up")
+            };
+            let left = match &task.stage {
+                Stage::DrainEvict { left } => left.iter().map(Key::name).collect::<Vec<_>>().join(", "),
+                _ => "pods that are still terminating".to_owned(),
+            };
+            let error = ApiError::new(Reason::Timeout, format!("global timeout reached: {timeout} (left: {left})"));
+            return self.fail(number, &error, out);
+        }
+        let pair = task.pair.as_ref().map(|part| &part.pair);
+        if let Some(pair) = pair.filter(|_| task.stage == Stage::Boot) {
+            out.power(pair.new, true);
+            task.stage = Stage::Join;
+        }
+        let read_node = |name: &Name| (Verb::Get { key: Key::node(name), fresh: true }, Token::Task(number));
+        let verbs: Vec<(Verb, Token)> = match (&task.stage, &task.action) {
+            (Stage::Replace { .. }, _) => return self.start_pairs(now, number, out),
+            (Stage::Taint, Action::Taint(change)) => vec![read_node(&change.node)],
+            (Stage::Join, _) => pair.iter().map(|pair| read_node(&pair.new_name)).collect(),
+            (Stage::Remove, Action::Drain(drain)) => {
+                pair.iter().for_each(|pair| out.power(pair.old, false));
+                vec![(
+                    Verb::Delete { key: Key::node(&drain.node), options: DeleteOptions::default() },
+                    Token::Task(number),
+                )]
+            }
+            (Stage::Apply { nth }, Action::Apply(objects)) => match objects.get(*nth) {
+                Some(object) => vec![(Verb::Get { key: object.key(), fresh: true }, Token::Task(number))],
+                None => Vec::new(),
+            },
+            (Stage::Simple, Action::Delete { key, grace_seconds, propagation }) => {
+                let options = DeleteOptions {
+                    grace_period_seconds: *grace_seconds,
+                    propagation: *propagation,
+                    ..DeleteOptions::default()
+                };
+                vec![(Verb::Delete { key: key.clone(), options }, Token::Task(number))]
+            }
+            (Stage::DeleteWait { .. }, Action::Delete { key, .. }) => {
+                vec![(Verb::Get { key: key.clone(), fresh: true }, Token::Task(number))]
+            }
+            (Stage::Simple, action) => match patch(action, now) {
+                Some((key, patch)) => {
+                    let part = if matches!(action, Action::Scale { .. }) { Part::Scale } else { Part::Main };
+                    vec![(Verb::Patch { key, patch, part }, Token::Task(number))]
+                }
+                None => Vec::new(),
+            },
+            (Stage::DrainCordon, Action::Drain(drain)) => {
+                let (key, patch) = cordon(&drain.node, true);
+                vec![(Verb::Patch { key, patch, part: Part::Main }, Token::Task(number))]
+            }
+            (Stage::DrainList, Action::Drain(drain)) => {
+                let scope = Scope::on_node(&drain.node);
+                vec![(Verb::List { kind: Kind::Pod, scope, fresh: true }, Token::Task(number))]
+            }
+            (Stage::DrainEvict { left }, Action::Drain(drain)) => {
+                let options = drain.delete_options();
+                let evict = |pod: &Key| match drain.disable_eviction {
+                    true => Verb::Delete { key: pod.clone(), options: options.clone() },
+                    false => Verb::Evict { pod: pod.clone(), options: options.clone() },
+                };
+                left.iter().map(|pod| (evict(pod), Token::Evict(number, pod.clone()))).collect()
+            }
+            _ => Vec::new(),
+        };
+        if verbs.is_empty() {
+            self.finish(number, out);
+            return;
+        }
+        self.tasks[number].waiting = verbs.len();
+        for (verb, token) in verbs {
+            self.session.send(now, 0, verb, token, out);
+        }
+    }
+
+    fn answered(&mut self, now: Time, token: Token, result: Result<Reply, ApiError>, out: &mut Outbox) {
+        let (Token::Task(number) | Token::Evict(number, _)) = token;
+        let task = &mut self.tasks[number];
+        task.waiting -= 1;
+        out.because(task.cause);
+        if let Token::Evict(_, pod) = token {
+            self.evicted(now, number, pod, &result, out);
+            return;
+        }
+        if let Err(error) = &result
+            && is_passing(error)
+        {
+            // The write may have succeeded all the same; the next read will show it.
+            task.written = false;
+            task.is_repeated = true;
+            task.next = now + POLL;
+            return;
+        }
+        match (&task.stage, &task.action, result) {
+            (Stage::Apply { nth }, Action::Apply(objects), result) => {
+                let object = &objects[*nth];
+                let verb = match result {
+                    // The read found the object, or found that it doesn't exist.
+                    Ok(Reply::Object(live)) if live.key == object.key() && !task.written => {
+                        match apply::updated(object, self.applied.get(&live.key).map(|last| &**last), &live) {
+                            Some(verb) => verb,
+                            None => return self.next_object(now, number, out),
+                        }
+                    }
+                    Err(error) if error.reason == Reason::NotFound && !task.written => {
+                        Verb::Create { object: object.clone() }
+                    }
+                    // The write succeeded. Or the object changed since it was read: read it again.
+                    Ok(_) => return self.next_object(now, number, out),
+                    Err(error) if matches!(error.reason, Reason::Conflict | Reason::AlreadyExists) => {
+                        task.written = false;
+                        task.next = now;
+                        return;
+                    }
+                    Err(error) => return self.fail(number, &error, out),
+                };
+                task.written = true;
+                task.waiting += 1;
+                self.session.send(now, 0, verb, Token::Task(number), out);
+            }
+            (Stage::Taint, Action::Taint(change), Ok(Reply::Object(live))) if !task.written => {
+                match change.update(&live) {
+                    Ok(verb) => {
+                        task.written = true;
+                        task.waiting += 1;
+                        self.session.send(now, 0, verb, Token::Task(number), out);
+                    }
+                    Err(_) if task.is_repeated => self.finish(number, out),
+                    Err(error) => self.fail(number, &error, out),
+                }
+            }
+            (Stage::Taint, _, Err(error)) if error.reason == Reason::Conflict => {
+                (task.written, task.next) = (false, now)
+            }
+            (Stage::Join, _, Ok(Reply::Object(live))) if live.object.as_node().is_some_and(Node::has_joined) => {
+                self.continue_pair(now, number, out)
+            }
+            (Stage::Join, ..) => task.next = now + POLL,
+            (Stage::Remove, _, Ok(_) | Err(ApiError { reason: Reason::NotFound, .. })) => {
+                self.continue_pair(now, number, out)
+            }
+            (Stage::DrainCordon, _, Ok(_)) => {
+                task.stage = Stage::DrainList;
+                self.go_on(now, number, out);
+            }
+            (Stage::DrainList, Action::Drain(drain), Ok(Reply::List { items, .. })) => {
+                if let Some(refusal) = drain.refusal(items.iter().filter_map(|stored| stored.object.as_pod())) {
+                    return self.fail(number, &ApiError::new(Reason::Forbidden, refusal), out);
+                }
+                let is_deleted = |stored: &&Stored| stored.object.as_pod().is_some_and(|pod| drain.deletes(pod));
+                let concerned = || items.iter().filter(is_deleted);
+                let is_deleting = |pod: &&Stored| pod.object.meta().is_deleting();
+                let left: Vec<Key> = concerned().filter(|pod| !is_deleting(pod)).map(|pod| pod.key.clone()).collect();
+                let terminating = concerned().any(|pod| is_deleting(&pod));
+                if left.is_empty() && !terminating && task.pair.is_some() {
+                    (task.stage, task.next) = (Stage::Remove, now);
+                } else if left.is_empty() && !terminating {
+                    self.finish(number, out);
+                } else if left.is_empty() {
+                    task.next = now + POLL;
+                } else {
+                    task.stage = Stage::DrainEvict { left };
+                    self.go_on(now, number, out);
+                }
+            }
+            (Stage::Simple, Action::Delete { .. }, Ok(Reply::Object(live))) => {
+                task.stage = Stage::DeleteWait { uid: live.object.meta().uid.clone() };
+                task.next = now + POLL;
+            }
+            (Stage::DeleteWait { uid }, _, Ok(Reply::Object(live))) if live.object.meta().uid == *uid => {
+                task.next = now + POLL;
+            }
+            (Stage::Simple, Action::Delete { .. }, Err(error))
+                if error.reason == Reason::NotFound && task.is_repeated =>
+            {
+                self.finish(number, out);
+            }
+            (Stage::DeleteWait { .. }, _, Err(error)) if error.reason == Reason::NotFound => self.finish(number, out),
+            (_, _, Ok(_)) => self.finish(number, out),
+            (_, _, Err(error)) => self.fail(number, &error, out),
+        }
+    }
+
+    /// Handles the answer to an eviction.
+    fn evicted(&mut self, now: Time, number: usize, pod: Key, result: &Result<Reply, ApiError>, out: &mut Outbox) {
+        let task = &mut self.tasks[number];
+        if task.stage == Stage::Finished {
+            return;
+        }
+        let again = match result {
+            Ok(_) => false,
+            // The pod is gone already.
+            Err(error) if error.reason == Reason::NotFound => false,
+            Err(error) if error.reason == Reason::TooManyRequests => {
+                if task.protected.insert(pod.clone()) {
+                    let retry = EVICTION_RETRY.as_secs();
+                    let text = format!("{}: eviction refused (will retry after {retry}s): {error}", task.description);
+                    let what = What::Decided { text: text.into() };
+                    out.record(Fact { subject: Subject::Object(pod.clone()), what });
+                }
+                true
+            }
+            Err(error) if is_passing(error) && !error.message.contains("more than one PodDisruptionBudget") => true,
+            // kubectl stops at the first error of any other kind.
+            Err(error) => {
+                return self.fail(number, &ApiError::new(error.reason, format!("{}: {error}", pod.name())), out);
+            }
+        };
+        if let Stage::DrainEvict { left } = &mut task.stage {
+            if !again {
+                left.retain(|key| *key != pod);
+            }
+            if task.waiting == 0 {
+                let wait = if left.is_empty() { POLL } else { EVICTION_RETRY };
+                if left.is_empty() {
+                    task.stage = Stage::DrainList;
+                }
+                task.next = (now + wait).min(task.gives_up.max(now));
+            }
+        }
+    }
+
+    fn next_object(&mut self, now: Time, number: usize, out: &mut Outbox) {
+        let task = &mut self.tasks[number];
+        task.written = false;
+        if let (Stage::Apply { nth }, Action::Apply(objects)) = (&mut task.stage, &task.action) {
+            self.applied.insert(objects[*nth].key(), objects[*nth].clone());
+            *nth += 1;
+        }
+        self.go_on(now, number, out);
+    }
+
+    fn finish(&mut self, number: usize, out: &mut Outbox) {
+        let task = &mut self.tasks[number];
+        task.stage = Stage::Finished;
+        task.next = Time::NEVER;
+        if let Some(step) = task.step.filter(|_| !task.has_failed) {
+            let what = What::StepDone { step, description: task.description.clone() };
+            out.record(Fact { subject: Subject::Actor(Address::Operator), what });
+        }
+    }
+
+    fn fail(&mut self, number: usize, error: &ApiError, out: &mut Outbox) {
+        let task = &mut self.tasks[number];
+        task.has_failed = true;
+        if let Some(part) = &task.pair {
+            let (parent, error) =
+                (part.parent, ApiError::new(error.reason, format!("{}: {error}", part.pair.drain.node)));
+            self.finish(number, out);
+            if !self.tasks[parent].has_failed {
+                self.fail(parent, &error, out);
+            }
+            return;
+        }
+        let step = task.step.unwrap_or(WORKLOAD);
+        let text = format!("{}: {error}", task.description);
+        out.record(Fact {
+            subject: Subject::Actor(Address::Operator),
+            what: What::StepFailed { step, error: text.into() },
+        });
+        // kubectl goes on with the remaining objects of an apply.
+        if let Stage::Apply { nth } = &mut task.stage {
+            *nth += 1;
+            task.written = false;
+            task.next = Time::ZERO;
+        } else {
+            task.stage = Stage::Finished;
+            task.next = Time::NEVER;
+        }
+    }
+}
+
+impl Actor for Operator {
+    type Message = ClientMessage;
+
+    fn step(&mut self, now: Time, input: Input<ClientMessage>, out: &mut Outbox) {
+        let mut outputs = std::mem::take(&mut self.outputs);
+        self.session.step(now, input, out, &mut outputs);
+        for output in outputs.drain(..) {
+            if let SessionOutput::Answer { token, result, .. } = output {
+                let (Token::Task(number) | Token::Evict(number, _)) = token;
+                self.with_task(number, |operator| operator.answered(now, token, result, out));
+            }
+        }
+        self.outputs = outputs;
+        self.run_due(now, out);
+    }
+
+    fn deadline(&self) -> Time {
+        let next = self.due.first().map_or(Time::NEVER, |(at, _)| *at);
+        next.min(self.session.deadline())
+    }
+}
+
+/// Whether the same request may succeed later: it was lost or not processed, but not refused.
+fn is_passing(error: &ApiError) -> bool {
+    matches!(
+        error.reason,
+        Reason::ConnectionLost | Reason::Timeout | Reason::ServiceUnavailable | Reason::InternalError
+    )
+}
+
+/// The patch of an action that needs only one; `None` for the others.
+fn patch(action: &Action, now: Time) -> Option<(Key, Patch)> {
+    match action {
+        Action::Scale { key, replicas } => {
+            Some((key.clone(), Patch::Merge(serde_json::json!({"spec": {"replicas": replicas}}))))
+        }
+        Action::SetImage { key, container, image } => {
+            let containers = serde_json::json!([{"name": container, "image": image}]);
+            Some(patch_template(key, serde_json::json!({"spec": {"containers": containers}})))
+        }
+        Action::Restart { key } => {
+            let annotations =
+                serde_json::json!({"kubectl.kubernetes.io/restartedAt": now.truncate_to_second().to_rfc3339()});
+            Some(patch_template(key, serde_json::json!({"metadata": {"annotations": annotations}})))
+        }
+        Action::Patch { key, fields } => Some((key.clone(), Patch::Strategic(fields.clone()))),
+        Action::Cordon { node } => Some(cordon(node, true)),
+        Action::Uncordon { node } => Some(cordon(node, false)),
+        Action::Apply(_) | Action::Delete { .. } | Action::Drain(_) | Action::Taint(_) | Action::ReplaceNodes(_) => {
+            None
+        }
+    }
+}
+
+/// The patch that sets these fields in the pod template of a workload.
+fn patch_template(key: &Key, fields: serde_json::Value) -> (Key, Patch) {
+    (key.clone(), Patch::Strategic(in_template(key, fields)))
+}
+
+/// The fields of a workload whose pod template has these fields.
+pub fn in_template(key: &Key, fields: serde_json::Value) -> serde_json::Value {
+    let template = key.kind().template_path().into_iter().flat_map(|path| path.split('.').rev());
+    template.fold(fields, |inner, field| serde_json::json!({field: inner}))
+}
+
+fn cordon(node: &str, unschedulable: bool) -> (Key, Patch) {
+    (Key::node(node), Patch::Merge(serde_json::json!({"spec": {"unschedulable": unschedulable}})))
+}

@@ -1,0 +1,78 @@
+//! When a client sends its requests.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+use clustersim_base::{Duration, Stream, Time};
+
+/// How often a client sends requests.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Pace {
+    /// At random times, whether or not earlier requests were answered (a Poisson process).
+    /// Thousandths of a request per second.
+    Open { rate_milli: u64 },
+    /// So many users, of whom each waits for the end of a request, then for a random time with this
+    /// mean, and then sends the next one.
+    Closed { users: u32, think: Duration },
+}
+
+/// The planned requests of a client.
+pub struct Schedule {
+    pace: Pace,
+    /// No request begins at this time or later.
+    end: Time,
+    stream: Stream,
+    /// The beginnings of the next requests: one in total, or one for each user who thinks.
+    next: BinaryHeap<Reverse<Time>>,
+}
+
+impl Schedule {
+    pub fn new(pace: Pace, end: Time, stream: Stream) -> Schedule {
+        Schedule { pace, end, stream, next: BinaryHeap::new() }
+    }
+
+    /// Plans the first requests.
+    pub fn begin(&mut self, begin: Time) {
+        let users = match self.pace {
+            Pace::Open { .. } => 1,
+            Pace::Closed { users, .. } => users,
+        };
+        (0..users).for_each(|_| self.plan_after(begin));
+    }
+
+    /// Plans a request, a random time after this one.
+    fn plan_after(&mut self, last: Time) {
+        let mean = match self.pace {
+            Pace::Open { rate_milli } => Duration::from_nanos(1_000_000_000_000 / rate_milli.max(1)),
+            Pace::Closed { think, .. } => think,
+        };
+        let next = last + Duration::from_secs_f64(mean.as_secs_f64() * self.stream.exponential());
+        if next < self.end {
+            self.next.push(Reverse(next));
+        }
+    }
+
+    /// When the next request begins. `NEVER` if none is planned.
+    pub fn next(&self) -> Time {
+        self.next.peek().map_or(Time::NEVER, |Reverse(next)| *next)
+    }
+
+    /// Whether a request is to be sent now. The caller sends one each time.
+    pub fn take(&mut self, now: Time) -> bool {
+        if self.next() > now {
+            return false;
+        }
+        self.next.pop();
+        if let Pace::Open { .. } = self.pace {
+            self.plan_after(now);
+        }
+        true
+    }
+
+    /// A request has ended.
+    pub fn ended(&mut self, now: Time) {
+        if let Pace::Closed { .. } = self.pace {
+            self.plan_after(now);
+        }
+    }
+}

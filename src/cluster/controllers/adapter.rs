@@ -1,0 +1,301 @@
+//! Connects the manager with one controller. The adapter owns the controller's work queue and
+//! workers. It also hides the controller's types behind [`ErasedController`], so the manager can
+//! keep all controllers in one list.
+//!
+//! A worker holds an item from the start of its sync to the end, including the time in which it
+//! waits for answers. So two workers never process the same item (client-go
+//! `util/workqueue/queue.go`).
+
+use clustersim_base::planted::Planted;
+use clustersim_base::{Cause, Name, Stream, Time};
+use clustersim_objects::Kind;
+use clustersim_protocol::client::{Cache, Change, Reply, WorkQueue};
+use clustersim_protocol::wire::api::Verb;
+use clustersim_protocol::wire::fact::Fact;
+use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
+
+use super::{Answers, Ask, Controller, CountedRenewal, Items, Requests, SteadyState, SyncResult};
+
+/// A command of a controller to the manager. The manager answers each `Send` with
+/// [`ErasedController::answer`] and each `Compute` with [`ErasedController::computed`].
+#[derive(Debug)]
+pub(super) enum Command {
+    /// Send a request. `number` is its index among the requests of this worker's current step.
+    Send { worker: usize, number: usize, verb: Verb, cause: CommandCause },
+    /// Record a fact.
+    Record { fact: Fact, cause: CommandCause },
+    /// Report an event about an object. `source` is the component that the event names.
+    Event { source: Name, event: ObjectEvent },
+    /// Simulate work that takes time on the manager's machine.
+    Compute { worker: usize, work: Work, cause: Cause },
+}
+
+/// The cause of a command: a known fact, or the last fact that was recorded in the same batch of
+/// commands.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum CommandCause {
+    Known(Cause),
+    LastRecorded,
+}
+
+/// A controller with its queue and workers, without its type parameters.
+pub(super) trait ErasedController {
+    /// Plants a bug in the controller, for tests of the checks.
+    fn plant(&mut self, planted: Planted);
+
+    /// See [`Controller::client`].
+    fn client(&self) -> &'static str;
+
+    /// See [`Controller::RATE_FACTORS`].
+    fn rate_factors(&self) -> (u64, u64);
+
+    /// See [`Controller::watches`].
+    fn watches(&self) -> &[Kind];
+
+    /// See [`Controller::JUDGES_HEARTBEATS`].
+    fn judges_heartbeats(&self) -> bool;
+
+    /// See [`Controller::STEADY_STATE`].
+    fn steady_state(&self) -> Option<SteadyState>;
+
+    /// The cache is complete: starts the controller's periodic loops. `phases` determines where
+    /// they are in their periods, if they have been running for a while.
+    fn start(&mut self, now: Time, cache: &Cache, phases: Option<Stream>);
+
+    /// Passes a change to the controller, which queues the items that it affects. Returns whether
+    /// there were any.
+    fn observe(&mut self, now: Time, change: &Change, cache: &Cache) -> bool;
+
+    /// See [`Controller::leases_renewed`].
+    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause);
+
+    /// Continues the syncs whose requests have been answered, and gives queued items to idle
+    /// workers.
+    fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>);
+
+    /// The answer to a `Send` command.
+    fn answer(&mut self, worker: usize, number: usize, result: Result<Reply, ApiError>);
+
+    /// The work of a `Compute` command is done.
+    fn computed(&mut self, worker: usize);
+
+    /// When an idle worker will find an item in the queue.
+    fn deadline(&self) -> Time;
+}
+
+/// The sync that a busy worker is waiting to continue.
+struct WaitingSync<C: Controller> {
+    item: C::Item,
+    cause: Cause,
+    progress: C::Progress,
+    answers: Vec<Option<Result<Reply, ApiError>>>,
+    /// Number of answers that are still missing, plus one while `work` is not done.
+    outstanding: usize,
+}
+
+/// A controller with its queue and workers.
+pub(super) struct Adapter<C: Controller> {
+    controller: C,
+    /// See [`Controller::event_source`].
+    event_source: Name,
+    queue: WorkQueue<C::Item>,
+    workers: Vec<Option<WaitingSync<C>>>,
+    /// Number of workers that are processing an item.
+    busy: usize,
+    /// Workers that have received all answers, in order of arrival.
+    ready: Vec<usize>,
+    items: Items<C::Item>,
+    planted: Planted,
+}
+
+impl<C: Controller + 'static> Adapter<C> {
+    pub(super) fn boxed(controller: C) -> Box<dyn ErasedController> {
+        let workers = (0..controller.workers().max(1)).map(|_| None).collect();
+        Box::new(Adapter {
+            event_source: Name::new(controller.event_source()),
+            controller,
+            queue: WorkQueue::with_longest_back_off(C::LONGEST_BACK_OFF),
+            workers,
+            busy: 0,
+            ready: Vec::new(),
+            items: Items::default(),
+            planted: Planted::default(),
+        })
+    }
+
+    fn enqueue(&mut self, now: Time, cause: Cause) {
+        for (item, delay, own) in self.items.due.drain(..) {
+            let cause = own.unwrap_or(cause);
+            if delay.nanos() == 0 {
+                self.queue.add(item, cause);
+            } else {
+                self.queue.add_after(now, item, delay, cause);
+            }
+        }
+    }
+
+    /// Handles the result of one step of a sync: passes on its requests, then finishes the item or
+    /// lets the worker wait.
+    fn finish_step(
+        &mut self,
+        now: Time,
+        worker: usize,
+        (item, cause): (C::Item, Cause),
+        outcome: SyncResult<C::Progress>,
+        mut requests: Requests<C::Item>,
+        commands: &mut Vec<Command>,
+    ) {
+        let awaiting = matches!(outcome, SyncResult::Await(_));
+        assert!(
+            awaiting || (requests.sent == 0 && requests.work.is_none()),
+            "{} ended the sync of {item:?} without waiting for its {} requests",
+            self.controller.name(),
+            requests.sent
+        );
+        let mut default = CommandCause::Known(cause);
+        let mut number = 0;
+        for ask in requests.asks.drain(..) {
+            match ask {
+                Ask::Request(verb, own) => {
+                    commands.push(Command::Send {
+                        worker,
+                        number,
+                        verb,
+                        cause: own.map_or(default, CommandCause::Known),
+                    });
+                    number += 1;
+                }
+                Ask::Record(fact, own) => {
+                    commands.push(Command::Record { fact, cause: own.map_or(default, CommandCause::Known) });
+                    default = CommandCause::LastRecorded;
+                }
+            }
+        }
+        for event in requests.events.drain(..) {
+            commands.push(Command::Event { source: self.event_source.clone(), event });
+        }
+        let mut outstanding = number;
+        if let Some(work) = requests.work.take() {
+            commands.push(Command::Compute { worker, work, cause });
+            outstanding += 1;
+        }
+        std::mem::swap(&mut self.items, &mut requests.items);
+        self.enqueue(now, cause);
+        match outcome {
+            SyncResult::Await(progress) => {
+                let answers = (0..number).map(|_| None).collect();
+                self.workers[worker] = Some(WaitingSync { item, cause, progress, answers, outstanding });
+                if outstanding == 0 {
+                    self.ready.push(worker);
+                }
+                return;
+            }
+            SyncResult::Done => self.queue.forget(&item),
+            SyncResult::Retry => self.queue.add_rate_limited(now, item.clone(), cause),
+        }
+        self.queue.done(&item);
+        self.busy -= 1;
+    }
+
+    fn task(&mut self, worker: usize) -> &mut WaitingSync<C> {
+        self.workers[worker].as_mut().expect("only a worker with a sync in progress receives answers")
+    }
+
+    fn answer_arrived(&mut self, worker: usize) {
+        let task = self.task(worker);
+        task.outstanding -= 1;
+        if task.outstanding == 0 {
+            self.ready.push(worker);
+        }
+    }
+}
+
+impl<C: Controller + 'static> ErasedController for Adapter<C> {
+    fn plant(&mut self, planted: Planted) {
+        self.planted = planted;
+    }
+
+    fn client(&self) -> &'static str {
+        self.controller.client()
+    }
+
+    fn rate_factors(&self) -> (u64, u64) {
+        C::RATE_FACTORS
+    }
+
+    fn watches(&self) -> &[Kind] {
+        self.controller.watches()
+    }
+
+    fn judges_heartbeats(&self) -> bool {
+        C::JUDGES_HEARTBEATS
+    }
+
+    fn steady_state(&self) -> Option<SteadyState> {
+        C::STEADY_STATE
+    }
+
+    fn start(&mut self, now: Time, cache: &Cache, phases: Option<Stream>) {
+        self.items.phases = phases;
+        self.controller.start(now, cache, &mut self.items);
+        self.enqueue(now, Cause::NONE);
+    }
+
+    fn observe(&mut self, now: Time, change: &Change, cache: &Cache) -> bool {
+        self.controller.items_for(now, change, cache, &mut self.items);
+        let has_items = !self.items.due.is_empty();
+        if has_items {
+            self.enqueue(now, change.cause);
+        }
+        has_items
+    }
+
+    fn leases_renewed(&mut self, renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, cause: Cause) {
+        self.controller.leases_renewed(renewals, cause);
+    }
+
+    fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>) {
+        loop {
+            let mut requests = Requests { planted: self.planted, ..Requests::default() };
+            if !self.ready.is_empty() {
+                let worker = self.ready.remove(0);
+                let task = self.workers[worker].take().expect("a ready worker has a sync to continue");
+                let results = task
+                    .answers
+                    .into_iter()
+                    .map(|answer| answer.expect("a ready worker has received all answers"))
+                    .collect();
+                let answers = Answers { results };
+                let outcome = self.controller.resume(now, &task.item, task.progress, &answers, cache, &mut requests);
+                self.finish_step(now, worker, (task.item, task.cause), outcome, requests, commands);
+            } else if self.busy < self.workers.len()
+                && let Some((item, cause)) = self.queue.pop(now)
+            {
+                let worker = self
+                    .workers
+                    .iter()
+                    .position(Option::is_none)
+                    .expect("a worker is idle when fewer are busy than exist");
+                self.busy += 1;
+                let outcome = self.controller.reconcile(now, &item, cache, &mut requests);
+                self.finish_step(now, worker, (item, cause), outcome, requests, commands);
+            } else {
+                return;
+            }
+        }
+    }
+
+    fn answer(&mut self, worker: usize, number: usize, result: Result<Reply, ApiError>) {
+        self.task(worker).answers[number] = Some(result);
+        self.answer_arrived(worker);
+    }
+
+    fn computed(&mut self, worker: usize) {
+        self.answer_arrived(worker);
+    }
+
+    fn deadline(&self) -> Time {
+        // While all workers are busy, only an answer can make progress, not a queued item.
+        if self.busy < self.workers.len() { self.queue.deadline() } else { Time::NEVER }
+    }
+}

@@ -1,0 +1,443 @@
+//! The DaemonSet controller (k/k `pkg/controller/daemon`). It runs one pod on each eligible node.
+//! The scheduler binds the pods, because each has a node affinity for the name of its node.
+//!
+//! A sync has two stages. [`Stage::Place`] makes each eligible node have one pod. When the cache
+//! shows the results, [`Stage::Update`] replaces old pods.
+//!
+//! Invariant: the controller doesn't create or delete pods while the cache does not yet show the
+//! result of an earlier decision ([`Expectations`]).
+//!
+//! Not modelled: the label `pod-template-generation`.
+
+mod decision;
+pub mod eligibility;
+mod failures;
+mod roster;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use clustersim_base::planted::Bug;
+use clustersim_base::{Duration, Map, Name, Time};
+use clustersim_objects::{ControllerRevision, DaemonSet, Key, Kind, Node, Object, Phase, Stored, Uid};
+use clustersim_protocol::client::{Cache, Change};
+use clustersim_protocol::wire::ObjectEvent;
+use clustersim_protocol::wire::api::{DeleteOptions, Part, Reason, Verb};
+
+use self::decision::{Counts, Rules};
+use self::eligibility::Eligibility;
+use self::failures::Failures;
+use self::roster::{Roster, Rosters};
+use super::expectations::Expectations;
+use super::history::{self, Owner, REVISION_LABEL};
+use super::ownership::{self, Orphans};
+use super::{Answers, Controller, Items, Requests, SteadyState, SyncResult};
+
+/// Maximum number of pods that one stage creates, and that it deletes (`BurstReplicas`).
+const BURST: usize = 250;
+/// Number of items that are processed at the same time (`ConcurrentDaemonSetSyncs`).
+const WORKERS: usize = 2;
+
+/// Runs the pods of DaemonSets.
+#[derive(Default)]
+pub struct DaemonSetController {
+    expectations: Expectations,
+    /// Pods and ControllerRevisions without a controller.
+    orphans: Orphans,
+    rosters: Rosters,
+    /// By the UID and the generation of the DaemonSet.
+    failures: Map<(Uid, u64), Failures>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stage {
+    Place,
+    Update,
+}
+
+/// Requests that are sent at the same time.
+#[derive(Debug)]
+pub enum Step {
+    /// Create pods for these nodes.
+    Create(Vec<Name>),
+    /// Delete these pods.
+    Delete(Vec<Key>),
+}
+
+/// The requests that a sync is waiting for.
+pub enum Progress {
+    /// The live read of the DaemonSet, which comes before the adoption of these objects.
+    Adopting(Vec<Key>),
+    /// Adoptions or releases.
+    Claiming,
+    /// The write of the newest ControllerRevision.
+    Recording,
+    /// A step of a stage. `later` has the remaining steps.
+    Working { stage: Stage, step: Step, later: VecDeque<Step>, failed: bool },
+    /// The status update and the deletion of old ControllerRevisions.
+    Finishing { failed: bool },
+}
+
+/// A DaemonSet with its revisions.
+struct Known<'a> {
+    set: &'a DaemonSet,
+    revisions: Vec<ControllerRevision>,
+}
+
+impl<'a> Known<'a> {
+    fn of(stored: &'a Stored, written: Option<&Stored>, cache: &Cache) -> Known<'a> {
+        let set = daemon_set(stored);
+        Known { set, revisions: history::revisions(&set.meta.uid, written, cache) }
+    }
+
+    /// The hash of the current template. `None` if the cache has no revision.
+    fn hash(&self) -> Option<&Name> {
+        self.revisions.last().map(hash_of)
+    }
+}
+
+fn hash_of(revision: &ControllerRevision) -> &Name {
+    revision.meta.label(REVISION_LABEL).unwrap_or(&revision.meta.name)
+}
+
+impl DaemonSetController {
+    /// Begins a stage, or ends the sync if earlier decisions have not taken effect yet.
+    fn begin(
+        &mut self,
+        now: Time,
+        stage: Stage,
+        (key, known): (&Key, &Known),
+        cache: &Cache,
+        out: &mut Requests<Key>,
+    ) -> SyncResult<Progress> {
+        let Some(hash) = known.hash() else { return SyncResult::Retry };
+        let roster = self.rosters.refreshed(known.set, hash, cache, now);
+        if !self.expectations.satisfied(key, now) {
+            return finish(key, known, roster, (stage == Stage::Update, false), cache, out);
+        }
+        let decision = match stage {
+            Stage::Place => {
+                let failures =
+                    self.failures.entry((known.set.meta.uid.clone(), known.set.meta.generation)).or_default();
+                let mut decision = roster.place(known.set, failures, now);
+                if out.planted.has(Bug::StoppingDaemonIgnored) {
+                    decision.creations.extend(roster.stopping());
+                }
+                decision.failed_on.iter().for_each(|node| failures.record(node, now));
+                decision
+            }
+            Stage::Update => roster.update(known.set),
+        };
+        if let Some(delay) = decision.again_after {
+            out.enqueue_after(key.clone(), delay);
+        }
+        report_finished(key, &decision.deletions, cache, out);
+        let (creations, deletions) = (capped(decision.creations), capped(decision.deletions));
+        let deletions: Vec<Key> = deletions.iter().map(|pod| Key::pod(key.namespace(), pod)).collect();
+        self.expectations.expect(key, creations.len(), deletions.iter().cloned(), now);
+        let mut steps = VecDeque::new();
+        let (mut creations, mut batch) = (creations.as_slice(), 1);
+        while !creations.is_empty() {
+            let (first, rest) = creations.split_at(batch.min(creations.len()));
+            steps.push_back(Step::Create(first.to_vec()));
+            (creations, batch) = (rest, 2 * batch);
+        }
+        if !deletions.is_empty() {
+            steps.push_back(Step::Delete(deletions));
+        }
+        self.work(now, (stage, steps, false), (key, known), cache, out)
+    }
+
+    /// Sends the requests of the next step. After the last one, begins the next stage or ends the
+    /// sync.
+    fn work(
+        &mut self,
+        now: Time,
+        (stage, mut steps, failed): (Stage, VecDeque<Step>, bool),
+        (key, known): (&Key, &Known),
+        cache: &Cache,
+        out: &mut Requests<Key>,
+    ) -> SyncResult<Progress> {
+        let Some(step) = steps.pop_front() else {
+            if stage == Stage::Place && !failed {
+                return self.begin(now, Stage::Update, (key, known), cache, out);
+            }
+            let Some(hash) = known.hash() else { return SyncResult::Retry };
+            let roster = self.rosters.refreshed(known.set, hash, cache, now);
+            return finish(key, known, roster, (true, failed), cache, out);
+        };
+        match &step {
+            Step::Create(nodes) => {
+                let Some(hash) = known.hash() else { return SyncResult::Retry };
+                for node in nodes {
+                    let pod = eligibility::new_pod(known.set, node, hash);
+                    out.send(Verb::Create { object: Arc::new(pod.into()) });
+                }
+            }
+            Step::Delete(pods) => {
+                for pod in pods {
+                    out.send(Verb::Delete { key: pod.clone(), options: DeleteOptions::default() });
+                }
+            }
+        }
+        SyncResult::Await(Progress::Working { stage, step, later: steps, failed })
+    }
+
+    /// Lowers the expectations by the requests that failed. After a failed creation, no more pods
+    /// are created. Returns whether a request has failed.
+    fn check(&mut self, key: &Key, step: &Step, later: &mut VecDeque<Step>, answers: &Answers) -> bool {
+        match step {
+            Step::Create(_) => {
+                // The DaemonSet is deleted together with its namespace, so this is not an error.
+                let errors = answers.results.iter().filter_map(|result| result.as_ref().err());
+                let failed = errors.filter(|error| error.reason != Reason::NamespaceTerminating).count();
+                self.expectations.lower_creations(key, failed);
+                if failed > 0 {
+                    later.retain(|step| match step {
+                        Step::Create(nodes) => {
+                            self.expectations.lower_creations(key, nodes.len());
+                            false
+                        }
+                        Step::Delete(_) => true,
+                    });
+                }
+                failed > 0
+            }
+            Step::Delete(pods) => {
+                for (pod, _) in pods.iter().zip(&answers.results).filter(|(_, result)| result.is_err()) {
+                    self.expectations.lower_deletions(key, pod);
+                }
+                !answers.all_ok_or_gone()
+            }
+        }
+    }
+}
+
+impl Controller for DaemonSetController {
+    type Item = Key;
+    type Progress = Progress;
+
+    const STEADY_STATE: Option<SteadyState> = Some(STEADY_STATE);
+
+    fn name(&self) -> &'static str {
+        "daemon-set-controller"
+    }
+
+    fn event_source(&self) -> &'static str {
+        "daemonset-controller"
+    }
+
+    fn workers(&self) -> usize {
+        WORKERS
+    }
+
+    fn watches(&self) -> &'static [Kind] {
+        &[Kind::DaemonSet, Kind::Pod, Kind::Node, Kind::ControllerRevision]
+    }
+
+    fn items_for(&mut self, _now: Time, change: &Change, cache: &Cache, items: &mut Items<Key>) {
+        match change.object() {
+            Object::Pod(_) => {
+                self.orphans.observe(change);
+                self.rosters.pod_changed(change);
+                self.expectations.observe(Kind::DaemonSet, change);
+                ownership::queue_owners(Kind::DaemonSet, change, cache, items);
+            }
+            Object::ControllerRevision(_) => self.orphans.observe(change),
+            Object::Node(node) if change.new.is_none() => self.rosters.node_changed(&node.meta.name, None),
+            Object::Node(node) => {
+                let old = change.old.as_ref().and_then(|old| old.object.as_node());
+                if old.is_none_or(|old| old.meta.labels != node.meta.labels || old.spec.taints != node.spec.taints) {
+                    self.rosters.node_changed(&node.meta.name, Some(node));
+                    queue_eligible(old, node, cache, items);
+                }
+            }
+            Object::DaemonSet(set) => {
+                if let Some(old) = change.old.as_ref().map(|old| &old.object.meta().uid)
+                    && (change.new.is_none() || *old != set.meta.uid)
+                {
+                    self.rosters.forget(old);
+                }
+                if change.new.is_none() {
+                    self.expectations.forget(&change.key);
+                    self.failures.retain(|(uid, _), _| *uid != set.meta.uid);
+                }
+                items.add(change.key.clone());
+            }
+            _ => {}
+        }
+    }
+
+    fn reconcile(&mut self, now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<Progress> {
+        let Some(stored) = cache.get(key) else { return SyncResult::Done };
+        let set = daemon_set(stored);
+        if set.meta.is_deleting() {
+            return SyncResult::Done;
+        }
+        let mut adopt = ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, |_| true);
+        let revisions = ownership::orphaned_revisions(&set.meta.namespace, &set.spec.selector, cache, &self.orphans);
+        adopt.extend(revisions);
+        if !adopt.is_empty() {
+            out.send(Verb::Get { key: key.clone(), fresh: true });
+            return SyncResult::Await(Progress::Adopting(adopt));
+        }
+        for pod in self.rosters.of(set, cache).strays().filter_map(|pod| cache.get(pod)) {
+            out.send(ownership::release(pod, &set.meta.uid));
+        }
+        if out.sent() > 0 {
+            return SyncResult::Await(Progress::Claiming);
+        }
+        let known = Known::of(stored, None, cache);
+        if let Some(missing) = history::missing(&owner(set), &known.revisions) {
+            out.send(history::write(missing));
+            return SyncResult::Await(Progress::Recording);
+        }
+        self.begin(now, Stage::Place, (key, &known), cache, out)
+    }
+
+    fn resume(
+        &mut self,
+        now: Time,
+        key: &Key,
+        progress: Progress,
+        answers: &Answers,
+        cache: &Cache,
+        out: &mut Requests<Key>,
+    ) -> SyncResult<Progress> {
+        let stored = cache.get(key);
+        match (progress, stored) {
+            (_, None) => SyncResult::Done,
+            (Progress::Adopting(orphans), Some(_)) => {
+                ownership::adopt_all(key, &orphans, Progress::Claiming, answers, cache, out)
+            }
+            (Progress::Claiming, Some(_)) => answers.last(),
+            (Progress::Recording, Some(stored)) => match answers.object(0) {
+                None => SyncResult::Retry,
+                written => {
+                    let known = Known::of(stored, written, cache);
+                    self.begin(now, Stage::Place, (key, &known), cache, out)
+                }
+            },
+            (Progress::Working { stage, step, mut later, failed }, Some(stored)) => {
+                match &step {
+                    Step::Create(_) => out.report_created(stored, answers),
+                    Step::Delete(pods) => out.report_deleted(stored, pods, answers),
+                }
+                let failed = self.check(key, &step, &mut later, answers) || failed;
+                let known = Known::of(stored, None, cache);
+                self.work(now, (stage, later, failed), (key, &known), cache, out)
+            }
+            (Progress::Finishing { failed: true }, Some(_)) => SyncResult::Retry,
+            (Progress::Finishing { failed: false }, Some(_)) => answers.last(),
+        }
+    }
+}
+
+fn daemon_set(stored: &Stored) -> &DaemonSet {
+    stored.object.as_daemon_set().expect("the key is that of a DaemonSet")
+}
+
+fn owner(set: &DaemonSet) -> Owner<'_> {
+    Owner { kind: Kind::DaemonSet, meta: &set.meta, template: &set.spec.template, hash_label: REVISION_LABEL }
+}
+
+/// Reports the pods that are deleted because they have ended.
+fn report_finished(key: &Key, deletions: &[Name], cache: &Cache, out: &mut Requests<Key>) {
+    let Some(stored) = cache.get(key) else { return };
+    let in_order: BTreeSet<Key> = deletions.iter().map(|pod| Key::pod(key.namespace(), pod)).collect();
+    for pod in in_order.iter().filter_map(|pod| cache.pod(pod)) {
+        let (namespace, name, node) = (&pod.meta.namespace, &pod.meta.name, pod.node.clone().unwrap_or_default());
+        match pod.status.phase {
+            Phase::Failed => {
+                let message = format!("Found failed daemon pod {namespace}/{name} on node {node}, will try to kill it");
+                out.event(ObjectEvent::warning(stored, "FailedDaemonPod", message));
+            }
+            Phase::Succeeded => {
+                let message =
+                    format!("Found succeeded daemon pod {namespace}/{name} on node {node}, will try to delete it");
+                out.event(ObjectEvent::normal(stored, "SucceededDaemonPod", message));
+            }
+            Phase::Pending | Phase::Running => {}
+        }
+    }
+}
+
+fn capped(mut all: Vec<Name>) -> Vec<Name> {
+    all.truncate(BURST);
+    all
+}
+
+/// Queues the DaemonSets for which the node has become eligible or is no longer eligible.
+fn queue_eligible(old: Option<&Node>, new: &Node, cache: &Cache, items: &mut Items<Key>) {
+    for (key, stored) in cache.list(Kind::DaemonSet) {
+        let spec = &daemon_set(stored).spec.template.spec;
+        let tolerations = eligibility::tolerations(spec);
+        let eligibility = |node: &Node| eligibility::eligibility(spec, &tolerations, node);
+        let before = old.map_or(Eligibility::Never, eligibility);
+        if before != eligibility(new) {
+            items.add(key.clone());
+        }
+    }
+}
+
+/// Updates the status if it has changed, and deletes old revisions. `is_observed`: the controller
+/// has acted on the current generation.
+fn finish(
+    key: &Key,
+    known: &Known,
+    roster: &Roster,
+    (is_observed, failed): (bool, bool),
+    cache: &Cache,
+    out: &mut Requests<Key>,
+) -> SyncResult<Progress> {
+    let Some(stored) = cache.get(key) else { return SyncResult::Done };
+    let set = known.set;
+    let mut status = roster.status(set);
+    if !is_observed {
+        status.observed_generation = set.status.observed_generation;
+    }
+    if set.spec.min_ready_seconds > 0 && status.number_ready != status.number_available {
+        out.enqueue_after(key.clone(), Duration::from_secs(set.spec.min_ready_seconds));
+    }
+    let is_live = |revision: &ControllerRevision| {
+        let hash = revision.meta.label(REVISION_LABEL);
+        hash == known.hash() || roster.has_pods_with(hash)
+    };
+    for old in history::excess(&known.revisions, set.spec.revision_history_limit, is_live) {
+        out.send(Verb::Delete { key: old, options: DeleteOptions::default() });
+    }
+    if set.status != status {
+        let object = Arc::new(DaemonSet { status, ..set.clone() }.into());
+        out.send(Verb::Update { object, part: Part::Status, revision: Some(stored.revision) });
+    }
+    match (out.sent(), failed) {
+        (0, false) => SyncResult::Done,
+        (0, true) => SyncResult::Retry,
+        _ => SyncResult::Await(Progress::Finishing { failed }),
+    }
+}
+
+const STEADY_STATE: SteadyState = SteadyState {
+    kind: Kind::DaemonSet,
+    dependents: |set, nodes| {
+        let set = daemon_set(set);
+        let revision = history::new(&owner(set), 1);
+        let (hash, mut roster) = (hash_of(&revision), Roster::new(set, nodes, []));
+        roster.refresh(set, hash, Time::ZERO);
+        let creations = roster.place(set, &Failures::default(), Time::ZERO).creations;
+        let pods = creations.iter().map(|node| eligibility::new_pod(set, node, hash).into());
+        pods.chain([revision.clone().into()]).collect()
+    },
+    finished: |set, dependents, now| {
+        let set = daemon_set(set);
+        let revision = history::new(&owner(set), 1);
+        let rules = Rules { set, hash: hash_of(&revision), surges: false, now };
+        let mut counts = Counts::default();
+        for (_, pod) in dependents.pods {
+            counts.add(rules.counts(Some(Eligibility::Runs), &[pod]), 1);
+        }
+        DaemonSet { status: counts.status(set, dependents.pods.len() as u64), ..set.clone() }.into()
+    },
+};

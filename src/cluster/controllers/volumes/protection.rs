@@ -1,0 +1,87 @@
+//! Protects claims that pods use and volumes that are bound to claims from deletion (k/k
+//! `pkg/controller/volume/{pvc,pv}protection`). Both are created with a finalizer. It is removed
+//! when the object is being deleted and no longer in use.
+//!
+//! Upstream lists the pods live before it removes a claim's finalizer. This controller uses the
+//! cache.
+
+use clustersim_base::Time;
+use clustersim_objects::volume::{CLAIM_PROTECTION, VOLUME_PROTECTION, VolumePhase};
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_protocol::client::{Cache, Change};
+
+use super::super::garbage_collector::{has_finalizer, without_finalizer};
+use super::super::{Answers, Controller, Items, Requests, SyncResult};
+
+/// Removes the finalizers of claims and volumes that are no longer in use.
+pub struct Protection;
+
+fn finalizer(object: &Object) -> &'static str {
+    if object.kind() == Kind::PersistentVolume { VOLUME_PROTECTION } else { CLAIM_PROTECTION }
+}
+
+fn is_used(object: &Object, cache: &Cache) -> bool {
+    match object {
+        Object::PersistentVolume(volume) => volume.status.phase == Some(VolumePhase::Bound),
+        // A pod that is not scheduled does not count, because no kubelet starts a pod whose claim
+        // is being deleted.
+        Object::PersistentVolumeClaim(_) => cache.pods_using(&object.key()).any(|pod| pod.node.is_some()),
+        _ => false,
+    }
+}
+
+impl Controller for Protection {
+    type Item = Key;
+    type Progress = ();
+
+    fn name(&self) -> &'static str {
+        "pvc-protection-controller"
+    }
+
+    fn workers(&self) -> usize {
+        1
+    }
+
+    fn watches(&self) -> &'static [Kind] {
+        &[Kind::PersistentVolume, Kind::PersistentVolumeClaim, Kind::Pod]
+    }
+
+    fn items_for(&mut self, _now: Time, change: &Change, _cache: &Cache, items: &mut Items<Key>) {
+        match change.object() {
+            Object::Pod(pod) => {
+                if change.new.is_none() && pod.spec.uses_claims() {
+                    pod.claims().for_each(|used| items.add(pod.claim_key(&used.name)));
+                }
+            }
+            other => {
+                if change.new.is_some() && other.meta().is_deleting() {
+                    items.add(change.key.clone());
+                }
+            }
+        }
+    }
+
+    fn reconcile(&mut self, _now: Time, key: &Key, cache: &Cache, out: &mut Requests<Key>) -> SyncResult<()> {
+        let Some(stored) = cache.get(key).filter(|stored| stored.object.meta().is_deleting()) else {
+            return SyncResult::Done;
+        };
+        let finalizer = finalizer(&stored.object);
+        if !has_finalizer(stored.object.meta(), finalizer) || is_used(&stored.object, cache) {
+            return SyncResult::Done;
+        }
+        out.send(without_finalizer(stored, finalizer));
+        SyncResult::Await(())
+    }
+
+    fn resume(
+        &mut self,
+        _now: Time,
+        _key: &Key,
+        (): (),
+        answers: &Answers,
+        _cache: &Cache,
+        _out: &mut Requests<Key>,
+    ) -> SyncResult<()> {
+        answers.last()
+    }
+}

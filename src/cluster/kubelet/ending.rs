@@ -1,0 +1,128 @@
+//! Pods that the kubelet ends itself, although they did nothing wrong: it evicts them, or its
+//! machine shuts down.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use clustersim_base::Duration;
+use clustersim_objects::Uid;
+use clustersim_protocol::wire::ObjectEvent;
+use clustersim_protocol::wire::container::{ContainerId, ContainersUsage};
+use clustersim_protocol::wire::fact::What;
+
+use super::Env;
+use super::admission::{PodFailure, is_critical};
+use super::eviction::{Candidate, Observations, Pods, Resource, Threshold, message, rank};
+use super::pod_manager::{PodManager, Shared};
+use super::pod_worker::{PodWorker, Stage};
+use super::static_pods::is_static;
+
+/// The grace period of a pod that a hard threshold evicts (`eviction_manager.go`,
+/// immediateEvictionGracePeriodSeconds).
+const IMMEDIATE: Duration = Duration::from_secs(1);
+
+impl PodWorker {
+    /// Ends the pod as failed. Its containers get at most this grace period.
+    pub fn end(&mut self, failure: PodFailure, grace: Duration, shared: &mut Shared, env: &mut Env) {
+        self.record_fact(What::Decided { text: format!("{}: {}", failure.reason, failure.message.trim()).into() }, env);
+        self.failure = Some(Arc::new(PodFailure { disrupted: true, ..failure }));
+        self.terminate(grace.min(self.spec_grace()), shared, env);
+    }
+}
+
+impl PodManager {
+    /// Whether the pod has ended and the API server knows it.
+    pub fn has_reported_end(&self, pod: &Uid) -> bool {
+        self.workers
+            .get(pod)
+            .is_none_or(|worker| worker.stage == Stage::Terminated && (is_static(worker.pod()) || !worker.reporting))
+    }
+}
+
+impl Pods for PodManager {
+    fn is_gone(&self, pod: &Uid) -> bool {
+        self.workers.get(pod).is_none_or(|worker| worker.stage == Stage::Terminated)
+    }
+
+    fn evict_over_limit(&mut self, usage: &ContainersUsage, env: &mut Env) -> Option<Uid> {
+        let storage = usage.get(&Resource::Storage)?;
+        let over: Vec<(Uid, String)> = self
+            .evictable()
+            .filter(|worker| !is_critical(worker.pod()))
+            .filter_map(|worker| Some((worker.uid().clone(), over_limit(worker, &used_by(worker.uid(), storage))?)))
+            .collect();
+        for (uid, message) in &over {
+            self.end_evicted(uid, message.clone(), IMMEDIATE, env);
+        }
+        over.into_iter().next_back().map(|(uid, _)| uid)
+    }
+
+    fn evict(
+        &mut self,
+        threshold: &Threshold,
+        observed: &Observations,
+        usage: &ContainersUsage,
+        env: &mut Env,
+    ) -> Option<Uid> {
+        let resource = threshold.signal.resource();
+        let usage = usage.get(&resource)?;
+        let request =
+            |worker: &PodWorker| worker.pod().spec.requests().get(resource.name()).map(|request| request.value());
+        let mut candidates: Vec<Candidate<&PodWorker>> = self
+            .evictable()
+            .map(|worker| Candidate {
+                pod: worker,
+                priority: worker.pod().spec.priority.unwrap_or(0),
+                usage: used_by(worker.uid(), usage).iter().map(|(_, used)| used).sum(),
+                request: request(worker).unwrap_or(0),
+            })
+            .collect();
+        rank(resource, &mut candidates);
+        let worker = candidates.into_iter().map(|candidate| candidate.pod).find(|worker| !is_critical(worker.pod()))?;
+        let uid = worker.uid().clone();
+        let used = used_by(&uid, usage);
+        let used: Vec<(&str, i64)> =
+            used.iter().map(|(index, used)| (worker.spec(*index).0.name.as_str(), *used)).collect();
+        let message = message(threshold, observed, worker.pod(), &used);
+        let grace = if threshold.grace_period.is_none() { IMMEDIATE } else { env.config.eviction.max_pod_grace_period };
+        self.end_evicted(&uid, message, grace, env);
+        Some(uid)
+    }
+}
+
+impl PodManager {
+    fn evictable(&self) -> impl Iterator<Item = &PodWorker> {
+        let active = self.workers.values().filter(|worker| worker.admitted && worker.stage != Stage::Terminated);
+        active.filter(|worker| !worker.is_api_terminal())
+    }
+
+    fn end_evicted(&mut self, uid: &Uid, message: String, grace: Duration, env: &mut Env) {
+        let failure = PodFailure::new("Evicted", message);
+        if let Some(worker) = self.workers.get(uid) {
+            env.out.event("kubelet", ObjectEvent::warning(&worker.stored, "Evicted", failure.message.as_str()));
+        }
+        self.with_worker(uid, env, |worker, shared, env| worker.end(failure, grace, shared, env));
+    }
+}
+
+/// What each container of a pod uses, by its index.
+fn used_by(pod: &Uid, usage: &BTreeMap<ContainerId, u64>) -> Vec<(u16, i64)> {
+    let first = ContainerId { pod: pod.clone(), index: 0, attempt: 0 };
+    let own = usage.range(first..).take_while(|(container, _)| container.pod == *pod);
+    own.map(|(container, used)| (container.index, i64::try_from(*used).unwrap_or(i64::MAX))).collect()
+}
+
+/// Why a pod is evicted that uses more local storage than its containers' limits allow together, or
+/// one of them alone (`eviction_manager.go`, localStorageEviction).
+fn over_limit(worker: &PodWorker, used: &[(u16, i64)]) -> Option<String> {
+    let name = Resource::Storage.name();
+    let total: i64 = used.iter().map(|(_, used)| used).sum();
+    if let Some(limit) = worker.pod().spec.limits().get(name).filter(|limit| total > limit.value()) {
+        return Some(format!("Pod ephemeral local storage usage exceeds the total limit of containers {limit}. "));
+    }
+    used.iter().find_map(|(index, used)| {
+        let container = worker.spec(*index).0;
+        let limit = container.resources.limits.get(name).filter(|limit| *used > limit.value())?;
+        Some(format!("Container {} exceeded its local ephemeral storage limit \"{limit}\". ", container.name))
+    })
+}

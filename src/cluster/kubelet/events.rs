@@ -1,0 +1,192 @@
+//! The events that the kubelet reports about its pods and its node (k/k `pkg/kubelet/events`,
+//! `kuberuntime_container.go`, `image_manager.go`, `prober.go`).
+//!
+//! Upstream repeats some events with each sync of a pod or each probe, such as `BackOff` and
+//! `Unhealthy`. The simulated kubelet skips syncs and probes that change nothing, so the counts of
+//! these events are lower than in a real cluster.
+
+use clustersim_base::{Duration, Name};
+use clustersim_objects::{Condition, Conditions, Key, Node, Uid};
+use clustersim_protocol::wire::container::{ProbeKind, RuntimeError};
+use clustersim_protocol::wire::{InvolvedObject, ObjectEvent};
+
+use super::Env;
+use super::images::{Ensure, PULL_QPS_EXCEEDED, PullRequest};
+use super::pod_worker::{PodWorker, Stop, Waiting};
+
+/// The conditions of a node, with the reasons of their events: if the condition doesn't hold, and
+/// if it does.
+const PRESSURES: [(&str, &str, &str); 3] = [
+    ("MemoryPressure", "NodeHasSufficientMemory", "NodeHasInsufficientMemory"),
+    ("DiskPressure", "NodeHasNoDiskPressure", "NodeHasDiskPressure"),
+    ("PIDPressure", "NodeHasSufficientPID", "NodeHasInsufficientPID"),
+];
+
+/// An event about this kubelet's node. As upstream, it doesn't contain the node's UID, so `kubectl
+/// describe node` doesn't show it.
+fn node_event(node: &Name, reason: &str, message: impl Into<Name>) -> ObjectEvent {
+    ObjectEvent::normal(InvolvedObject::new(Key::node(node), Uid::default()), reason, message)
+}
+
+fn status_event(node: &Name, reason: &str) -> ObjectEvent {
+    node_event(node, reason, format!("Node {node} status is now: {reason}"))
+}
+
+/// The events of a kubelet that has just started.
+pub(super) fn starting(node: &Name) -> impl Iterator<Item = ObjectEvent> {
+    let starting = node_event(node, "Starting", "Starting kubelet.");
+    [starting].into_iter().chain(PRESSURES.map(|(_, reason, _)| status_event(node, reason)))
+}
+
+impl Env<'_> {
+    pub(super) fn event(&mut self, event: ObjectEvent) {
+        self.out.event("kubelet", event);
+    }
+
+    /// Reports an event about this kubelet's node.
+    pub(super) fn node_event(&mut self, warning: bool, reason: &str, message: impl Into<Name>) {
+        self.event(ObjectEvent { warning, ..node_event(&self.shape.name, reason, message) });
+    }
+
+    /// Reports the conditions that differ between two versions of this kubelet's node (`nodestatus`
+    /// setters). A new condition counts as changed, except for `Ready`.
+    pub(super) fn node_changed(&mut self, old: &Node, new: &Node) {
+        let status = |node: &Node, kind| node.status.conditions.get(kind).map(|condition: &Condition| condition.status);
+        let changed = PRESSURES.into_iter().filter(|(kind, ..)| status(old, kind) != status(new, kind));
+        let changed = changed.map(|(kind, none, pressure)| match new.status.conditions.is_true(kind) {
+            true => pressure,
+            false => none,
+        });
+        let ready = status(old, "Ready").filter(|ready| Some(*ready) != status(new, "Ready"));
+        let ready = ready.map(|_| if new.is_ready() { "NodeReady" } else { "NodeNotReady" });
+        for reason in changed.chain(ready) {
+            self.event(status_event(&self.shape.name, reason));
+        }
+    }
+}
+
+impl PodWorker {
+    /// Reports an event about one of the pod's containers.
+    pub fn container_event(&self, index: u16, warning: bool, reason: &str, message: impl Into<Name>, env: &mut Env) {
+        let (container, init) = self.spec(index);
+        let pod = InvolvedObject::from(&self.stored);
+        let about = if init { pod.init_container(&container.name) } else { pod.container(&container.name) };
+        env.event(ObjectEvent { warning, ..ObjectEvent::normal(about, reason, message) });
+    }
+
+    /// Reports whether a container's image is present, or what will be done about it.
+    pub fn image_checked(&self, index: u16, result: &Ensure, env: &mut Env) {
+        let image = &self.spec(index).0.image;
+        match result {
+            Ensure::Present => {
+                let present = "\" already present on machine and can be accessed by the pod";
+                let message = ["Container image \"", image.as_str(), present].concat();
+                self.container_event(index, false, "Pulled", message, env);
+            }
+            Ensure::Queued => {
+                self.container_event(index, false, "Pulling", format!("Pulling image \"{image}\""), env);
+            }
+            Ensure::Held(waiting, _) => {
+                if *waiting == Waiting::ErrImageNeverPull {
+                    let message = format!("Container image \"{image}\" is not present with pull policy of Never");
+                    self.container_event(index, true, "ErrImageNeverPull", message, env);
+                } else {
+                    self.container_event(index, false, "BackOff", format!("Back-off pulling image \"{image}\""), env);
+                }
+                self.container_event(index, true, "Failed", format!("Error: {}", waiting.reason(false)), env);
+            }
+        }
+    }
+
+    /// Reports the end of a pull: the image's size in bytes, or an error.
+    pub fn pull_reported(&self, request: &PullRequest, result: Result<u64, &str>, env: &mut Env) {
+        let image = &request.image;
+        match result {
+            Ok(size) => {
+                let span = |begin| Duration::from_millis(env.now.since(begin).as_millis()).to_go();
+                let (pulling, waiting) = (span(request.begun), span(request.queued));
+                let message = format!(
+                    "Successfully pulled image \"{image}\" in {pulling} ({waiting} including waiting). Image size: \
+                     {size} bytes."
+                );
+                self.container_event(request.index, false, "Pulled", message, env);
+            }
+            Err(error) => {
+                // A pull above the rate limit fails before it reaches the container runtime.
+                let error = match error {
+                    PULL_QPS_EXCEEDED => error.to_owned(),
+                    error => {
+                        format!("failed to pull and unpack image \"{image}\": {}", error.trim_start_matches("image "))
+                    }
+                };
+                let message = format!("Failed to pull image \"{image}\": {error}");
+                self.container_event(request.index, true, "Failed", message, env);
+                self.container_event(request.index, true, "Failed", "Error: ErrImagePull", env);
+            }
+        }
+    }
+
+    /// Reports that the container runtime has created or started a container, or failed to.
+    pub fn runtime_answered(&self, index: u16, done: &str, result: Result<(), RuntimeError>, env: &mut Env) {
+        match result {
+            Ok(()) => {
+                let (reason, message) =
+                    if done == "created" { ("Created", "Container created") } else { ("Started", "Container started") };
+                self.container_event(index, false, reason, message, env);
+            }
+            Err(_) => self.container_event(index, true, "Failed", "Error: the container runtime failed", env),
+        }
+    }
+
+    /// Reports that a container will be stopped, unless it is already being stopped. `probe`: the
+    /// probe that failed, if that is the reason.
+    pub fn killing(&mut self, index: u16, probe: Option<ProbeKind>, env: &mut Env) {
+        if self.record(index).stop != Stop::No {
+            return;
+        }
+        let name = &self.spec(index).0.name;
+        let message = match probe {
+            None => format!("Stopping container {name}"),
+            Some(kind) => {
+                format!("Container {name} failed {} probe, will be restarted", probe_name(kind).to_lowercase())
+            }
+        };
+        self.container_event(index, false, "Killing", message, env);
+    }
+
+    /// Reports that a container is restarted only after a back-off.
+    pub fn backing_off(&self, index: u16, env: &mut Env) {
+        let (meta, container) = (&self.pod().meta, &self.spec(index).0.name);
+        let message = format!(
+            "Back-off restarting failed container {container} in pod {}_{}({})",
+            meta.name, meta.namespace, meta.uid
+        );
+        self.container_event(index, true, "BackOff", message, env);
+    }
+
+    /// Reports a probe whose port has a name that the container doesn't have. Upstream then tries
+    /// to read the name as a number.
+    pub fn probe_errored(&self, index: u16, kind: ProbeKind, port: &str, env: &mut Env) {
+        let probe = probe_name(kind);
+        let error = format!("strconv.Atoi: parsing \"{port}\": invalid syntax");
+        let message = format!("{probe} probe errored and resulted in unknown state: {error}");
+        self.container_event(index, true, "Unhealthy", message, env);
+    }
+
+    /// Reports a failed probe.
+    pub fn unhealthy(&self, index: u16, kind: ProbeKind, env: &mut Env) {
+        let is_http = self.probe_spec(index, kind).is_some_and(|probe| probe.http_get.is_some());
+        // The simulated containers give no output. A server that isn't healthy answers with 503.
+        let output = if is_http { "HTTP probe failed with statuscode: 503" } else { "" };
+        let message = format!("{} probe failed: {output}", probe_name(kind));
+        self.container_event(index, true, "Unhealthy", message, env);
+    }
+}
+
+fn probe_name(kind: ProbeKind) -> &'static str {
+    match kind {
+        ProbeKind::Liveness => "Liveness",
+        ProbeKind::Readiness => "Readiness",
+        ProbeKind::Startup => "Startup",
+    }
+}

@@ -1,0 +1,657 @@
+//! The life of a pod on its node: sync, terminating, terminated (k/k `pkg/kubelet`,
+//! `pod_workers.go`, `kuberuntime_manager.go`).
+//!
+//! [`PodWorker::sync`] is level-triggered. Each event first updates the worker's state. The sync
+//! then compares that state with the spec and starts the next operation.
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, KubernetesVersion, Name, Time, stable_hash};
+use clustersim_objects::pod::PodIp;
+use clustersim_objects::{Conditions, Object, Pod, PodStatus, Stored};
+use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Verb};
+use clustersim_protocol::wire::container::{ContainerId, ContainerOp, Exit, ProbeKind, RuntimeError};
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::{ApiError, ObjectEvent};
+use smallvec::SmallVec;
+
+use super::admission::PodFailure;
+use super::backoff::sync_retry;
+use super::images::Ensure;
+use super::pod_manager::Shared;
+use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, Stop, Waiting, active_until, pod_of};
+use super::{Env, Token, pod_key};
+
+/// Minimum time between SIGTERM and SIGKILL (`kuberuntime_container.go`,
+/// minimumGracePeriodInSeconds).
+pub(super) const GRACE_MIN: Duration = Duration::from_secs(2);
+/// Period of the status manager's full pass, which repeats failed status updates and corrects what
+/// others have changed (`status/status_manager.go`, syncPeriod).
+pub(super) const STATUS_PASS: Duration = Duration::from_secs(10);
+
+impl PodWorker {
+    /// Starts the pod's next operation if it has one, then reports its status if it has changed.
+    pub fn sync(&mut self, shared: &mut Shared, env: &mut Env) {
+        // A blocked sync loop starts nothing. It resumes with `catch_up`.
+        if self.stage == Stage::Sync
+            && !self.is_steady()
+            && !env.runtime.sync_loop_blocked(env.now)
+            && !self.is_left_unhealthy()
+        {
+            if self.phase().is_terminal() {
+                self.finish(shared, env);
+            } else {
+                self.next_action(shared, env);
+                self.relist_after_start(shared, env);
+            }
+        }
+        if self.stage == Stage::Terminating {
+            self.continue_termination(shared, env);
+        }
+        self.report(env);
+    }
+
+    /// Whether everything runs and a relist has observed it, so that there is nothing to start or
+    /// to finish. This is the usual case, and it is decided without reading the pod's spec.
+    fn is_steady(&self) -> bool {
+        matches!(self.sandbox, Sandbox::Running(_))
+            && !self.has_started
+            && self
+                .containers
+                .iter()
+                .all(|record| record.state == State::Running && record.observed == Observed::Running)
+            && !self.is_api_terminal()
+    }
+
+    /// All containers have ended by themselves. The sync that finds this out is followed by another
+    /// one, which terminates the pod, and which waits for the next relist.
+    fn finish(&mut self, shared: &mut Shared, env: &mut Env) {
+        if self.final_relist_at == Time::ZERO && !self.is_api_terminal() {
+            self.schedule_final_relist(shared, env);
+        }
+        if self.final_relist_at <= env.now {
+            self.terminate(self.spec_grace(), shared, env);
+        }
+    }
+
+    /// The pod has terminated and its API object is gone, so this worker can be dropped.
+    pub fn is_done(&self) -> bool {
+        self.removed && self.stage == Stage::Terminated
+    }
+
+    /// Handles the timers that have expired: relist, preStop hooks, probes and the active deadline.
+    /// Held containers and reports are handled by the sync that follows.
+    pub fn wake(&mut self, shared: &mut Shared, env: &mut Env) {
+        let blocked = env.runtime.sync_loop_blocked(env.now);
+        if self.relist_at <= env.now {
+            self.relist_at = Time::NEVER;
+            // There is no relist while the runtime is unresponsive or the sync loop is blocked.
+            // `catch_up` schedules one afterwards.
+            if !blocked && !env.runtime.is_unresponsive() {
+                self.observe(shared, false, env);
+            }
+        }
+        if self.retry_at <= env.now {
+            self.retry_at = Time::NEVER;
+        }
+        if let Some(pending_volumes) = &mut self.pending_volumes {
+            pending_volumes.wake(env.now);
+        }
+        if self.report_at <= env.now {
+            self.report_at = Time::NEVER;
+        }
+        if self.stage == Stage::Sync && !blocked && self.active_until <= env.now {
+            let message = "Pod was active on the node longer than the specified deadline";
+            env.event(ObjectEvent::normal(&self.stored, "DeadlineExceeded", message));
+            self.failure = Some(Arc::new(PodFailure::new("DeadlineExceeded", message)));
+            self.terminate(self.spec_grace(), shared, env);
+        }
+        let request_timeout = env.runtime.is_unresponsive().then_some(env.config.runtime_request_timeout);
+        for index in self.indexes() {
+            let record = self.record(index);
+            if matches!(record.stop, Stop::Hook(until) if until <= env.now) {
+                record.stop = Stop::Sent;
+                if record.state == State::Running {
+                    let grace = self.grace_until.since(env.now).max(GRACE_MIN);
+                    env.out.container(ContainerOp::Stop { container: self.id(index), grace });
+                }
+            }
+            let record = self.record(index);
+            if record.state == State::Running && record.stop == Stop::No {
+                let due: SmallVec<[ProbeKind; 3]> =
+                    record.probes.iter().filter(|probe| probe.next <= env.now).map(|probe| probe.kind).collect();
+                let timed_out: SmallVec<[ProbeKind; 3]> =
+                    record.probes.iter().filter(|probe| probe.times_out <= env.now).map(|probe| probe.kind).collect();
+                for kind in due {
+                    if self
+                        .record(index)
+                        .probe(kind)
+                        .expect("a due probe has a worker")
+                        .begin_probe(env.now, request_timeout)
+                    {
+                        self.send_probe(index, kind, env);
+                    }
+                }
+                for kind in timed_out {
+                    let id = self.id(index);
+                    self.probed(&id, kind, false, Time::ZERO, shared, env);
+                }
+            }
+        }
+    }
+
+    fn send_probe(&mut self, index: u16, kind: ProbeKind, env: &mut Env) {
+        let timeout = self.record(index).probe(kind).expect("a probe that is sent has a worker").timeout;
+        env.out.container(ContainerOp::Probe { container: self.id(index), probe: kind, timeout });
+    }
+
+    /// The container runtime no longer responds, so no probe result is known in advance.
+    pub fn runtime_became_unresponsive(&mut self, now: Time) {
+        self.containers.iter_mut().flat_map(|record| &mut record.probes).for_each(|probe| probe.cancel_promise(now));
+    }
+
+    /// The container runtime responds again. Sends the exec probes that it has not answered, and
+    /// schedules the final relist again.
+    pub fn runtime_became_responsive(&mut self, shared: &Shared, env: &mut Env) {
+        if self.stage == Stage::Terminated {
+            self.schedule_final_relist(shared, env);
+        }
+        for index in self.indexes() {
+            let waiting =
+                self.record(index).probes.iter_mut().filter_map(|probe| probe.take_unanswered().then_some(probe.kind));
+            for kind in waiting.collect::<Vec<_>>() {
+                self.send_probe(index, kind, env);
+            }
+        }
+    }
+
+    /// The sync loop has resumed: schedules a relist and handles a deletion that was requested in
+    /// the meantime.
+    pub fn catch_up(&mut self, shared: &mut Shared, env: &mut Env) {
+        self.schedule_relist(shared, env);
+        if self.pod().meta.is_deleting() {
+            self.handle_deletion(shared, env);
+        }
+    }
+
+    /// Starts the next operation of a running pod: the sandbox, the init containers in order, then
+    /// the app containers in order.
+    fn next_action(&mut self, shared: &mut Shared, env: &mut Env) {
+        if self.operation != Operation::None {
+            return;
+        }
+        match self.sandbox {
+            Sandbox::Stopping => return,
+            Sandbox::None if self.pending_volumes.is_some() => return self.request_next_volume_object(env),
+            Sandbox::None => {
+                if self.retry_at == Time::NEVER {
+                    self.run_sandbox(env);
+                }
+                return;
+            }
+            Sandbox::Running(_) => {}
+        }
+        let apps_began = self
+            .indexes()
+            .any(|index| !self.spec(index).1 && self.containers[usize::from(index)].state != State::Absent);
+        for index in self.indexes() {
+            let record = &self.containers[usize::from(index)];
+            let startable = match record.state {
+                State::Absent => record.hold_until <= env.now,
+                State::Exited => {
+                    record.observed == Observed::Exited && record.hold_until <= env.now && self.is_restarted(index)
+                }
+                State::Starting | State::Running => false,
+            };
+            if self.is_regular_init(index) {
+                if record.exit.is_some_and(|exit| exit.code == 0) || (apps_began && record.state != State::Running) {
+                    continue;
+                }
+                if startable {
+                    self.start(index, shared, env);
+                }
+                return;
+            }
+            if startable {
+                self.start(index, shared, env);
+                if self.operation != Operation::None {
+                    return;
+                }
+            }
+            if self.is_sidecar(index) && !self.containers[usize::from(index)].started && !apps_began {
+                return;
+            }
+        }
+    }
+
+    /// Observes the containers as soon as a sync has started all that it can (k/k PR 137362).
+    fn relist_after_start(&mut self, shared: &mut Shared, env: &mut Env) {
+        let is_over = self.has_started && self.operation == Operation::None && !env.runtime.is_unresponsive();
+        if is_over && env.config.version >= KubernetesVersion::V1_36 {
+            self.has_started = false;
+            self.observe(shared, false, env);
+        }
+    }
+
+    fn run_sandbox(&mut self, env: &mut Env) {
+        // A new sandbox runs all init containers again, and all other containers that their restart
+        // policy restarts.
+        for index in self.indexes().filter(|index| self.is_regular_init(*index)).collect::<Vec<_>>() {
+            let record = self.record(index);
+            if record.state == State::Exited {
+                record.begin_attempt();
+                record.state = State::Absent;
+                record.observed = Observed::Waiting;
+            }
+        }
+        for index in self.indexes().filter(|index| !self.is_regular_init(*index)).collect::<Vec<_>>() {
+            let restarted = self.is_restarted(index);
+            let record = self.record(index);
+            if record.state == State::Exited && restarted {
+                record.begin_attempt();
+                record.state = State::Absent;
+            }
+        }
+        self.operation = Operation::Sandbox;
+        env.out.container(ContainerOp::RunSandbox { pod: self.uid().clone(), identity: self.identity() });
+    }
+
+    pub fn sandbox_running(&mut self, result: Result<PodIp, RuntimeError>, shared: &Shared, env: &mut Env) {
+        self.operation = Operation::None;
+        match result {
+            Ok(ip) => {
+                self.sandbox = Sandbox::Running(ip);
+                self.schedule_relist(shared, env);
+            }
+            Err(_) => {
+                let message = "Failed to create pod sandbox: the container runtime failed";
+                env.event(ObjectEvent::warning(&self.stored, "FailedCreatePodSandBox", message));
+                self.retry_at = sync_retry(env.now, env.stream);
+            }
+        }
+    }
+
+    fn start(&mut self, index: u16, shared: &mut Shared, env: &mut Env) {
+        let now = env.now;
+        let record = self.record(index);
+        if let (State::Exited, Some(exit)) = (record.state, record.exit) {
+            env.config.crash_backoff(&mut record.backoff, now, exit.at);
+        }
+        record.begin_attempt();
+        record.waiting = Waiting::Creating;
+        let (container, _) = self.spec(index);
+        let image = shared.images.ensure(self.uid(), self.pod(), index, container, self.cause, env);
+        self.image_checked(index, &image, env);
+        match image {
+            Ensure::Present => self.create(index, env),
+            Ensure::Queued => self.operation = Operation::Pull(index),
+            Ensure::Held(waiting, until) => self.hold(index, waiting, until),
+        }
+    }
+
+    /// Delays the container's creation until `until`.
+    pub fn hold(&mut self, index: u16, waiting: Waiting, until: Time) {
+        let record = self.record(index);
+        record.state = State::Absent;
+        record.observed = Observed::Waiting;
+        record.waiting = waiting;
+        record.hold_until = until;
+    }
+
+    pub fn pulled(&mut self, index: u16, present: bool, env: &mut Env) {
+        self.operation = Operation::None;
+        if self.stage != Stage::Sync {
+            return;
+        }
+        if present {
+            self.create(index, env);
+        } else {
+            self.hold(index, Waiting::ErrImagePull, sync_retry(env.now, env.stream));
+        }
+    }
+
+    fn create(&mut self, index: u16, env: &mut Env) {
+        if !env.config.strict_references || !self.request_reference(index, 0, env) {
+            self.create_configured(index, env);
+        }
+    }
+
+    pub fn create_configured(&mut self, index: u16, env: &mut Env) {
+        self.operation = Operation::Create(index);
+        let from = self.new_container(index, env.shape);
+        env.out.container(ContainerOp::Create { container: self.id(index), from });
+    }
+
+    pub fn created(&mut self, id: &ContainerId, result: Result<(), RuntimeError>, env: &mut Env) {
+        if self.operation != Operation::Create(id.index) {
+            return;
+        }
+        self.operation = Operation::None;
+        self.runtime_answered(id.index, "created", result, env);
+        match result {
+            _ if self.stage != Stage::Sync => self.record(id.index).state = State::Absent,
+            Ok(()) => {
+                self.operation = Operation::Start(id.index);
+                env.out.container(ContainerOp::Start { container: id.clone() });
+            }
+            Err(_) => {
+                let until = sync_retry(env.now, env.stream);
+                self.hold(id.index, Waiting::CreateContainerError, until);
+            }
+        }
+    }
+
+    pub fn started(&mut self, id: &ContainerId, result: Result<(), RuntimeError>, shared: &Shared, env: &mut Env) {
+        if self.operation != Operation::Start(id.index) {
+            return;
+        }
+        self.operation = Operation::None;
+        self.runtime_answered(id.index, "started", result, env);
+        if result.is_err() {
+            let until = sync_retry(env.now, env.stream);
+            self.hold(id.index, Waiting::RunContainerError, until);
+            return;
+        }
+        let record = self.record(id.index);
+        record.state = State::Running;
+        record.started_at = Some(env.now);
+        self.has_started = true;
+        let container = self.spec(id.index).0.name.clone();
+        self.record_fact(What::ContainerStarted { container, attempt: id.attempt }, env);
+        self.schedule_relist(shared, env);
+        if self.stage == Stage::Terminating && !self.is_sidecar(id.index) {
+            self.stop(id.index, env);
+        }
+    }
+
+    pub fn exited(&mut self, id: &ContainerId, exit: Exit, shared: &Shared, env: &mut Env) {
+        let running = self.operation == Operation::Start(id.index);
+        let known = self.containers.get_mut(usize::from(id.index)).filter(|record| record.attempt == id.attempt);
+        let Some(record) = known.filter(|record| record.state == State::Running || running) else { return };
+        record.state = State::Exited;
+        record.exit = Some(exit);
+        record.started = false;
+        record.ready = false;
+        record.probes.clear();
+        if running {
+            self.operation = Operation::None;
+        }
+        let spec = self.spec(id.index).0;
+        let limit = || spec.resources.limits.get("memory").map_or_else(Name::default, |limit| limit.to_string().into());
+        let out_of_memory = exit.oom_killed.then(limit);
+        let what = What::ContainerExited { container: spec.name.clone(), code: exit.code, out_of_memory };
+        self.record_fact(what, env);
+        self.schedule_relist(shared, env);
+    }
+
+    /// Schedules a relist, which will observe the latest change.
+    fn schedule_relist(&mut self, shared: &Shared, env: &Env) {
+        self.relist_at = self.relist_at.min(env.now.next_tick(shared.relist_origin, env.config.pleg_relist_period));
+    }
+
+    /// Performs a relist: copies each container's state into what the status shows, and starts its
+    /// probes or its back-off. `adopted`: the container was started by an earlier kubelet.
+    pub fn observe(&mut self, shared: &Shared, adopted: bool, env: &mut Env) {
+        for index in self.indexes() {
+            let record = self.record(index);
+            match (record.state, record.observed) {
+                (State::Exited, Observed::Exited) => {}
+                (State::Running, Observed::Running) => self.probe_unready(index, env),
+                (State::Running, _) => {
+                    record.observed = Observed::Running;
+                    self.begin_probes(index, adopted, shared.first_start, env);
+                }
+                (State::Exited, _) => {
+                    record.observed = Observed::Exited;
+                    let exit = record.exit.expect("an exited container has an exit code");
+                    let until = record.backoff.until(exit.at, env.config.crash_loop_max_backoff);
+                    if self.stage == Stage::Sync && self.is_restarted(index) && until > env.now {
+                        self.backing_off(index, env);
+                        let until = env.config.sync_after_crash(env.now, until, env.stream);
+                        let record = self.record(index);
+                        record.waiting = Waiting::CrashLoopBackOff;
+                        record.hold_until = until;
+                    }
+                }
+                (State::Absent | State::Starting, _) => {}
+            }
+        }
+    }
+
+    /// A watch has reported a new version of the Pod.
+    pub fn updated(&mut self, stored: Stored, shared: &mut Shared, env: &mut Env) {
+        // The answer to a status patch usually brings a version before the watch does.
+        if stored.revision <= self.stored.revision {
+            return;
+        }
+        let was = Arc::clone(&self.stored.object);
+        self.adopt_version(stored, shared, env);
+        // An own report is in progress, or will be sent soon anyway.
+        if self.reporting || self.report_at != Time::NEVER || pod_of(&was).status == self.pod().status {
+            return;
+        }
+        self.correction =
+            self.changed_status(env.now).map(|status| Box::new((next_status_pass(env), hash_of(&status))));
+    }
+
+    fn adopt_version(&mut self, stored: Stored, shared: &mut Shared, env: &mut Env) {
+        if stored.revision <= self.stored.revision {
+            return;
+        }
+        self.stored = stored;
+        self.active_until = active_until(self.pod(), self.started_at);
+        // While the sync loop is blocked, a deletion waits for `catch_up`, even if the answer to a
+        // status patch has already shown it.
+        if self.pod().meta.is_deleting() && !env.runtime.sync_loop_blocked(env.now) {
+            self.handle_deletion(shared, env);
+        }
+    }
+
+    /// The pod is being deleted, or its grace period has been shortened.
+    fn handle_deletion(&mut self, shared: &mut Shared, env: &mut Env) {
+        match self.stage {
+            Stage::Sync => self.terminate_as_deleted(shared, env),
+            Stage::Terminating => {
+                let grace = self.deletion_grace();
+                if env.now + grace < self.grace_until {
+                    // A grace period can only be shortened.
+                    self.cause = self.stored.because();
+                    env.out.because(self.cause);
+                    self.grace_until = env.now + grace;
+                    for index in self.indexes().filter(|index| self.is_running(*index)).collect::<Vec<_>>() {
+                        if self.record(index).stop == Stop::Sent {
+                            env.out.container(ContainerOp::Stop {
+                                container: self.id(index),
+                                grace: grace.max(GRACE_MIN),
+                            });
+                        }
+                    }
+                }
+            }
+            Stage::Terminated => {}
+        }
+    }
+
+    pub fn terminate_as_deleted(&mut self, shared: &mut Shared, env: &mut Env) {
+        self.cause = self.stored.because();
+        env.out.because(self.cause);
+        self.terminate(self.deletion_grace(), shared, env);
+    }
+
+    fn deletion_grace(&self) -> Duration {
+        self.pod().meta.deletion_grace_period_seconds.map_or_else(|| self.spec_grace(), Duration::from_secs)
+    }
+
+    pub fn spec_grace(&self) -> Duration {
+        Duration::from_secs(self.pod().spec.grace_period_seconds())
+    }
+
+    /// Begins termination. It cannot be undone. All containers except sidecars are asked to stop in
+    /// parallel.
+    pub fn terminate(&mut self, grace: Duration, shared: &mut Shared, env: &mut Env) {
+        if self.stage == Stage::Terminated {
+            return;
+        }
+        let until = env.now + grace;
+        self.grace_until = if self.stage == Stage::Terminating { self.grace_until.min(until) } else { until };
+        self.stage = Stage::Terminating;
+        self.retry_at = Time::NEVER;
+        shared.images.forget(self.uid());
+        if matches!(self.operation, Operation::Pull(_) | Operation::Configure(_)) {
+            self.operation = Operation::None;
+        }
+        for index in
+            self.indexes().filter(|index| self.is_running(*index) && !self.is_sidecar(*index)).collect::<Vec<_>>()
+        {
+            self.killing(index, None, env);
+            self.stop(index, env);
+        }
+    }
+
+    /// Asks a container to stop by `grace_until`. Its preStop hook runs first and uses up part of
+    /// the grace period.
+    pub fn stop(&mut self, index: u16, env: &mut Env) {
+        let hook =
+            self.spec(index).0.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref()?.sleep_seconds());
+        let sleep = hook.map(Duration::from_secs);
+        let (id, left) = (self.id(index), self.grace_until.since(env.now));
+        let record = self.record(index);
+        match (record.stop, sleep) {
+            (Stop::No, Some(sleep)) => record.stop = Stop::Hook(env.now + sleep.min(left)),
+            (Stop::Hook(until), _) => record.stop = Stop::Hook(until.min(env.now + left)),
+            (Stop::No | Stop::Sent, _) => {
+                record.stop = Stop::Sent;
+                env.out.container(ContainerOp::Stop { container: id, grace: left.max(GRACE_MIN) });
+            }
+        }
+    }
+
+    /// Continues termination: stops the sidecars in reverse order after all other containers, then
+    /// the sandbox.
+    fn continue_termination(&mut self, shared: &mut Shared, env: &mut Env) {
+        if self.operation != Operation::None
+            || self.indexes().any(|index| self.is_running(index) && !self.is_sidecar(index))
+        {
+            return;
+        }
+        if let Some(last) = self.indexes().rev().find(|index| self.is_running(*index)) {
+            if self.record(last).stop == Stop::No {
+                self.killing(last, None, env);
+                self.stop(last, env);
+            }
+            return;
+        }
+        match self.sandbox {
+            Sandbox::Stopping => {}
+            Sandbox::Running(_) => {
+                self.sandbox = Sandbox::Stopping;
+                env.out.container(ContainerOp::StopSandbox { pod: self.uid().clone() });
+            }
+            Sandbox::None => {
+                self.observe(shared, false, env);
+                self.stage = Stage::Terminated;
+                self.relist_at = Time::NEVER;
+                self.schedule_final_relist(shared, env);
+                if self.admitted {
+                    shared.admitted.release(self.pod());
+                }
+            }
+        }
+    }
+
+    /// Schedules the relist that the worker's next sync waits for. It must begin after the previous
+    /// sync has ended (`pod_workers.go`, GetNewerThan).
+    fn schedule_final_relist(&mut self, shared: &Shared, env: &Env) {
+        self.final_relist_at =
+            (env.now + Duration::from_nanos(1)).next_tick(shared.relist_origin, env.config.pleg_relist_period);
+    }
+
+    /// Sends the pod's status to the API server if it has changed. Deletes the Pod once it has
+    /// terminated.
+    fn report(&mut self, env: &mut Env) {
+        if self.removed || self.reporting || self.report_at != Time::NEVER {
+            return;
+        }
+        let changed = self.changed_status(env.now);
+        if let (Some(status), Some(&(at, own))) = (&changed, self.correction.as_deref())
+            && env.now < at
+            && own == hash_of(status)
+        {
+            return;
+        }
+        self.correction = None;
+        if let Some(status) = changed {
+            let (pod, key, uid) = (self.pod(), pod_key(&self.stored), self.uid().clone());
+            let object = Pod { meta: pod.meta.clone(), spec: pod.spec.clone(), node: pod.node.clone(), status };
+            let object = Arc::<Object>::new(object.into());
+            self.reported = Some((object.clone(), self.own_inputs()));
+            let patch = Patch::Status { object, uid: uid.clone() };
+            self.reporting = true;
+            self.reported_revision = self.stored.revision;
+            env.send(0, Verb::Patch { key, patch, part: Part::Status }, Token::PodStatus(uid));
+        } else if self.stage == Stage::Terminated
+            && self.pod().meta.is_deleting()
+            && self.final_relist_at <= env.now
+            && !env.runtime.is_unresponsive()
+        {
+            let (key, uid) = (pod_key(&self.stored), self.uid().clone());
+            let options =
+                DeleteOptions { grace_period_seconds: Some(0), uid: Some(uid.clone()), ..DeleteOptions::default() };
+            self.reporting = true;
+            env.send(0, Verb::Delete { key, options }, Token::PodDelete(uid));
+        }
+    }
+
+    /// Handles the answer to a status patch.
+    pub fn status_answered(&mut self, result: Result<Option<Stored>, ApiError>, shared: &mut Shared, env: &mut Env) {
+        self.reporting = false;
+        let reported = self.reported.take();
+        match result {
+            Ok(Some(stored)) if stored.object.meta().uid == *self.uid() => {
+                if stored.revision == self.reported_revision {
+                    // The patch changed nothing, so the API server keeps a value that differs from
+                    // this kubelet's. Send it again with the next full pass, not at once.
+                    self.report_at = next_status_pass(env);
+                }
+                self.adopt_version(stored, shared, env);
+                // Computing a status from its own result changes nothing, so the next sync can skip
+                // that unless an input has changed meanwhile.
+                if reported.is_some_and(|(pod, inputs)| inputs == self.own_inputs() && pod == self.stored.object) {
+                    self.agreed_inputs = self.status_inputs();
+                }
+            }
+            Ok(_) => {}
+            Err(error) => self.report_failed(&error, env),
+        }
+    }
+
+    /// Handles the answer to the final delete request.
+    pub fn delete_answered(&mut self, result: &Result<Option<Stored>, ApiError>, env: &mut Env) {
+        self.reporting = false;
+        match result {
+            // The watch will report the deletion. A finalizer may delay it.
+            Ok(_) => self.report_at = env.now + STATUS_PASS,
+            Err(error) => self.report_failed(error, env),
+        }
+    }
+
+    fn report_failed(&mut self, _error: &ApiError, env: &Env) {
+        self.report_at = next_status_pass(env);
+    }
+
+    pub fn record_fact(&mut self, what: What, env: &mut Env) {
+        self.cause = env.out.record(Fact { subject: Subject::Object(pod_key(&self.stored)), what });
+    }
+}
+
+/// The next full pass of the status manager.
+fn next_status_pass(env: &Env) -> Time {
+    (env.now + Duration::from_nanos(1)).next_tick(env.status_passes, STATUS_PASS)
+}
+
+/// A hash of the parts of a status that this kubelet determines, without times of conditions.
+fn hash_of(status: &PodStatus) -> u64 {
+    let ready = status.conditions.get("Ready").map(|ready| ready.status);
+    let containers = (&status.init_container_statuses, &status.container_statuses);
+    stable_hash(&(status.phase, &status.reason, status.pod_ip, ready, containers))
+}

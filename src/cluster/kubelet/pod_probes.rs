@@ -1,0 +1,162 @@
+//! The probes of a pod's containers: when they begin, and what their results change
+//! (k/k `pkg/kubelet/prober`).
+
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::container::{ContainerId, ProbeKind};
+use clustersim_protocol::wire::fact::What;
+
+use super::Env;
+use super::pod_manager::{Deferred, Shared};
+use super::pod_worker::{ContainerRecord, PodWorker, State, Stop};
+use super::probes::{ProbeWorker, initial_delay};
+
+impl PodWorker {
+    /// Each sync probes a container that is not ready yet, and its period counts from then
+    /// (`prober_manager.go`, UpdatePodStatus).
+    pub fn probe_unready(&mut self, index: u16, env: &mut Env) {
+        let Some(delay) = self.probe_spec(index, ProbeKind::Readiness).map(initial_delay) else { return };
+        let record = self.record(index);
+        let Some(started_at) = record.started_at.filter(|_| record.started && !record.ready) else { return };
+        if let Some(probe) = record.probe(ProbeKind::Readiness) {
+            probe.trigger(env.now, started_at + delay);
+        }
+    }
+
+    pub fn probe_spec(&self, index: u16, kind: ProbeKind) -> Option<&clustersim_objects::Probe> {
+        let (container, _) = self.spec(index);
+        match kind {
+            ProbeKind::Liveness => container.liveness_probe.as_ref(),
+            ProbeKind::Readiness => container.readiness_probe.as_ref(),
+            ProbeKind::Startup => container.startup_probe.as_ref(),
+        }
+    }
+
+    /// Starts the probes of a container that a relist has found running.
+    ///
+    /// Containers that the first kubelet of a node adopts became ready before the run. A later
+    /// kubelet does not know the probe results of its predecessor.
+    pub fn begin_probes(&mut self, index: u16, adopted: bool, first_start: bool, env: &mut Env) {
+        if self.is_regular_init(index) {
+            return;
+        }
+        let was_ready = adopted && first_start;
+        let kinds = [ProbeKind::Startup, ProbeKind::Liveness, ProbeKind::Readiness];
+        // The list stays for the life of the container, so it gets no spare capacity.
+        let mut probes = Vec::with_capacity(kinds.iter().filter_map(|kind| self.probe_spec(index, *kind)).count());
+        let mut without_port = Vec::new();
+        for kind in kinds {
+            if let Some(probe) = self.probe_spec(index, kind) {
+                // Probe workers are created with the pod's first sync and tick from there. After a
+                // restart of the kubelet, each one starts at a random time in its period.
+                let period = Duration::from_secs(probe.period_seconds.unwrap_or(10));
+                let origin = if adopted { env.stream.instant(env.now, period) } else { self.started_at };
+                let (container, _) = self.spec(index);
+                probes.push(ProbeWorker::new(kind, probe, container, origin));
+                without_port.extend(probe.unknown_port(container).map(|port| (kind, port.to_owned())));
+            }
+        }
+        // This explains the pod's state, but causes nothing.
+        let cause = self.cause;
+        for (kind, port) in without_port {
+            self.probe_errored(index, kind, &port, env);
+            let (probe, container) = (probe_name(kind), &self.spec(index).0.name);
+            let text = format!("the {probe} probe of {container} has no result: no port is named {port}");
+            self.record_fact(What::Decided { text: text.into() }, env);
+        }
+        self.cause = cause;
+        env.out.because(cause);
+        let startup_delay = self.probe_spec(index, ProbeKind::Startup).map(initial_delay);
+        let record = self.record(index);
+        record.probes = probes;
+        match startup_delay.filter(|_| !was_ready) {
+            Some(delay) => {
+                let earliest = record.started_at.expect("a running container has a start time") + delay;
+                record.probe(ProbeKind::Startup).expect("the startup probe was added above").begin(env.now, earliest);
+            }
+            None => self.startup_passed(index, adopted, was_ready, env),
+        }
+    }
+
+    pub fn startup_passed(&mut self, index: u16, adopted: bool, was_ready: bool, env: &mut Env) {
+        let delay = |kind| self.probe_spec(index, kind).map(initial_delay);
+        let (liveness, readiness) = (delay(ProbeKind::Liveness), delay(ProbeKind::Readiness));
+        let record = self.record(index);
+        record.started = true;
+        record.ready = readiness.is_none() || was_ready;
+        let started_at = record.started_at.expect("a running container has a start time");
+        if let (Some(delay), Some(probe)) = (liveness, record.probe(ProbeKind::Liveness)) {
+            probe.begin(env.now, started_at + delay);
+        }
+        if let (Some(delay), Some(probe)) = (readiness, record.probe(ProbeKind::Readiness)) {
+            if was_ready {
+                probe.verdict = Some(true);
+            }
+            if adopted {
+                probe.begin(env.now, started_at + delay);
+            } else {
+                probe.trigger(env.now, started_at + delay);
+            }
+        }
+    }
+
+    pub fn probed(
+        &mut self,
+        id: &ContainerId,
+        kind: ProbeKind,
+        success: bool,
+        holds_until: Time,
+        shared: &mut Shared,
+        env: &mut Env,
+    ) {
+        if !success && self.probed_container(id).is_some() {
+            self.unhealthy(id.index, kind, env);
+        }
+        let Some(record) = self.probed_container(id) else { return };
+        let holds_until = if env.runtime.is_unresponsive() { Time::ZERO } else { holds_until };
+        let Some(changed) = record.probe(kind).map(|probe| probe.answered(env.now, success, holds_until)) else {
+            return;
+        };
+        if !changed {
+            return;
+        }
+        if !success {
+            let container = self.spec(id.index).0.name.clone();
+            self.record_fact(What::ProbeFailed { container, probe: probe_name(kind).into() }, env);
+        }
+        if env.runtime.sync_loop_blocked(env.now) {
+            shared.deferred.push(Deferred::Verdict(id.clone(), kind, success));
+        } else {
+            self.verdict_changed(id, kind, success, env);
+        }
+    }
+
+    pub fn probed_container(&mut self, id: &ContainerId) -> Option<&mut ContainerRecord> {
+        let known = self.containers.get_mut(usize::from(id.index)).filter(|record| record.attempt == id.attempt);
+        known.filter(|record| record.state == State::Running && record.stop == Stop::No)
+    }
+
+    /// Acts on a probe whose verdict has changed: updates readiness, or restarts the container.
+    pub fn verdict_changed(&mut self, id: &ContainerId, kind: ProbeKind, success: bool, env: &mut Env) {
+        let Some(record) = self.probed_container(id) else { return };
+        match (kind, success) {
+            (ProbeKind::Readiness, _) => record.ready = success,
+            (ProbeKind::Startup, true) => self.startup_passed(id.index, false, false, env),
+            (ProbeKind::Liveness | ProbeKind::Startup, false) => {
+                let own = self.probe_spec(id.index, kind).and_then(|probe| probe.termination_grace_period_seconds);
+                let grace = own.map_or_else(|| self.spec_grace(), Duration::from_secs);
+                self.grace_until = env.now + grace;
+                self.killing(id.index, Some(kind), env);
+                self.stop(id.index, env);
+            }
+            (ProbeKind::Liveness, true) => {}
+        }
+    }
+}
+
+const fn probe_name(kind: ProbeKind) -> &'static str {
+    match kind {
+        ProbeKind::Liveness => "liveness",
+        ProbeKind::Readiness => "readiness",
+        ProbeKind::Startup => "startup",
+    }
+}

@@ -1,0 +1,370 @@
+//! The status of a pod as its kubelet reports it: phase, conditions and container statuses (k/k
+//! `pkg/kubelet/kubelet_pods.go`).
+
+use clustersim_base::{Name, Time, stable_hash};
+use clustersim_objects::pod::RestartPolicy;
+use clustersim_objects::{Condition, Conditions, ContainerState, ContainerStatus, Phase, PodStatus};
+use clustersim_protocol::wire::container::Exit;
+use smallvec::SmallVec;
+
+use super::pod_worker::{ContainerRecord, LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
+
+const ID_SCHEME: &str = "containerd://";
+
+/// The part of a container's state that the pod's phase depends on.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct ContainerSummary {
+    pub role: Role,
+    pub state: SummaryState,
+    /// Exit code of the previous attempt.
+    pub last: Option<i32>,
+    pub started: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Role {
+    Init,
+    Sidecar,
+    App,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum SummaryState {
+    Waiting,
+    Running,
+    Terminated(i32),
+}
+
+/// Computes the phase of a pod (`kubelet_pods.go`, getPhase). `ended`: the pod was deleted or
+/// stopped, and all of its containers have exited.
+pub(super) fn phase(policy: RestartPolicy, containers: &[ContainerSummary], ended: bool) -> Phase {
+    let of = |role: Role| containers.iter().filter(move |container| container.role == role);
+    let finished = |container: &ContainerSummary| match container.state {
+        SummaryState::Terminated(code) => Some(code),
+        SummaryState::Waiting => container.last,
+        SummaryState::Running => None,
+    };
+    if policy == RestartPolicy::Never && of(Role::Init).any(|init| finished(init).is_some_and(|code| code != 0)) {
+        return Phase::Failed;
+    }
+    let app_ever_started = of(Role::App).any(|app| app.state != SummaryState::Waiting || app.last.is_some());
+    let pending = of(Role::Init).any(|init| init.state != SummaryState::Terminated(0))
+        || (!app_ever_started && of(Role::Sidecar).any(|sidecar| !sidecar.started))
+        || of(Role::App).any(|app| app.state == SummaryState::Waiting && app.last.is_none());
+    if pending {
+        return Phase::Pending;
+    }
+    if of(Role::App).any(|app| app.state == SummaryState::Running) {
+        return Phase::Running;
+    }
+    let Some(failed) = of(Role::App).filter_map(finished).map(|code| code != 0).reduce(|one, other| one || other)
+    else {
+        return Phase::Pending;
+    };
+    match (ended, policy, failed) {
+        (true, _, true) => Phase::Failed,
+        (true, _, false) => Phase::Succeeded,
+        (false, RestartPolicy::Always, _) => Phase::Running,
+        (false, _, false) => Phase::Succeeded,
+        (false, RestartPolicy::Never, true) => Phase::Failed,
+        (false, RestartPolicy::OnFailure, true) => Phase::Running,
+    }
+}
+
+impl PodWorker {
+    /// The containers' states as the phase needs them.
+    fn shown(&self) -> SmallVec<[ContainerSummary; 4]> {
+        let shown = |index: u16| {
+            let (container, init) = self.spec(index);
+            let role = match (init, container.is_sidecar()) {
+                (true, true) => Role::Sidecar,
+                (true, false) => Role::Init,
+                (false, _) => Role::App,
+            };
+            let record = &self.containers[usize::from(index)];
+            let code = |exit: &Exit| exit.code;
+            let (state, last) = match (record.observed, &record.exit, &record.last) {
+                (Observed::Exited, Some(exit), _) if record.waiting == Waiting::CrashLoopBackOff => {
+                    (SummaryState::Waiting, Some(exit.code))
+                }
+                (Observed::Exited, Some(exit), last) => {
+                    (SummaryState::Terminated(exit.code), last.as_ref().map(|(_, exit)| code(exit)))
+                }
+                (Observed::Restarting, _, Some((_, exit))) => (SummaryState::Terminated(exit.code), None),
+                (Observed::Running, _, last) => (SummaryState::Running, last.as_ref().map(|(_, exit)| code(exit))),
+                (_, _, last) => (SummaryState::Waiting, last.as_ref().map(|(_, exit)| code(exit))),
+            };
+            let state = match state {
+                SummaryState::Waiting if self.stage == Stage::Terminated => SummaryState::Terminated(LOST_EXIT_CODE),
+                state => state,
+            };
+            ContainerSummary { role, state, last, started: record.started }
+        };
+        self.indexes().map(shown).collect()
+    }
+
+    /// The phase at the last relist.
+    pub(super) fn phase(&self) -> Phase {
+        let known = self.pod().status.phase;
+        if known.is_terminal() {
+            return known;
+        }
+        if self.failure.is_some() && self.stage == Stage::Terminated {
+            return Phase::Failed;
+        }
+        let phase = phase(self.pod().spec.restart_policy(), &self.shown(), self.stage == Stage::Terminated);
+        // The pod can't continue after its worker has terminated.
+        if self.stage == Stage::Terminated && !phase.is_terminal() { Phase::Failed } else { phase }
+    }
+
+    /// The status to report, if it differs from the one in the API.
+    ///
+    /// Most syncs change nothing that a status shows. If two statuses were equal, they stay equal
+    /// while the inputs do, because the time only enters what has changed.
+    pub(super) fn changed_status(&mut self, now: Time) -> Option<PodStatus> {
+        let inputs = self.status_inputs();
+        if inputs == self.agreed_inputs {
+            debug_assert_eq!(self.status(now), self.pod().status, "`status_inputs` lacks an input of the status");
+            return None;
+        }
+        let status = self.status(now);
+        if status == self.pod().status {
+            self.agreed_inputs = inputs;
+            return None;
+        }
+        Some(status)
+    }
+
+    /// A hash of everything that [`PodWorker::status`] reads and that can change.
+    pub(super) fn status_inputs(&self) -> u64 {
+        stable_hash(&(self.stored.revision, self.own_inputs()))
+    }
+
+    /// Like [`PodWorker::status_inputs`], but without the version of the Pod.
+    pub(super) fn own_inputs(&self) -> u64 {
+        let pod = stable_hash(&(self.stage, self.admitted, &self.failure, self.sandbox));
+        self.containers.iter().fold(pod, |hash, record| {
+            let ContainerRecord { attempt, observed, started_at, exit, last, waiting, started, ready, .. } = record;
+            stable_hash(&(hash, attempt, observed, started_at, exit, last, waiting, started, ready))
+        })
+    }
+
+    /// The status to report. Once it is stored, equal inputs must give the same status again.
+    pub(super) fn status(&self, now: Time) -> PodStatus {
+        let known = &self.pod().status;
+        if self.is_left_unhealthy() {
+            return known.clone();
+        }
+        let mut status = known.without_container_statuses();
+        // An admitted pod is not reported as finished before its containers have stopped. Otherwise
+        // the scheduler would give its resources to another pod too early (k/k
+        // `pkg/kubelet/status/status_manager.go`, mergePodStatus).
+        let holds = self.admitted && self.stage != Stage::Terminated;
+        let phase = self.phase();
+        if !(holds && phase.is_terminal()) {
+            status.phase = phase;
+        }
+        if let (Some(failure), false, false) = (&self.failure, known.phase.is_terminal(), holds) {
+            status.reason = failure.reason.clone().into();
+            status.message = failure.message.clone().into();
+            if failure.disrupted {
+                let target = Condition::new("DisruptionTarget", true, "TerminationByKubelet", now);
+                status.conditions.set(Condition { message: failure.message.clone().into(), ..target });
+            }
+        }
+        if self.failure.is_some() && !self.admitted {
+            // A rejected pod never had any containers.
+            status.start_time.get_or_insert(now.truncate_to_second());
+            status.container_statuses.clone_from(&known.container_statuses);
+            return status;
+        }
+        status.start_time.get_or_insert(self.started_at.truncate_to_second());
+        if let Sandbox::Running(ip) = self.sandbox {
+            status.pod_ip = Some(ip);
+        }
+        let initialized = self.indexes().filter(|index| self.is_regular_init(*index)).all(|index| {
+            let record = &self.containers[usize::from(index)];
+            record.observed == Observed::Exited && record.exit.is_some_and(|exit| exit.code == 0)
+        }) && self
+            .indexes()
+            .filter(|index| self.is_sidecar(*index))
+            .all(|index| self.containers[usize::from(index)].started);
+        let inits = self.pod().spec.init_containers.len();
+        let mut all_ready = true;
+        let mut statuses = self.indexes().map(|index| {
+            let status = self.container_status(index, inits > 0 && !initialized);
+            all_ready &= status.ready || self.is_regular_init(index);
+            status
+        });
+        status.init_container_statuses = statuses.by_ref().take(inits).collect();
+        status.container_statuses.reserve_exact(statuses.len());
+        status.container_statuses.extend(statuses);
+
+        let completed = status.phase == Phase::Succeeded;
+        let ready = all_ready && !status.phase.is_terminal();
+        let reason = |holds: bool, otherwise: &'static str| match (holds, completed) {
+            (true, _) => "",
+            (false, true) => "PodCompleted",
+            (false, false) => otherwise,
+        };
+        let conditions = &mut status.conditions;
+        let network = matches!(self.sandbox, Sandbox::Running(_));
+        conditions.set(Condition::new("PodReadyToStartContainers", network, "", now));
+        let initialized = initialized || completed;
+        conditions.set(Condition::new(
+            "Initialized",
+            initialized,
+            reason(initialized, "ContainersNotInitialized"),
+            now,
+        ));
+        conditions.set(Condition::new("Ready", ready, reason(ready, "ContainersNotReady"), now));
+        conditions.set(Condition::new("ContainersReady", ready, reason(ready, "ContainersNotReady"), now));
+        // The kubelet puts its own conditions first (k/k `pkg/kubelet/kubelet_pods.go`,
+        // generateAPIPodStatus).
+        match conditions.iter().position(|condition| condition.kind == "PodScheduled") {
+            None => conditions.push(Condition::new("PodScheduled", true, "", now)),
+            Some(at) if at + 1 < conditions.len() => conditions[at..].rotate_left(1),
+            // The order is already right. Don't modify the list, because it is shared with the
+            // stored status.
+            Some(_) => {}
+        }
+        // A status stays in memory for the whole life of its pod.
+        conditions.shrink_to_fit();
+        status
+    }
+
+    fn container_status(&self, index: u16, initializing: bool) -> ContainerStatus {
+        let (container, _) = self.spec(index);
+        let record = &self.containers[usize::from(index)];
+        let (state, last_state) = self.states(record, initializing);
+        let succeeded = matches!(state, ContainerState::Terminated { exit_code: 0, .. });
+        let running = record.observed == Observed::Running;
+        // A new attempt counts only after a relist has observed it.
+        let shown_attempt = match record.observed {
+            Observed::Waiting | Observed::Restarting if record.last.is_some() => record.attempt.saturating_sub(1),
+            _ => record.attempt,
+        };
+        let made = running || record.exit.is_some() || record.last.is_some();
+        let id = || self.container_id(index, shown_attempt);
+        ContainerStatus {
+            name: container.name.clone(),
+            state,
+            last_state: last_state.map(Box::new),
+            ready: if self.is_regular_init(index) { succeeded } else { running && record.ready },
+            started: Some(running && record.started),
+            restart_count: shown_attempt,
+            image: container.image.clone(),
+            image_id: if made { container.image.clone() } else { Name::default() },
+            container_id: if made { id() } else { Name::default() },
+            ..ContainerStatus::default()
+        }
+    }
+
+    /// The id of an attempt of a container. It shares its text with the reported status.
+    fn container_id(&self, index: u16, attempt: u32) -> Name {
+        let is_it = |id: &&Name| {
+            let numbers =
+                || id.strip_prefix(ID_SCHEME)?.strip_prefix(self.uid().as_str())?.strip_prefix('-')?.split_once('-');
+            numbers().is_some_and(|(first, second)| first.parse() == Ok(index) && second.parse() == Ok(attempt))
+        };
+        let mut reported = self.pod().status.container_statuses.iter().map(|status| &status.container_id);
+        reported.find(is_it).cloned().unwrap_or_else(|| format!("{ID_SCHEME}{}-{index}-{attempt}", self.uid()).into())
+    }
+
+    /// The fields `state` and `lastState` of a container status.
+    fn states(&self, record: &ContainerRecord, initializing: bool) -> (ContainerState, Option<ContainerState>) {
+        let last = || record.last.as_ref().map(|(started_at, exit)| terminated(*started_at, exit));
+        let (state, last) = match (record.observed, &record.exit, &record.last) {
+            (Observed::Running, ..) => {
+                let started_at = record.started_at.expect("a running container has a start time").truncate_to_second();
+                (ContainerState::Running { started_at }, last())
+            }
+            (Observed::Exited, Some(exit), _)
+                if record.waiting == Waiting::CrashLoopBackOff && self.stage != Stage::Terminated =>
+            {
+                let waiting = ContainerState::Waiting { reason: "CrashLoopBackOff".into(), message: "".into() };
+                (waiting, Some(terminated(record.started_at, exit)))
+            }
+            (Observed::Exited, Some(exit), _) => (terminated(record.started_at, exit), last()),
+            (Observed::Restarting, _, Some((started_at, exit))) => (terminated(*started_at, exit), None),
+            _ => (
+                ContainerState::Waiting { reason: record.waiting.reason(initializing).into(), message: "".into() },
+                last(),
+            ),
+        };
+        match state {
+            // A container whose end is not known when its worker terminates counts as failed
+            // (`status_manager.go`, TerminatePod).
+            ContainerState::Waiting { .. } if self.stage == Stage::Terminated => {
+                let reason = "ContainerStatusUnknown".into();
+                (
+                    ContainerState::Terminated {
+                        exit_code: LOST_EXIT_CODE,
+                        signal: None,
+                        reason,
+                        started_at: None,
+                        finished_at: None,
+                    },
+                    last,
+                )
+            }
+            state => (state, last),
+        }
+    }
+}
+
+fn terminated(started_at: Option<Time>, exit: &Exit) -> ContainerState {
+    let reason = match (exit.oom_killed, exit.code) {
+        (true, _) => "OOMKilled",
+        (false, 0) => "Completed",
+        (false, _) => "Error",
+    };
+    ContainerState::Terminated {
+        exit_code: exit.code,
+        signal: None,
+        reason: reason.into(),
+        started_at: started_at.map(Time::truncate_to_second),
+        finished_at: Some(exit.at.truncate_to_second()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use RestartPolicy::{Always, Never, OnFailure};
+    use SummaryState::{Running, Terminated, Waiting};
+
+    use super::*;
+
+    fn shown(role: Role, state: SummaryState) -> ContainerSummary {
+        ContainerSummary { role, state, last: None, started: state == Running }
+    }
+
+    #[test]
+    fn the_phase_follows_from_restart_policy_and_container_states() {
+        let app = |state| shown(Role::App, state);
+        let init = |state| shown(Role::Init, state);
+        let sidecar = |state| shown(Role::Sidecar, state);
+        let crash_loop = ContainerSummary { last: Some(1), ..app(Waiting) };
+        for (policy, containers, ended, wanted) in [
+            (Always, vec![app(Waiting)], false, Phase::Pending),
+            (Always, vec![app(Running), app(Waiting)], false, Phase::Pending),
+            (Always, vec![app(Running), crash_loop], false, Phase::Running),
+            (Always, vec![crash_loop], false, Phase::Running),
+            (Always, vec![app(Terminated(0))], false, Phase::Running),
+            (Always, vec![app(Terminated(0))], true, Phase::Succeeded),
+            (Always, vec![app(Terminated(0)), app(Terminated(137))], true, Phase::Failed),
+            (OnFailure, vec![app(Terminated(0))], false, Phase::Succeeded),
+            (OnFailure, vec![app(Terminated(0)), app(Terminated(1))], false, Phase::Running),
+            (Never, vec![app(Terminated(1)), app(Running)], false, Phase::Running),
+            (Never, vec![app(Terminated(1)), app(Terminated(0))], false, Phase::Failed),
+            (Never, vec![init(Terminated(1)), app(Waiting)], false, Phase::Failed),
+            (OnFailure, vec![init(Terminated(1)), app(Waiting)], false, Phase::Pending),
+            (Always, vec![init(Running), app(Waiting)], false, Phase::Pending),
+            (Always, vec![init(Terminated(0)), app(Running)], false, Phase::Running),
+            (Always, vec![sidecar(Waiting), app(Waiting)], false, Phase::Pending),
+            (Never, vec![sidecar(Running), app(Terminated(0))], false, Phase::Succeeded),
+        ] {
+            assert_eq!(phase(policy, &containers, ended), wanted, "{policy:?} {containers:?} {ended}");
+        }
+    }
+}

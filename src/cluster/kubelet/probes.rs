@@ -1,0 +1,296 @@
+//! Runs one probe of one container: its ticks and thresholds (k/k `pkg/kubelet/prober/worker.go`).
+//!
+//! A worker ticks at `origin + n * period`. The simulated container runtime can promise that a
+//! result holds until a given time. The worker then skips ticks whose result is already known. It
+//! sleeps until the tick at which a threshold is reached, or until the first tick whose result may
+//! differ. Skipped ticks count as if they had run. A test checks that the verdicts are the same as
+//! without skipping.
+//!
+//! An unresponsive container runtime makes no promises. It does not run `exec` probes, so these
+//! fail when the request times out (`pkg/probe/exec/exec.go`, DeadlineExceeded). The kubelet runs
+//! the other kinds of probe itself. Only those can show that a program has ended while the runtime
+//! is unresponsive.
+
+use clustersim_base::{Duration, Time};
+use clustersim_objects::{Container, Probe};
+use clustersim_protocol::wire::container::ProbeKind;
+
+/// The worker of one probe, for one attempt of one container.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct ProbeWorker {
+    pub kind: ProbeKind,
+    /// Ticks are at `origin + n * period`.
+    origin: Time,
+    period: Duration,
+    /// Time limit for an answer. A probe that is sent before a promise ends may be answered after
+    /// it.
+    pub timeout: Duration,
+    /// An `exec` probe, which the container runtime runs.
+    exec: bool,
+    /// The container has no port with the name that the probe gives. Upstream tries at each tick
+    /// and discards the result (`worker.go`, doProbe), so the probe never has one.
+    without_port: bool,
+    /// No tick before this time. `NEVER` if the worker has not begun or has finished.
+    earliest: Time,
+    /// When the probe that an unresponsive runtime has not answered fails. `NEVER` if there is
+    /// none.
+    pub times_out: Time,
+    thresholds: Thresholds,
+    /// The last result, and how many times in a row it occurred.
+    streak: (bool, u64),
+    /// The result after applying the thresholds. Readiness starts as failed; liveness and startup
+    /// start undecided.
+    pub verdict: Option<bool>,
+    /// The next tick. `NEVER` while waiting for the startup probe or for an answer, or if the
+    /// worker has finished.
+    pub next: Time,
+}
+
+/// How many equal results in a row decide the verdict.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Thresholds {
+    success: u64,
+    failure: u64,
+}
+
+impl ProbeWorker {
+    /// A worker with ticks at `origin + n * period`. Its first tick comes after
+    /// [`ProbeWorker::begin`].
+    pub fn new(kind: ProbeKind, probe: &Probe, container: &Container, origin: Time) -> ProbeWorker {
+        // Defaults: period 10 s, success threshold 1, failure threshold 3 (k/k
+        // `pkg/apis/core/v1/defaults.go`).
+        let thresholds = Thresholds {
+            success: probe.success_threshold.unwrap_or(1).max(1),
+            failure: probe.failure_threshold.unwrap_or(3).max(1),
+        };
+        let period = Duration::from_secs(probe.period_seconds.unwrap_or(10).max(1));
+        let verdict = (kind == ProbeKind::Readiness).then_some(false);
+        ProbeWorker {
+            kind,
+            origin,
+            period,
+            timeout: timeout(probe),
+            exec: probe.exec.is_some(),
+            without_port: probe.unknown_port(container).is_some(),
+            earliest: Time::NEVER,
+            times_out: Time::NEVER,
+            thresholds,
+            streak: (false, 0),
+            verdict,
+            next: Time::NEVER,
+        }
+    }
+
+    /// Starts ticking. `earliest` is the container's start plus the probe's initial delay.
+    pub fn begin(&mut self, now: Time, earliest: Time) {
+        if self.without_port {
+            return;
+        }
+        self.earliest = earliest;
+        self.next = now.max(earliest).next_tick(self.origin, self.period);
+    }
+
+    /// Ticks at once and counts the period from now. Upstream does this when a status update shows
+    /// a container that is not ready yet (`prober_manager.go`, UpdatePodStatus).
+    pub fn trigger(&mut self, now: Time, earliest: Time) {
+        self.origin = now;
+        self.begin(now, earliest);
+    }
+
+    /// A probe is due. Returns whether to send it.
+    ///
+    /// `request_timeout` is set while the container runtime is unresponsive. An `exec` probe is
+    /// then not sent. It fails after that timeout plus the probe's own
+    /// (`cri-client/pkg/remote_runtime.go`, ExecSync).
+    pub fn begin_probe(&mut self, now: Time, request_timeout: Option<Duration>) -> bool {
+        self.next = Time::NEVER;
+        let waits = request_timeout.filter(|_| self.exec);
+        if let Some(request_timeout) = waits {
+            self.times_out = now + request_timeout + self.timeout;
+        }
+        waits.is_none()
+    }
+
+    /// The container runtime became unresponsive, so results are no longer known in advance.
+    /// Resumes ticking at every period.
+    pub fn cancel_promise(&mut self, now: Time) {
+        let tick = now.max(self.earliest).next_tick(self.origin, self.period);
+        if self.earliest == Time::NEVER || self.next <= tick {
+            return;
+        }
+        let threshold = if self.streak.0 { self.thresholds.success } else { self.thresholds.failure };
+        // Subtract the skipped ticks that were counted in advance but have not come yet.
+        if self.streak.1 < threshold && self.next != Time::NEVER {
+            self.streak.1 = self.streak.1.saturating_sub(self.next.since(tick).nanos() / self.period.nanos());
+        }
+        self.next = tick;
+    }
+
+    /// The container runtime responds again. Returns true if a probe is still waiting for it and
+    /// must be sent now.
+    pub fn take_unanswered(&mut self) -> bool {
+        std::mem::replace(&mut self.times_out, Time::NEVER) != Time::NEVER
+    }
+
+    /// When this worker next needs to be woken.
+    pub fn deadline(&self) -> Time {
+        self.next.min(self.times_out)
+    }
+
+    /// Handles the result of a probe. Returns true if the verdict has changed.
+    ///
+    /// The result can't change before `holds_until`, a promise of the simulated container runtime.
+    pub fn answered(&mut self, now: Time, success: bool, holds_until: Time) -> bool {
+        let timed_out = std::mem::replace(&mut self.times_out, Time::NEVER) <= now;
+        self.streak = (success, if self.streak.0 == success { self.streak.1 + 1 } else { 1 });
+        let threshold = if success { self.thresholds.success } else { self.thresholds.failure };
+        let decided = self.streak.1 >= threshold;
+        let changed = decided && self.verdict != Some(success);
+        if decided {
+            self.verdict = Some(success);
+        }
+        let after = (now + Duration::from_nanos(1)).next_tick(self.origin, self.period);
+        let may_change = if holds_until == Time::NEVER {
+            Time::NEVER
+        } else {
+            after.max(holds_until - self.timeout).next_tick(self.origin, self.period)
+        };
+        self.next =
+            if decided { may_change } else { may_change.min(after + self.period * (threshold - self.streak.1 - 1)) };
+        if !decided {
+            self.streak.1 += self.next.since(after).nanos() / self.period.nanos();
+        }
+        // After a liveness or startup probe has failed, the worker waits for a new container. After
+        // a startup probe has succeeded, the worker has finished.
+        let over = match self.kind {
+            ProbeKind::Readiness => false,
+            ProbeKind::Liveness => decided && !success,
+            ProbeKind::Startup => decided,
+        };
+        if over {
+            (self.next, self.earliest) = (Time::NEVER, Time::NEVER);
+        } else if timed_out {
+            // The ticker kept one tick that was due while the probe was waiting.
+            self.next = now;
+        }
+        changed
+    }
+}
+
+/// Time limit of one probe. Default 1 s.
+fn timeout(probe: &Probe) -> Duration {
+    Duration::from_secs(probe.timeout_seconds.unwrap_or(1).max(1))
+}
+
+/// Time from the container's start to the first probe. Default 0 s.
+pub(super) fn initial_delay(probe: &Probe) -> Duration {
+    Duration::from_secs(probe.initial_delay_seconds.unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the verdicts with their times, and the number of probes sent. The program succeeds
+    /// from `ready` to `ends`. `lazy`: the runtime makes promises.
+    fn verdicts(probe: &Probe, kind: ProbeKind, ready: Time, ends: Time, lazy: bool) -> (Vec<(Time, bool)>, usize) {
+        let mut worker = ProbeWorker::new(kind, probe, &Container::default(), Time::from_millis(300));
+        worker.begin(Time::ZERO, Time::ZERO);
+        let (mut observed, mut sent) = (Vec::new(), 0);
+        while worker.next < Time::from_secs(300) {
+            let now = worker.next + Duration::from_millis(10);
+            worker.begin_probe(now, None);
+            sent += 1;
+            let success = now >= ready && now < ends;
+            let promise = if now < ready {
+                ready
+            } else if now < ends {
+                ends
+            } else {
+                Time::NEVER
+            };
+            if worker.answered(now, success, if lazy { promise } else { Time::ZERO }) {
+                observed.push((now, success));
+            }
+        }
+        (observed, sent)
+    }
+
+    #[test]
+    fn skipping_ticks_does_not_change_the_verdicts() {
+        for kind in [ProbeKind::Readiness, ProbeKind::Liveness, ProbeKind::Startup] {
+            for (success, failure) in [(1, 3), (2, 1), (3, 5)] {
+                for (ready, ends) in [(0, 40_000), (12_345, 100_000), (25_310, 90_300), (50_000, 1_000_000)] {
+                    let probe = Probe {
+                        period_seconds: Some(5),
+                        success_threshold: Some(success),
+                        failure_threshold: Some(failure),
+                        ..Probe::default()
+                    };
+                    let (ready, ends) = (Time::from_millis(ready), Time::from_millis(ends));
+                    let (lazy, few) = verdicts(&probe, kind, ready, ends, true);
+                    let (eager, many) = verdicts(&probe, kind, ready, ends, false);
+                    assert_eq!(lazy, eager, "{kind:?} {success} {failure} {ready} {ends}");
+                    assert!(few <= 8 && few <= many, "{few} probes instead of {many}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn cancelling_a_promise_does_not_change_the_verdicts() {
+        let probe = Probe { period_seconds: Some(5), failure_threshold: Some(6), ..Probe::default() };
+        let mut lazy = ProbeWorker::new(ProbeKind::Startup, &probe, &Container::default(), Time::ZERO);
+        lazy.begin(Time::ZERO, Time::ZERO);
+        lazy.begin_probe(Time::ZERO, None);
+        // The program can't succeed before 60 s. The failure threshold is reached at 25 s.
+        assert!(!lazy.answered(Time::ZERO, false, Time::from_secs(60)));
+        assert_eq!(lazy.next, Time::from_secs(25));
+        lazy.cancel_promise(Time::from_secs(7));
+        let mut failed = Vec::new();
+        while lazy.next != Time::NEVER {
+            let now = lazy.next;
+            lazy.begin_probe(now, Some(Duration::from_secs(120)));
+            failed.push((now, lazy.answered(now, false, Time::ZERO)));
+        }
+        // The probes at 0 s and 5 s had been sent.
+        assert_eq!(
+            failed,
+            [(10, false), (15, false), (20, false), (25, true)].map(|(at, verdict)| (Time::from_secs(at), verdict))
+        );
+    }
+
+    #[test]
+    fn an_exec_probe_fails_when_its_request_to_an_unresponsive_runtime_times_out() {
+        let exec =
+            Probe { exec: Some(clustersim_objects::Rest::default()), timeout_seconds: Some(3), ..Probe::default() };
+        for (probe, sent, times_out) in [(exec, false, Time::from_secs(133)), (Probe::default(), true, Time::NEVER)] {
+            let mut worker = ProbeWorker::new(ProbeKind::Readiness, &probe, &Container::default(), Time::ZERO);
+            worker.begin(Time::ZERO, Time::ZERO);
+            assert_eq!(worker.begin_probe(Time::from_secs(10), Some(Duration::from_secs(120))), sent);
+            assert_eq!((worker.times_out, worker.deadline()), (times_out, times_out));
+            assert_eq!(
+                worker.take_unanswered(),
+                !sent,
+                "a probe that was not sent is sent when the runtime responds again"
+            );
+            assert_eq!(worker.times_out, Time::NEVER);
+            worker.begin_probe(Time::from_secs(10), Some(Duration::from_secs(120)));
+            worker.answered(Time::from_secs(133), false, Time::ZERO);
+            let next = if sent { Time::from_secs(140) } else { Time::from_secs(133) };
+            assert_eq!(worker.next, next, "after a timeout the next tick comes at once");
+        }
+    }
+
+    #[test]
+    fn a_liveness_probe_fails_after_three_failures_and_then_stops() {
+        let mut worker = ProbeWorker::new(ProbeKind::Liveness, &Probe::default(), &Container::default(), Time::ZERO);
+        worker.begin(Time::ZERO, Time::from_secs(5));
+        let mut decided = Vec::new();
+        while worker.next != Time::NEVER {
+            let now = worker.next;
+            decided.push((now, worker.answered(now, false, Time::ZERO)));
+        }
+        assert_eq!(decided, [(10, false), (20, false), (30, true)].map(|(at, verdict)| (Time::from_secs(at), verdict)));
+    }
+}

@@ -1,0 +1,229 @@
+//! Groups the pods on nodes into classes. All pods of a class have the same namespace, labels and
+//! pod affinity, and are all terminating or all not. So a selector or affinity term matches either
+//! all pods of a class or none.
+//!
+//! Topology spreading and inter-pod affinity need to know how many matching pods run on which node.
+//! With classes, this takes one match per class (about one per ReplicaSet) and one step per node
+//! with such pods, instead of one match per pod. Indexes skip most classes that cannot match.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clustersim_base::{Map, Name, stable_hash};
+use clustersim_objects::scheduling::{PodAffinity, PodAffinityTerm};
+use clustersim_objects::{Affinity, LabelIndex, LabelSelector, Labels, Pod, SelectorIndex, Shared};
+
+use super::nodes::Slot;
+
+/// Stands for the namespaces that a term selects by their labels. No namespace has this name.
+const ANY_NAMESPACE: &str = "*";
+
+/// A pod affinity or anti-affinity term, after resolving its namespaces.
+#[derive(Clone, Debug)]
+pub struct Term {
+    pub topology_key: Name,
+    selector: Option<LabelSelector>,
+    namespaces: BTreeSet<Name>,
+    namespace_selector: Option<LabelSelector>,
+}
+
+impl Term {
+    fn of(term: &PodAffinityTerm, owner_namespace: &Name) -> Term {
+        let own = term.namespaces.is_empty() && term.namespace_selector.is_none();
+        Term {
+            topology_key: term.topology_key.clone(),
+            selector: term.label_selector.clone(),
+            namespaces: term.namespaces.iter().chain(own.then_some(owner_namespace)).cloned().collect(),
+            namespace_selector: term.namespace_selector.clone(),
+        }
+    }
+
+    fn selects(&self, labels: &Labels) -> bool {
+        self.selector.as_ref().is_some_and(|selector| selector.matches(labels))
+    }
+
+    /// Whether the term of an existing pod matches the pod to be placed. `namespace_labels` are the
+    /// labels of that pod's Namespace object.
+    pub fn matches_incoming(&self, namespace: &Name, namespace_labels: &Labels, labels: &Labels) -> bool {
+        let in_namespace = self.namespaces.contains(namespace)
+            || self.namespace_selector.as_ref().is_some_and(|selector| selector.matches(namespace_labels));
+        in_namespace && self.selects(labels)
+    }
+
+    /// Whether the term of the pod to be placed matches an existing pod.
+    ///
+    /// A namespace selector that matches the empty label set matches every namespace. This is a
+    /// peculiarity of v1.34.1 (upstream `plugins/interpodaffinity/scoring.go`).
+    pub fn matches_existing(&self, namespace: &Name, known: &Map<Name, Shared<Labels>>, labels: &Labels) -> bool {
+        let in_namespace = self.namespaces.contains(namespace)
+            || self.namespace_selector.as_ref().is_some_and(|selector| {
+                known.get(namespace).is_some_and(|labels| selector.matches(labels)) || selector.matches(&Labels::new())
+            });
+        in_namespace && self.selects(labels)
+    }
+}
+
+/// All affinity and anti-affinity terms of a pod.
+#[derive(Clone, Debug, Default)]
+pub struct Terms {
+    pub required: Vec<Term>,
+    pub required_anti: Vec<Term>,
+    /// Preferred terms with their weights. Anti-affinity terms have negative weights.
+    pub preferred: Vec<(i64, Term)>,
+}
+
+impl Terms {
+    pub fn of(affinity: Option<&Affinity>, namespace: &Name) -> Terms {
+        let mut terms = Terms::default();
+        let Some(affinity) = affinity else { return terms };
+        let stanza =
+            |affinity: &Option<PodAffinity>, required: &mut Vec<Term>, preferred: &mut Vec<(i64, Term)>, sign: i64| {
+                if let Some(affinity) = affinity {
+                    required.extend(affinity.required.iter().map(|term| Term::of(term, namespace)));
+                    preferred.extend(
+                        affinity
+                            .preferred
+                            .iter()
+                            .map(|term| (sign * term.weight, Term::of(&term.pod_affinity_term, namespace))),
+                    );
+                }
+            };
+        stanza(&affinity.pod_affinity, &mut terms.required, &mut terms.preferred, 1);
+        stanza(&affinity.pod_anti_affinity, &mut terms.required_anti, &mut terms.preferred, -1);
+        terms
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Term> {
+        let weighted = self.preferred.iter().map(|(_, term)| term);
+        self.required.iter().chain(&self.required_anti).chain(weighted)
+    }
+
+    pub fn topology_keys(&self) -> impl Iterator<Item = &Name> {
+        self.all().map(|term| &term.topology_key)
+    }
+
+    /// The selector of each term, with each namespace in which it applies.
+    fn selectors(&self) -> impl Iterator<Item = (&str, &LabelSelector)> {
+        self.all().flat_map(|term| {
+            let any = term.namespace_selector.as_ref().map(|_| ANY_NAMESPACE);
+            let namespaces = term.namespaces.iter().map(Name::as_str).chain(any);
+            namespaces.filter_map(|namespace| Some((namespace, term.selector.as_ref()?)))
+        })
+    }
+}
+
+/// The properties that all pods of a class share. The affinity is stored as a 64-bit hash, which is
+/// enough for a few thousand templates.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct ClassKey {
+    pub namespace: Name,
+    pub labels: Shared<Labels>,
+    pub terminating: bool,
+    affinity: u64,
+}
+
+impl ClassKey {
+    pub fn of(pod: &Pod, has_pod_affinity: bool) -> ClassKey {
+        ClassKey {
+            namespace: pod.meta.namespace.clone(),
+            labels: pod.meta.labels.clone(),
+            terminating: pod.meta.is_deleting(),
+            affinity: if has_pod_affinity { stable_hash(&pod.spec.affinity) } else { 0 },
+        }
+    }
+}
+
+/// A class of pods, with the number of its pods on each node.
+#[derive(Debug)]
+pub struct Class {
+    pub key: ClassKey,
+    /// Affinity terms. `None` if the pods have no affinity or anti-affinity to other pods.
+    pub terms: Option<Terms>,
+    pub nodes: BTreeMap<Slot, u32>,
+}
+
+/// Index of a class. It is reused after the class becomes empty.
+pub type ClassId = u32;
+
+/// All classes with at least one pod.
+#[derive(Default)]
+pub struct Classes {
+    classes: Vec<Class>,
+    by_key: Map<ClassKey, ClassId>,
+    by_label: LabelIndex<ClassId>,
+    /// The classes with affinity terms, by the selector of each term.
+    by_term: SelectorIndex<ClassId>,
+    free: Vec<ClassId>,
+}
+
+impl Classes {
+    /// The classes in a namespace that the selector may match. Contains all matching classes and
+    /// possibly others.
+    pub fn candidates(&self, namespace: &Name, selector: &LabelSelector) -> impl Iterator<Item = &Class> {
+        self.by_label.candidates(namespace, selector.required()).map(|id| &self.classes[*id as usize])
+    }
+
+    /// The classes that a term of the pod to be placed may match, each once. For a term with a
+    /// namespace selector, these are all classes.
+    pub fn candidates_of(&self, term: &Term) -> Vec<&Class> {
+        let Some(selector) = &term.selector else { return Vec::new() };
+        if term.namespace_selector.is_some() {
+            return self.classes.iter().filter(|class| !class.nodes.is_empty()).collect();
+        }
+        term.namespaces.iter().flat_map(|namespace| self.candidates(namespace, selector)).collect()
+    }
+
+    /// The classes with a term that may match a pod, each once and with all its terms.
+    pub fn with_terms_about(&self, namespace: &Name, labels: &Labels) -> impl Iterator<Item = (&Class, &Terms)> {
+        let ids =
+            [namespace.as_str(), ANY_NAMESPACE].into_iter().flat_map(|place| self.by_term.candidates(place, labels));
+        let classes = ids.copied().collect::<BTreeSet<ClassId>>().into_iter().map(|id| &self.classes[id as usize]);
+        classes.filter_map(|class| Some((class, class.terms.as_ref()?)))
+    }
+
+    /// Whether any pod has affinity or anti-affinity to other pods.
+    pub fn has_terms(&self) -> bool {
+        !self.by_term.is_empty()
+    }
+
+    pub fn add(&mut self, pod: &Pod, has_pod_affinity: bool, slot: Slot) -> ClassId {
+        let key = ClassKey::of(pod, has_pod_affinity);
+        let id = match self.by_key.get(&key) {
+            Some(id) => *id,
+            None => {
+                let terms = has_pod_affinity.then(|| Terms::of(pod.spec.affinity.as_ref(), &pod.meta.namespace));
+                let class = Class { key: key.clone(), terms, nodes: BTreeMap::new() };
+                let id = self.free.pop().unwrap_or(self.classes.len() as ClassId);
+                self.by_label.insert(&key.namespace, &key.labels, &id);
+                for (namespace, selector) in class.terms.iter().flat_map(Terms::selectors) {
+                    self.by_term.insert(namespace, selector.required(), &id);
+                }
+                if id as usize == self.classes.len() {
+                    self.classes.push(class);
+                } else {
+                    self.classes[id as usize] = class;
+                }
+                self.by_key.insert(key, id);
+                id
+            }
+        };
+        *self.classes[id as usize].nodes.entry(slot).or_insert(0) += 1;
+        id
+    }
+
+    pub fn remove(&mut self, id: ClassId, slot: Slot) {
+        let class = &mut self.classes[id as usize];
+        let count = class.nodes.get_mut(&slot).expect("the pod's class counts it on its node");
+        *count -= 1;
+        if *count == 0 {
+            class.nodes.remove(&slot);
+        }
+        if class.nodes.is_empty() {
+            self.by_key.remove(&class.key);
+            self.by_label.remove(&class.key.namespace, &class.key.labels, &id);
+            for (namespace, selector) in class.terms.iter().flat_map(Terms::selectors) {
+                self.by_term.remove(namespace, selector.required(), &id);
+            }
+            self.free.push(id);
+        }
+    }
+}

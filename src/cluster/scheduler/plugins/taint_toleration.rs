@@ -1,0 +1,108 @@
+//! Rejects nodes with taints that the pod does not tolerate (upstream `plugins/tainttoleration`).
+
+use clustersim_objects::{Taint, TaintEffect, Toleration};
+
+use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict, normalize_to_largest};
+use crate::nodes::{NodeInfo, NodeTable, Slot};
+use crate::queue::ClusterEvent;
+
+pub struct TaintToleration;
+
+#[derive(Clone, Copy)]
+struct State<'a> {
+    tolerations: &'a [Toleration],
+}
+
+impl<'a> State<'a> {
+    fn of(cycle: Cycle<'a>) -> State<'a> {
+        State { tolerations: &cycle.pod.spec().tolerations }
+    }
+
+    /// The first taint that rejects the pod.
+    fn untolerated<'t>(&self, taints: &'t [Taint]) -> Option<&'t Taint> {
+        taints.iter().find(|taint| {
+            taint.effect != TaintEffect::PreferNoSchedule
+                && !self.tolerations.iter().any(|toleration| toleration.tolerates(taint))
+        })
+    }
+
+    /// The number of PreferNoSchedule taints that the pod does not tolerate.
+    fn untolerated_soft(&self, taints: &[Taint]) -> i64 {
+        let soft = |toleration: &&Toleration| matches!(toleration.effect, None | Some(TaintEffect::PreferNoSchedule));
+        let is_untolerated = |taint: &&Taint| {
+            taint.effect == TaintEffect::PreferNoSchedule
+                && !self.tolerations.iter().filter(soft).any(|toleration| toleration.tolerates(taint))
+        };
+        taints.iter().filter(is_untolerated).count() as i64
+    }
+}
+
+impl Plugin for TaintToleration {
+    fn id(&self) -> PluginId {
+        PluginId::TaintToleration
+    }
+
+    fn is_of_node(&self) -> bool {
+        true
+    }
+
+    fn pre_filter<'a>(&self, cycle: Cycle<'a>) -> PreFilter<'a> {
+        PreFilter::Run(Box::new(State::of(cycle)))
+    }
+
+    fn pre_score<'a>(&self, cycle: Cycle<'a>, _feasible: &[Slot]) -> Option<Box<dyn Score + 'a>> {
+        Some(Box::new(State::of(cycle)))
+    }
+
+    fn hint(&self, event: &ClusterEvent, cycle: Cycle<'_>) -> bool {
+        let state = State::of(cycle);
+        let accepts = |node: &clustersim_objects::Node| state.untolerated(&node.spec.taints).is_none();
+        match event {
+            ClusterEvent::NodeAdded(node) => accepts(node),
+            ClusterEvent::NodeChanged { old, new } => accepts(new) && !accepts(old),
+            _ => false,
+        }
+    }
+}
+
+impl Filter for State<'_> {
+    fn verdict(&self, node: &NodeInfo) -> Verdict {
+        match self.untolerated(node.taints()) {
+            None => Verdict::Fits,
+            Some(taint) => {
+                Verdict::unresolvable(format!("node(s) had untolerated taint {{{}: {}}}", taint.key, taint.value))
+            }
+        }
+    }
+
+    /// Checks each distinct list of taints only once.
+    fn filter_all(&self, nodes: &[Slot], table: &NodeTable, fit: &mut [bool]) {
+        let columns = table.columns();
+        let accepts: Vec<bool> = columns.taint_sets().iter().map(|taints| self.untolerated(taints).is_none()).collect();
+        for (slot, fit) in nodes.iter().zip(fit) {
+            *fit &= accepts[columns.taints[slot.index()] as usize];
+        }
+    }
+}
+
+impl Score for State<'_> {
+    fn score(&self, node: &NodeInfo) -> i64 {
+        self.untolerated_soft(node.taints())
+    }
+
+    fn score_all(&self, nodes: &[Slot], table: &NodeTable, scores: &mut [i64]) {
+        let columns = table.columns();
+        let counts: Vec<i64> = columns.taint_sets().iter().map(|taints| self.untolerated_soft(taints)).collect();
+        for (slot, score) in nodes.iter().zip(scores) {
+            *score = counts[columns.taints[slot.index()] as usize];
+        }
+    }
+
+    fn is_normalized(&self) -> bool {
+        true
+    }
+
+    fn normalize(&self, _nodes: &[Slot], scores: &mut [i64]) {
+        normalize_to_largest(scores, true);
+    }
+}

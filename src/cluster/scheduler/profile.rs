@@ -1,0 +1,232 @@
+//! Scheduler profiles: which plugins run, with which weights and arguments (upstream
+//! `pkg/scheduler/apis/config`, KubeSchedulerProfile). [`ProfileConfig`] is the configuration,
+//! [`Profile`] contains the plugins.
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, Name};
+use clustersim_objects::PodSpec;
+use clustersim_objects::scheduling::{NodeAffinity, TopologySpreadConstraint};
+
+use super::placement::PlacementPolicy;
+use super::plugins::{self, Ignored, Plugin, PluginId, Strategy, WeightedResource};
+use super::preemption::CandidateLimits;
+
+/// The profile for pods that don't name a scheduler (`v1.DefaultSchedulerName`).
+pub const DEFAULT_SCHEDULER: &str = "default-scheduler";
+
+/// The configuration of a profile. The default is that of v1.34 (upstream
+/// `apis/config/v1/default_plugins.go`, `defaults.go`).
+#[derive(Clone, Debug, PartialEq)]
+pub struct ProfileConfig {
+    pub scheduler_name: Name,
+    /// Share of the nodes that are scored, in percent. `None`: the value of
+    /// [`Config`](super::Config) applies.
+    pub percentage_of_nodes_to_score: Option<u32>,
+    /// The filter plugins in the order of the Filter phase.
+    pub filters: Vec<PluginId>,
+    /// The score plugins with their weights, in the order of the Score phase.
+    pub scores: Vec<(PluginId, i64)>,
+    /// Limits for preemption. `None` if DefaultPreemption is disabled.
+    pub preemption: Option<CandidateLimits>,
+    pub arguments: Arguments,
+}
+
+/// The arguments of the plugins, from `pluginConfig`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Arguments {
+    pub scoring: Strategy,
+    pub scored_resources: Vec<WeightedResource>,
+    pub balanced_resources: Vec<Name>,
+    pub ignored_resources: Ignored,
+    /// Node affinity that applies to all pods, in addition to their own.
+    pub added_affinity: Option<NodeAffinity>,
+    /// Topology spread constraints for pods without their own. `None`: the built-in defaults.
+    pub default_constraints: Option<Vec<TopologySpreadConstraint>>,
+    pub hard_pod_affinity_weight: i64,
+    pub ignore_preferred_terms_of_existing_pods: bool,
+    /// Time limit for binding a pod's volumes. It starts after the scheduler has written the
+    /// bindings.
+    pub volume_bind_timeout: Duration,
+}
+
+impl Default for Arguments {
+    fn default() -> Arguments {
+        let names = ["cpu", "memory"].map(Name::new);
+        Arguments {
+            scoring: Strategy::LeastAllocated,
+            scored_resources: names.iter().map(|name| WeightedResource { name: name.clone(), weight: 1 }).collect(),
+            balanced_resources: names.to_vec(),
+            ignored_resources: Ignored::default(),
+            added_affinity: None,
+            default_constraints: None,
+            hard_pod_affinity_weight: 1,
+            ignore_preferred_terms_of_existing_pods: false,
+            // `defaultBindTimeoutSeconds` (v1.34, `apis/config/v1/defaults.go`).
+            volume_bind_timeout: Duration::from_secs(600),
+        }
+    }
+}
+
+/// The default filter plugins, in order. A configuration can only name these and the plugins in
+/// [`SCORES`].
+pub const FILTERS: [PluginId; 12] = [
+    PluginId::NodeUnschedulable,
+    PluginId::NodeName,
+    PluginId::TaintToleration,
+    PluginId::NodeAffinity,
+    PluginId::NodePorts,
+    PluginId::NodeResourcesFit,
+    PluginId::VolumeRestrictions,
+    PluginId::NodeVolumeLimits,
+    PluginId::VolumeBinding,
+    PluginId::VolumeZone,
+    PluginId::PodTopologySpread,
+    PluginId::InterPodAffinity,
+];
+
+/// The default score plugins with their weights, in order.
+pub const SCORES: [(PluginId, i64); 7] = [
+    (PluginId::TaintToleration, 3),
+    (PluginId::NodeAffinity, 2),
+    (PluginId::NodeResourcesFit, 1),
+    (PluginId::PodTopologySpread, 2),
+    (PluginId::InterPodAffinity, 2),
+    (PluginId::NodeResourcesBalancedAllocation, 1),
+    (PluginId::ImageLocality, 1),
+];
+
+impl Default for ProfileConfig {
+    fn default() -> ProfileConfig {
+        ProfileConfig {
+            scheduler_name: Name::new(DEFAULT_SCHEDULER),
+            percentage_of_nodes_to_score: None,
+            filters: FILTERS.to_vec(),
+            scores: SCORES.to_vec(),
+            preemption: Some(CandidateLimits::default()),
+            arguments: Arguments::default(),
+        }
+    }
+}
+
+impl ProfileConfig {
+    /// Whether the profile chooses the same nodes as the default one, apart from the share of nodes
+    /// that it scores.
+    pub fn chooses_as_default(&self) -> bool {
+        let default = ProfileConfig::default();
+        // This argument has no effect on the choice of a node.
+        let volume_bind_timeout = default.arguments.volume_bind_timeout;
+        let arguments = Arguments { volume_bind_timeout, ..self.arguments.clone() };
+        (&self.filters, &self.scores, &arguments) == (&default.filters, &default.scores, &default.arguments)
+    }
+}
+
+/// The profiles of one scheduler. A pod selects its profile with `spec.schedulerName`.
+pub struct Profiles(Vec<Profile>);
+
+impl Default for Profiles {
+    fn default() -> Profiles {
+        Profiles::new(&[ProfileConfig::default()])
+    }
+}
+
+impl Profiles {
+    pub fn new(configs: &[ProfileConfig]) -> Profiles {
+        Profiles(configs.iter().zip(0..).map(|(config, number)| Profile::new(config, number)).collect())
+    }
+
+    /// Replaces the scores of all profiles by the scenario's placement policy, if there is one.
+    pub fn with_policy(self, policy: Option<&PlacementPolicy>) -> Profiles {
+        match policy {
+            None => self,
+            Some(policy) => Profiles(self.0.into_iter().map(|profile| profile.with_policy(policy)).collect()),
+        }
+    }
+
+    /// The profile of a pod. `None` if the pod belongs to another scheduler.
+    pub fn of(&self, spec: &PodSpec) -> Option<&Profile> {
+        let wanted = if spec.scheduler_name.is_empty() { DEFAULT_SCHEDULER } else { &spec.scheduler_name };
+        self.0.iter().find(|profile| profile.name == *wanted)
+    }
+}
+
+/// The plugins of a profile.
+pub struct Profile {
+    /// Index of the profile in its scheduler.
+    number: u32,
+    name: Name,
+    percentage_of_nodes_to_score: Option<u32>,
+    filters: Vec<Arc<dyn Plugin>>,
+    scores: Vec<(Arc<dyn Plugin>, i64)>,
+    preemption: Option<CandidateLimits>,
+    arguments: Arguments,
+}
+
+impl Default for Profile {
+    fn default() -> Profile {
+        Profile::new(&ProfileConfig::default(), 0)
+    }
+}
+
+impl Profile {
+    pub fn new(config: &ProfileConfig, number: u32) -> Profile {
+        let plugin = |id: PluginId| plugins::plugin(id, &config.arguments);
+        Profile {
+            number,
+            name: config.scheduler_name.clone(),
+            percentage_of_nodes_to_score: config.percentage_of_nodes_to_score,
+            filters: config.filters.iter().map(|id| plugin(*id)).collect(),
+            scores: config.scores.iter().map(|(id, weight)| (plugin(*id), *weight)).collect(),
+            preemption: config.preemption,
+            arguments: config.arguments.clone(),
+        }
+    }
+
+    pub fn number(&self) -> u32 {
+        self.number
+    }
+
+    pub fn name(&self) -> &Name {
+        &self.name
+    }
+
+    pub fn percentage_of_nodes_to_score(&self) -> Option<u32> {
+        self.percentage_of_nodes_to_score
+    }
+
+    /// The filter plugins, in order.
+    pub fn filters(&self) -> &[Arc<dyn Plugin>] {
+        &self.filters
+    }
+
+    /// Whether the profile binds volumes.
+    pub fn binds_volumes(&self) -> bool {
+        self.filters.iter().any(|plugin| plugin.id() == PluginId::VolumeBinding)
+    }
+
+    pub fn volume_bind_timeout(&self) -> Duration {
+        self.arguments.volume_bind_timeout
+    }
+
+    /// The score plugins with their weights, in order.
+    pub fn scores(&self) -> &[(Arc<dyn Plugin>, i64)] {
+        &self.scores
+    }
+
+    /// Limits for preemption. `None` if DefaultPreemption is disabled.
+    pub fn preemption(&self) -> Option<CandidateLimits> {
+        self.preemption
+    }
+
+    /// Replaces the scores by those of a placement policy, and adds its filter after the others.
+    pub fn with_policy(self, policy: &PlacementPolicy) -> Profile {
+        let scores = policy.scores(|id| plugins::plugin(id, &self.arguments));
+        let filters = self.filters.into_iter().chain([policy.filter()]).collect();
+        Profile { filters, scores, ..self }
+    }
+
+    /// Replaces the limits for preemption.
+    pub fn with_preemption(self, preemption: Option<CandidateLimits>) -> Profile {
+        Profile { preemption, ..self }
+    }
+}

@@ -1,0 +1,107 @@
+//! What an image builder does: which steps run, which come from the cache and why, and what the
+//! image is. No container runs.
+//!
+//! [`dockerfile`] reads the file, [`context`] the folder that is sent to the builder. [`buildkit`]
+//! and [`classic`] have the rules of the two builders: both turn instructions into steps, each with
+//! a key. A step whose key is in the cache is not run. [`change`] builds twice, before and after a
+//! change, and compares.
+//!
+//! The output of a `RUN` is unknown. A digest stands for it ([`files::Node::Unknown`]), so that
+//! later steps know whether it may have changed.
+//!
+//! Invariants: no input causes a panic, and nothing here reads a clock or the environment.
+
+pub mod archive;
+pub mod buildkit;
+pub mod change;
+pub mod classic;
+pub mod config;
+pub mod context;
+mod copy;
+pub mod disk;
+pub mod dockerfile;
+mod evaluate;
+pub mod files;
+mod glob;
+pub mod ignore;
+pub mod image_file;
+pub mod names;
+pub mod outcome;
+pub mod question;
+pub mod report;
+pub mod runner;
+pub mod series;
+pub mod since;
+pub mod store;
+pub mod times;
+
+#[cfg(test)]
+mod docker_cases;
+#[cfg(test)]
+mod tests;
+
+/// Which program builds the image.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Builder {
+    /// The default since Docker Engine 23.
+    #[default]
+    BuildKit,
+    /// The builder before it (`DOCKER_BUILDKIT=0`).
+    Classic,
+}
+
+/// The release of Docker Engine whose words the history and errors have. The cache is the same in
+/// all releases.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Release {
+    #[default]
+    Current,
+    /// Docker Engine 20.10.
+    Docker20,
+}
+
+/// The options of `docker build`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Options {
+    pub builder: Builder,
+    pub release: Release,
+    /// The stage to build. Empty: the last one.
+    pub target: String,
+    /// Values of `--build-arg`.
+    pub arguments: Vec<(String, String)>,
+    /// Values of `--label`.
+    pub labels: Vec<(String, String)>,
+    /// The platform of the image, such as `linux/arm64`.
+    pub platform: String,
+    /// Runs every step, and keeps the results for later builds.
+    pub no_cache: bool,
+    /// Names of images whose layers may be used (`--cache-from`). Only the classic builder finds
+    /// them in the history of an image; BuildKit needs the cache that was exported with it.
+    pub cache_from: Vec<String>,
+}
+
+/// The platform of images unless `--platform` is given. It does not depend on the machine that runs
+/// the simulation.
+pub const DEFAULT_PLATFORM: &str = "linux/amd64";
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            builder: Builder::default(),
+            release: Release::default(),
+            target: String::new(),
+            arguments: Vec::new(),
+            labels: Vec::new(),
+            platform: DEFAULT_PLATFORM.to_owned(),
+            no_cache: false,
+            cache_from: Vec::new(),
+        }
+    }
+}
+
+impl Options {
+    /// The value of a build argument. The last one counts.
+    pub fn argument(&self, name: &str) -> Option<&str> {
+        self.arguments.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+}

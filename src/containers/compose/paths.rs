@@ -1,0 +1,61 @@
+//! Relative paths in Compose files. They begin in the folder of the file that has them, also after
+//! the file was included or one of its services extended.
+
+use clustersim_manifest::{Node, Value};
+
+use super::sources::join;
+use super::tree::get_mut;
+
+/// Whether a path is a Git repository, an OCI artifact or an address, and not a local file.
+pub fn is_remote(path: &str) -> bool {
+    path.contains("://") || path.starts_with("git@") || path.starts_with("github.com/")
+}
+
+/// Makes the paths relative to where the program runs: files of variables, contexts of builds, and
+/// the files of secrets and configs.
+pub fn rebase(root: &mut Node, folder: &str) {
+    for section in ["secrets", "configs"] {
+        for_each(root, section, |node| at_key(node, "file", folder));
+    }
+    for_each(root, "services", |service| {
+        at_key(service, "env_file", folder);
+        at_key(service, "label_file", folder);
+        if let Some(build) = get_mut(service, "build") {
+            match build.value {
+                Value::Map(_) => at_key(build, "context", folder),
+                _ => one(build, folder),
+            }
+        }
+    });
+}
+
+fn for_each(root: &mut Node, section: &str, mut change: impl FnMut(&mut Node)) {
+    if let Some(Value::Map(entries)) = get_mut(root, section).map(|node| &mut node.value) {
+        entries.iter_mut().for_each(|entry| change(&mut entry.node));
+    }
+}
+
+/// Changes a path, a list of paths, or a list of objects with paths.
+fn at_key(node: &mut Node, key: &str, folder: &str) {
+    match get_mut(node, key) {
+        Some(Node { value: Value::List(items), .. }) => {
+            for item in items {
+                match get_mut(item, "path") {
+                    Some(path) => one(path, folder),
+                    None => one(item, folder),
+                }
+            }
+        }
+        Some(node) => one(node, folder),
+        None => {}
+    }
+}
+
+fn one(node: &mut Node, folder: &str) {
+    if let Value::String(path) = &mut node.value
+        && !is_remote(path)
+        && !path.starts_with('~')
+    {
+        *path = join(folder, path);
+    }
+}

@@ -1,0 +1,173 @@
+//! Published ports, in the short form `127.0.0.1:8080:80/tcp` and the long form.
+
+use std::net::IpAddr;
+
+use clustersim_manifest::{Node, Value};
+
+use super::tree::scalar;
+
+/// A port of a container, and where it is published on the host.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Port {
+    /// The address of the host. Empty: all addresses.
+    pub host_ip: String,
+    /// The first and the last port of the host; the engine takes a free one of them. `None`: any
+    /// free port.
+    pub published: Option<(u16, u16)>,
+    pub target: u16,
+    /// `tcp`, `udp` or `sctp`.
+    pub protocol: String,
+}
+
+impl Port {
+    /// Whether two containers can't both publish their port.
+    pub fn conflicts(&self, other: &Port) -> bool {
+        let covers = |port: &Port, address: &str| match port.host_ip.as_str() {
+            "" => true,
+            "0.0.0.0" => !address.contains(':'),
+            "::" => address.contains(':'),
+            own => own == address,
+        };
+        // Port 0 asks for any free port.
+        let single = |port: &Port| port.published.filter(|(first, last)| first == last && *first != 0);
+        single(self).is_some()
+            && single(self) == single(other)
+            && self.protocol == other.protocol
+            && (covers(self, &other.host_ip) || covers(other, &self.host_ip))
+    }
+}
+
+/// What makes a publication the same as that of an earlier file.
+pub fn identity(node: &Node) -> String {
+    match read(node).as_deref() {
+        Ok([Port { host_ip, published, target, protocol }]) => {
+            let published = published.map_or_else(String::new, |(first, last)| format!("{first}-{last}"));
+            format!("{host_ip}:{published}:{target}/{protocol}")
+        }
+        _ => node.to_json().to_string(),
+    }
+}
+
+/// Reads an entry of `ports`. A range gives one port for each of its members. The error has Docker
+/// Compose's words.
+pub fn read(node: &Node) -> Result<Vec<Port>, String> {
+    if !matches!(node.value, Value::Map(_)) {
+        return short(&scalar(node));
+    }
+    let field = |key: &str| node.get(key).map(scalar).unwrap_or_default();
+    let protocol = match field("protocol") {
+        protocol if protocol.is_empty() => "tcp".to_owned(),
+        protocol => protocol.to_lowercase(),
+    };
+    if node.get("target").is_none() {
+        return Err("service ports is missing a target port".to_owned());
+    }
+    let published = match field("published") {
+        text if text.is_empty() => None,
+        text => Some(range(&text).ok_or_else(|| format!("invalid published port: {text}"))?),
+    };
+    let target = field("target");
+    let target = target.parse().map_err(|_| format!("invalid target port: {target}"))?;
+    Ok(vec![Port { host_ip: field("host_ip"), published, target, protocol }])
+}
+
+fn short(text: &str) -> Result<Vec<Port>, String> {
+    let (ports, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
+    let protocol = protocol.to_lowercase();
+    if !matches!(protocol.as_str(), "tcp" | "udp" | "sctp") {
+        return Err(format!("invalid proto: {protocol}"));
+    }
+    let (before, target_text) = ports.rsplit_once(':').unwrap_or(("", ports));
+    let (host_ip, published_text) = before.rsplit_once(':').unwrap_or(("", before));
+    if target_text.is_empty() {
+        return Err(format!("no port specified: {text}<empty>"));
+    }
+    let targets = range(target_text).ok_or_else(|| format!("invalid containerPort: {target_text}"))?;
+    let host_ip = host_ip.trim_start_matches('[').trim_end_matches(']').to_owned();
+    if !host_ip.is_empty() && host_ip.parse::<IpAddr>().is_err() {
+        return Err(format!("invalid IP address: {host_ip}"));
+    }
+    let published = match published_text {
+        "" => None,
+        text => Some(range(text).ok_or_else(|| format!("invalid hostPort: {text}"))?),
+    };
+    let width = |(first, last): (u16, u16)| last - first;
+    if let Some(published) = published
+        && width(published) != width(targets)
+        && width(targets) > 0
+    {
+        return Err(format!(
+            "invalid ranges specified for container and host Ports: {target_text} and {published_text}"
+        ));
+    }
+    let is_range = width(targets) > 0;
+    let port = |target: u16| {
+        let offset = target - targets.0;
+        let published =
+            published.map(|(first, last)| if is_range { (first + offset, first + offset) } else { (first, last) });
+        Port { host_ip: host_ip.clone(), published, target, protocol: protocol.clone() }
+    };
+    Ok((targets.0..=targets.1).map(port).collect())
+}
+
+/// Reads `80` or `8000-8010`.
+fn range(text: &str) -> Option<(u16, u16)> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+    (first <= last).then_some((first, last))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compose::tree::text;
+
+    fn shown(entry: &str) -> String {
+        match read(&text(entry)) {
+            Err(message) => message,
+            Ok(ports) => {
+                let one = |port: &Port| {
+                    let published = port.published.map_or_else(String::new, |(first, last)| {
+                        if first == last { first.to_string() } else { format!("{first}-{last}") }
+                    });
+                    format!("{}:{published}:{}/{}", port.host_ip, port.target, port.protocol)
+                };
+                ports.iter().map(one).collect::<Vec<_>>().join(" ")
+            }
+        }
+    }
+
+    #[test]
+    fn short_forms_are_read_as_docker_compose_reads_them() {
+        let cases = [
+            ("80", "::80/tcp"),
+            ("82:83", ":82:83/tcp"),
+            (":2283:2283", ":2283:2283/tcp"),
+            ("127.0.0.1:84:85/udp", "127.0.0.1:84:85/udp"),
+            ("127.0.0.1::80", "127.0.0.1::80/tcp"),
+            ("[::1]:5:6", "::1:5:6/tcp"),
+            ("90-91:92-93", ":90:92/tcp :91:93/tcp"),
+            ("94-95", "::94/tcp ::95/tcp"),
+            ("96-99:100", ":96-99:100/tcp"),
+            ("x:80", "invalid hostPort: x"),
+            ("99999:80", "invalid hostPort: 99999"),
+            ("80:x", "invalid containerPort: x"),
+            ("80-82:80-81", "invalid ranges specified for container and host Ports: 80-81 and 80-82"),
+            ("80/http", "invalid proto: http"),
+            ("a.b:1:1", "invalid IP address: a.b"),
+        ];
+        for (entry, expected) in cases {
+            assert_eq!(shown(entry), expected, "{entry}");
+        }
+    }
+
+    #[test]
+    fn one_port_of_the_host_serves_one_container() {
+        let port = |entry: &str| read(&text(entry)).unwrap().remove(0);
+        assert!(port("80:1").conflicts(&port("127.0.0.1:80:2")));
+        for other in ["81:1", "80:1/udp", "80-81:1", "1"] {
+            assert!(!port("80:1").conflicts(&port(other)), "{other}");
+        }
+        assert!(!port("127.0.0.1:80:1").conflicts(&port("127.0.0.2:80:1")));
+    }
+}

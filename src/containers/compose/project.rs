@@ -1,0 +1,160 @@
+//! A project as Docker Compose understands it, after all files were merged.
+
+use clustersim_base::Duration;
+use clustersim_manifest::{Place, Warning};
+
+use super::ports::Port;
+use super::settings::{Conduct, Settings};
+use crate::docker::host::Condition;
+use crate::docker::signal::Signal;
+use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
+
+/// A project: the services of one or several Compose files.
+#[derive(Clone, Debug)]
+pub struct Project {
+    /// The first part of the names of containers, networks and volumes.
+    pub name: String,
+    /// The files that were read, in order.
+    pub files: Vec<String>,
+    /// The services that `up` starts, in this order.
+    pub services: Vec<Service>,
+    /// The services whose profiles are not active.
+    pub disabled: Vec<Disabled>,
+    /// The networks that services use.
+    pub networks: Vec<Resource>,
+    /// The volumes that services use by name.
+    pub volumes: Vec<Resource>,
+    /// What to simulate, from the section `x-sim`.
+    pub settings: Settings,
+    pub warnings: Vec<Warning>,
+    /// All of it as one Compose file.
+    pub resolved: serde_json::Value,
+    /// The variables whose value came from the shell.
+    pub from_shell: Vec<String>,
+}
+
+/// A network or a volume.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Resource {
+    /// The name in the file.
+    pub key: String,
+    /// The name on the host.
+    pub name: String,
+    /// It must exist; `up` doesn't create it.
+    pub external: bool,
+}
+
+/// A service that `up` leaves out.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Disabled {
+    pub name: String,
+    pub profiles: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Service {
+    pub name: String,
+    pub place: Option<Place>,
+    /// `None` if only `build` is given. Docker Compose then names the image after the project.
+    pub image: Option<String>,
+    /// The folder with the Dockerfile.
+    pub build: Option<String>,
+    pub container_name: Option<String>,
+    /// The number of containers, from `scale` or `deploy.replicas`.
+    pub replicas: u32,
+    /// Sorted by name. Includes what `links`, `volumes_from` and `network_mode` imply.
+    pub depends_on: Vec<Dependency>,
+    pub health: Health,
+    pub restart: RestartPolicy,
+    pub stop_signal: Option<Signal>,
+    pub stop_grace_period: Option<Duration>,
+    pub init: bool,
+    pub limits: Limits,
+    pub ports: Vec<Port>,
+    /// The names of its networks on the host, the main one first; or a mode such as `host`.
+    pub networks: Vec<String>,
+    /// The words of `entrypoint` and `command`. `None` if both are those of the image.
+    pub command: Option<Vec<String>>,
+    /// What its containers do, if the file says so.
+    pub conduct: Option<Conduct>,
+}
+
+/// The health check of a service.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Health {
+    /// The file has no test, but the image may have one; that is unknown without the image. The
+    /// timings are those of the file or Docker's defaults.
+    OfImage(HealthCheck),
+    /// The file turns the image's check off.
+    Off,
+    Check(HealthCheck),
+}
+
+/// What must happen before a service is started.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Dependency {
+    pub service: String,
+    pub condition: Condition,
+    /// If false, the service is started even if the dependency is missing or fails.
+    pub required: bool,
+    pub place: Option<Place>,
+}
+
+impl Project {
+    /// Sorts the services by the order of starting, and by name. The order of the files has no
+    /// effect, since they can include each other.
+    pub fn sort(&mut self) {
+        self.services.sort_by(|a, b| a.name.cmp(&b.name));
+        let order: Vec<String> = self.start_order().concat().into_iter().map(str::to_owned).collect();
+        self.services.sort_by_key(|service| order.iter().position(|name| *name == service.name));
+    }
+
+    pub fn service(&self, name: &str) -> Option<&Service> {
+        self.services.iter().find(|service| service.name == name)
+    }
+
+    /// The names of a service's containers: `shop-web-1`, or the name that the file gives.
+    pub fn containers(&self, service: &Service) -> Vec<String> {
+        match &service.container_name {
+            Some(name) => vec![name.clone()],
+            None => (1..=service.replicas).map(|number| format!("{}-{}-{number}", self.name, service.name)).collect(),
+        }
+    }
+
+    /// The services that depend on one, directly or through others, in the order of starting.
+    pub fn dependents(&self, name: &str) -> Vec<&str> {
+        let mut found = vec![name];
+        let mut next = 0;
+        while let Some(&needed) = found.get(next) {
+            next += 1;
+            for service in &self.services {
+                let depends = service.depends_on.iter().any(|dependency| dependency.service == needed);
+                if depends && !found.contains(&service.name.as_str()) {
+                    found.push(&service.name);
+                }
+            }
+        }
+        let is_found = |service: &&Service| service.name != name && found.contains(&service.name.as_str());
+        self.services.iter().filter(is_found).map(|service| service.name.as_str()).collect()
+    }
+
+    /// The services in the order in which `up` starts them if nothing fails. Those of one step have
+    /// all their dependencies in earlier steps, and are started at the same time.
+    pub fn start_order(&self) -> Vec<Vec<&str>> {
+        let mut steps: Vec<Vec<&str>> = Vec::new();
+        let mut done: Vec<&str> = Vec::new();
+        while done.len() < self.services.len() {
+            let is_ready = |service: &&Service| {
+                let is_done = |dependency: &Dependency| {
+                    done.contains(&dependency.service.as_str()) || self.service(&dependency.service).is_none()
+                };
+                !done.contains(&service.name.as_str()) && service.depends_on.iter().all(is_done)
+            };
+            let step: Vec<&str> = self.services.iter().filter(is_ready).map(|service| service.name.as_str()).collect();
+            assert!(!step.is_empty(), "a loaded project has no cycle of dependencies");
+            done.extend(&step);
+            steps.push(step);
+        }
+        steps
+    }
+}

@@ -1,0 +1,90 @@
+//! The volumes of services, in the short form `data:/var/lib/data:ro` and the long form.
+
+use clustersim_manifest::{Node, Value};
+
+use super::tree::scalar;
+
+/// Where a volume of a service comes from.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Source {
+    /// A volume of the section `volumes`.
+    Named(String),
+    /// A folder or file of the host, a file system in memory, or a volume without a name.
+    Other,
+}
+
+/// The path in the container, which makes a volume the same as that of an earlier file.
+pub fn target(node: &Node) -> String {
+    match &node.value {
+        Value::Map(_) => node.get("target").map(scalar).unwrap_or_default(),
+        _ => {
+            let text = scalar(node);
+            parts(&text).get(usize::from(parts(&text).len() > 1)).copied().unwrap_or_default().to_owned()
+        }
+    }
+}
+
+/// The source of a volume. The error has Docker Compose's words.
+pub fn source(node: &Node) -> Result<Source, String> {
+    let named = |name: &str| if name.is_empty() { Source::Other } else { Source::Named(name.to_owned()) };
+    if let Value::Map(_) = node.value {
+        return Ok(match node.get("type").map(scalar).as_deref() {
+            Some("volume") => named(&node.get("source").map(scalar).unwrap_or_default()),
+            _ => Source::Other,
+        });
+    }
+    let text = scalar(node);
+    if text.is_empty() {
+        return Err("invalid empty volume spec".to_owned());
+    }
+    if parts(&text).contains(&"") {
+        return Err(format!("invalid spec: {text}: empty section between colons"));
+    }
+    Ok(match parts(&text).as_slice() {
+        [source, _, ..] if !source.starts_with(['/', '.', '~', '\\']) && !is_drive(source) => named(source),
+        _ => Source::Other,
+    })
+}
+
+/// Splits at colons, but not at the one of a Windows drive.
+fn parts(text: &str) -> Vec<&str> {
+    let mut parts = Vec::new();
+    let mut begin = 0;
+    for (index, _) in text.match_indices(':') {
+        let is_drive = index == begin + 1 && text.as_bytes()[begin].is_ascii_alphabetic();
+        if !is_drive {
+            parts.push(&text[begin..index]);
+            begin = index + 1;
+        }
+    }
+    parts.push(&text[begin..]);
+    parts
+}
+
+fn is_drive(source: &str) -> bool {
+    source.as_bytes().get(1) == Some(&b':')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compose::tree::text;
+
+    #[test]
+    fn only_names_refer_to_the_section_of_volumes() {
+        let cases = [
+            ("/data", Source::Other, "/data"),
+            ("db:/var/lib", Source::Named("db".to_owned()), "/var/lib"),
+            ("db:/var/lib:ro,z", Source::Named("db".to_owned()), "/var/lib"),
+            ("./a:/b:rw", Source::Other, "/b"),
+            ("~/x:/y", Source::Other, "/y"),
+            ("C:\\x:/y", Source::Other, "/y"),
+            // Docker Compose takes one letter for a drive.
+            ("w:/w", Source::Other, "w:/w"),
+        ];
+        for (entry, expected, path) in cases {
+            assert_eq!(source(&text(entry)), Ok(expected), "{entry}");
+            assert_eq!(target(&text(entry)), path, "{entry}");
+        }
+    }
+}

@@ -1,0 +1,370 @@
+//! The `docker` command line: turns a command into requests, and answers into what it prints.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use clustersim_base::{Name, Time};
+
+use super::command::{Command, Verb};
+use super::engine::{Answer, Api, Engine, Failure, FailureKind};
+use super::host::What;
+use super::spec::{ContainerSpec, DockerVersion, RestartPolicy};
+use super::state::Status;
+
+/// A command that waits for answers.
+#[derive(Debug)]
+struct Call {
+    command: Command,
+    /// Containers that are still to be asked for.
+    left: VecDeque<Name>,
+    /// Requests without an answer.
+    open: usize,
+    stdout: Vec<String>,
+    stderr: Vec<String>,
+    code: i32,
+    /// Containers that could not be started.
+    not_started: Vec<String>,
+    /// The requests of `docker run` that follow.
+    then: VecDeque<Api>,
+    /// The number of facts when the command began.
+    first_fact: usize,
+}
+
+/// All commands that are running.
+#[derive(Debug, Default)]
+pub struct Client {
+    calls: BTreeMap<u64, Call>,
+    /// The call and the container of each open request.
+    requests: BTreeMap<u64, (u64, Name)>,
+}
+
+impl Client {
+    pub fn begin(&mut self, engine: &mut Engine, now: Time, command: Command) {
+        let number = engine.number();
+        let mut call = Call {
+            left: VecDeque::new(),
+            open: 0,
+            stdout: Vec::new(),
+            stderr: Vec::new(),
+            code: 0,
+            not_started: Vec::new(),
+            then: VecDeque::new(),
+            first_fact: engine.facts.len(),
+            command,
+        };
+        match &call.command.verb {
+            Verb::Create(spec) | Verb::Run { spec, .. } => return self.create(engine, now, number, spec.clone(), call),
+            Verb::Inspect { containers, format } => {
+                let (containers, format) = (containers.clone(), format.clone());
+                inspect(engine, &containers, &format, &mut call);
+            }
+            Verb::Logs { container, tail } => logs(engine, &container.clone(), *tail, &mut call),
+            Verb::CreateNetwork(network) => {
+                if let Err(failure) = engine.create_network(network) {
+                    call.fail(engine.version, &Name::default(), failure, false);
+                }
+            }
+            Verb::List { name, all } => {
+                let shown = engine.containers().filter(|container| *all || container.state.running);
+                let found = shown.filter(|container| container.spec.name.contains(name.as_str()));
+                call.stdout = found.map(|container| container.id[..12].to_owned()).collect();
+            }
+            Verb::Start { attached, .. } => {
+                call.then = if *attached { [Api::Start, Api::Wait].into() } else { VecDeque::new() };
+                call.left = call.command.containers().iter().cloned().collect();
+            }
+            Verb::Pause(_)
+            | Verb::Unpause(_)
+            | Verb::Wait(_)
+            | Verb::Stop { .. }
+            | Verb::Restart { .. }
+            | Verb::Kill { .. }
+            | Verb::Remove { .. }
+            | Verb::Update { .. }
+            | Verb::Network { .. }
+            | Verb::Rename { .. }
+            | Verb::Exec { .. } => call.left = call.command.containers().iter().cloned().collect(),
+        }
+        self.calls.insert(number, call);
+        self.go_on(engine, now, number);
+    }
+
+    fn create(&mut self, engine: &mut Engine, now: Time, number: u64, spec: Box<ContainerSpec>, mut call: Call) {
+        if let Verb::Run { detached, pull, .. } = &call.command.verb {
+            if !pull && !engine.images.is_empty() && !engine.images.contains_key(&spec.image) {
+                let failure = Failure::new(format!("No such image: {}", spec.image));
+                call.fail(engine.version, &spec.name, failure, true);
+                self.calls.insert(number, call);
+                return self.go_on(engine, now, number);
+            }
+            call.then.push_back(Api::Start);
+            if !detached {
+                call.then.push_front(Api::Attach);
+                call.then.push_back(Api::Wait);
+            }
+        }
+        call.open = 1;
+        self.calls.insert(number, call);
+        let name = spec.name.clone();
+        self.send(engine, now, number, name, Api::Create(spec));
+    }
+
+    fn send(&mut self, engine: &mut Engine, now: Time, call: u64, container: Name, api: Api) {
+        let token = engine.number();
+        self.requests.insert(token, (call, container.clone()));
+        engine.request(now, token, &container, api);
+    }
+
+    /// Sends what can be sent now, or ends the command.
+    fn go_on(&mut self, engine: &mut Engine, now: Time, number: u64) {
+        while let Some(call) = self.calls.get_mut(&number) {
+            // These commands ask for all containers at once; the others for one after the other.
+            let at_once = matches!(
+                call.command.verb,
+                Verb::Stop { .. } | Verb::Kill { .. } | Verb::Pause(_) | Verb::Unpause(_) | Verb::Remove { .. }
+            );
+            if call.open > 0 && !at_once {
+                return;
+            }
+            let Some(container) = call.left.pop_front() else { break };
+            call.open += 1;
+            let Some(api) = api(&call.command.verb) else { break };
+            self.send(engine, now, number, container, api);
+        }
+        let Some(call) = self.calls.remove(&number) else { return };
+        if call.open > 0 {
+            self.calls.insert(number, call);
+        } else {
+            let call = call.complete(engine);
+            let subject = Name::default();
+            let (stdout, stderr) = (call.stdout.join("\n"), call.stderr.join("\n"));
+            let what = What::Answer { command: call.command.line, code: call.code, stdout, stderr };
+            engine.fact(now, &subject, what);
+        }
+    }
+
+    /// Takes an answer. Returns false if the request was not one of these commands.
+    pub fn answered(&mut self, engine: &mut Engine, now: Time, token: u64, answer: &Result<Answer, Failure>) -> bool {
+        let Some((number, container)) = self.requests.remove(&token) else { return false };
+        let Some(call) = self.calls.get_mut(&number) else { return true };
+        let mut next = None;
+        match answer {
+            Ok(answer) => {
+                call.succeed(&container, answer);
+                next = call.then.pop_front();
+            }
+            Err(failure) => {
+                let before_start = call.then.iter().any(|api| matches!(api, Api::Start));
+                call.fail(engine.version, &container, failure.clone(), before_start);
+                call.then.clear();
+            }
+        }
+        match next {
+            Some(api) => {
+                // A container without a name was given one; its id is known.
+                let id = call.stdout.first().map(|id| Name::new(id));
+                let container = if container.is_empty() { id.unwrap_or(container) } else { container };
+                self.send(engine, now, number, container, api);
+            }
+            None => {
+                call.open -= 1;
+                self.go_on(engine, now, number);
+            }
+        }
+        true
+    }
+}
+
+/// The request that a command sends for each of its containers.
+fn api(verb: &Verb) -> Option<Api> {
+    Some(match verb {
+        Verb::Start { attached: true, .. } => Api::Attach,
+        Verb::Start { attached: false, .. } => Api::Start,
+        Verb::Stop { grace, signal, .. } => Api::Stop { grace: *grace, signal: *signal },
+        Verb::Restart { grace, .. } => Api::Restart { grace: *grace },
+        Verb::Kill { signal, .. } => Api::Kill(*signal),
+        Verb::Pause(_) => Api::Pause,
+        Verb::Unpause(_) => Api::Unpause,
+        Verb::Remove { force, .. } => Api::Remove { force: *force },
+        Verb::Rename { to, .. } => Api::Rename(to.clone()),
+        Verb::Update { restart, memory, .. } => Api::Update { restart: *restart, memory: *memory },
+        Verb::Network { network, connects, .. } => Api::Network { network: network.clone(), connects: *connects },
+        Verb::Wait(_) => Api::Wait,
+        Verb::Exec { words, detached, .. } => Api::Exec { words: words.clone(), detached: *detached },
+        Verb::Create(_)
+        | Verb::Run { .. }
+        | Verb::Inspect { .. }
+        | Verb::Logs { .. }
+        | Verb::List { .. }
+        | Verb::CreateNetwork(_) => {
+            return None;
+        }
+    })
+}
+
+impl Call {
+    fn succeed(&mut self, container: &Name, answer: &Answer) {
+        match (&self.command.verb, answer) {
+            (_, Answer::Id(id)) => self.stdout.push(id.clone()),
+            (Verb::Wait(_), Answer::Code(code)) => self.stdout.push(code.to_string()),
+            (Verb::Exec { detached: true, .. }, _) | (Verb::Rename { .. } | Verb::Network { .. }, _) => {}
+            (_, Answer::Exec { code, output }) => {
+                self.code = *code;
+                self.stdout.extend(output.lines().map(str::to_owned));
+            }
+            (_, Answer::Code(code)) => self.code = *code,
+            (Verb::Run { .. } | Verb::Start { attached: true, .. }, Answer::Done) => {}
+            (_, Answer::Done) => self.stdout.push(container.to_string()),
+        }
+    }
+
+    /// Notes an error in the client's words. `creating`: the container of `docker run` was not
+    /// made.
+    fn fail(&mut self, version: DockerVersion, container: &Name, failure: Failure, creating: bool) {
+        let Failure { text, kind } = failure;
+        let answer = match text.starts_with("Cannot connect") {
+            true => text,
+            false => format!("Error response from daemon: {text}"),
+        };
+        self.code = 1;
+        match (&self.command.verb, kind) {
+            (Verb::Run { .. }, FailureKind::Start(code)) => {
+                self.code = if code == 128 { 125 } else { code };
+                self.stderr.push(format!("docker: {answer}."));
+            }
+            (Verb::Run { .. }, _) => {
+                self.code = 125;
+                let help = match version {
+                    DockerVersion::V20_10 => "See 'docker run --help'.",
+                    DockerVersion::Current => "\nRun 'docker run --help' for more information",
+                };
+                self.stderr.push(format!("docker: {answer}."));
+                if creating {
+                    self.stderr.push(help.to_owned());
+                }
+            }
+            (Verb::Remove { force, .. }, FailureKind::NoContainer) => {
+                self.code = i32::from(!force);
+                let old = version == DockerVersion::V20_10;
+                self.stderr.push(if old { format!("Error: No such container: {container}") } else { answer });
+            }
+            // The client looks for the container before it asks for a process in it.
+            (Verb::Exec { .. }, FailureKind::NoContainer) if version == DockerVersion::V20_10 => {
+                self.stderr.push(format!("Error: No such container: {container}"));
+            }
+            (Verb::Kill { .. }, FailureKind::NoContainer) => {
+                let cause = format!("Cannot kill container: {container}: No such container: {container}");
+                self.stderr.push(format!("Error response from daemon: {cause}"));
+            }
+            (Verb::Exec { .. }, FailureKind::Start(code)) => {
+                self.code = code;
+                self.stdout.push(answer.trim_start_matches("Error response from daemon: ").to_owned());
+            }
+            (Verb::Start { .. }, _) => {
+                self.not_started.push(container.to_string());
+                self.stderr.push(answer);
+            }
+            _ => self.stderr.push(answer),
+        }
+    }
+
+    /// Adds what the client says at the end.
+    fn complete(mut self, engine: &Engine) -> Call {
+        if !self.not_started.is_empty() {
+            let names = std::mem::take(&mut self.not_started).join(", ");
+            self.stderr.push(format!("Error: failed to start containers: {names}"));
+        }
+        // A detached run prints only the id; one in the foreground prints what the container does.
+        let attached = match &self.command.verb {
+            Verb::Run { detached: false, spec, .. } => Some(&spec.name),
+            Verb::Start { attached: true, containers } => containers.first(),
+            _ => None,
+        };
+        if let Some(name) = attached {
+            let facts = engine.facts.get(self.first_fact..).unwrap_or_default();
+            let printed = facts.iter().filter(|fact| fact.subject == *name).filter_map(|fact| match &fact.what {
+                What::Output(line) => Some(line.clone()),
+                _ => None,
+            });
+            self.stdout = printed.collect();
+        }
+        self
+    }
+}
+
+/// Prints the lines of a container since it was created.
+fn logs(engine: &Engine, container: &Name, tail: usize, call: &mut Call) {
+    let Some(at) = engine.find(container) else {
+        call.code = 1;
+        return call.stderr.push(format!("Error: No such container: {container}"));
+    };
+    let name = &engine.containers[at].spec.name;
+    let facts = engine.facts.iter().rev().filter(|fact| fact.subject == *name);
+    let facts = facts.take_while(|fact| !matches!(&fact.what, What::Event(event) if event.action == "create"));
+    let lines = facts.filter_map(|fact| match &fact.what {
+        What::Output(line) => Some(line.clone()),
+        _ => None,
+    });
+    call.stdout = lines.take(tail).collect();
+    call.stdout.reverse();
+}
+
+fn inspect(engine: &Engine, containers: &[Name], format: &str, call: &mut Call) {
+    for name in containers {
+        let Some(at) = engine.find(name) else {
+            call.code = 1;
+            call.stderr.push(format!("Error: No such object: {name}"));
+            continue;
+        };
+        let container = &engine.containers[at];
+        let state = container.shown.as_ref().unwrap_or(&container.state);
+        let health = state.health.map_or("<nil>".to_owned(), |health| format!("{health:?}").to_lowercase());
+        let fields = [
+            (".State.Status", status_word(state.status).to_owned()),
+            (".State.Running", state.running.to_string()),
+            (".State.Paused", state.paused.to_string()),
+            (".State.Restarting", state.restarting.to_string()),
+            (".State.OOMKilled", state.oom_killed.to_string()),
+            (".State.Dead", state.dead.to_string()),
+            (".State.ExitCode", state.exit_code.to_string()),
+            (".State.Error", state.error.clone()),
+            (".State.Health.Status", health),
+            (".State.Health.FailingStreak", state.failing_streak.to_string()),
+            (".RestartCount", state.restart_count.to_string()),
+            (".HostConfig.RestartPolicy.Name", policy_word(container.spec.restart).to_owned()),
+            (".Name", format!("/{}", container.spec.name)),
+            (".Id", container.id.clone()),
+        ];
+        let mut text = format.to_owned();
+        for (field, value) in fields {
+            text = text.replace(&format!("{{{{{field}}}}}"), &value);
+        }
+        if text.contains("{{") {
+            call.code = 1;
+            call.stderr.push(format!("the template {format} has fields that are not simulated"));
+        } else {
+            call.stdout.push(text);
+        }
+    }
+}
+
+fn policy_word(policy: RestartPolicy) -> &'static str {
+    match policy {
+        RestartPolicy::No => "no",
+        RestartPolicy::OnFailure { .. } => "on-failure",
+        RestartPolicy::Always => "always",
+        RestartPolicy::UnlessStopped => "unless-stopped",
+    }
+}
+
+/// A status as `docker inspect` prints it.
+pub fn status_word(status: Status) -> &'static str {
+    match status {
+        Status::Created => "created",
+        Status::Running => "running",
+        Status::Paused => "paused",
+        Status::Restarting => "restarting",
+        Status::Removing => "removing",
+        Status::Exited => "exited",
+        Status::Dead => "dead",
+    }
+}

@@ -1,0 +1,90 @@
+//! Repeats recordings of a real engine and compares what happened: states, events, exit codes,
+//! flags, messages and waits.
+//!
+//! `SIM_DOCKER_CASES=DIR cargo test docker_cases -- --nocapture` plays the cases of another folder
+//! (`DIR/lifecycle/*.json`) and prints how many agree. Ours must agree unless
+//! `tests/docker-cases/lifecycle-differences.txt` has them with a reason.
+
+mod compare;
+mod recording;
+
+use std::collections::BTreeMap;
+
+use clustersim_base::Duration;
+use clustersim_base::random::Seed;
+use clustersim_test_support::upstream_cases::{exceptions, other_cases, read_cases};
+use recording::{list, text};
+use serde_json::Value;
+
+use super::container::RestartManager;
+use super::host::play;
+use super::spec::RestartPolicy;
+
+/// How often a case is played until it ends as recorded.
+const SEEDS: u64 = 8;
+
+#[test]
+fn the_engine_behaves_as_recorded() {
+    let ours = clustersim_test_support::repository().join("tests/docker-cases");
+    let other = other_cases("SIM_DOCKER_CASES");
+    let cases = read_cases(&other.as_ref().unwrap_or(&ours).join("lifecycle"));
+    let known = exceptions(&ours.join("lifecycle-differences.txt"));
+    let mut differing = BTreeMap::new();
+    for case in &cases {
+        // One case that panics must not hide the others.
+        let found = std::panic::catch_unwind(|| check(case)).unwrap_or_else(|_| vec!["panicked".to_owned()]);
+        if !found.is_empty() {
+            differing.insert(text(case, "name").to_owned(), found);
+        }
+    }
+    println!("lifecycle: {} of {} cases agree", cases.len() - differing.len(), cases.len());
+    for (name, found) in &differing {
+        println!("  {name}: {}", found.join("\n    "));
+    }
+    if other.is_none() {
+        let (found, known): (Vec<&String>, Vec<&String>) = (differing.keys().collect(), known.keys().collect());
+        assert_eq!(found, known, "the differences are not those of lifecycle-differences.txt");
+    }
+}
+
+/// Plays a case and returns how it differs.
+fn check(case: &Value) -> Vec<String> {
+    match text(case, "name") {
+        "rp-backoff-exact" => return check_waits(case),
+        "oom-flag-race" => return compare::out_of_memory(case),
+        _ => {}
+    }
+    let (mut plan, refused) = match recording::plan(case) {
+        Ok(found) => found,
+        Err(error) => return vec![error],
+    };
+    // A race can end in several ways. One of these seeds has to end as recorded.
+    let mut differing = Vec::new();
+    for seed in 1..=SEEDS {
+        plan.seed = Seed(seed);
+        let found = compare::compare(case, &refused, &play(&plan));
+        if found.is_empty() {
+            return Vec::new();
+        }
+        differing = if seed == 1 { found } else { differing };
+    }
+    differing
+}
+
+/// Compares the waits between runs, which were measured to the millisecond.
+fn check_waits(case: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    for series in ["long", "reset"] {
+        let mut manager = RestartManager::new(RestartPolicy::Always, 0);
+        for run in list(case, series) {
+            let Some(recorded) = run["wait_ms"].as_f64() else { continue };
+            let ran = Duration::from_secs_f64(run["ran_ms"].as_f64().unwrap_or(0.0) / 1000.0);
+            let wait = manager.after_exit(1, false, ran).map_or(0.0, |wait| wait.as_secs_f64() * 1000.0);
+            // The recorded wait includes up to 23 ms until the engine logs the next run.
+            if !(0.0..=25.0).contains(&(recorded - wait)) {
+                found.push(format!("{series}, restart {}: waits {wait} ms, recorded {recorded} ms", run["restart"]));
+            }
+        }
+    }
+    found
+}

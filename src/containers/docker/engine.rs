@@ -1,0 +1,496 @@
+//! Docker Engine as a state machine without I/O: requests of its API come in, facts and answers go
+//! out, and it says when it next has something to do.
+//!
+//! An operation on a container is a list of steps ([`super::steps`]). Steps that change the
+//! container hold its lock, as in moby; other operations wait for it. So a `stop` during a start
+//! takes effect when the start is complete.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use clustersim_base::random::Seed;
+use clustersim_base::{Name, Time};
+
+use super::container::Container;
+use super::exec::Exec;
+use super::host::{HostFact, HostPlan, Machine, What};
+use super::program::{Behaviour, Program};
+use super::sandbox::{FIRST, Notice};
+use super::signal::Signal;
+use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
+use super::state::{EngineEvent, EventKind};
+use super::steps::Step;
+use super::story::{NoteId, Story};
+use super::timing::{Phase, Timing};
+
+/// What the client says if no engine answers.
+pub const NO_ENGINE: &str =
+    "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?";
+
+/// The lines of each container that a record keeps.
+const LINES: u32 = 10_000;
+
+/// A request of the engine's API.
+#[derive(Clone, Debug)]
+pub enum Api {
+    Create(Box<ContainerSpec>),
+    Attach,
+    Start,
+    Stop { grace: Option<Grace>, signal: Option<Signal> },
+    Restart { grace: Option<Grace> },
+    Kill(Signal),
+    Pause,
+    Unpause,
+    Remove { force: bool },
+    Rename(Name),
+    Update { restart: Option<RestartPolicy>, memory: Option<u64> },
+    Network { network: Name, connects: bool },
+    Wait,
+    Exec { words: Vec<String>, detached: bool },
+}
+
+/// A successful answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    Done,
+    Id(String),
+    /// The exit code of a container.
+    Code(i32),
+    /// The exit code of a process that was started in a container, and what it printed.
+    Exec {
+        code: i32,
+        output: String,
+    },
+}
+
+/// An error of the API.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    pub text: String,
+    pub kind: FailureKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailureKind {
+    /// There is no container with this name.
+    NoContainer,
+    /// The container exists, but it could not be started. Has Docker's exit code.
+    Start(i32),
+    Other,
+}
+
+impl Failure {
+    pub fn new(text: impl Into<String>) -> Failure {
+        Failure { text: text.into(), kind: FailureKind::Other }
+    }
+
+    pub fn start(code: i32, text: impl Into<String>) -> Failure {
+        Failure { text: text.into(), kind: FailureKind::Start(code) }
+    }
+
+    pub fn no_container(name: &Name) -> Failure {
+        Failure { text: format!("No such container: {name}"), kind: FailureKind::NoContainer }
+    }
+}
+
+/// An operation on a container.
+#[derive(Debug)]
+pub(super) struct Request {
+    pub at: usize,
+    pub steps: VecDeque<Step>,
+    /// The client's number for it. `None`: the engine wanted it.
+    token: Option<u64>,
+    /// Counts how often the request went on, so that a late timer is ignored.
+    pub turn: u32,
+    pub cause: Option<NoteId>,
+}
+
+/// Something that is due at a time.
+#[derive(Debug)]
+pub(super) enum Timer {
+    Created {
+        token: u64,
+        spec: Box<ContainerSpec>,
+    },
+    Advance {
+        request: u64,
+        turn: u32,
+    },
+    /// The engine learns that a container's process 1 has ended.
+    Exit {
+        at: usize,
+        run: u32,
+    },
+    Restart {
+        at: usize,
+        plan: u32,
+    },
+    Probe {
+        at: usize,
+        generation: u32,
+    },
+    ProbeTimeout {
+        exec: u64,
+    },
+    ExecReady {
+        exec: u64,
+    },
+    ExecEnded {
+        exec: u64,
+        code: i32,
+    },
+    /// A program that others need is ready.
+    Presence,
+    Restore,
+    Ready,
+}
+
+/// Whether the engine itself runs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Power {
+    On,
+    /// Stops the containers.
+    Ending,
+    Off,
+    /// Reads what is there and starts containers, and does not answer yet.
+    Starting,
+}
+
+pub struct Engine {
+    pub(super) version: DockerVersion,
+    pub(super) machine: Machine,
+    pub(super) images: BTreeMap<String, Image>,
+    behaviours: BTreeMap<Name, Behaviour>,
+    pub(super) containers: Vec<Container>,
+    pub(super) requests: BTreeMap<u64, Request>,
+    pub(super) execs: BTreeMap<u64, Exec>,
+    pub(super) timing: Timing,
+    pub(super) power: Power,
+    /// The engine ends in order to start again.
+    pub(super) starts_again: bool,
+    /// The networks that were created, or that a container has named.
+    pub(super) networks: BTreeSet<Name>,
+    pub(super) story: Story,
+    /// The cause of what the engine is doing.
+    pub(super) cause: Option<NoteId>,
+    /// The cause of each request whose answer the client has not read.
+    pub(super) causes: BTreeMap<u64, Option<NoteId>>,
+    /// The cause of the engine's last start.
+    pub(super) start_cause: Option<NoteId>,
+    seed: Seed,
+    timers: BTreeMap<(Time, u64), Timer>,
+    last_number: u64,
+    /// What happened, in order of time.
+    pub facts: Vec<HostFact>,
+    /// Answers to requests, with the client's numbers.
+    pub answers: Vec<(u64, Result<Answer, Failure>)>,
+}
+
+impl Engine {
+    /// An engine without containers, on the machine and with the images of a plan.
+    pub fn new(plan: &HostPlan) -> Engine {
+        Engine {
+            version: plan.version,
+            machine: plan.machine,
+            images: plan.images.clone(),
+            behaviours: plan.behaviours.clone(),
+            containers: Vec::new(),
+            requests: BTreeMap::new(),
+            execs: BTreeMap::new(),
+            timing: Timing::new(plan.seed, plan.measured.clone(), plan.calibration.clone()),
+            power: Power::On,
+            starts_again: false,
+            networks: ["bridge", "host", "none"].map(Name::new).into(),
+            story: Story::default(),
+            cause: None,
+            causes: BTreeMap::new(),
+            start_cause: None,
+            seed: plan.seed,
+            timers: BTreeMap::new(),
+            last_number: 0,
+            facts: Vec::new(),
+            answers: Vec::new(),
+        }
+    }
+
+    /// Sends a request. The answer comes in [`Engine::answers`] with the same `token`.
+    pub fn request(&mut self, now: Time, token: u64, container: &Name, api: Api) {
+        self.causes.insert(token, self.cause);
+        if self.power != Power::On {
+            return self.answers.push((token, Err(Failure::new(NO_ENGINE))));
+        }
+        if let Api::Create(mut spec) = api {
+            if let Err(failure) = self.check(&mut spec) {
+                return self.answers.push((token, Err(failure)));
+            }
+            let due = now + self.timing.draw(&spec.name, Phase::Create);
+            return self.at(due, Timer::Created { token, spec });
+        }
+        let Some(at) = self.find(container) else {
+            return self.answers.push((token, Err(Failure::no_container(container))));
+        };
+        self.begin(now, at, Some(token), Step::of_request(api));
+    }
+
+    /// When the engine or a process next has something to do.
+    pub fn deadline(&self) -> Time {
+        let timers = self.timers.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
+        self.containers.iter().map(|container| container.sandbox.deadline()).min().unwrap_or(Time::NEVER).min(timers)
+    }
+
+    /// Does everything that is due at `now`.
+    pub fn wake(&mut self, now: Time) {
+        for at in 0..self.containers.len() {
+            if self.containers[at].sandbox.deadline() <= now {
+                self.containers[at].sandbox.wake(now);
+                self.read_notices(now, at);
+            }
+        }
+        while let Some(entry) = self.timers.first_entry().filter(|entry| entry.key().0 <= now) {
+            let timer = entry.remove();
+            self.fire(now, timer);
+        }
+        self.end_if_idle(now);
+    }
+
+    fn fire(&mut self, now: Time, timer: Timer) {
+        self.cause = None;
+        match timer {
+            Timer::Created { token, spec } => {
+                self.cause = self.causes.get(&token).copied().flatten();
+                let answer = self.create(now, *spec);
+                self.answers.push((token, answer));
+            }
+            Timer::Advance { request, turn } => self.advance_turn(now, request, turn),
+            Timer::Exit { at, run } => {
+                if self.containers[at].runs == run && self.containers[at].ended.is_some() {
+                    self.begin(now, at, None, [Step::HandleExit]);
+                }
+            }
+            Timer::Restart { at, plan } => {
+                if self.containers[at].restart_plan == plan && self.containers[at].state.restarting {
+                    self.cause = self.containers[at].trail.restart;
+                    self.begin(now, at, None, [Step::Start { by_hand: false }]);
+                }
+            }
+            Timer::Probe { at, generation } => self.probe(now, at, generation),
+            Timer::ProbeTimeout { exec } => self.probe_timed_out(now, exec),
+            Timer::ExecReady { exec } => self.exec_ready(now, exec),
+            Timer::ExecEnded { exec, code } => self.exec_ended(now, exec, code),
+            Timer::Presence => self.update_needs(now),
+            Timer::Restore => self.restore(now),
+            Timer::Ready => {
+                self.power = Power::On;
+                self.fact(now, &Name::default(), What::EngineReady);
+            }
+        }
+    }
+
+    pub(super) fn at(&mut self, due: Time, timer: Timer) {
+        let number = self.number();
+        self.timers.insert((due, number), timer);
+    }
+
+    /// Drops everything that the engine had planned or was doing, when it ends.
+    pub(super) fn forget_plans(&mut self) {
+        self.timers.clear();
+        self.execs.clear();
+        for (_, request) in std::mem::take(&mut self.requests) {
+            self.answers.extend(request.token.map(|token| (token, Err(Failure::new(NO_ENGINE)))));
+        }
+    }
+
+    pub(super) fn number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    pub(super) fn find(&self, name: &str) -> Option<usize> {
+        let by_name = |container: &Container| container.spec.name == *name;
+        let by_id = |container: &Container| name.len() >= 12 && container.id.starts_with(name);
+        self.containers.iter().position(|container| !container.is_gone && (by_name(container) || by_id(container)))
+    }
+
+    /// Containers that exist, in the order of their creation.
+    pub fn containers(&self) -> impl Iterator<Item = &Container> {
+        self.containers.iter().filter(|container| !container.is_gone)
+    }
+
+    pub(super) fn begin(&mut self, now: Time, at: usize, token: Option<u64>, steps: impl Into<VecDeque<Step>>) {
+        let request = self.number();
+        self.requests.insert(request, Request { at, steps: steps.into(), token, turn: 0, cause: self.cause });
+        self.advance(now, request);
+    }
+
+    /// A signal to a container's process 1 that does not come through the engine.
+    pub fn signal_from_outside(&mut self, now: Time, container: &Name, signal: Signal) {
+        if let Some(at) = self.find(container) {
+            self.containers[at].trail.signal = self.cause;
+            self.containers[at].sandbox.signal(now, FIRST, signal);
+            self.read_notices(now, at);
+        }
+    }
+
+    /// Ends process 1 of a container, as a crash does.
+    pub fn crash(&mut self, now: Time, container: &Name, code: i32, out_of_memory: bool) {
+        if let Some(at) = self.find(container) {
+            self.containers[at].trail.signal = self.cause;
+            self.containers[at].sandbox.crash(code, out_of_memory);
+            self.read_notices(now, at);
+        }
+    }
+
+    /// Ends a request and answers its client.
+    pub(super) fn finish(&mut self, request: u64, answer: Result<Answer, Failure>) {
+        if let Some(token) = self.requests.remove(&request).and_then(|request| request.token) {
+            self.answers.push((token, answer));
+        }
+    }
+
+    pub(super) fn fact(&mut self, at: Time, subject: &Name, what: What) {
+        self.facts.push(HostFact { at, subject: subject.clone(), what });
+    }
+
+    pub(super) fn add_event(
+        &mut self,
+        now: Time,
+        at: usize,
+        kind: EventKind,
+        action: &str,
+        attributes: &[(&str, String)],
+    ) {
+        let attributes = attributes.iter().map(|(name, value)| (Name::new(name), value.clone())).collect();
+        let event = EngineEvent { kind, action: action.to_owned(), attributes };
+        let name = self.containers[at].spec.name.clone();
+        self.fact(now, &name, What::Event(event));
+    }
+
+    pub(super) fn event(&mut self, now: Time, at: usize, action: &str, attributes: &[(&str, String)]) {
+        self.add_event(now, at, EventKind::Container, action, attributes);
+    }
+
+    /// Reports `connect` or `disconnect` for each network of a container.
+    pub(super) fn network_events(&mut self, now: Time, at: usize, action: &str) {
+        let networks = self.containers[at].networks.clone();
+        for network in networks.iter().filter(|network| !network.starts_with("container:")) {
+            self.add_event(now, at, EventKind::Network, action, &[("network", network.to_string())]);
+        }
+    }
+
+    /// Reports what `docker inspect` shows now, if that is new.
+    pub(super) fn show(&mut self, now: Time, at: usize) {
+        let container = &mut self.containers[at];
+        if container.locked {
+            return;
+        }
+        container.state.status = container.status();
+        if container.shown.as_ref() != Some(&container.state) {
+            container.shown = Some(container.state.clone());
+            let (name, state) = (container.spec.name.clone(), container.state.clone());
+            self.fact(now, &name, What::State(Some(state)));
+            self.update_needs(now);
+        }
+    }
+
+    /// Acts on what the processes of a container did.
+    pub(super) fn read_notices(&mut self, now: Time, at: usize) {
+        let name = self.containers[at].spec.name.clone();
+        for notice in std::mem::take(&mut self.containers[at].sandbox.notices) {
+            match notice {
+                Notice::Printed { process: FIRST, line } => {
+                    self.containers[at].printed += 1;
+                    match self.containers[at].printed {
+                        ..LINES => self.fact(now, &name, What::Output(line)),
+                        LINES => self.fact(now, &name, What::Output("(more lines are not kept)".to_owned())),
+                        _ => {}
+                    }
+                }
+                Notice::Printed { process, line } => self.exec_printed(at, process, &line),
+                Notice::OutOfMemory { process } => {
+                    // The event races with the exit of process 1: the flag was missing in 2 of 12
+                    // runs.
+                    let seen = process != FIRST || !self.timing.loses_race(&name);
+                    self.containers[at].out_of_memory |= seen;
+                    self.containers[at].trail.out_of_memory |= process == FIRST;
+                    if seen {
+                        self.event(now, at, "oom", &[]);
+                    }
+                }
+                Notice::Ended { process: FIRST, code } => {
+                    self.containers[at].ended = Some((code, now));
+                    self.note_exit(now, at, code);
+                    let run = self.containers[at].runs;
+                    if self.power != Power::Off {
+                        let learnt = now + self.timing.draw(&name, Phase::Exit);
+                        self.at(learnt, Timer::Exit { at, run });
+                    }
+                    self.update_needs(now);
+                }
+                Notice::Ended { process, code } => self.exec_process_ended(now, at, process, code),
+            }
+        }
+    }
+
+    /// Checks a new container and fills in what the image gives. The checks are in moby's order.
+    fn check(&self, spec: &mut ContainerSpec) -> Result<(), Failure> {
+        let known = self.images.get(&spec.image);
+        if spec.name.is_empty() {
+            spec.name = Name::new(&format!("container-{}", self.containers.len() + 1));
+        }
+        let valid = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.' | '-');
+        if spec.name.len() < 2 || !spec.name.chars().all(valid) || spec.name.starts_with(['_', '.', '-']) {
+            let text = format!("Invalid container name ({}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", spec.name);
+            return Err(Failure::new(text));
+        }
+        if let Some(behaviour) = self.behaviours.get(&spec.name) {
+            spec.program = Program::Behaviour(behaviour.clone());
+        } else if let Program::Command(words) = &mut spec.program {
+            if words.is_empty() {
+                words.extend(known.map(|image| image.command.clone()).unwrap_or_default());
+            }
+            match known {
+                Some(_) if words.is_empty() => return Err(Failure::new("No command specified")),
+                Some(_) => {}
+                None => spec.program = Program::of_unknown_image(words),
+            }
+        }
+        let cpus = u64::from(self.machine.cpus);
+        if spec.limits.milli_cpus.is_some_and(|milli| milli > cpus * 1000 || (1..10).contains(&milli)) {
+            let text = format!("Range of CPUs is from 0.01 to {cpus}.00, as there are only {cpus} CPUs available");
+            return Err(Failure::new(text));
+        }
+        check_memory(spec.limits.memory)?;
+        self.check_free(&spec.name)
+    }
+
+    /// Fails if a container has this name.
+    pub(super) fn check_free(&self, name: &Name) -> Result<(), Failure> {
+        let Some(other) = self.find(name) else { return Ok(()) };
+        let id = &self.containers[other].id;
+        Err(Failure::new(format!(
+            "Conflict. The container name \"/{name}\" is already in use by container \"{id}\". You have to remove (or \
+             rename) that container to be able to reuse that name."
+        )))
+    }
+
+    fn create(&mut self, now: Time, mut spec: ContainerSpec) -> Result<Answer, Failure> {
+        // Another request may have taken the name meanwhile.
+        self.check(&mut spec)?;
+        let mut stream = self.seed.stream(&format!("docker/id/{}/{}", self.containers.len(), spec.name));
+        let id: String = (0..4).map(|_| format!("{:016x}", stream.next_u64())).collect();
+        self.networks.extend(spec.networks.iter().cloned());
+        self.containers.push(Container::new(id.clone(), spec, self.machine.memory));
+        let at = self.containers.len() - 1;
+        self.event(now, at, "create", &[]);
+        self.note_state(now, at, "was created");
+        self.show(now, at);
+        Ok(Answer::Id(id))
+    }
+}
+
+/// Rejects a limit below `linuxMinMemory` (moby `daemon/daemon_unix.go`). 0 is no limit.
+pub(super) fn check_memory(limit: Option<u64>) -> Result<(), Failure> {
+    if limit.is_some_and(|bytes| bytes > 0 && bytes < 6 << 20) {
+        return Err(Failure::new("Minimum memory limit allowed is 6MB"));
+    }
+    Ok(())
+}

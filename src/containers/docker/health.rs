@@ -1,0 +1,103 @@
+//! Health checks (moby `daemon/health.go`): a command that the engine runs in the container again
+//! and again. The wait counts from the end of one probe to the beginning of the next.
+
+use clustersim_base::{Duration, Time};
+
+use super::container::Container;
+use super::engine::{Engine, Timer};
+use super::exec::Purpose;
+use super::spec::{DockerVersion, HealthCheck};
+use super::state::Health;
+
+/// The probes of one container. They stop while it is paused, and when it ends.
+#[derive(Debug, Default)]
+pub struct Monitor {
+    is_open: bool,
+    /// Changes whenever the probes stop, so that a late result is ignored.
+    pub generation: u32,
+}
+
+/// The wait before the next probe. Newer releases probe more often in the start period.
+fn wait(check: &HealthCheck, container: &Container, version: DockerVersion, now: Time) -> Duration {
+    let started = container.state.started_at.unwrap_or(now);
+    let is_starting = container.state.health == Some(Health::Starting) && now.since(started) < check.start_period;
+    if is_starting && version != DockerVersion::V20_10 { check.start_interval } else { check.interval }
+}
+
+impl Engine {
+    /// Begins the probes of a container that has just started.
+    pub(super) fn begin_health(&mut self, now: Time, at: usize) {
+        let container = &mut self.containers[at];
+        if container.spec.health.is_some() {
+            container.set_health(Health::Starting);
+            container.state.failing_streak = 0;
+            container.health.is_open = false;
+            self.update_health(now, at);
+        }
+    }
+
+    /// Starts or stops the probes, depending on whether the container runs.
+    pub(super) fn update_health(&mut self, now: Time, at: usize) {
+        let container = &mut self.containers[at];
+        let Some(check) = container.spec.health.clone().filter(|_| container.state.health.is_some()) else { return };
+        let wanted = container.state.running && !container.state.paused && !container.state.restarting;
+        if wanted && !container.health.is_open {
+            container.health.is_open = true;
+            let first = now + wait(&check, container, self.version, now);
+            let generation = container.health.generation;
+            self.at(first, Timer::Probe { at, generation });
+        } else if !wanted {
+            self.stop_health(at);
+        }
+    }
+
+    /// Stops the probes. The status is unhealthy from then on, without an event.
+    pub(super) fn stop_health(&mut self, at: usize) {
+        let container = &mut self.containers[at];
+        if container.health.is_open {
+            container.health.is_open = false;
+            container.health.generation += 1;
+            container.set_health(Health::Unhealthy);
+        }
+    }
+
+    pub(super) fn probe(&mut self, now: Time, at: usize, generation: u32) {
+        let container = &self.containers[at];
+        if container.health.generation != generation || !container.health.is_open {
+            return;
+        }
+        let Some(check) = container.spec.health.clone() else { return };
+        let exec = self.begin_exec(now, at, check.test, Purpose::Probe { began: now, generation });
+        self.at(now + check.timeout, Timer::ProbeTimeout { exec });
+    }
+
+    /// Counts the result of a probe. Only exit code 0 is a success.
+    pub(super) fn probed(&mut self, now: Time, at: usize, began: Time, generation: u32, success: bool) {
+        let version = self.version;
+        let container = &mut self.containers[at];
+        if container.health.generation != generation {
+            return;
+        }
+        let Some(check) = container.spec.health.clone() else { return };
+        let before = container.state.health;
+        let started = container.state.started_at.unwrap_or(began);
+        if success {
+            container.state.failing_streak = 0;
+            container.set_health(Health::Healthy);
+        } else if before != Some(Health::Starting) || began.since(started) >= check.start_period {
+            container.state.failing_streak += 1;
+            if container.state.failing_streak >= check.retries {
+                container.set_health(Health::Unhealthy);
+            }
+        }
+        let after = container.state.health;
+        let next = now + wait(&check, container, version, now);
+        self.at(next, Timer::Probe { at, generation });
+        if after != before {
+            let word = if after == Some(Health::Healthy) { "healthy" } else { "unhealthy" };
+            self.event(now, at, &format!("health_status: {word}"), &[]);
+            self.note_health(now, at, word);
+        }
+        self.show(now, at);
+    }
+}

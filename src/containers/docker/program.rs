@@ -1,0 +1,191 @@
+//! What the first process of a container does.
+
+use clustersim_base::{Duration, Name, Time};
+
+use super::shell::{syntax, tools};
+use super::signal::Signal;
+
+/// What the first process of a container does.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Program {
+    /// A command line that a small interpreter plays: `sh -c "..."` and the usual tools.
+    Command(Vec<String>),
+    /// A described behaviour, for software whose commands mean nothing to a simulator.
+    Behaviour(Behaviour),
+}
+
+impl Program {
+    /// The program for a command line in an image of which nothing is known: the interpreter plays
+    /// the command if it knows every part. Otherwise the program is assumed to run on.
+    pub fn of_unknown_image(words: &[String]) -> Program {
+        if is_simulated(words) { Program::Command(words.to_vec()) } else { Program::Behaviour(Behaviour::default()) }
+    }
+}
+
+/// Whether the interpreter knows every command of a command line.
+pub fn is_simulated(words: &[String]) -> bool {
+    let Some((path, arguments)) = words.split_first() else { return false };
+    let name = path.rsplit('/').next().unwrap_or(path);
+    if !matches!(name, "sh" | "ash" | "bash") {
+        return tools::exists(name);
+    }
+    match arguments {
+        [flag, script, ..] if flag.ends_with('c') => {
+            syntax::parse(script).is_ok_and(|node| syntax::commands(&node).iter().all(|name| tools::exists(name)))
+        }
+        _ => false,
+    }
+}
+
+/// A described behaviour. The default is a server that is ready after 2 s, runs until it is
+/// stopped, and ends at once with code 0 when it gets the stop signal.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Behaviour {
+    /// From the start of the process until health checks succeed. `None`: they never do.
+    pub ready_after: Option<Duration>,
+    /// How the process ends by itself. `None`: it runs on.
+    pub exit: Option<Exit>,
+    /// Only the first so many runs end by themselves; later ones run on. `None`: all runs.
+    pub failing_runs: Option<u32>,
+    /// The answer to TERM, INT, QUIT and the stop signal of the container.
+    pub on_stop: OnStop,
+    /// The memory that the process uses once it is ready, in bytes.
+    pub memory: u64,
+    /// Other containers without which it cannot work, by name.
+    pub needs: Vec<Need>,
+}
+
+impl Default for Behaviour {
+    fn default() -> Behaviour {
+        Behaviour {
+            ready_after: Some(Duration::from_secs(2)),
+            exit: None,
+            failing_runs: None,
+            on_stop: OnStop::Exits(Exit { after: Duration::ZERO, code: 0 }),
+            memory: 0,
+            needs: Vec::new(),
+        }
+    }
+}
+
+/// The end of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Exit {
+    pub after: Duration,
+    pub code: i32,
+}
+
+/// What a process does when it is asked to stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnStop {
+    Exits(Exit),
+    /// It goes on until KILL.
+    Ignores,
+}
+
+/// A container that another one needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Need {
+    /// A name or an alias. One of the containers that have it is enough.
+    pub container: Name,
+    pub without: Without,
+}
+
+/// What a process does while a container that it needs is not running and ready.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Without {
+    /// It runs on, and its health checks fail.
+    Unready,
+    /// It ends if this lasts for `after`.
+    Exits(Exit),
+}
+
+/// One run of a described behaviour.
+#[derive(Debug)]
+pub struct BehaviourRun {
+    behaviour: Behaviour,
+    started: Time,
+    stop_signal: Option<Signal>,
+    /// The end that is already certain.
+    end: Option<(Time, i32)>,
+    /// Since when each needed container is missing.
+    missing: Vec<(Name, Time)>,
+}
+
+/// How a run ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RunEnd {
+    pub code: i32,
+    pub out_of_memory: bool,
+}
+
+impl BehaviourRun {
+    /// `run` counts the starts of the container from 0.
+    pub fn new(now: Time, behaviour: &Behaviour, run: u32, stop_signal: Option<Signal>) -> BehaviourRun {
+        let ends = behaviour.failing_runs.is_none_or(|runs| run < runs);
+        let end = behaviour.exit.filter(|_| ends).map(|exit| (now + exit.after, exit.code));
+        BehaviourRun { behaviour: behaviour.clone(), started: now, stop_signal, end, missing: Vec::new() }
+    }
+
+    /// When health checks begin to succeed.
+    pub fn ready_at(&self) -> Time {
+        self.behaviour.ready_after.map_or(Time::NEVER, |after| self.started + after)
+    }
+
+    /// True if health checks succeed now.
+    pub fn is_ready(&self, now: Time) -> bool {
+        now >= self.ready_at() && self.missing.is_empty()
+    }
+
+    /// The time and code of the first end that is planned now.
+    fn planned(&self) -> Option<(Time, i32)> {
+        let lacking = self.missing.iter().filter_map(|(name, since)| {
+            let need = self.behaviour.needs.iter().find(|need| need.container == *name)?;
+            match need.without {
+                Without::Unready => None,
+                Without::Exits(exit) => Some((*since + exit.after, exit.code)),
+            }
+        });
+        lacking.chain(self.end).min()
+    }
+
+    pub fn deadline(&self) -> Time {
+        let planned = self.planned().map_or(Time::NEVER, |(at, _)| at);
+        if self.behaviour.memory > 0 { planned.min(self.ready_at().max(self.started)) } else { planned }
+    }
+
+    /// Tells which of the needed containers are missing now.
+    pub fn set_missing(&mut self, now: Time, missing: &[Name]) {
+        let needed = self.behaviour.needs.iter().map(|need| &need.container).filter(|name| missing.contains(name));
+        let since = |name: &Name| self.missing.iter().find(|(known, _)| known == name).map_or(now, |(_, since)| *since);
+        self.missing = needed.map(|name| (name.clone(), since(name))).collect();
+    }
+
+    /// Returns whether the program has a handler for this signal. It has one for the signals that
+    /// ask it to end: TERM, INT, QUIT and the stop signal of the container.
+    pub fn signal(&mut self, now: Time, signal: Signal) -> bool {
+        if !matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT) && self.stop_signal != Some(signal) {
+            return false;
+        }
+        match self.behaviour.on_stop {
+            OnStop::Ignores => {}
+            OnStop::Exits(exit) => {
+                let asked = (now + exit.after, exit.code);
+                self.end = Some(self.end.map_or(asked, |end| end.min(asked)));
+            }
+        }
+        true
+    }
+
+    /// How the run has ended by now, if it has. `memory` is the limit in bytes.
+    pub fn ended(&mut self, now: Time, memory: u64) -> Option<RunEnd> {
+        if let Some((_, code)) = self.planned().filter(|(at, _)| *at <= now) {
+            return Some(RunEnd { code, out_of_memory: false });
+        }
+        if now < self.ready_at() {
+            return None;
+        }
+        let used = std::mem::take(&mut self.behaviour.memory);
+        (used > memory).then_some(RunEnd { code: Signal::KILL.exit_code(), out_of_memory: true })
+    }
+}

@@ -1,0 +1,490 @@
+//! The processes of one container: who is whose parent, which signals end whom, and what happens
+//! when memory runs out.
+//!
+//! The engine calls [`Sandbox::wake`] at [`Sandbox::deadline`] and reads what happened from
+//! [`Sandbox::notices`]. Process 1 has no default actions for signals, as in a PID namespace
+//! (`pid_namespaces(7)`): only KILL and STOP from outside reach it if it has no handler.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use clustersim_base::{Duration, Time};
+
+use super::program::{BehaviourRun, is_simulated};
+use super::shell::interpreter::{Shell, Turn};
+use super::shell::tools::{self, Effect, Files};
+use super::signal::{DefaultAction, Signal};
+use super::spec::{FileKind, Image};
+
+/// The number of the first process of a container.
+pub const FIRST: u32 = 1;
+/// How long a shell that used up its steps has run (see `interpreter`).
+const BUSY: Duration = Duration::from_millis(10);
+/// The part of a printed line that is kept, in bytes.
+const LONGEST_LINE: usize = 4096;
+/// The most processes of a container.
+const MOST: usize = 1000;
+/// How long it takes to start a subshell, or to send a signal.
+const FORK: Duration = Duration::from_millis(1);
+/// How long a described program takes to answer a command that runs beside it.
+const ANSWER: Duration = Duration::from_millis(5);
+
+/// What the engine learns from the processes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// A process that the engine started has ended.
+    Ended { process: u32, code: i32 },
+    /// A process printed a line. `process` is the one that the engine started.
+    Printed { process: u32, line: String },
+    /// The kernel killed a process because memory ran out.
+    OutOfMemory { process: u32 },
+}
+
+/// Why a command could not be started: Docker's exit code, and runc's words.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartError {
+    pub code: i32,
+    pub text: String,
+}
+
+#[derive(Debug)]
+enum Job {
+    Shell(Box<Shell>),
+    Tool {
+        effect: Effect,
+        out_of_memory: bool,
+    },
+    /// Forwards signals to its only child and ends with it, like tini.
+    Init {
+        child: u32,
+    },
+    Behaviour(Box<BehaviourRun>),
+    /// A command beside a described program. A health check succeeds if the program is ready.
+    Answer {
+        is_probe: bool,
+    },
+}
+
+#[derive(Debug)]
+struct Process {
+    parent: Option<u32>,
+    /// The process that the engine started and that this one descends from.
+    root: u32,
+    job: Job,
+    due: Time,
+    stopped: bool,
+}
+
+#[derive(Debug)]
+pub struct Sandbox {
+    pub notices: Vec<Notice>,
+    processes: BTreeMap<u32, Process>,
+    /// Processes that have something to do now.
+    ready: VecDeque<u32>,
+    files: Files,
+    next: u32,
+    frozen: bool,
+    /// Signals that came while the container was paused.
+    held: Vec<(u32, Signal)>,
+    /// The limit in bytes.
+    pub memory: u64,
+    /// The beginning of a line, by the process that the engine started.
+    unfinished: BTreeMap<u32, String>,
+}
+
+impl Sandbox {
+    /// An empty sandbox with this limit on memory, in bytes.
+    pub fn new(memory: u64) -> Sandbox {
+        Sandbox {
+            notices: Vec::new(),
+            processes: BTreeMap::new(),
+            ready: VecDeque::new(),
+            files: Files::new(),
+            next: FIRST,
+            frozen: false,
+            held: Vec::new(),
+            memory,
+            unfinished: BTreeMap::new(),
+        }
+    }
+
+    /// Starts process 1 with a command. The files of earlier runs are still there.
+    pub fn start(&mut self, now: Time, words: &[String], image: &Image, init: bool) -> Result<(), StartError> {
+        let job = self.job(words, image)?;
+        self.begin(now, job, init);
+        Ok(())
+    }
+
+    /// Starts process 1 with a described behaviour.
+    pub fn start_behaviour(&mut self, now: Time, run: BehaviourRun, init: bool) {
+        self.begin(now, Job::Behaviour(Box::new(run)), init);
+    }
+
+    fn begin(&mut self, now: Time, job: Job, init: bool) {
+        assert!(self.processes.is_empty(), "a container has at most one process 1");
+        self.next = FIRST;
+        self.frozen = false;
+        self.held.clear();
+        if init {
+            self.add(now, None, Job::Init { child: FIRST + 1 });
+            self.add(now, Some(FIRST), job);
+        } else {
+            self.add(now, None, job);
+        }
+        self.settle(now);
+    }
+
+    /// Starts another process in the container: `docker exec` or a health check.
+    /// Without an image nothing is known about its tools, and unknown ones succeed.
+    pub fn exec(
+        &mut self,
+        now: Time,
+        words: &[String],
+        image: Option<&Image>,
+        is_probe: bool,
+    ) -> Result<u32, StartError> {
+        let job = match image {
+            _ if self.behaviour().is_some() => Job::Answer { is_probe },
+            None if !is_simulated(words) => Job::Answer { is_probe },
+            image => self.job(words, image.unwrap_or(&Image::default()))?,
+        };
+        let process = self.add(now, None, job);
+        self.settle(now);
+        Ok(process)
+    }
+
+    /// The job for a command line. Fails as runc does if there is no such program.
+    fn job(&mut self, words: &[String], image: &Image) -> Result<Job, StartError> {
+        let path = words.first().map(String::as_str).unwrap_or_default();
+        let name = path.rsplit('/').next().unwrap_or(path);
+        if !path.contains('/') && !tools::exists(name) {
+            return Err(StartError {
+                code: 127,
+                text: format!("exec: \"{path}\": executable file not found in $PATH"),
+            });
+        }
+        if path.contains('/') {
+            match image.kind_of(path) {
+                Some(FileKind::Program) => {}
+                Some(FileKind::UnknownFormat) => {
+                    let output = format!("exec {path}: exec format error\n");
+                    return Ok(Job::Tool {
+                        effect: Effect { code: 1, output, ..Effect::default() },
+                        out_of_memory: false,
+                    });
+                }
+                Some(FileKind::Data | FileKind::Folder) => {
+                    return Err(StartError { code: 126, text: format!("exec: \"{path}\": permission denied") });
+                }
+                None => {
+                    let text = format!("exec: \"{path}\": stat {path}: no such file or directory");
+                    return Err(StartError { code: 127, text });
+                }
+            }
+        }
+        Ok(match Shell::of_command(words) {
+            Some(Ok(shell)) => Job::Shell(Box::new(shell)),
+            Some(Err(error)) => {
+                let effect = Effect { code: 2, output: format!("sh: {error}\n"), ..Effect::default() };
+                Job::Tool { effect, out_of_memory: false }
+            }
+            None => {
+                let effect = tools::run(words, &mut self.files).unwrap_or_default();
+                self.tool(effect)
+            }
+        })
+    }
+
+    /// A tool, which is killed if it needs more memory than there is left.
+    fn tool(&self, mut effect: Effect) -> Job {
+        let out_of_memory = effect.memory > self.memory;
+        if out_of_memory {
+            effect.after = Duration::from_millis(20).min(effect.after);
+            effect.code = Signal::KILL.exit_code();
+            effect.output.clear();
+        }
+        Job::Tool { effect, out_of_memory }
+    }
+
+    fn add(&mut self, now: Time, parent: Option<u32>, mut job: Job) -> u32 {
+        let process = self.next;
+        self.next += 1;
+        // `$$` in a subshell is the process of the first shell.
+        if let Job::Shell(shell) = &mut job
+            && shell.variables.process == 0
+        {
+            shell.variables.process = process;
+        }
+        let due = match &job {
+            // A fork takes time, so that a loop of them does not stop the clock.
+            Job::Shell(_) => now + if parent.is_some() { FORK } else { Duration::ZERO },
+            Job::Tool { effect, .. } => now + effect.after,
+            Job::Init { .. } => Time::NEVER,
+            Job::Behaviour(run) => run.deadline(),
+            Job::Answer { .. } => now + ANSWER,
+        };
+        let root = parent.and_then(|parent| self.processes.get(&parent)).map_or(process, |parent| parent.root);
+        self.processes.insert(process, Process { parent, root, job, due, stopped: false });
+        if due <= now {
+            self.ready.push_back(process);
+        }
+        process
+    }
+
+    /// The described behaviour that runs here, if there is one.
+    pub fn behaviour(&self) -> Option<&BehaviourRun> {
+        self.processes.values().find_map(|process| match &process.job {
+            Job::Behaviour(run) => Some(&**run),
+            _ => None,
+        })
+    }
+
+    /// Tells a described program whether the containers that it needs are there.
+    pub fn set_needs(&mut self, now: Time, missing: &[clustersim_base::Name]) {
+        for process in self.processes.values_mut() {
+            if let Job::Behaviour(run) = &mut process.job {
+                run.set_missing(now, missing);
+                process.due = run.deadline();
+            }
+        }
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.processes.contains_key(&FIRST)
+    }
+
+    /// When the next process has something to do.
+    pub fn deadline(&self) -> Time {
+        if self.frozen {
+            return Time::NEVER;
+        }
+        let running = self.processes.values().filter(|process| !process.stopped);
+        running.map(|process| process.due).min().unwrap_or(Time::NEVER)
+    }
+
+    /// Lets the processes run that are due.
+    pub fn wake(&mut self, now: Time) {
+        if self.frozen {
+            return;
+        }
+        let due = self.processes.iter().filter(|(_, process)| !process.stopped && process.due <= now);
+        self.ready.extend(due.map(|(number, _)| *number));
+        self.settle(now);
+    }
+
+    /// Process 1 exits by itself.
+    pub fn crash(&mut self, code: i32, out_of_memory: bool) {
+        if self.is_running() {
+            self.notices.extend(out_of_memory.then_some(Notice::OutOfMemory { process: FIRST }));
+            self.end(FIRST, code);
+        }
+    }
+
+    /// The machine has no power: all processes are gone without a trace.
+    pub fn lose_power(&mut self) {
+        self.processes.clear();
+        self.ready.clear();
+        self.frozen = false;
+    }
+
+    /// `docker pause`: nothing runs. Time-outs that pass meanwhile are due at once afterwards.
+    pub fn freeze(&mut self) {
+        self.frozen = true;
+    }
+
+    pub fn thaw(&mut self, now: Time) {
+        self.frozen = false;
+        for (process, signal) in std::mem::take(&mut self.held) {
+            self.deliver(now, process, signal, true);
+        }
+        self.wake(now);
+    }
+
+    /// A signal from outside the container.
+    pub fn signal(&mut self, now: Time, process: u32, signal: Signal) {
+        if self.frozen && signal != Signal::KILL {
+            self.held.push((process, signal));
+            return;
+        }
+        self.deliver(now, process, signal, true);
+        self.settle(now);
+    }
+
+    fn deliver(&mut self, now: Time, number: u32, signal: Signal, outside: bool) {
+        let protected = number == FIRST;
+        let Some(process) = self.processes.get_mut(&number) else { return };
+        let action = signal.default_action();
+        if protected && !outside && (signal == Signal::KILL || action == DefaultAction::Stops) {
+            return;
+        }
+        if signal == Signal::KILL {
+            return self.end(number, signal.exit_code());
+        }
+        let handled = match &mut process.job {
+            Job::Shell(shell) => shell.signal(signal),
+            Job::Init { child } => {
+                let child = *child;
+                return self.deliver(now, child, signal, true);
+            }
+            Job::Behaviour(run) => {
+                let handled = run.signal(now, signal);
+                process.due = run.deadline();
+                handled
+            }
+            Job::Tool { .. } | Job::Answer { .. } => false,
+        };
+        if handled {
+            self.ready.push_back(number);
+            return;
+        }
+        match action {
+            DefaultAction::Ends if !protected => self.end(number, signal.exit_code()),
+            // Only SIGSTOP itself stops process 1.
+            DefaultAction::Stops => process.stopped = !protected || signal == Signal::STOP,
+            DefaultAction::Continues => {
+                process.stopped = false;
+                if process.due <= now {
+                    self.ready.push_back(number);
+                }
+            }
+            DefaultAction::Ends | DefaultAction::Nothing => {}
+        }
+    }
+
+    fn settle(&mut self, now: Time) {
+        while let Some(number) = self.ready.pop_front() {
+            self.run(now, number);
+        }
+    }
+
+    fn run(&mut self, now: Time, number: u32) {
+        let Some(process) = self.processes.get_mut(&number) else { return };
+        if process.stopped {
+            return;
+        }
+        match &mut process.job {
+            // A shell that is busy looks at signals and ended children when it goes on.
+            Job::Shell(_) if process.due > now && process.due < Time::NEVER => {}
+            Job::Shell(_) => self.run_shell(now, number),
+            Job::Tool { effect, out_of_memory } if process.due <= now => {
+                let (code, out_of_memory) = (effect.code, *out_of_memory);
+                let (output, signals) = (std::mem::take(&mut effect.output), std::mem::take(&mut effect.signals));
+                self.print(number, &output);
+                for (target, signal) in signals {
+                    self.deliver(now, target, signal, false);
+                }
+                if out_of_memory {
+                    self.notices.push(Notice::OutOfMemory { process: number });
+                }
+                self.end(number, code);
+            }
+            Job::Behaviour(run) => match run.ended(now, self.memory) {
+                Some(end) => {
+                    if end.out_of_memory {
+                        self.notices.push(Notice::OutOfMemory { process: number });
+                    }
+                    self.end(number, end.code);
+                }
+                None => process.due = run.deadline(),
+            },
+            Job::Answer { is_probe } if process.due <= now => {
+                let is_probe = *is_probe;
+                let ready = self.behaviour().is_none_or(|run| run.is_ready(now));
+                self.end(number, i32::from(is_probe && !ready));
+            }
+            Job::Init { .. } | Job::Tool { .. } | Job::Answer { .. } => {}
+        }
+    }
+
+    fn run_shell(&mut self, now: Time, number: u32) {
+        let Some(process) = self.processes.get_mut(&number) else { return };
+        let Job::Shell(shell) = &mut process.job else { return };
+        let turn = shell.turn(&mut self.files);
+        let (printed, memory) = (std::mem::take(&mut shell.printed), shell.memory());
+        process.due = Time::NEVER;
+        let (child, background) = match turn {
+            Turn::Tool(effect) => (self.tool(effect), false),
+            Turn::Shell { shell, background } => (Job::Shell(shell), background),
+            Turn::Becomes(effect) => {
+                process.due = now + effect.after;
+                let job = self.tool(effect);
+                self.processes.entry(number).and_modify(|process| process.job = job);
+                self.ready.push_back(number);
+                return self.print(number, &printed);
+            }
+            Turn::Signals(signals) => {
+                process.due = now + FORK;
+                self.print(number, &printed);
+                for (target, signal) in signals {
+                    self.deliver(now, target, signal, false);
+                }
+                return;
+            }
+            Turn::Busy => {
+                process.due = now + BUSY;
+                self.print(number, &printed);
+                if memory > self.memory {
+                    self.notices.push(Notice::OutOfMemory { process: number });
+                    self.end(number, Signal::KILL.exit_code());
+                }
+                return;
+            }
+            Turn::Waits | Turn::Spins => return self.print(number, &printed),
+            Turn::Ends(code) => {
+                self.print(number, &printed);
+                return self.end(number, code);
+            }
+        };
+        self.print(number, &printed);
+        if self.processes.len() >= MOST {
+            self.print(number, "sh: can't fork: Resource temporarily unavailable\n");
+            return self.end(number, 2);
+        }
+        let child = self.add(now, Some(number), child);
+        if let Some(Process { job: Job::Shell(shell), due, .. }) = self.processes.get_mut(&number) {
+            shell.has_child(child, background);
+            *due = if background { now + FORK } else { Time::NEVER };
+        }
+    }
+
+    /// Ends a process. With process 1, all others end before it.
+    fn end(&mut self, number: u32, code: i32) {
+        if number == FIRST {
+            let others: Vec<u32> = self.processes.keys().copied().filter(|other| *other != FIRST).collect();
+            for other in others {
+                let process = self.processes.remove(&other);
+                if process.is_some_and(|process| process.parent.is_none()) {
+                    self.notices.push(Notice::Ended { process: other, code: Signal::KILL.exit_code() });
+                }
+            }
+            self.ready.clear();
+        }
+        let Some(process) = self.processes.remove(&number) else { return };
+        let Some(parent) = process.parent else {
+            return self.notices.push(Notice::Ended { process: number, code });
+        };
+        match self.processes.get_mut(&parent).map(|parent| &mut parent.job) {
+            Some(Job::Shell(shell)) => {
+                shell.child_ended(number, code);
+                self.ready.push_back(parent);
+            }
+            Some(Job::Init { child }) if *child == number => self.end(parent, code),
+            _ => {}
+        }
+    }
+
+    /// Reports complete lines.
+    fn print(&mut self, number: u32, text: &str) {
+        if text.is_empty() {
+            return;
+        }
+        let process = self.processes.get(&number).map_or(number, |process| process.root);
+        let line = self.unfinished.entry(process).or_default();
+        let mut pieces = text.split('\n').peekable();
+        while let Some(piece) = pieces.next() {
+            line.push_str(piece.get(..LONGEST_LINE).unwrap_or(piece));
+            if pieces.peek().is_some() {
+                self.notices.push(Notice::Printed { process, line: std::mem::take(line) });
+            }
+        }
+    }
+}

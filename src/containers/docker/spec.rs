@@ -1,0 +1,182 @@
+//! The description of a container: what `docker create` is given.
+
+use std::collections::BTreeMap;
+
+use clustersim_base::{Duration, Name};
+use serde::Serialize;
+
+use super::program::Program;
+use super::shell::tools;
+use super::signal::Signal;
+
+/// The release of Docker Engine whose behaviour is played. `docs/containers.md` lists the
+/// differences.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+pub enum DockerVersion {
+    /// Debian's 20.10.24, as recorded in `tests/docker-cases`.
+    V20_10,
+    /// Docker's current documentation.
+    #[default]
+    Current,
+}
+
+impl DockerVersion {
+    /// All releases with their names in scenario files.
+    pub const ALL: [(&'static str, DockerVersion); 2] =
+        [("20.10", DockerVersion::V20_10), ("current", DockerVersion::Current)];
+
+    /// The release with this name.
+    pub fn named(name: &str) -> Option<DockerVersion> {
+        DockerVersion::ALL.into_iter().find(|(known, _)| *known == name).map(|(_, version)| version)
+    }
+}
+
+/// A container as it was created.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ContainerSpec {
+    pub name: Name,
+    pub image: String,
+    /// What the first process of the container does.
+    pub program: Program,
+    pub restart: RestartPolicy,
+    /// `None` if neither the image nor the user gave a check, or if it was turned off.
+    pub health: Option<HealthCheck>,
+    /// `--stop-signal`. `None` sends TERM.
+    pub stop_signal: Option<Signal>,
+    /// `--stop-timeout`. `None` waits 10 s.
+    pub stop_timeout: Option<Grace>,
+    /// `--init`: a small init process forwards signals and is process 1.
+    pub init: bool,
+    /// `--rm`: the engine removes the container when it ends.
+    pub auto_remove: bool,
+    pub limits: Limits,
+    /// The networks in the order in which the engine connects them. Empty: `bridge`.
+    pub networks: Vec<Name>,
+    /// Further names in DNS: its Compose service, or `--network-alias`.
+    pub aliases: Vec<Name>,
+    /// `-u`, which must exist in the image.
+    pub user: Option<String>,
+}
+
+impl ContainerSpec {
+    /// A container with Docker's defaults.
+    pub fn new(name: &str, image: &str, program: Program) -> ContainerSpec {
+        ContainerSpec {
+            name: Name::new(name),
+            image: image.to_owned(),
+            program,
+            restart: RestartPolicy::No,
+            health: None,
+            stop_signal: None,
+            stop_timeout: None,
+            init: false,
+            auto_remove: false,
+            limits: Limits::default(),
+            networks: Vec::new(),
+            aliases: Vec::new(),
+            user: None,
+        }
+    }
+}
+
+/// How long `docker stop` waits between the stop signal and KILL.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Grace {
+    For(Duration),
+    /// `-t -1`: never sends KILL.
+    Forever,
+}
+
+/// `--restart`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+pub enum RestartPolicy {
+    #[default]
+    No,
+    /// Restarts after an exit code other than 0, at most `max_retries` times (0: without limit).
+    OnFailure {
+        max_retries: u32,
+    },
+    Always,
+    UnlessStopped,
+}
+
+/// `--health-*`, with Docker's defaults.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct HealthCheck {
+    /// The command that is run in the container. `["sh", "-c", ...]` for the shell form.
+    pub test: Vec<String>,
+    /// The wait before the first probe, and between the end of one probe and the next.
+    pub interval: Duration,
+    pub timeout: Duration,
+    /// Failures in a row that make the container unhealthy.
+    pub retries: u32,
+    /// Failures of probes that begin in this time after the start don't count.
+    pub start_period: Duration,
+    /// The interval during the start period, in releases that have it.
+    pub start_interval: Duration,
+}
+
+impl HealthCheck {
+    /// A check with the defaults of moby `daemon/health.go`.
+    pub fn new(test: Vec<String>) -> HealthCheck {
+        HealthCheck {
+            test,
+            interval: Duration::from_secs(30),
+            timeout: Duration::from_secs(30),
+            retries: 3,
+            start_period: Duration::ZERO,
+            start_interval: Duration::from_secs(5),
+        }
+    }
+}
+
+/// Limits on resources. `None` means no limit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Limits {
+    /// `--cpus`, in thousandths of a core.
+    pub milli_cpus: Option<u64>,
+    /// `--cpu-shares`. `None` is 1024.
+    pub cpu_shares: Option<u64>,
+    /// `-m`, in bytes.
+    pub memory: Option<u64>,
+}
+
+/// What is known about an image.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Image {
+    /// The default command line.
+    pub command: Vec<String>,
+    /// Files that are no tools, by path.
+    pub files: BTreeMap<String, FileKind>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FileKind {
+    Program,
+    /// It may be executed, but the kernel does not know its format.
+    UnknownFormat,
+    /// It may not be executed.
+    Data,
+    Folder,
+}
+
+/// Folders that every image with a shell has, and files that the engine puts there.
+const FOLDERS: [&str; 11] = ["/", "/bin", "/dev", "/etc", "/home", "/proc", "/root", "/sys", "/tmp", "/usr", "/var"];
+const DATA: [&str; 5] = ["/etc/group", "/etc/hostname", "/etc/hosts", "/etc/passwd", "/etc/resolv.conf"];
+
+impl Image {
+    /// What there is at a path. `None`: nothing.
+    pub fn kind_of(&self, path: &str) -> Option<FileKind> {
+        let is_tool = || {
+            let (folder, name) = path.rsplit_once('/')?;
+            let has_tools = matches!(folder, "/bin" | "/sbin" | "/usr/bin" | "/usr/sbin");
+            (has_tools && tools::exists(name)).then_some(FileKind::Program)
+        };
+        let usual = || match path {
+            folder if FOLDERS.contains(&folder) => Some(FileKind::Folder),
+            file if DATA.contains(&file) => Some(FileKind::Data),
+            _ => None,
+        };
+        self.files.get(path).copied().or_else(is_tool).or_else(usual)
+    }
+}

@@ -1,0 +1,132 @@
+//! How long the engine's operations take.
+//!
+//! The medians are of a real engine (20.10.24, overlay2, 2 cores; 100 samples each, in
+//! `docs/containers.md`), split where `docker events` shows a boundary. Draws come from one stream
+//! per container, so that another container changes nothing.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Name, Stream};
+
+/// A part of an operation that takes time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Phase {
+    /// From the moment that a command is typed until its request reaches the engine.
+    Client,
+    Create,
+    /// From the start request to the connection of the first network.
+    Connect,
+    /// From there to the `start` event.
+    SetUp,
+    /// Delivering a signal.
+    Signal,
+    /// Pausing or resuming.
+    Pause,
+    /// From the end of process 1 to the `die` event.
+    Exit,
+    /// From there to the release of the network, and again to the new state.
+    Release,
+    /// Starting a process in a running container.
+    Exec,
+    /// From the end of that process to its `exec_die` event.
+    ExecExit,
+    Remove,
+}
+
+impl Phase {
+    fn median(self) -> Duration {
+        Duration::from_micros(match self {
+            Phase::Client => 45_000,
+            Phase::Create => 11_500,
+            Phase::Connect => 12_000,
+            Phase::SetUp => 245_000,
+            Phase::Signal => 14_000,
+            Phase::Pause => 14_000,
+            Phase::Exit => 35_000,
+            Phase::Release => 6_000,
+            Phase::Exec => 48_000,
+            Phase::ExecExit => 10_000,
+            Phase::Remove => 10_000,
+        })
+    }
+}
+
+/// The time of a start in thousandths of the time alone, by the number of starts in progress.
+const STARTS: [(u64, u64); 4] = [(1, 1000), (2, 1190), (4, 1980), (8, 3520)];
+
+/// Measured durations that replace the draws, in the order of their use. For repeating a real run.
+pub type Measured = BTreeMap<(Name, Phase), VecDeque<Duration>>;
+
+/// Latencies of whole operations on a user's host, from `sim calibrate`. No list is empty.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Calibration {
+    pub create: Vec<Duration>,
+    pub start: Vec<Duration>,
+    pub stop: Vec<Duration>,
+    pub remove: Vec<Duration>,
+    /// The number of starts in progress, from 1 on, and their time in thousandths of one alone.
+    pub starts: Vec<(u64, u64)>,
+}
+
+impl Calibration {
+    /// Draws a phase: its usual share of a measured operation. `None` if nothing measures it.
+    fn draw(&self, phase: Phase, stream: &mut Stream) -> Option<Duration> {
+        let (samples, parts): (_, &[Phase]) = match phase {
+            Phase::Create => (&self.create, &[Phase::Create]),
+            Phase::Connect | Phase::SetUp => (&self.start, &[Phase::Connect, Phase::SetUp]),
+            Phase::Signal | Phase::Exit | Phase::Release => {
+                (&self.stop, &[Phase::Signal, Phase::Exit, Phase::Release, Phase::Release])
+            }
+            Phase::Remove => (&self.remove, &[Phase::Remove]),
+            Phase::Client | Phase::Pause | Phase::Exec | Phase::ExecExit => return None,
+        };
+        let whole = parts.iter().map(|part| part.median().nanos()).sum();
+        Some(samples[stream.index(samples.len())].scale(phase.median().nanos(), whole))
+    }
+}
+
+#[derive(Debug)]
+pub struct Timing {
+    calibration: Option<Calibration>,
+    seed: Seed,
+    streams: BTreeMap<Name, Stream>,
+    measured: Measured,
+}
+
+impl Timing {
+    pub fn new(seed: Seed, measured: Measured, calibration: Option<Calibration>) -> Timing {
+        Timing { calibration, seed, streams: BTreeMap::new(), measured }
+    }
+
+    /// Draws the length of a phase. Without a calibration: the median less 5 %, plus up to 25 %.
+    pub fn draw(&mut self, container: &Name, phase: Phase) -> Duration {
+        let measured = self.measured.get_mut(&(container.clone(), phase)).and_then(VecDeque::pop_front);
+        let stream = self.streams.entry(container.clone());
+        let stream = stream.or_insert_with(|| self.seed.stream(&format!("docker/timing/{container}")));
+        let calibrated = self.calibration.as_ref().and_then(|it| it.draw(phase, stream));
+        let drawn = calibrated.unwrap_or_else(|| stream.jitter(phase.median().scale(95, 100), 250));
+        measured.unwrap_or(drawn)
+    }
+
+    /// Whether the engine misses that process 1 was killed because memory ran out. The kernel's
+    /// message races with the exit; 2 of 12 recorded runs missed it.
+    pub fn loses_race(&mut self, container: &Name) -> bool {
+        let stream = self.streams.entry(Name::new(&format!("{container}/oom")));
+        stream.or_insert_with(|| self.seed.stream(&format!("docker/oom/{container}"))).below(6) == 0
+    }
+
+    /// Draws the set-up of a start while `starts` containers, this one included, are starting.
+    pub fn draw_set_up(&mut self, container: &Name, starts: u64) -> Duration {
+        let is_measured = self.measured.get(&(container.clone(), Phase::SetUp)).is_some_and(|left| !left.is_empty());
+        let alone = self.draw(container, Phase::SetUp);
+        let levels = self.calibration.as_ref().map_or(&STARTS[..], |it| &it.starts);
+        let at = levels.partition_point(|(count, _)| *count <= starts).max(1) - 1;
+        let (count, slowdown) = levels[at];
+        let slowdown = match levels.get(at + 1) {
+            Some((next, slower)) => slowdown + slower.saturating_sub(slowdown) * (starts - count) / (next - count),
+            None => slowdown * starts / count,
+        };
+        if is_measured { alone } else { alone.scale(slowdown, 1000) }
+    }
+}

@@ -1,0 +1,120 @@
+//! Probes of Docker containers. They follow the manifest: an HTTP request or a TCP connection to
+//! the pod's address, or a command in the container. A payload is always probed at its health port.
+
+use std::sync::Arc;
+use std::time::Duration as Span;
+
+use bollard::exec::{CreateExecOptions, StartExecOptions};
+use clustersim_base::{Cause, Incarnation, Time};
+use clustersim_objects::pod::Container as Spec;
+use clustersim_protocol::wire::NodeId;
+use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ProbeKind};
+use futures_util::StreamExt;
+
+use super::{DockerRuntime, Shared};
+use crate::addresses::HEALTH_PORT;
+use crate::runtime::{Answer, Notice};
+use crate::{http, threads};
+
+impl DockerRuntime {
+    pub(super) fn probe(
+        &self,
+        node: NodeId,
+        asked: Incarnation,
+        cause: Cause,
+        id: ContainerId,
+        kind: ProbeKind,
+        timeout: clustersim_base::Duration,
+    ) {
+        let (ip, made, container) = {
+            let state = self.shared.lock();
+            let sandbox = state.sandboxes.get(&id.pod);
+            let container = sandbox.and_then(|sandbox| self.shared.specs.container(&sandbox.info.identity, id.index));
+            let made = state.containers.get(&id).map(|one| (one.name.clone(), one.payload));
+            (sandbox.map(|sandbox| sandbox.info.ip), made, container)
+        };
+        let (limit, port) = (Span::from_nanos(timeout.nanos()), HEALTH_PORT + id.index);
+        let event =
+            move |success| ContainerEvent::Probed { container: id, probe: kind, success, holds_until: Time::ZERO };
+        let own = made.as_ref().is_none_or(|(_, payload)| *payload);
+        if let (false, Some(command), Some((name, _))) =
+            (own, container.as_ref().and_then(|one| command(one, kind)), made)
+        {
+            return self.task(|shared| async move {
+                let success = tokio::time::timeout(limit, shared.exec(&name, command)).await.unwrap_or(false);
+                shared.answer(node, asked, cause, event(success));
+            });
+        }
+        let check = match container.as_ref().filter(|_| !own).and_then(network_probe) {
+            Some((_, check)) => check,
+            None => Check::HttpPath("/healthz".to_owned()),
+        };
+        let notices = Arc::clone(&self.shared.notices);
+        threads::spawn(move || {
+            let success = ip.is_some_and(|ip| match &check {
+                Check::HttpPath(path) => http::healthy(ip, port, path, limit),
+                Check::Connection => http::is_listening(ip, port, limit),
+            });
+            notices(Notice::Answer(Answer { node, asked: Some(asked), cause, event: event(success) }));
+        });
+    }
+}
+
+impl Shared {
+    /// Runs the command of an exec probe. Returns whether it has exited with status 0.
+    async fn exec(&self, name: &str, command: Vec<String>) -> bool {
+        let options = CreateExecOptions { cmd: Some(command), ..CreateExecOptions::default() };
+        let Ok(made) = self.docker.create_exec(name, options).await else { return false };
+        let attached = self.docker.start_exec(&made.id, None::<StartExecOptions>).await;
+        if let Ok(bollard::exec::StartExecResults::Attached { mut output, .. }) = attached {
+            // The output ends when the command does.
+            while output.next().await.is_some() {}
+        }
+        let mut ended = None;
+        while let Ok(state) = self.docker.inspect_exec(&made.id).await {
+            if state.running != Some(true) {
+                ended = state.exit_code;
+                break;
+            }
+            tokio::time::sleep(Span::from_millis(5)).await;
+        }
+        ended == Some(0)
+    }
+}
+
+/// What a probe over the network checks.
+pub(super) enum Check {
+    HttpPath(String),
+    Connection,
+}
+
+/// Returns the port of a container's HTTP or TCP probe, and what to check there. Only one probe is
+/// used: the readiness probe, or else the liveness probe, or else the startup probe.
+pub(super) fn network_probe(container: &Spec) -> Option<(u16, Check)> {
+    let probes = [&container.readiness_probe, &container.liveness_probe, &container.startup_probe];
+    probes.into_iter().flatten().find_map(|probe| {
+        let (action, check) = match (&probe.http_get, &probe.tcp_socket) {
+            (Some(get), _) => {
+                (get, Check::HttpPath(get.get("path").and_then(|path| path.as_str()).unwrap_or("/").to_owned()))
+            }
+            (None, Some(tcp)) => (tcp, Check::Connection),
+            (None, None) => return None,
+        };
+        let named =
+            |name: &str| container.ports.iter().find(|port| *port.name == *name).map(|port| port.container_port);
+        let port = action.get("port")?;
+        let port = port.as_u64().and_then(|port| u16::try_from(port).ok()).or_else(|| named(port.as_str()?))?;
+        Some((port, check))
+    })
+}
+
+/// Returns the command of a container's exec probe of this kind.
+fn command(container: &Spec, kind: ProbeKind) -> Option<Vec<String>> {
+    let probe = match kind {
+        ProbeKind::Liveness => &container.liveness_probe,
+        ProbeKind::Readiness => &container.readiness_probe,
+        ProbeKind::Startup => &container.startup_probe,
+    };
+    let words = probe.as_ref()?.exec.as_ref()?.get("command")?.as_array()?;
+    Some(words.iter().filter_map(|word| word.as_str().map(str::to_owned)).collect())
+}

@@ -1,0 +1,271 @@
+//! Reports: turns a [`Record`] into CSV, JSON, PNG and text. Reports depend on nothing but the
+//! record, so they can be written again from a saved one (`sim report`).
+//!
+//! [`write_all`] writes all files of a run into a folder. Each file is written completely or not at
+//! all ([`files`]). It contains no wall-clock time, host name or path, so the same record always
+//! gives the same bytes. Times are seconds since the start of the run, truncated to microseconds by
+//! integer arithmetic.
+//!
+//! | module | output |
+//! | --- | --- |
+//! | [`tables`], [`study`], [`docker`] | the CSV files |
+//! | [`summary`] | `summary.json` |
+//! | [`picture`] | the pictures |
+//! | [`text`], [`timeline`], and a module for each family of lines | the summary on the terminal |
+//! | [`story`] | what happened to one object, and why |
+//! | [`saved`] | the record itself |
+//! | [`kubectl`] | what kubectl would print; takes objects as JSON, not a record |
+//!
+//! [`model`] reads the facts once and builds timelines. [`recovery`] computes the rows of
+//! `recovery.csv` from them, with the failed requests of [`failures`]. All outputs are made from
+//! these. To add a file, write an [`Exporter`] and list it in [`exporters`].
+
+#[doc(hidden)]
+pub mod audit;
+mod autoscalers;
+#[doc(hidden)]
+pub mod clients;
+mod completeness;
+#[doc(hidden)]
+pub mod docker;
+#[doc(hidden)]
+pub mod events;
+#[doc(hidden)]
+pub mod failures;
+pub mod files;
+#[doc(hidden)]
+pub mod folder;
+mod images;
+mod job_lines;
+#[doc(hidden)]
+pub mod jobs;
+#[doc(hidden)]
+pub mod kubectl;
+mod lost_pods;
+#[doc(hidden)]
+pub mod model;
+#[doc(hidden)]
+pub mod origin;
+#[cfg(feature = "parquet")]
+mod parquet;
+#[doc(hidden)]
+pub mod picture;
+mod preemptions;
+#[doc(hidden)]
+pub mod recovery;
+mod recovery_table;
+mod requests;
+mod restarts;
+mod rollouts;
+#[doc(hidden)]
+pub mod saved;
+#[doc(hidden)]
+pub mod sheet;
+mod shortages;
+mod store_lines;
+#[doc(hidden)]
+pub mod story;
+#[doc(hidden)]
+pub mod study;
+#[doc(hidden)]
+pub mod summary;
+mod summary_workloads;
+#[doc(hidden)]
+pub mod tables;
+pub mod text;
+#[doc(hidden)]
+pub mod timeline;
+mod trace_lines;
+pub mod waiting;
+mod window;
+
+#[cfg(test)]
+mod line_tests;
+#[cfg(test)]
+mod synthetic;
+
+use std::io;
+use std::path::Path;
+
+pub use clients::Clients;
+use clustersim_simulator::engine::record::{HostResults, Record, Results, Sample};
+pub use files::ReportError;
+pub use model::Model;
+pub use recovery::Recovery;
+pub use saved::{read, save};
+pub use window::Window;
+
+/// The tables that grow fastest with the number of pods.
+pub const LARGE_TABLES: [&str; 2] = ["pods.csv", "events.csv"];
+
+/// Which files of a run are written.
+#[derive(Clone, Copy)]
+pub struct Selection {
+    pub plots: bool,
+    /// Whether to write the [`LARGE_TABLES`].
+    pub large_tables: bool,
+    /// Whether each table gets a Parquet file. No effect without the feature `parquet`.
+    pub parquet: bool,
+}
+
+/// The data that all exporters read.
+pub struct Report<'r> {
+    pub model: Model<'r>,
+    /// The time that pictures and tables show: the whole run, unless it is narrowed.
+    pub window: Window,
+    /// What each fault did, in the order of faults and workloads.
+    pub recovery: Vec<Recovery>,
+    /// What steps did, and the failed requests that are in no row of `recovery`.
+    pub other_losses: Vec<Recovery>,
+    /// In order of creation.
+    pub jobs: Vec<jobs::Job<'r>>,
+    pub clients: Clients<'r>,
+}
+
+/// A file of the output folder.
+pub trait Exporter {
+    /// The name of the file.
+    fn file(&self) -> &'static str;
+
+    /// Whether the run has data for this file. If not, the file is not written.
+    fn applies(&self, _: &Report) -> bool {
+        true
+    }
+
+    /// Whether the file can show a part of a run.
+    fn follows_window(&self) -> bool {
+        false
+    }
+
+    /// Writes the file to `path`, where no file exists yet.
+    fn export(&self, report: &Report, path: &Path) -> io::Result<()>;
+}
+
+impl<'r> Report<'r> {
+    /// Whether the run had a Kubernetes cluster, and not etcd alone.
+    pub fn has_nodes(&self) -> bool {
+        !self.model.nodes.is_empty()
+    }
+
+    /// Whether the run had processes of a cluster: Kubernetes, or etcd alone. False if only the
+    /// scheduler or a Docker host was simulated.
+    pub fn has_cluster(&self) -> bool {
+        self.study().is_none() && self.docker().is_none()
+    }
+
+    /// The results of a run of a Docker host without Kubernetes.
+    pub fn docker(&self) -> Option<&'r HostResults> {
+        self.model.record.docker.as_ref()
+    }
+
+    /// The results of a run that simulated only the scheduler.
+    pub fn study(&self) -> Option<&'r Results> {
+        self.model.record.study.as_ref()
+    }
+
+    /// Whether the scenario had clients that used etcd directly.
+    pub fn has_clients(&self) -> bool {
+        !self.clients.buckets.is_empty() || !self.clients.operations.is_empty()
+    }
+
+    /// Whether the window is only a part of the run.
+    pub fn is_part(&self) -> bool {
+        self.window != Window { start: self.model.start, end: self.model.end }
+    }
+
+    /// The samples in the window.
+    pub fn samples(&self) -> &'r [Sample] {
+        self.window.slice(&self.model.record.samples, |sample| sample.at)
+    }
+
+    /// All losses, in the order of their faults and steps.
+    pub fn losses(&self) -> Vec<&Recovery> {
+        let mut losses: Vec<&Recovery> = self.recovery.iter().chain(&self.other_losses).collect();
+        losses.sort_by_key(|row| row.origin);
+        losses
+    }
+
+    pub fn new(record: &'r Record) -> Report<'r> {
+        let model = Model::new(record);
+        let recovery::Recoveries { faults: recovery, others: other_losses } = recovery::recoveries(&model);
+        let jobs = jobs::of(&model);
+        Report {
+            window: Window { start: model.start, end: model.end },
+            model,
+            recovery,
+            other_losses,
+            jobs,
+            clients: Clients::new(record),
+        }
+    }
+}
+
+/// All exporters, in the order in which their files are written.
+pub fn exporters(plots: bool) -> Vec<Box<dyn Exporter>> {
+    let mut all = tables::exporters();
+    all.extend(study::exporters());
+    all.extend(docker::exporters());
+    all.push(Box::new(summary::SummaryFile));
+    if plots {
+        all.extend(picture::exporters());
+    }
+    all
+}
+
+/// Writes all files of a run into `dir`, and creates the folder if necessary. `scenario_json` is
+/// the scenario with all defaults and changes; it is saved unchanged.
+pub fn write_all(record: &Record, scenario_json: &str, dir: &Path, plots: bool) -> Result<(), ReportError> {
+    write_run(&Report::new(record), scenario_json, dir, Selection { plots, large_tables: true, parquet: false })
+}
+
+/// Like [`write_all`], for the selected files.
+pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Selection) -> Result<(), ReportError> {
+    files::make_folder(dir)?;
+    files::write_whole(dir, "scenario.json", |path| std::fs::write(path, scenario_json))?;
+    save(report.model.record, &dir.join(saved::FILE))?;
+    for table in exporters(false).iter().filter_map(|exporter| exporter.file().strip_suffix(".csv")) {
+        files::remove(dir, &format!("{table}.parquet"))?;
+    }
+    window::remove_all(dir)?;
+    if !selection.large_tables {
+        LARGE_TABLES.iter().try_for_each(|table| files::remove(dir, table))?;
+    }
+    if !selection.plots {
+        // Removes pictures of an earlier run, which would not match the new tables.
+        for exporter in picture::exporters() {
+            files::remove(dir, exporter.file())?;
+        }
+    }
+    write_selected(report, dir, selection)
+}
+
+/// Writes the files that can be made from a saved record: tables, summary and pictures (`sim
+/// report`).
+pub fn write_reports(record: &Record, dir: &Path, plots: bool) -> Result<(), ReportError> {
+    write_selected(&Report::new(record), dir, Selection { plots, large_tables: true, parquet: false })
+}
+
+/// Like [`write_reports`], for the selected files and the window of the report.
+pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Result<(), ReportError> {
+    files::make_folder(dir)?;
+    let mut selected = exporters(selection.plots);
+    selected.retain(|exporter| selection.large_tables || !LARGE_TABLES.contains(&exporter.file()));
+    selected.retain(|exporter| !report.is_part() || exporter.follows_window());
+    for exporter in selected {
+        if exporter.applies(report) {
+            files::write_whole(dir, exporter.file(), |path| exporter.export(report, path))?;
+            #[cfg(feature = "parquet")]
+            if let Some(table) = exporter.file().strip_suffix(".csv").filter(|_| selection.parquet) {
+                let csv = dir.join(exporter.file());
+                files::write_whole(dir, &format!("{table}.parquet"), |path| parquet::convert(&csv, path))?;
+            }
+        } else {
+            // Removes the file of an earlier run.
+            files::remove(dir, exporter.file())?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,68 @@
+//! Collects the writes that API servers have answered, for the audit log (`report/audit.rs`). It
+//! only reads messages, so it has no effect on the run.
+
+use clustersim_base::{Map, Time};
+use clustersim_objects::{Key, Stored};
+use clustersim_protocol::wire::api::{Body, Verb};
+use clustersim_protocol::wire::{Address, ApiResponse, Conn, Input, Server, ServerMessage};
+
+/// A write and its response.
+pub struct Exchange {
+    pub client: Address,
+    /// The object that the request names. Its name is empty if the server generates one.
+    pub key: Key,
+    pub request: Verb,
+    pub received: Time,
+    pub response: Body,
+    pub answered: Time,
+}
+
+/// The client, object and verb of a write, and when it was received.
+type Request = (Address, Key, Verb, Time);
+
+/// The writes of a run.
+#[derive(Default)]
+pub struct Audit {
+    /// The objects that existed at the start.
+    pub initial: Vec<Stored>,
+    /// In the order of the responses.
+    pub exchanges: Vec<Exchange>,
+    clients: Map<(Server, Conn), Address>,
+    unanswered: Map<(Server, Conn, u64), Request>,
+}
+
+impl Audit {
+    pub fn new(initial: Vec<Stored>) -> Audit {
+        Audit { initial, ..Audit::default() }
+    }
+
+    /// An API server gets an input.
+    pub fn received(&mut self, now: Time, server: Server, input: &Input<ServerMessage>) {
+        if let Input::Accepted(conn, client) = input {
+            self.clients.insert((server, *conn), *client);
+        } else if let Input::Data(conn, ServerMessage::Client(request)) = input
+            && let Some(key) = written(&request.verb).filter(|key| key.kind() != clustersim_objects::Kind::Lease)
+            && let Some(client) = self.clients.get(&(server, *conn))
+        {
+            self.unanswered.insert((server, *conn, request.id), (*client, key, request.verb.clone(), now));
+        }
+    }
+
+    /// An API server sends a response.
+    pub fn answered(&mut self, now: Time, server: Server, conn: Conn, response: &ApiResponse) {
+        if let Some((client, key, request, received)) = self.unanswered.remove(&(server, conn, response.id)) {
+            let response = response.body.clone();
+            self.exchanges.push(Exchange { client, key, request, received, response, answered: now });
+        }
+    }
+}
+
+/// The object that a request changes. `None` for reads.
+fn written(verb: &Verb) -> Option<Key> {
+    match verb {
+        Verb::Get { .. } | Verb::List { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => None,
+        Verb::Create { object } | Verb::Update { object, .. } => Some(object.key()),
+        Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
+        Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),
+    }
+}

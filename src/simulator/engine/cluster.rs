@@ -1,0 +1,717 @@
+//! The cluster: creates the plan's actors, passes them their inputs, and reads their state.
+//!
+//! This is the only place that knows every kind of actor. It also owns the observer, the
+//! expectations and the invariant checks, because they read what the etcd members applied and
+//! compare members with each other.
+
+mod heartbeats;
+mod prefetch;
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use clustersim_apiserver::ApiServer;
+use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Incarnation, Name, Revision, Time};
+use clustersim_clients::operator::Operator;
+use clustersim_clients::operator::etcdctl::Etcdctl;
+use clustersim_clients::proxy::Watcher;
+use clustersim_clients::traffic;
+use clustersim_controllers::Manager;
+use clustersim_etcd::EtcdMember;
+use clustersim_kubelet::Kubelet;
+use clustersim_objects::pod::PodIp;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::etcd::{Alarm, Applied, StoreKey};
+use clustersim_protocol::wire::history as history_wire;
+use clustersim_protocol::wire::{
+    Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica, Server,
+};
+use clustersim_scheduler::Scheduler;
+
+use super::checks::history::History;
+use super::checks::{self, Checks};
+use super::event::Event;
+use super::expectations::Expectations;
+use super::metrics::metric_sources;
+use super::observer::Observer;
+use super::plan::{Fault, FaultPlan, Heartbeats, Leader, Plan, Users, Whereabouts};
+use super::record::{EtcdSample, Role, Sample, Verdict};
+use super::recorder::Recorder;
+use super::run::Actors;
+
+/// A traffic client of the plan. Each traffic source has one client per machine that it sends from.
+struct ClientPlan {
+    machine: MachineId,
+    config: traffic::Config,
+}
+
+/// An etcd client of the plan and its machine.
+struct EtcdClientPlan {
+    machine: MachineId,
+    /// Shared by all clients of a group that use the same endpoints.
+    config: Arc<traffic::etcd::Config>,
+}
+
+/// All actors of a run, with the observer, expectations and checks that read their state. The
+/// engine runs it through the [`Actors`] trait.
+pub struct Cluster {
+    plan: Arc<Plan>,
+    seed: Seed,
+    etcd: Vec<Option<Box<EtcdMember>>>,
+    /// The databases of stopped members. `None` if this process does not keep databases.
+    databases: Option<Vec<Option<Box<clustersim_etcd::Database>>>>,
+    /// Members that will start with a new disk, and therefore without their old database.
+    provisioned: BTreeSet<Member>,
+    /// Whether any etcd client reports a history of its operations.
+    has_histories: bool,
+    has_objects: bool,
+    /// The snapshot from which the etcd cluster was last restored.
+    restored: Option<Arc<clustersim_protocol::wire::raft::Snapshot>>,
+    servers: Vec<Option<Box<ApiServer>>>,
+    managers: Vec<Option<Box<Manager>>>,
+    schedulers: Vec<Option<Box<Scheduler>>>,
+    kubelets: Vec<Option<Kubelet>>,
+    /// One copy for all kubelets.
+    kubelet_config: Arc<clustersim_kubelet::Config>,
+    proxy: Option<Watcher>,
+    operator: Option<Operator>,
+    clients: Vec<Option<traffic::Client>>,
+    client_plans: Vec<ClientPlan>,
+    etcd_clients: Vec<Option<Box<traffic::etcd::Client>>>,
+    etcd_client_plans: Vec<EtcdClientPlan>,
+    etcdctl: Option<Box<Etcdctl>>,
+    pub observer: Observer,
+    /// Requested resources per node, as of the last sample.
+    requested: Arc<[(u32, i64, i64)]>,
+    pub expectations: Expectations,
+    pub checks: Checks,
+    /// The interval between samples: 1 s, or more for long runs of large clusters, so that the
+    /// record stays small.
+    sample_every: Duration,
+    next_sample: Time,
+    /// See [`ApiServer::eventful_only_in`].
+    pub(super) eventful: Arc<[Range<Time>]>,
+}
+
+/// Maximum number of node samples in a record. Longer or larger runs are sampled less often.
+const NODE_SAMPLES_MAX: u64 = 2_000_000;
+
+impl Cluster {
+    /// Creates a cluster without running processes. `service_ips` has the cluster IP of each
+    /// traffic source's service, in the plan's order.
+    pub fn new(plan: Arc<Plan>, service_ips: &[PodIp]) -> Cluster {
+        let mut client_plans = Vec::new();
+        let mut ranges = Vec::new();
+        for (source, service) in plan.traffic.iter().zip(service_ips) {
+            let first = client_plans.len() as u32;
+            let machines = source.from.len().max(1) as u64;
+            for (number, machine) in source.from.iter().enumerate() {
+                // Divide the load so that the clients' shares add up to exactly the source's load.
+                let share = |all: u64| all / machines + u64::from((number as u64) < all % machines);
+                let pace = match source.users {
+                    None => traffic::Pace::Open { rate_milli: share(source.rate_milli) },
+                    Some(Users { count, think }) => {
+                        traffic::Pace::Closed { users: share(u64::from(count)) as u32, think }
+                    }
+                };
+                let config = traffic::Config {
+                    service: *service,
+                    pace,
+                    timeout: source.timeout,
+                    begin: source.start.max(plan.start),
+                    end: source.end,
+                    keep_alive: source.keep_alive,
+                    retries: source.retries.clone(),
+                    has_times: source.has_times,
+                };
+                client_plans.push(ClientPlan { machine: *machine, config });
+            }
+            ranges.push(first..client_plans.len() as u32);
+        }
+        let etcd_client_plans = etcd_clients(&plan);
+        let mut checks = Checks::default();
+        let drifts = plan
+            .faults
+            .iter()
+            .map(|fault| if let Fault::ClockDrift(drift) = &fault.fault { drift.ppm.unsigned_abs() } else { 0 });
+        checks.clients.tolerate(drifts.sum());
+        checks.clients.allow_unreported_writes(plan.etcd_load.iter().any(|load| !load.records));
+        let seconds = plan.duration.as_secs().max(1);
+        let every = (plan.nodes.len() as u64 * seconds).div_ceil(NODE_SAMPLES_MAX).max(1);
+        let none = |count: usize| (0..count).map(|_| None).collect::<Vec<_>>();
+        Cluster {
+            seed: Seed(plan.seed),
+            etcd: (0..plan.etcd.len()).map(|_| None).collect(),
+            databases: None,
+            provisioned: BTreeSet::new(),
+            has_histories: plan.etcd_load.iter().any(|load| load.records),
+            has_objects: !plan.api_servers.is_empty(),
+            restored: None,
+            servers: (0..plan.api_servers.len()).map(|_| None).collect(),
+            managers: (0..plan.managers.len()).map(|_| None).collect(),
+            schedulers: (0..plan.schedulers.len()).map(|_| None).collect(),
+            kubelet_config: Arc::new(plan.timings.kubelet.clone()),
+            kubelets: (0..plan.nodes.len()).map(|_| None).collect(),
+            proxy: None,
+            operator: None,
+            clients: none(client_plans.len()),
+            client_plans,
+            etcd_clients: (0..etcd_client_plans.len()).map(|_| None).collect(),
+            etcd_client_plans,
+            etcdctl: None,
+            observer: Observer::default(),
+            requested: Arc::default(),
+            expectations: Expectations::new(&plan, ranges),
+            checks,
+            sample_every: Duration::from_secs(every),
+            next_sample: plan.start,
+            eventful: Arc::new([Time::ZERO..Time::NEVER]),
+            plan,
+        }
+    }
+
+    /// Keep the members' databases while the members are stopped. Use this if the members run in
+    /// the same process as this cluster.
+    pub fn keep_databases(&mut self) {
+        self.databases = Some(self.plan.etcd.iter().map(|_| None).collect());
+    }
+
+    /// Every process with its machine, in the order that [`super::run::Directory`] requires.
+    /// Processes outside the cluster (the operator, the proxies' watcher) are placed on `outside`.
+    pub fn places(&self, outside: MachineId) -> Vec<(Address, MachineId)> {
+        let plan = &self.plan;
+        let mut places = Vec::new();
+        if !plan.is_etcd_only() {
+            places.extend([(Address::Operator, outside), (Address::Proxy, outside)]);
+        }
+        let mut numbered = |machines: &[MachineId], address: &dyn Fn(u16) -> Address| {
+            places.extend(machines.iter().enumerate().map(|(index, machine)| (address(index as u16 + 1), *machine)));
+        };
+        numbered(&plan.etcd, &|n| Address::Etcd(Member(n)));
+        numbered(&plan.api_servers, &|n| Address::Api(Server(n)));
+        numbered(&plan.managers, &|n| Address::Manager(Replica(n)));
+        numbered(&plan.schedulers, &|n| Address::Scheduler(Replica(n)));
+        places.extend(
+            self.client_plans.iter().enumerate().map(|(n, client)| (Address::Traffic(n as u32), client.machine)),
+        );
+        let etcd_clients = self.etcd_client_plans.iter().enumerate();
+        places.extend(etcd_clients.map(|(n, client)| (Address::EtcdClient(n as u32), client.machine)));
+        if !plan.etcd_steps.is_empty() {
+            places.push((Address::Etcdctl, outside));
+        }
+        places
+            .extend(plan.nodes.iter().enumerate().map(|(n, node)| (Address::Kubelet(NodeId(n as u32)), node.machine)));
+        places
+    }
+
+    /// Registers the names of processes and machines with the recorder, which uses them to resolve
+    /// names in facts.
+    pub fn introduce(&self, recorder: &mut Recorder) {
+        for (number, node) in self.plan.nodes.iter().enumerate() {
+            recorder.set_process_of_name(node.shape.name.clone(), Address::Kubelet(NodeId(number as u32)));
+        }
+        for (address, _) in self.places(MachineId(0)) {
+            recorder.set_process_of_name(Name::from(address.to_string()), address);
+        }
+        recorder.set_machine_names(self.plan.machines.iter().map(|machine| machine.name.clone()).collect());
+    }
+
+    /// The service that each traffic client sends to, by client number.
+    pub fn traffic_services(&self) -> Vec<clustersim_objects::Key> {
+        let sources = self.plan.traffic.iter();
+        sources.flat_map(|source| source.from.iter().map(|_| source.service.clone())).collect()
+    }
+
+    /// Runs the final consistency check and decides the remaining expectations.
+    pub fn finish(&mut self, end: Time, recorder: &mut Recorder) -> Vec<Verdict> {
+        if recorder.violations.is_empty() {
+            let mut violations = Vec::new();
+            self.checks.clients.linearizability(recorder.histories(), &mut violations);
+            recorder.violations = violations;
+        }
+        let empty = Expectations::new(&self.plan, Vec::new());
+        std::mem::replace(&mut self.expectations, empty).finish(end, &self.observer, recorder)
+    }
+
+    /// The operator, once it has started.
+    pub fn operator(&mut self) -> Option<&mut Operator> {
+        self.operator.as_mut()
+    }
+
+    /// The observer, which holds the newest committed version of every object.
+    pub fn observer(&self) -> &Observer {
+        &self.observer
+    }
+
+    pub fn revision(&self) -> Revision {
+        self.observer.revision()
+    }
+
+    /// The running members, with their numbers.
+    pub fn etcd_members(&self) -> Vec<(Member, &EtcdMember)> {
+        self.etcd
+            .iter()
+            .enumerate()
+            .filter_map(|(index, member)| {
+                let member: &EtcdMember = member.as_deref()?;
+                Some((Member(index as u16 + 1), member))
+            })
+            .collect()
+    }
+
+    fn etcd_leader(&self) -> Option<Address> {
+        let leads = |(member, actor): (Member, &EtcdMember)| {
+            let status = actor.status()?;
+            (status.role == clustersim_etcd::raft::Role::Leader).then_some((status.term, member))
+        };
+        self.etcd_members().into_iter().filter_map(leads).max().map(|(_, member)| Address::Etcd(member))
+    }
+
+    fn sample(&mut self, now: Time, up: &dyn Fn(Address) -> bool) -> Sample {
+        if self.observer.take_requests_changed() || self.requested.len() != self.plan.nodes.len() {
+            self.requested = self.plan.nodes.iter().map(|node| self.observer.requested(&node.shape.name)).collect();
+        }
+        let nodes = Arc::clone(&self.requested);
+        let etcd = self.etcd.iter_mut().enumerate().map(|(index, member)| {
+            let down = EtcdSample {
+                role: Role::Down,
+                term: 0,
+                commit: 0,
+                applied: 0,
+                revision: 0,
+                db_bytes: 0,
+                commit_latency_p99: None,
+                no_space: false,
+            };
+            let address = Address::Etcd(Member(index as u16 + 1));
+            let Some(member) = member.as_mut().filter(|_| up(address)) else { return down };
+            let mut latencies = member.take_commit_latencies();
+            latencies.sort_unstable();
+            let p99 = latencies.get((latencies.len().saturating_sub(1)) * 99 / 100).copied();
+            let Some(status) = member.status() else { return down };
+            EtcdSample {
+                role: match status.role {
+                    clustersim_etcd::raft::Role::Leader => Role::Leader,
+                    clustersim_etcd::raft::Role::Candidate | clustersim_etcd::raft::Role::PreCandidate => {
+                        Role::Candidate
+                    }
+                    clustersim_etcd::raft::Role::Follower => Role::Follower,
+                },
+                term: status.term.0,
+                commit: status.commit.0,
+                applied: status.applied.0,
+                revision: status.revision.0,
+                db_bytes: status.db_bytes,
+                commit_latency_p99: p99,
+                no_space: member.store().is_some_and(|store| store.is_raised(Alarm::NoSpace)),
+            }
+        });
+        let etcd = etcd.collect();
+        Sample { at: now, nodes, etcd }
+    }
+}
+
+/// Creates the clients of all load groups, in the plan's order.
+fn etcd_clients(plan: &Plan) -> Vec<EtcdClientPlan> {
+    let all = plan.first_members();
+    let mut clients = Vec::new();
+    for load in &plan.etcd_load {
+        let keys: Arc<[StoreKey]> = (0..load.keys).map(|key| history_wire::Key(key).store_key()).collect();
+        let config = |endpoints: Vec<Member>| traffic::etcd::Config {
+            endpoints,
+            pace: load.pace.clone(),
+            mix: load.mix,
+            keys: keys.clone(),
+            value_size: load.value_size,
+            timeout: load.timeout,
+            begin: load.start.max(plan.start),
+            until: load.until,
+            lease: load.lease,
+            watch: load.watch,
+            records: load.records,
+            planted: plan.timings.etcd.planted,
+        };
+        let lists =
+            if load.one_endpoint { all.iter().map(|member| vec![*member]).collect() } else { vec![all.clone()] };
+        let configs: Vec<Arc<traffic::etcd::Config>> =
+            lists.into_iter().map(|endpoints| Arc::new(config(endpoints))).collect();
+        for nth in 0..load.count as usize {
+            clients.push(EtcdClientPlan {
+                machine: load.from[nth % load.from.len()],
+                config: configs[nth % configs.len()].clone(),
+            });
+        }
+    }
+    clients
+}
+
+fn slot<T>(actors: &mut [Option<T>], number: u16) -> &mut Option<T> {
+    &mut actors[usize::from(number) - 1]
+}
+
+impl Actors for Cluster {
+    fn spawn(&mut self, address: Address, incarnation: Incarnation) {
+        let stream = |purpose: &str| self.seed.stream(&format!("{address} {purpose} incarnation {incarnation}"));
+        let timings = &self.plan.timings;
+        let server = Address::ApiBalancer;
+        match address {
+            Address::Etcd(member) => {
+                self.checks.started(address);
+                let mut actor =
+                    EtcdMember::new(timings.etcd.clone(), member, self.plan.first_members(), stream("raft"));
+                if let Some(databases) = &mut self.databases {
+                    actor = actor.with_database(databases[usize::from(member.0) - 1].take());
+                }
+                *slot(&mut self.etcd, member.0) = Some(Box::new(actor));
+            }
+            Address::Api(number) => {
+                let actor =
+                    ApiServer::new(timings.apiserver.clone(), number, self.plan.first_members(), stream("server"));
+                *slot(&mut self.servers, number.0) = Some(Box::new(actor.eventful_only_in(self.eventful.clone())));
+            }
+            Address::Manager(replica) => {
+                let mut config = timings.controllers.clone();
+                if config.kinds.contains(&Kind::HorizontalPodAutoscaler) {
+                    config.metrics = Arc::new(metric_sources(&self.plan));
+                }
+                let actor = Manager::new(config, replica, server, stream("manager"));
+                *slot(&mut self.managers, replica.0) = Some(Box::new(actor));
+            }
+            Address::Scheduler(replica) => {
+                let actor = Scheduler::new(
+                    timings.scheduler.clone(),
+                    replica,
+                    server,
+                    stream("session"),
+                    stream("election"),
+                    stream("ties"),
+                );
+                *slot(&mut self.schedulers, replica.0) = Some(Box::new(actor));
+            }
+            Address::Kubelet(node) => {
+                let shape = Arc::new(self.plan.nodes[node.0 as usize].shape.clone());
+                let mut actor = Kubelet::new(self.kubelet_config.clone(), node, shape, server, stream("kubelet"));
+                if self.plan.heartbeats == Heartbeats::Light {
+                    actor.make_watches_last();
+                }
+                self.kubelets[node.0 as usize] = Some(actor);
+            }
+            Address::Proxy => self.proxy = Some(Watcher::new(server, stream("watcher"))),
+            Address::Operator => {
+                let (workload, applied) = match self.plan.initial {
+                    super::plan::Initial::Empty => (self.plan.workload.clone(), &[][..]),
+                    super::plan::Initial::Running => (Vec::new(), &self.plan.workload[..]),
+                };
+                let (steps, start) = (self.plan.steps.clone(), self.plan.start);
+                let operator = Operator::new(server, workload, steps, start, stream("operator"));
+                self.operator = Some(operator.having_applied(applied));
+            }
+            Address::Traffic(client) => {
+                let config = self.client_plans[client as usize].config.clone();
+                let streams = traffic::Streams {
+                    pace: stream("client"),
+                    retries: stream("retries"),
+                    connections: stream("connections"),
+                };
+                self.clients[client as usize] = Some(traffic::Client::new(client, config, streams));
+            }
+            Address::EtcdClient(client) => {
+                let config = self.etcd_client_plans[client as usize].config.clone();
+                let actor =
+                    traffic::etcd::Client::new(client, config, incarnation, stream("network"), stream("client"));
+                self.etcd_clients[client as usize] = Some(Box::new(actor));
+            }
+            Address::Etcdctl => {
+                let (first, steps) = (self.plan.steps.len() as u32, self.plan.etcd_steps.clone());
+                let all = (1..=self.plan.etcd.len() as u16).map(Member).collect();
+                self.etcdctl = Some(Box::new(Etcdctl::new(all, first, steps, stream("etcdctl"))));
+            }
+            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => unreachable!("{address} is not an actor"),
+        }
+    }
+
+    fn retire(&mut self, address: Address) {
+        match address {
+            Address::Etcd(member) => {
+                let database = slot(&mut self.etcd, member.0).take().and_then(|actor| actor.into_database());
+                if let Some(databases) = &mut self.databases {
+                    databases[usize::from(member.0) - 1] = database.filter(|_| !self.provisioned.remove(&member));
+                }
+            }
+            Address::Api(server) => *slot(&mut self.servers, server.0) = None,
+            Address::Manager(replica) => *slot(&mut self.managers, replica.0) = None,
+            Address::Scheduler(replica) => *slot(&mut self.schedulers, replica.0) = None,
+            Address::Kubelet(node) => self.kubelets[node.0 as usize] = None,
+            Address::Proxy => self.proxy = None,
+            Address::Operator => self.operator = None,
+            Address::Traffic(client) => self.clients[client as usize] = None,
+            Address::EtcdClient(client) => self.etcd_clients[client as usize] = None,
+            Address::Etcdctl => self.etcdctl = None,
+            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => {}
+        }
+    }
+
+    #[inline(always)]
+    fn step(&mut self, now: Time, event: Event, out: &mut Outbox) {
+        const RUNNING: &str = "only running processes get input";
+        match event {
+            Event::Etcd(member, input) => slot(&mut self.etcd, member.0).as_mut().expect(RUNNING).step(now, input, out),
+            Event::Api(server, input) => {
+                slot(&mut self.servers, server.0).as_mut().expect(RUNNING).step(now, input, out)
+            }
+            Event::Manager(replica, input) => {
+                if let Input::Data(conn, response) = &input {
+                    let truth = self.observer.truth();
+                    self.checks.controllers.answered(Address::Manager(replica), *conn, response, truth);
+                }
+                slot(&mut self.managers, replica.0).as_mut().expect(RUNNING).step(now, input, out)
+            }
+            Event::Scheduler(replica, input) => {
+                slot(&mut self.schedulers, replica.0).as_mut().expect(RUNNING).step(now, input, out)
+            }
+            Event::Kubelet(node, input) => {
+                self.kubelets[node.0 as usize].as_mut().expect(RUNNING).step(now, input, out)
+            }
+            Event::Proxy(input) => self.proxy.as_mut().expect(RUNNING).step(now, input, out),
+            Event::Operator(input) => self.operator.as_mut().expect(RUNNING).step(now, input, out),
+            Event::Traffic(client, input) => {
+                self.clients[client as usize].as_mut().expect(RUNNING).step(now, input, out)
+            }
+            Event::EtcdClient(client, input) => {
+                self.etcd_clients[client as usize].as_mut().expect(RUNNING).step(now, input, out)
+            }
+            Event::Etcdctl(input) => self.etcdctl.as_mut().expect(RUNNING).step(now, input, out),
+            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Heartbeats(_) | Event::Second => {
+                unreachable!("{event:?} is not addressed to an actor")
+            }
+        }
+    }
+
+    #[inline(always)]
+    fn deadline(&self, address: Address) -> Time {
+        fn of<A: Actor>(actor: Option<&A>) -> Time {
+            actor.map_or(Time::NEVER, Actor::deadline)
+        }
+        match address {
+            Address::Etcd(member) => of(self.etcd[usize::from(member.0) - 1].as_deref()),
+            Address::Api(server) => of(self.servers[usize::from(server.0) - 1].as_deref()),
+            Address::Manager(replica) => of(self.managers[usize::from(replica.0) - 1].as_deref()),
+            Address::Scheduler(replica) => of(self.schedulers[usize::from(replica.0) - 1].as_deref()),
+            Address::Kubelet(node) => of(self.kubelets[node.0 as usize].as_ref()),
+            Address::Proxy => of(self.proxy.as_ref()),
+            Address::Operator => of(self.operator.as_ref()),
+            Address::Traffic(client) => of(self.clients[client as usize].as_ref()),
+            Address::EtcdClient(client) => of(self.etcd_clients[client as usize].as_deref()),
+            Address::Etcdctl => of(self.etcdctl.as_deref()),
+            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => Time::NEVER,
+        }
+    }
+
+    fn prefetch_kubelet(&self, node: clustersim_protocol::wire::NodeId) {
+        clustersim_base::prefetch(&self.kubelets[node.0 as usize]);
+    }
+
+    fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox) {
+        if self.checks.applied(from, &applied, &mut recorder.violations) {
+            if self.has_histories {
+                self.checks.clients.applied(now, &applied, &mut recorder.violations);
+            }
+            let has_managers = !self.managers.is_empty();
+            for event in applied.events.iter().filter(|event| has_managers && !event.kv.cause.is_heartbeat()) {
+                let Some(key) = Key::from_path(&event.kv.key).filter(|key| key.kind() != Kind::Lease) else { continue };
+                let old = self.observer.get(&key).map(|stored| &*stored.object);
+                let new = event.kv.value.as_object().filter(|_| !event.deleted).map(|object| &**object);
+                self.checks.controllers.changed(now, old, new, &mut recorder.violations);
+            }
+            self.expectations.advance(now, &self.observer, recorder);
+            self.observer.committed(now, &applied, recorder, out);
+            recorder.violations.append(&mut self.observer.take_violations());
+            self.expectations.changed(now, &self.observer, recorder);
+        }
+    }
+
+    fn cluster(&mut self) -> Option<&mut Cluster> {
+        Some(self)
+    }
+
+    fn reads_changes(&self) -> bool {
+        self.has_histories || self.has_objects
+    }
+
+    fn provisioned(&mut self, provision: &Provision, recorder: &mut Recorder) -> Option<Revision> {
+        let Address::Etcd(member) = provision.process else { return None };
+        if let Some(databases) = &mut self.databases {
+            databases[usize::from(member.0) - 1] = None;
+            if slot(&mut self.etcd, member.0).is_some() {
+                self.provisioned.insert(member);
+            }
+        }
+        let snapshot = provision.disk.iter().find_map(|record| match record {
+            DiskRecord::Snapshot(snapshot) => Some(snapshot),
+            _ => None,
+        })?;
+        // All members of a restored cluster get the same snapshot, so handle each snapshot once.
+        if self.restored.as_ref().is_none_or(|last| !Arc::ptr_eq(last, snapshot)) {
+            self.restored = Some(snapshot.clone());
+            self.checks.restored(
+                &clustersim_etcd::store::Store::from_snapshot(&snapshot.state).newest(),
+                recorder.histories(),
+            );
+            recorder.etcd_restored();
+        }
+        Some(snapshot.state.revision)
+    }
+
+    fn preload(&mut self, now: Time, stored: &[clustersim_objects::Stored], recorder: &mut Recorder, out: &mut Outbox) {
+        self.checks.controllers.preload(stored);
+        self.observer.preload(now, stored, recorder, out);
+    }
+
+    fn second(&mut self, now: Time, up: &dyn Fn(Address) -> bool, recorder: &mut Recorder) {
+        recorder.etcd_leader = self.etcd_leader().filter(|leader| up(*leader));
+        if let Some(Address::Etcd(leader)) = recorder.etcd_leader
+            && let Some(configuration) = slot(&mut self.etcd, leader.0).as_deref().and_then(EtcdMember::configuration)
+            && recorder.etcd_members != *configuration
+        {
+            recorder.etcd_members = configuration.clone();
+        }
+        self.expectations.advance(now, &self.observer, recorder);
+        if now >= self.next_sample {
+            self.next_sample = now + self.sample_every;
+            let sample = self.sample(now, up);
+            recorder.samples.push(sample);
+        }
+        let members = self.etcd_members();
+        self.checks.members(&members, &mut recorder.violations);
+    }
+
+    fn late_clients(&self, now: Time) -> Vec<Address> {
+        let clients = self.clients.iter().enumerate();
+        let late = clients.filter(|(_, client)| client.as_ref().is_some_and(|client| client.has_late_requests(now)));
+        late.map(|(number, _)| Address::Traffic(number as u32)).collect()
+    }
+
+    fn finish_client(&mut self, now: Time, client: Address, out: &mut Outbox) {
+        if let Address::Traffic(client) = client
+            && let Some(client) = &mut self.clients[client as usize]
+        {
+            client.finish(now, out);
+        }
+    }
+
+    fn gives_up(&self, now: Time, client: Address) -> Option<Conn> {
+        let Address::Traffic(client) = client else { return None };
+        self.clients[client as usize].as_ref()?.gives_up(now)
+    }
+
+    fn history_added(&mut self, recorder: &mut Recorder) {
+        let mut violations = std::mem::take(&mut recorder.violations);
+        self.checks.clients.recorded(recorder.histories(), &mut violations);
+        recorder.violations = violations;
+    }
+
+    fn resumed(&mut self, now: Time, address: Address) {
+        self.checks.controllers.resumed(now, address);
+    }
+
+    #[inline(always)]
+    fn message_sent(&mut self, now: Time, (from, conn): (Address, Conn), message: &Message, recorder: &mut Recorder) {
+        self.prefetch_for(message);
+        if let Message::Raft(message) = message {
+            self.checks.members.message_sent(message, &mut recorder.violations);
+        } else if let (Address::Manager(replica), Message::ApiRequest(request)) = (from, message) {
+            let manager = self.managers[usize::from(replica.0) - 1].as_deref();
+            let sent = checks::controllers::Sent {
+                now,
+                from,
+                conn,
+                request,
+                has_stood_down: recorder.has_stood_down(from),
+                cache: manager.and_then(Manager::cache),
+                truth: self.observer.truth(),
+            };
+            self.checks.controllers.requested(&sent, &mut recorder.violations);
+        }
+    }
+
+    fn step_done(&mut self, address: Address, recorder: &mut Recorder) {
+        // Skip a member that is about to get a new disk: its current state belongs to the old
+        // cluster.
+        if let Address::Etcd(number) = address
+            && !self.provisioned.contains(&number)
+            && let Some(member) = slot(&mut self.etcd, number.0)
+        {
+            self.checks.members.step_done(number, member, &mut recorder.violations);
+        }
+    }
+
+    fn check_full(&mut self, history: &History, recorder: &mut Recorder) {
+        let violations = &mut recorder.violations;
+        Checks::stores(&self.etcd_members(), violations);
+        let mut check = |address, informers: &_| checks::caches::informers(address, informers, history, violations);
+        for (number, manager) in self.managers.iter().enumerate() {
+            if let Some(informers) = manager.as_deref().and_then(Manager::informers) {
+                check(Address::Manager(Replica(number as u16 + 1)), &informers);
+            }
+        }
+        for (number, scheduler) in self.schedulers.iter().enumerate() {
+            if let Some(scheduler) = scheduler {
+                check(Address::Scheduler(Replica(number as u16 + 1)), &scheduler.informers());
+            }
+        }
+        if let Some(proxy) = &self.proxy {
+            check(Address::Proxy, &proxy.informers());
+        }
+        for kubelet in self.kubelets.iter().flatten() {
+            check(Address::Kubelet(kubelet.id()), &kubelet.informers());
+        }
+        for (kubelet, node) in self.kubelets.iter().zip(&self.plan.nodes) {
+            if let Some(kubelet) = kubelet {
+                let address = Address::Kubelet(kubelet.id());
+                checks::caches::admitted(address, kubelet.admitted(), &node.shape.allocatable, violations);
+            }
+        }
+    }
+
+    fn resolve(&self, fault: &FaultPlan) -> FaultPlan {
+        fault.resolved(&self.plan, self)
+    }
+
+    fn on_machines(&self, machines: &[MachineId]) -> Vec<Address> {
+        let inside = self.places(MachineId(u32::MAX)).into_iter();
+        inside.filter(|(_, machine)| machines.contains(machine)).map(|(address, _)| address).collect()
+    }
+}
+
+impl Cluster {
+    fn manager_leader(&self) -> Option<Address> {
+        let leads =
+            self.managers.iter().position(|manager| manager.as_ref().is_some_and(|manager| manager.is_leading()));
+        leads.map(|index| Address::Manager(Replica(index as u16 + 1)))
+    }
+
+    fn scheduler_leader(&self) -> Option<Address> {
+        let leads = self.schedulers.iter().position(|one| one.as_ref().is_some_and(|scheduler| scheduler.is_leading()));
+        leads.map(|index| Address::Scheduler(Replica(index as u16 + 1)))
+    }
+}
+
+impl Whereabouts for Cluster {
+    fn leaders(&self, of: Leader) -> Vec<Address> {
+        let leader = match of {
+            Leader::Etcd => self.etcd_leader(),
+            Leader::ControllerManager => self.manager_leader(),
+            Leader::Scheduler => self.scheduler_leader(),
+        };
+        leader.into_iter().collect()
+    }
+
+    fn machines_of_pods(&self, workload: &Key) -> Vec<MachineId> {
+        let one = self.observer.get(workload).and_then(|stored| stored.object.as_pod());
+        let bound = one.into_iter().chain(self.observer.pods(workload)).filter(|pod| !pod.status.phase.is_terminal());
+        let names: BTreeSet<&Name> = bound.filter_map(|pod| pod.node.as_ref()).collect();
+        self.plan.nodes.iter().filter(|node| names.contains(&node.shape.name)).map(|node| node.machine).collect()
+    }
+}

@@ -1,0 +1,304 @@
+//! The events in the queue of a run. The variant of an event determines both the addressee and the
+//! type of its input. [`Event::data`] checks this when it queues a message, so an actor never
+//! receives a misrouted one.
+
+use clustersim_base::{Cause, Incarnation, Time};
+use clustersim_protocol::wire::{
+    Address, ClientMessage, Conn, EtcdMessage, HttpResponse, Input, MachineId, Member, Message, NodeId, Replica,
+    Server, ServerMessage,
+};
+
+use super::run::gate::TurnId;
+
+/// An input for an actor, a change of a process's state, or an event of the host or engine.
+#[derive(Clone, Debug, Default)]
+pub enum Event {
+    Etcd(Member, Input<EtcdMessage>),
+    Api(Server, Input<ServerMessage>),
+    Manager(Replica, Input<ClientMessage>),
+    Scheduler(Replica, Input<ClientMessage>),
+    Kubelet(NodeId, Input<ClientMessage>),
+    Proxy(Input<ClientMessage>),
+    Operator(Input<ClientMessage>),
+    Traffic(u32, Input<HttpResponse>),
+    EtcdClient(u32, Input<ServerMessage>),
+    Etcdctl(Input<ServerMessage>),
+    /// A process is started, stopped, frozen or thawed.
+    Life(Address, Life),
+    /// An event of the host itself, for example of its network or disk models.
+    Host(HostEvent),
+    /// The fault with this index in the plan begins or ends.
+    Fault {
+        fault: u32,
+        begins: bool,
+    },
+    /// Heartbeats of nodes have their turn.
+    Heartbeats(TurnId),
+    /// A second of virtual time has passed.
+    #[default]
+    Second,
+}
+
+const _: () = assert!(size_of::<Event>() <= 32);
+const _: () = assert!(size_of::<Option<Pending>>() <= 48);
+
+/// A change of a process's state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Life {
+    Start,
+    /// The process ends at once and sends nothing more.
+    Stop,
+    Freeze,
+    Thaw,
+}
+
+/// An event that the simulated host queued for itself.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum HostEvent {
+    /// One end of a connection (0: the one that dialled) checks whether its peer still answers.
+    KeepAlive(Conn, u8),
+    /// One end of a connection checks whether what it wrote has been acknowledged.
+    Unacknowledged(Conn, u8),
+    /// A dial without an answer is repeated.
+    DialAgain(Conn),
+    /// A request has arrived at a pod whose capacity is limited.
+    Requested(Conn),
+    /// A pod has finished its response to a request.
+    Served(Conn, HttpResponse),
+    /// Pods of this machine whose capacity is limited may have finished responses.
+    Serving(MachineId),
+    /// A machine's container runtime has work that is due.
+    ContainerRuntime(MachineId),
+    /// The container runtime that all machines share has work that is due.
+    SharedContainerRuntime,
+    /// The image registry has work that is due.
+    Registry,
+    /// A disk sync has finished. The number is the one that the host's storage assigned to it.
+    Synced(u64),
+    /// The load balancer's health checks have noticed a change of this API server.
+    HealthChecked(Server),
+    /// A process has finished its restart.
+    ProcessStarted(Address),
+    /// A machine no longer waits for its kubelet, and shuts down for a reboot by this fault.
+    ShutDown { fault: u32, machine: MachineId },
+    /// A machine boots after a reboot by this fault.
+    Rebooted { fault: u32, machine: MachineId },
+    /// A flapping partition begins or ends. The number is that of the fault.
+    Flap(u32),
+}
+
+const _: () = assert!(size_of::<HostEvent>() <= 16);
+
+/// A queued event with its addressee's incarnation and its cause.
+#[derive(Clone, Debug, Default)]
+pub struct Pending {
+    pub event: Event,
+    /// The incarnation of the addressee that this event is for. The event is dropped if the process
+    /// has been restarted since. 0 means any incarnation.
+    pub incarnation: Incarnation,
+    pub cause: Cause,
+}
+
+/// The pending-event queue of a run.
+pub type Queue = clustersim_base::Queue<Pending>;
+
+impl Event {
+    /// Creates an event for any input except data. Panics if `to` is not an actor.
+    pub fn input(to: Address, input: Input<std::convert::Infallible>) -> Event {
+        match to {
+            Address::Etcd(member) => Event::Etcd(member, retype(input)),
+            Address::Api(server) => Event::Api(server, retype(input)),
+            Address::Manager(replica) => Event::Manager(replica, retype(input)),
+            Address::Scheduler(replica) => Event::Scheduler(replica, retype(input)),
+            Address::Kubelet(node) => Event::Kubelet(node, retype(input)),
+            Address::Proxy => Event::Proxy(retype(input)),
+            Address::Operator => Event::Operator(retype(input)),
+            Address::Traffic(client) => Event::Traffic(client, retype(input)),
+            Address::EtcdClient(client) => Event::EtcdClient(client, retype(input)),
+            Address::Etcdctl => Event::Etcdctl(retype(input)),
+            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => {
+                panic!("{to} is not an actor and cannot receive {input:?}")
+            }
+        }
+    }
+
+    /// Creates an event for a message. Panics if the actor cannot receive messages of this type.
+    #[inline(always)]
+    pub fn data(to: Address, conn: Conn, message: Message) -> Event {
+        match (to, message) {
+            (Address::Etcd(member), Message::Raft(message)) => {
+                Event::Etcd(member, Input::Data(conn, EtcdMessage::Raft(message)))
+            }
+            (Address::Etcd(member), Message::EtcdPeer(message)) => {
+                Event::Etcd(member, Input::Data(conn, EtcdMessage::Peer(message)))
+            }
+            (Address::Etcd(member), Message::EtcdRequest(request)) => {
+                Event::Etcd(member, Input::Data(conn, EtcdMessage::Client(request)))
+            }
+            (Address::Api(server), Message::ApiRequest(request)) => {
+                Event::Api(server, Input::Data(conn, ServerMessage::Client(request)))
+            }
+            (Address::Api(server), Message::EtcdResponse(response)) => {
+                Event::Api(server, Input::Data(conn, ServerMessage::Etcd(response)))
+            }
+            (Address::Manager(replica), Message::ApiResponse(response)) => {
+                Event::Manager(replica, Input::Data(conn, response))
+            }
+            (Address::Scheduler(replica), Message::ApiResponse(response)) => {
+                Event::Scheduler(replica, Input::Data(conn, response))
+            }
+            (Address::Kubelet(node), Message::ApiResponse(response)) => {
+                Event::Kubelet(node, Input::Data(conn, response))
+            }
+            (Address::Proxy, Message::ApiResponse(response)) => Event::Proxy(Input::Data(conn, response)),
+            (Address::Operator, Message::ApiResponse(response)) => Event::Operator(Input::Data(conn, response)),
+            (Address::EtcdClient(client), Message::EtcdResponse(response)) => {
+                Event::EtcdClient(client, Input::Data(conn, ServerMessage::Etcd(response)))
+            }
+            (Address::Etcdctl, Message::EtcdResponse(response)) => {
+                Event::Etcdctl(Input::Data(conn, ServerMessage::Etcd(response)))
+            }
+            (Address::Traffic(client), Message::HttpResponse(response)) => {
+                Event::Traffic(client, Input::Data(conn, response))
+            }
+            (to, message) => panic!("{to} cannot receive {message:?}"),
+        }
+    }
+
+    /// The actor that receives this event; `None` for events of the engine and the host.
+    #[inline(always)]
+    pub fn target(&self) -> Option<Address> {
+        Some(match self {
+            Event::Etcd(member, _) => Address::Etcd(*member),
+            Event::Api(server, _) => Address::Api(*server),
+            Event::Manager(replica, _) => Address::Manager(*replica),
+            Event::Scheduler(replica, _) => Address::Scheduler(*replica),
+            Event::Kubelet(node, _) => Address::Kubelet(*node),
+            Event::Proxy(_) => Address::Proxy,
+            Event::Operator(_) => Address::Operator,
+            Event::Traffic(client, _) => Address::Traffic(*client),
+            Event::EtcdClient(client, _) => Address::EtcdClient(*client),
+            Event::Etcdctl(_) => Address::Etcdctl,
+            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Heartbeats(_) | Event::Second => {
+                return None;
+            }
+        })
+    }
+
+    /// The kind of the input and the number in it, without the payload.
+    #[inline(always)]
+    pub fn shape(&self) -> Shape {
+        match self {
+            Event::Etcd(_, input) => Shape::of(input),
+            Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => Shape::of(input),
+            Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => Shape::of(input),
+            Event::Proxy(input) | Event::Operator(input) => Shape::of(input),
+            Event::Traffic(_, input) => Shape::of(input),
+            Event::Life(_, life) => Shape { tag: 20 + *life as u8, number: 0 },
+            Event::Host(_) => Shape { tag: 30, number: 0 },
+            Event::Fault { fault, begins } => Shape { tag: 31 + u8::from(*begins), number: u64::from(*fault) },
+            Event::Second => Shape { tag: 33, number: 0 },
+            Event::Heartbeats(turn) => Shape { tag: 34, number: turn.0 },
+        }
+    }
+
+    /// The source of the event: a connection, a disk, a container runtime, or an actor's own timer.
+    /// When events of equal time are shuffled, those of one source keep their order.
+    pub fn source(&self) -> (u8, Option<Address>, u64) {
+        let shape = self.shape();
+        match shape.tag {
+            // Each end of a connection is one source.
+            2..=8 => (1, self.target(), shape.number),
+            // Keep a process's stops and starts in order, and the begin and end of a fault.
+            20..=23 => match self {
+                Event::Life(address, _) => (20, Some(*address), 0),
+                _ => unreachable!("only Event::Life has tags 20 to 23"),
+            },
+            31 | 32 => (31, None, shape.number),
+            tag => (tag.max(2), self.target(), 0),
+        }
+    }
+}
+
+/// The kind of an event and the number in it; see [`Event::shape`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Shape {
+    pub tag: u8,
+    pub number: u64,
+}
+
+impl Shape {
+    pub fn is_wake(self) -> bool {
+        self.tag == 1
+    }
+
+    /// The connection that the input refers to, if any.
+    pub fn conn(self) -> Option<Conn> {
+        (2..=8).contains(&self.tag).then_some(Conn(self.number))
+    }
+
+    pub fn opens(self) -> bool {
+        self.tag == 3
+    }
+
+    pub fn is_data(self) -> bool {
+        self.tag == 5
+    }
+
+    pub fn closes(self) -> bool {
+        self.tag == 6
+    }
+
+    pub fn blocks(self) -> bool {
+        self.tag == 7
+    }
+
+    #[inline(always)]
+    fn of<M>(input: &Input<M>) -> Shape {
+        let (tag, number) = match input {
+            Input::Boot(boot) => (0, u64::from(boot.incarnation.0)),
+            Input::Wake => (1, 0),
+            Input::Accepted(conn, _) => (2, conn.0),
+            Input::Opened(conn) => (3, conn.0),
+            Input::Refused(conn) => (4, conn.0),
+            Input::Data(conn, _) => (5, conn.0),
+            Input::Closed(conn, _) => (6, conn.0),
+            Input::Blocked(conn) => (7, conn.0),
+            Input::Writable(conn) => (8, conn.0),
+            Input::Synced(id) => (9, id.0),
+            Input::Container(_) => (10, 0),
+            Input::Done(id) => (11, id.0),
+        };
+        Shape { tag, number }
+    }
+}
+
+/// Converts an input without data to the input type of any actor.
+fn retype<M>(input: Input<std::convert::Infallible>) -> Input<M> {
+    match input {
+        Input::Boot(boot) => Input::Boot(boot),
+        Input::Wake => Input::Wake,
+        Input::Accepted(conn, from) => Input::Accepted(conn, from),
+        Input::Opened(conn) => Input::Opened(conn),
+        Input::Refused(conn) => Input::Refused(conn),
+        Input::Data(_, never) => match never {},
+        Input::Closed(conn, reason) => Input::Closed(conn, reason),
+        Input::Blocked(conn) => Input::Blocked(conn),
+        Input::Writable(conn) => Input::Writable(conn),
+        Input::Synced(id) => Input::Synced(id),
+        Input::Container(event) => Input::Container(event),
+        Input::Done(id) => Input::Done(id),
+    }
+}
+
+impl Pending {
+    /// An event for whichever incarnation of the addressee is current when the event is due.
+    pub fn any(event: Event, cause: Cause) -> Pending {
+        Pending { event, incarnation: Incarnation(0), cause }
+    }
+}
+
+/// Queues an event. Panics if `at` is earlier than the time that the queue has reached.
+pub fn push(queue: &mut Queue, at: Time, event: Event, incarnation: Incarnation, cause: Cause) {
+    queue.push(at, Pending { event, incarnation, cause });
+}

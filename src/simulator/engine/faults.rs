@@ -1,0 +1,663 @@
+//! The faults of a plan: their targets and settings.
+//!
+//! [`every_fault`] lists all faults. The list generates [`Fault`], the fields of a fault in a
+//! scenario file, and the code that handles each fault differently. Two folders have one file per
+//! fault: `host/faults` implements its effect on a cluster, and `scenario/lower/faults` converts
+//! the fields of a scenario file.
+
+use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Name, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::{Address, MachineId, NodeId};
+
+use super::plan::Plan;
+use super::record::FaultInfo;
+use crate::models::distribution::Distribution;
+use crate::models::network::Unreliable;
+
+/// Passes the list of all faults to the macro `$with`. The columns are
+///
+/// - the name of the fault's field in Rust, and in a scenario file,
+/// - the type of the fault in the plan,
+/// - its kind in records and reports,
+/// - how it ends: `undone` when its time is over, `by_itself` after its field `takes`, or
+///   `at_once`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! every_fault {
+    ($with:ident) => {
+        $with! {
+            kill             "kill"            Kill            "kill"             undone;
+            pause            "pause"           Pause           "pause"            undone;
+            power_loss       "powerLoss"       PowerLoss       "power loss"       undone;
+            freeze           "freeze"          Freeze          "freeze"           undone;
+            reboot           "reboot"          Reboot          "reboot"           by_itself;
+            partition        "partition"       Partition       "partition"        undone;
+            slow_link        "slowLink"        SlowLink        "slow link"        undone;
+            unreliable_link  "unreliableLink"  UnreliableLink  "unreliable link"  undone;
+            registry_down    "registryDown"    RegistryDown    "registry down"    undone;
+            registry_slow    "registrySlow"    RegistrySlow    "registry slow"    undone;
+            registry_unauthorized "registryUnauthorized" RegistryUnauthorized "registry unauthorized" undone;
+            slow_disk        "slowDisk"        SlowDisk        "slow disk"        undone;
+            disk_stall       "diskStall"       DiskStall       "disk stall"       undone;
+            disk_full        "diskFull"        DiskFull        "full disk"        undone;
+            disk_corrupt     "diskCorrupt"     DiskCorrupt     "corrupted disk"   at_once;
+            slow_machine     "slowMachine"     SlowMachine     "slow machine"     undone;
+            kubelet_down     "kubeletDown"     KubeletDown     "kill"             undone;
+            runtime_pause    "runtimePause"    RuntimePause    "runtime pause"    undone;
+            clock_drift      "clockDrift"      ClockDrift      "clock drift"      undone;
+            container_crash  "containerCrash"  ContainerCrash  "container crash"  at_once;
+        }
+    };
+}
+pub use every_fault;
+
+/// Sends SIGKILL to processes. They start again when the fault ends.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Kill {
+    pub on: Processes,
+}
+
+/// Sends SIGSTOP to processes, and SIGCONT when the fault ends.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Pause {
+    pub on: Processes,
+}
+
+/// Machines lose power. They boot when the fault ends.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PowerLoss {
+    pub on: Machines,
+}
+
+/// Machines stop executing, containers included, until the fault ends.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Freeze {
+    pub on: Machines,
+}
+
+/// An orderly restart of machines: files are synced and connections reset before processes and
+/// containers end.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Reboot {
+    pub on: Machines,
+    /// From the shutdown until the machine boots.
+    pub takes: Duration,
+}
+
+/// No message passes between two groups of machines.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Partition {
+    pub on: Link,
+    /// Whether only messages from `on.from` to `on.to` are lost.
+    pub one_way: bool,
+    /// Whether the machines of `on.from` also lose all image registries and mirrors.
+    pub registries: bool,
+    /// If set, the partition begins and ends repeatedly while the fault lasts.
+    pub flap: Option<Flap>,
+}
+
+/// Messages between two groups of machines are delayed or lost, in both directions.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SlowLink {
+    pub on: Link,
+    /// Added to the one-way latency of each message.
+    pub latency: Distribution,
+    /// The probability that a segment is lost, from 0 to 1. TCP sends it again.
+    pub loss: f64,
+}
+
+/// Messages between etcd members in two groups of machines are lost, duplicated or reordered.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UnreliableLink {
+    pub on: Link,
+    pub how: Unreliable,
+}
+
+/// The image registry does not answer.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RegistryDown {
+    pub on: Registry,
+}
+
+/// The image registry rejects all clients.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RegistryUnauthorized {
+    pub on: Registry,
+}
+
+/// The image registry sends data more slowly.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RegistrySlow {
+    pub on: Registry,
+    /// Bytes per second, for all pulls together.
+    pub bandwidth: u64,
+}
+
+/// Each fsync takes longer.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SlowDisk {
+    pub on: Machines,
+    /// Added to each fsync.
+    pub latency: Distribution,
+}
+
+/// No fsync returns before the fault ends. The container runtime of a worker node is blocked, too.
+/// Its running containers continue.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DiskStall {
+    pub on: Machines,
+}
+
+/// The disk is full: an etcd member exits at its next write, and a worker node can neither pull an
+/// image nor create a container.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DiskFull {
+    pub on: Machines,
+}
+
+/// Flips bits in one durable record in the log of each etcd member on these machines. The member
+/// notices this at its next start.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DiskCorrupt {
+    pub on: Machines,
+    pub record: WhichRecord,
+}
+
+/// Machines have less CPU speed and network bandwidth.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SlowMachine {
+    pub on: Machines,
+    /// The remaining speed of the cores, in thousandths.
+    pub cpu_milli: u64,
+    /// The remaining bandwidth of the network interface, in thousandths.
+    pub network_milli: u64,
+}
+
+/// Sends SIGKILL to the kubelets of worker nodes. Containers continue.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KubeletDown {
+    pub on: Processes,
+}
+
+/// Sends SIGSTOP to the daemon of the container runtime, which then answers no requests and reports
+/// no exits. Containers continue.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RuntimePause {
+    pub on: Machines,
+}
+
+/// The clocks of machines run fast or slow. When the fault ends, the clocks keep their accumulated
+/// error.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ClockDrift {
+    pub on: Machines,
+    /// Parts per million by which the clock runs fast; negative: slow.
+    pub ppm: i64,
+}
+
+/// Containers of running pods exit.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ContainerCrash {
+    pub on: Containers,
+    pub exit_code: i32,
+    /// Whether the kernel killed the containers because they ran out of memory.
+    pub oom_killed: bool,
+}
+
+/// How long a flapping partition is in force (`down`) and healed (`up`), alternately. It begins in
+/// force.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Flap {
+    pub down: Distribution,
+    pub up: Distribution,
+}
+
+/// Selects the record of a log that is corrupted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum WhichRecord {
+    /// A random one, chosen by the seed.
+    #[default]
+    Random,
+    Oldest,
+    Newest,
+}
+
+/// How a fault ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ends {
+    /// Its effect is undone at the end of its time, if it has an end.
+    WhenUndone,
+    /// It ends by itself after this duration.
+    After(Duration),
+    /// It happens at a single instant.
+    AtOnce,
+}
+
+macro_rules! ends {
+    (undone, $fault:ident) => {{
+        let _ = $fault;
+        Ends::WhenUndone
+    }};
+    (by_itself, $fault:ident) => {
+        Ends::After($fault.takes)
+    };
+    (at_once, $fault:ident) => {{
+        let _ = $fault;
+        Ends::AtOnce
+    }};
+}
+
+macro_rules! set_length {
+    (by_itself, $fault:ident, $length:ident) => {
+        $fault.takes = $length
+    };
+    ($end:ident, $fault:ident, $length:ident) => {{
+        let _ = $fault;
+    }};
+}
+
+macro_rules! fault {
+    ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident;)*) => {
+        /// A fault of any kind.
+        #[derive(Clone, Debug, PartialEq)]
+        pub enum Fault {
+            $($Fault($Fault),)*
+        }
+
+        impl Fault {
+            /// The kind in records and reports, for example `power loss`.
+            pub fn kind(&self) -> &'static str {
+                match self {
+                    $(Fault::$Fault(_) => $kind,)*
+                }
+            }
+
+            /// The machines, links, processes, containers or registry that the fault affects.
+            pub fn target(&self) -> &dyn Target {
+                match self {
+                    $(Fault::$Fault(fault) => &fault.on,)*
+                }
+            }
+
+            pub fn target_mut(&mut self) -> &mut dyn Target {
+                match self {
+                    $(Fault::$Fault(fault) => &mut fault.on,)*
+                }
+            }
+
+            pub fn ends(&self) -> Ends {
+                match self {
+                    $(Fault::$Fault(fault) => ends!($end, fault),)*
+                }
+            }
+
+            /// Sets the duration of a fault that ends by itself. Does nothing for other faults.
+            pub fn set_length(&mut self, length: Duration) {
+                match self {
+                    $(Fault::$Fault(fault) => set_length!($end, fault, length),)*
+                }
+            }
+        }
+
+        /// Whether faults of this kind (as in records) happen at a single instant.
+        pub fn is_instant(kind: &str) -> bool {
+            [$(($kind, stringify!($end))),*].contains(&(kind, "at_once"))
+        }
+
+        $(impl From<$Fault> for Fault {
+            fn from(fault: $Fault) -> Fault {
+                Fault::$Fault(fault)
+            }
+        })*
+    };
+}
+
+every_fault!(fault);
+
+/// The target of a fault: the type of its field `on`.
+pub trait Target {
+    /// The names of the targets, for records. `machines` has the names of all machines.
+    fn names(&self, machines: &[Name]) -> Vec<Name>;
+
+    /// The affected machines. For a link, these are the machines at its first end. `None` if the
+    /// target is not a group of machines.
+    fn machines(&self) -> Option<&Machines> {
+        None
+    }
+
+    fn machines_mut(&mut self) -> Option<&mut Machines> {
+        None
+    }
+
+    fn link_mut(&mut self) -> Option<&mut Link> {
+        None
+    }
+
+    fn is_link(&self) -> bool {
+        false
+    }
+
+    fn processes(&self) -> Option<&Processes> {
+        None
+    }
+
+    fn processes_mut(&mut self) -> Option<&mut Processes> {
+        None
+    }
+}
+
+/// Machines, sorted and without duplicates.
+pub type Machines = Vec<MachineId>;
+
+impl Target for Machines {
+    fn names(&self, machines: &[Name]) -> Vec<Name> {
+        self.iter().filter_map(|id| machines.get(id.0 as usize).cloned()).collect()
+    }
+
+    fn machines(&self) -> Option<&Machines> {
+        Some(self)
+    }
+
+    fn machines_mut(&mut self) -> Option<&mut Machines> {
+        Some(self)
+    }
+}
+
+/// All links between two groups of machines.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Link {
+    pub from: Machines,
+    pub to: Machines,
+}
+
+impl Target for Link {
+    fn names(&self, machines: &[Name]) -> Vec<Name> {
+        self.from.names(machines)
+    }
+
+    fn machines(&self) -> Option<&Machines> {
+        Some(&self.from)
+    }
+
+    fn machines_mut(&mut self) -> Option<&mut Machines> {
+        Some(&mut self.from)
+    }
+
+    fn link_mut(&mut self) -> Option<&mut Link> {
+        Some(self)
+    }
+
+    fn is_link(&self) -> bool {
+        true
+    }
+}
+
+/// The processes that a fault affects. They are resolved to [`Processes::Named`] when it begins.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Processes {
+    Named(Vec<Address>),
+    /// The process that leads when the fault begins.
+    Leader(Leader),
+    KubeletsOn(Machines),
+}
+
+impl Processes {
+    /// The processes of a fault that has begun.
+    pub fn named(&self) -> &[Address] {
+        match self {
+            Processes::Named(addresses) => addresses,
+            Processes::Leader(_) | Processes::KubeletsOn(_) => {
+                unreachable!("{self:?} must be resolved when a fault begins")
+            }
+        }
+    }
+}
+
+impl Target for Processes {
+    fn names(&self, machines: &[Name]) -> Vec<Name> {
+        match self {
+            Processes::Named(addresses) => addresses.iter().map(|address| address.to_string().into()).collect(),
+            Processes::Leader(leader) => vec![leader.name().into()],
+            Processes::KubeletsOn(on) => on.names(machines),
+        }
+    }
+
+    fn machines(&self) -> Option<&Machines> {
+        match self {
+            Processes::KubeletsOn(machines) => Some(machines),
+            Processes::Named(_) | Processes::Leader(_) => None,
+        }
+    }
+
+    fn machines_mut(&mut self) -> Option<&mut Machines> {
+        match self {
+            Processes::KubeletsOn(machines) => Some(machines),
+            Processes::Named(_) | Processes::Leader(_) => None,
+        }
+    }
+
+    fn processes(&self) -> Option<&Processes> {
+        Some(self)
+    }
+
+    fn processes_mut(&mut self) -> Option<&mut Processes> {
+        Some(self)
+    }
+}
+
+/// A component with one leading process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leader {
+    Etcd,
+    ControllerManager,
+    Scheduler,
+}
+
+impl Leader {
+    pub const ALL: [Leader; 3] = [Leader::Etcd, Leader::ControllerManager, Leader::Scheduler];
+
+    /// The name in a scenario.
+    pub fn name(self) -> &'static str {
+        match self {
+            Leader::Etcd => "etcd-leader",
+            Leader::ControllerManager => "controller-manager-leader",
+            Leader::Scheduler => "scheduler-leader",
+        }
+    }
+}
+
+/// A registry or mirror by its name. `None`: all registries, but no mirror.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Registry(pub Option<Name>);
+
+impl Target for Registry {
+    fn names(&self, _machines: &[Name]) -> Vec<Name> {
+        Vec::new()
+    }
+}
+
+/// Containers of a workload.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Containers {
+    pub namespace: Name,
+    pub workload: Name,
+    /// The number of pods, in the order of their names. `None` means all pods.
+    pub count: Option<u64>,
+}
+
+impl Target for Containers {
+    fn names(&self, _machines: &[Name]) -> Vec<Name> {
+        vec![self.workload.clone()]
+    }
+}
+
+/// A fault with its start and end times.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FaultPlan {
+    pub at: Time,
+    /// When the fault's effect is undone. `None` if it is never undone or ends by itself.
+    pub until: Option<Time>,
+    /// For people, for example `power loss of worker-3`.
+    pub description: Name,
+    pub fault: Fault,
+    /// Machines that are looked up when the fault begins, in addition to those that the fault
+    /// already names.
+    pub lookup: Option<Lookup>,
+    /// The description of the scenario entry, if the fault's time or machines were drawn at random.
+    /// All faults drawn for the same entry have the same description.
+    pub drawn: Option<Name>,
+}
+
+/// A way to find machines that are known only when a fault begins.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Lookup {
+    pub of: Vec<LookupOf>,
+    /// If set, the fault affects only a random selection of the worker nodes among its machines.
+    pub choose: Option<Choice>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum LookupOf {
+    /// The machine of the leading process.
+    Leader(Leader),
+    /// The nodes of the pods of a workload, or the node of a single pod.
+    Pods(Key),
+}
+
+/// How many of several machines are affected. The seed determines which ones.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Choice {
+    Count(u64),
+    /// A fraction from 0 to 1. The result is rounded up to whole machines.
+    Share(f64),
+}
+
+impl Choice {
+    /// The number of machines to choose from `all`.
+    pub fn of(self, all: usize) -> usize {
+        match self {
+            Choice::Count(count) => usize::try_from(count).unwrap_or(usize::MAX).min(all),
+            Choice::Share(share) => ((all as f64 * share).ceil() as usize).min(all),
+        }
+    }
+}
+
+/// The state of a running cluster that a fault needs when it begins.
+pub trait Whereabouts {
+    /// The processes that currently lead a component. There are usually one or none, and two while
+    /// a replaced leader does not know yet that it was replaced.
+    fn leaders(&self, of: Leader) -> Vec<Address>;
+
+    /// The machines to which pods of this workload are bound. Pods that have ended don't count.
+    fn machines_of_pods(&self, workload: &Key) -> Machines;
+}
+
+impl FaultPlan {
+    /// When the fault ends, by being undone or by itself. `None` if it never ends or happens at a
+    /// single instant.
+    pub fn ends(&self) -> Option<Time> {
+        match self.fault.ends() {
+            Ends::After(length) => Some(self.at + length),
+            Ends::WhenUndone | Ends::AtOnce => self.until,
+        }
+    }
+
+    /// Whether the fault may affect an etcd member, an API server, a controller manager, or a link
+    /// between two of them.
+    pub fn may_hit_control_plane(&self, plan: &Plan) -> bool {
+        let is_host = |id: &MachineId| [&plan.etcd, &plan.api_servers, &plan.managers].iter().any(|on| on.contains(id));
+        self.may_hit(plan, is_host, false)
+    }
+
+    /// Whether the fault may affect a scheduler, other than through its API server.
+    pub fn may_hit_scheduler(&self, plan: &Plan) -> bool {
+        self.may_hit(plan, |id| plan.schedulers.contains(id), true)
+    }
+
+    /// Whether the fault may affect a machine for which `is_host` is true, or names a process of
+    /// the control plane: a scheduler, or else any other.
+    fn may_hit(&self, plan: &Plan, is_host: impl Fn(&MachineId) -> bool, scheduler: bool) -> bool {
+        let is_meant =
+            |one: &Address| !matches!(one, Address::Kubelet(_)) && matches!(one, Address::Scheduler(_)) == scheduler;
+        let finds_host = |of: &LookupOf| match of {
+            LookupOf::Leader(_) => true,
+            LookupOf::Pods(_) => plan.nodes.iter().any(|node| is_host(&node.machine)),
+        };
+        let target = self.fault.target();
+        let names_process = target.processes().is_some_and(|processes| match processes {
+            Processes::Named(all) => all.iter().any(is_meant),
+            Processes::Leader(leader) => (*leader == Leader::Scheduler) == scheduler,
+            Processes::KubeletsOn(_) => false,
+        });
+        names_process
+            || target.machines().is_some_and(|machines| machines.iter().any(&is_host))
+            || self.lookup.iter().flat_map(|lookup| &lookup.of).any(finds_host)
+    }
+
+    /// Returns the fault as it is stored in the record. `began` is the time at which it actually
+    /// began. `machines` has the names of all machines.
+    pub fn info(&self, began: Time, machines: &[Name]) -> FaultInfo {
+        FaultInfo {
+            description: self.description.clone(),
+            kind: self.fault.kind().into(),
+            targets: self.fault.target().names(machines),
+            at: began,
+            until: self.ends(),
+            drawn: self.drawn.clone(),
+        }
+    }
+
+    /// Resolves the targets at the fault's start: the result names all affected machines and
+    /// processes. If machines had to be looked up, the description lists them.
+    pub fn resolved(&self, plan: &Plan, cluster: &impl Whereabouts) -> FaultPlan {
+        let mut resolved = self.clone();
+        if let Some(lookup) = resolved.lookup.take() {
+            let machines = self.look_up(&lookup, plan, cluster);
+            let names: Vec<&str> = machines.iter().map(|id| plan.machines[id.0 as usize].name.as_str()).collect();
+            let names = if names.is_empty() { "no machine".to_owned() } else { names.join(", ") };
+            resolved.description = Name::from(format!("{} ({names})", self.description));
+            let target = resolved.fault.target_mut();
+            if let Some(link) = target.link_mut() {
+                link.to.retain(|machine| machines.binary_search(machine).is_err());
+            }
+            *target.machines_mut().expect("only faults of machines look machines up") = machines;
+        }
+        if let Some(processes) = resolved.fault.target_mut().processes_mut() {
+            let addresses = match processes {
+                Processes::Named(addresses) => std::mem::take(addresses),
+                Processes::Leader(leader) => cluster.leaders(*leader),
+                Processes::KubeletsOn(machines) => {
+                    let nodes = plan.nodes.iter().enumerate();
+                    let hit = nodes.filter(|(_, node)| machines.contains(&node.machine));
+                    hit.map(|(number, _)| Address::Kubelet(NodeId(number as u32))).collect()
+                }
+            };
+            *processes = Processes::Named(addresses);
+        }
+        resolved
+    }
+
+    /// All machines that the fault affects, sorted and without duplicates.
+    fn look_up(&self, lookup: &Lookup, plan: &Plan, cluster: &impl Whereabouts) -> Machines {
+        let mut machines = self.fault.target().machines().cloned().unwrap_or_default();
+        for of in &lookup.of {
+            match of {
+                LookupOf::Leader(leader) => {
+                    machines.extend(cluster.leaders(*leader).into_iter().filter_map(|address| plan.machine_of(address)))
+                }
+                LookupOf::Pods(workload) => machines.extend(cluster.machines_of_pods(workload)),
+            }
+        }
+        machines.sort_unstable();
+        machines.dedup();
+        if let Some(choice) = lookup.choose {
+            machines.retain(|machine| plan.nodes.iter().any(|node| node.machine == *machine));
+            let mut stream = Seed(plan.seed).stream(&format!("machines of {} at {}", self.description, self.at));
+            stream.shuffle(&mut machines);
+            machines.truncate(choice.of(machines.len()));
+            machines.sort_unstable();
+        }
+        machines
+    }
+}

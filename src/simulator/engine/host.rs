@@ -1,0 +1,82 @@
+//! The interface between the engine and the hosts that run the actors.
+
+use clustersim_base::{Cause, Incarnation, Time};
+use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Message, NetOp, Server};
+
+use super::event::{HostEvent, Queue};
+use super::plan::Fault;
+
+/// A host performs the effects of actors. `host::sim` jumps through virtual time, and `host::real`
+/// waits in real time; the same engine drives both.
+pub trait Host {
+    /// Advances to `deadline`, or to an earlier input from outside, which it adds to `queue`.
+    /// Returns the time reached.
+    fn advance(&mut self, deadline: Time, queue: &mut Queue) -> Time;
+
+    /// Performs an effect of an actor. Answers are added to `queue`.
+    fn perform(&mut self, now: Time, from: Address, cause: Cause, effect: Effect, queue: &mut Queue);
+
+    /// Performs the most common effect: sends a message.
+    fn write(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
+        self.perform(now, from, cause, Effect::Net(NetOp::Write(conn, message)), queue);
+    }
+
+    /// Begins a fault. A host has no failures except for these. `number` is the fault's number in
+    /// the plan, and `cause` is the fact that reports it. The host reports processes that start or
+    /// stop as `Event::Life`.
+    fn inject(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue);
+
+    /// Undoes a fault. Other faults with the same target continue.
+    fn heal(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue);
+
+    /// Handles an event of the host itself.
+    fn wake(&mut self, now: Time, event: HostEvent, cause: Cause, queue: &mut Queue);
+
+    /// A process will soon get an input. The host may begin to load its state into the cache.
+    fn prefetch_process(&self, _address: Address) {}
+
+    /// The same for the container runtime of a machine.
+    fn prefetch_runtime(&self, _machine: clustersim_protocol::wire::MachineId) {}
+
+    /// The same for a connection that is about to be written to.
+    fn prefetch_connection(&self, _conn: Conn) {}
+
+    /// Whether a process may start now. If not, the host starts it as soon as it can.
+    fn may_start(&self, _address: Address) -> bool {
+        true
+    }
+
+    /// Starts a new incarnation of a process. Returns the data that the previous one left on disk.
+    fn boot(&mut self, now: Time, address: Address, incarnation: Incarnation) -> Boot;
+
+    /// Called when a process has ended, by itself or with its machine.
+    fn stopped(&mut self, now: Time, address: Address, cause: Cause, queue: &mut Queue);
+
+    /// Whether this end of the connection may still receive an input. `closes` means that the input
+    /// closes the connection.
+    fn delivers(&mut self, to: Address, conn: Conn, closes: bool) -> bool;
+
+    /// The API server at the other end of a kubelet's connection for heartbeats, if these are
+    /// light and nothing disturbs the connection. A heartbeat then takes no time on it.
+    fn heartbeat_peer(&mut self, _conn: Conn) -> Option<Server> {
+        None
+    }
+
+    /// No process will read its log again, so the host need not keep the records.
+    fn forget_logs(&mut self) {}
+
+    /// When the last thing so far ends that a heartbeat could queue behind: a message to or from an
+    /// etcd member or to a controller manager, or a disk sync.
+    fn control_plane_busy_until(&self) -> Time {
+        Time::NEVER
+    }
+
+    /// The fault that makes `address` silent, or that did so until shortly before `now`.
+    fn silenced_by(&self, now: Time, address: Address) -> Cause;
+
+    /// Why a client has no answer: the fault behind its oldest request, or else what brought more
+    /// load to the pod of `request`, the connection that it gives up.
+    fn left_unanswered_by(&mut self, _client: Address, _request: Conn) -> Cause {
+        Cause::NONE
+    }
+}

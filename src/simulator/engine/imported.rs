@@ -1,0 +1,119 @@
+//! The part of a plan that comes from a dump of a real cluster: its objects, and what the dump
+//! leaves unknown. The doc comments of [`Knowledge`] are descriptions in the JSON Schema.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use clustersim_objects::{Key, Object};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The state of a real cluster, from which a run starts.
+#[derive(Clone, Debug, Default)]
+pub struct Imported {
+    /// The objects as the API server has stored them, with UIDs, times and statuses.
+    pub objects: Vec<Arc<Object>>,
+    pub knowledge: Knowledge,
+}
+
+impl Imported {
+    /// The webhook configurations and admission policies. They are stored, but never asked.
+    pub fn webhooks(&self) -> impl Iterator<Item = &Object> {
+        self.objects.iter().map(|object| &**object).filter(|object| object.kind().group() == ADMISSION_GROUP)
+    }
+}
+
+/// The API group of webhook configurations and admission policies.
+pub const ADMISSION_GROUP: &str = "admissionregistration.k8s.io";
+
+/// What a dump shows about its cluster besides the objects, and what it leaves unknown.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub struct Knowledge {
+    /// Kinds that matter and of which the dump has no objects, such as "PodDisruptionBudget". The
+    /// cluster may have some.
+    pub absent_kinds: Vec<String>,
+    /// Kinds that the dump is known to lack, wholly or in part. `--complete` doesn't change these.
+    pub incomplete_kinds: Vec<String>,
+    /// Custom objects that control pods. Their controllers are not modelled.
+    pub custom_controllers: Vec<CustomController>,
+    /// Objects that the dump refers to, but lacks. The import derived them from the references.
+    pub assumed: Vec<ObjectName>,
+    /// Objects that had finalizers of controllers which are not modelled. Their real deletion may
+    /// take longer.
+    pub finalizers_removed: Vec<ObjectName>,
+    /// The program that adds and removes nodes, if the dump shows one. It is not modelled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node_autoscaler: Option<String>,
+    /// The service that manages the cluster, such as "GKE". It may add nodes without a trace in the
+    /// dump.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub managed_by: Option<String>,
+    /// The nodes and pods that were unhealthy.
+    pub unhealthy: Vec<Unhealthy>,
+    /// The number of objects without simulated behaviour, by `KIND.GROUP`.
+    pub not_modelled: BTreeMap<String, u64>,
+}
+
+impl Knowledge {
+    /// The kinds of which the cluster may have further objects. `complete`: the user states that
+    /// every kind was exported.
+    pub fn unknown_kinds(&self, complete: bool) -> impl Iterator<Item = &str> {
+        self.absent_kinds.iter().filter(move |_| !complete).chain(&self.incomplete_kinds).map(String::as_str)
+    }
+}
+
+/// An object of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ObjectName {
+    /// Its kind, such as "StatefulSet".
+    pub kind: String,
+    /// Its namespace. Default: none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+}
+
+impl ObjectName {
+    pub fn of(key: &Key) -> ObjectName {
+        ObjectName { kind: key.kind().name().into(), namespace: key.namespace().into(), name: key.name().into() }
+    }
+
+    pub fn is(&self, key: &Key) -> bool {
+        self.name == key.name() && self.namespace == key.namespace() && self.kind == key.kind().name()
+    }
+}
+
+/// For example `StatefulSet shop/db`.
+impl fmt::Display for ObjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let slash = if self.namespace.is_empty() { "" } else { "/" };
+        write!(f, "{} {}{slash}{}", self.kind, self.namespace, self.name)
+    }
+}
+
+/// A custom object that controls pods, directly or through workloads.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct CustomController {
+    /// The custom object.
+    pub owner: ObjectName,
+    /// The workloads that it owns, including those that the import added to restore its pods.
+    pub workloads: Vec<ObjectName>,
+    /// The names of the pods that it owns directly in the real cluster. Only its controller knows
+    /// whether they return.
+    pub pods: Vec<String>,
+}
+
+/// A node or pod that was unhealthy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Unhealthy {
+    /// The node or pod.
+    pub object: ObjectName,
+    /// Its state, such as "CrashLoopBackOff", "Pending" or "NotReady".
+    pub reason: String,
+}

@@ -1,0 +1,81 @@
+//! The facts that the change of one object produces.
+
+use clustersim_base::{Cause, Revision, Time};
+use clustersim_objects::{Key, Object, Transition};
+use clustersim_protocol::wire::Outbox;
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+
+use crate::engine::recorder::Recorder;
+
+/// A write: its time, the revision that it created, and its cause.
+#[derive(Clone, Copy)]
+pub(super) struct Commit {
+    pub at: Time,
+    pub revision: Revision,
+    pub cause: Cause,
+}
+
+/// Records the facts about a change of an object. The revision resolves to the first one.
+pub(super) fn record(
+    commit: Commit,
+    key: &Key,
+    facts: impl Iterator<Item = What>,
+    recorder: &mut Recorder,
+    out: &mut Outbox,
+) {
+    let Commit { at, revision, cause } = commit;
+    for (number, what) in facts.enumerate() {
+        let id = out.next_fact_id();
+        recorder.record(at, id, cause, Fact { subject: Subject::Object(key.clone()), what });
+        if number == 0 {
+            recorder.resolve_revision_to(revision, id);
+        }
+    }
+    // A write without facts of its own resolves to the cause of the write.
+    if recorder.resolve(Cause::revision(revision)).is_none()
+        && let Some(behind) = recorder.resolve(cause)
+    {
+        recorder.resolve_revision_to(revision, behind);
+    }
+}
+
+/// The facts about a change of an object, beginning with the most important one. `transitions` is
+/// an empty buffer.
+pub(super) fn describe(
+    old: Option<&Object>,
+    new: Option<&Object>,
+    revision: Revision,
+    workload: Option<&Key>,
+    transitions: &mut Vec<Transition>,
+) -> impl Iterator<Item = What> {
+    let first = match (old, new) {
+        (_, None) => Some(What::Removed { revision }),
+        (None, Some(new)) => {
+            let owner = workload.filter(|workload| workload.kind() != new.kind() || **workload != new.key()).cloned();
+            Some(What::Created { revision, uid: new.meta().uid.clone(), owner })
+        }
+        (Some(old), Some(new)) if new.meta().is_deleting() && !old.meta().is_deleting() => {
+            let grace_seconds = new.meta().deletion_grace_period_seconds.unwrap_or(0);
+            Some(What::DeletionMarked { revision, grace_seconds })
+        }
+        (Some(_), Some(_)) => None,
+    };
+    if let Some(new) = new {
+        new.transitions(old, transitions);
+    }
+    first.into_iter().chain(transitions.drain(..).map(move |transition| fact_of(transition, revision)))
+}
+
+fn fact_of(transition: Transition, revision: Revision) -> What {
+    match transition {
+        Transition::PodBound { node } => What::PodBound { revision, node },
+        Transition::PodPhase { phase, reason } => What::PodPhase { revision, phase, reason },
+        Transition::PodReady { ready, reason } => What::PodReady { revision, ready, reason },
+        Transition::NodeReady { status, reason } => What::NodeReady { revision, status, reason },
+        Transition::Tainted { taint } => What::Tainted { revision, taint },
+        Transition::Untainted { taint } => What::Untainted { revision, taint },
+        Transition::Endpoints { ready, total } => What::Endpoints { revision, ready, total },
+        Transition::JobFinished { succeeded, reason } => What::JobFinished { revision, succeeded, reason },
+        Transition::Other(text) => What::Changed { revision, text: text.into() },
+    }
+}

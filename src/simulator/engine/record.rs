@@ -1,0 +1,330 @@
+//! The record of a run, as data. Reports, expectations and explanations use only this data.
+//!
+//! A record is saved with the names of its fields and variants (`report/saved.rs`). A new field
+//! needs `#[serde(default)]`; a renamed field or variant needs `#[serde(alias = "...")]`.
+
+use std::sync::Arc;
+
+pub use clustersim_base::{Digest, Duration, FactId, Index, Name, Revision, Term, Time};
+pub use clustersim_containers::docker::results::HostResults;
+pub use clustersim_objects::{Key, Kind, Object, Phase};
+pub use clustersim_protocol::wire::fact::{Fact, Subject, What};
+pub use clustersim_protocol::wire::history::HistoryEvent;
+pub use clustersim_protocol::wire::{Address, InvolvedObject, Member, NodeId, Replica, Server};
+pub use clustersim_scheduler::study::{Column, Curve, Placement, Results, Unplaced};
+use serde::{Deserialize, Serialize};
+
+pub use super::event_objects::{EventObject, EventVersion};
+use super::plan::is_instant;
+pub use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval, ImageTransfer};
+
+/// Everything that happened in a run. This is what [`host::sim::run`](crate::host::sim::run)
+/// returns and what reports are made from.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Record {
+    pub scenario: ScenarioInfo,
+    /// Sorted by time and by `Entry::id`.
+    pub facts: Vec<Entry>,
+    /// The operations of etcd clients, in the order in which they happened. Changes that watches
+    /// deliver are checked during the run and not kept. Bookmarks show the progress of each watch.
+    pub history: Vec<(Time, HistoryEvent)>,
+    /// The Event objects, in the order of their first events. They are no part of the digest.
+    #[serde(default)]
+    pub events: Vec<EventObject>,
+    /// Taken once per second of virtual time, or less often in long runs.
+    pub samples: Vec<Sample>,
+    pub expectations: Vec<Verdict>,
+    pub checkpoints: Vec<Checkpoint>,
+    pub digest: Digest,
+    pub trace_digest: Digest,
+    pub counts: Counts,
+    /// Violated invariants, each with the time and event at which the run stopped.
+    pub violations: Vec<Name>,
+    /// The results of a run of the scheduler alone. Such a run has no facts.
+    pub study: Option<Results>,
+    /// The results of a run of a Docker host. Such a run has no facts of a cluster.
+    #[serde(default)]
+    pub docker: Option<HostResults>,
+    /// Steps that had begun but not ended when the run ended.
+    #[serde(default)]
+    pub unfinished: Vec<UnfinishedStep>,
+    /// Steps that failed.
+    #[serde(default)]
+    pub failed_steps: Vec<UnfinishedStep>,
+    /// Sentences about what the run assumed, because the scenario does not say it.
+    #[serde(default)]
+    pub assumptions: Vec<Name>,
+    #[serde(default)]
+    pub ending: Ending,
+    /// The objects that select, size or limit pods, as they were at the end (see
+    /// [`Observer::settings`](super::observer::Observer::settings)). Explanations read labels,
+    /// ports and limits from them. Empty in records of earlier versions and of real runs.
+    #[serde(default)]
+    pub objects: Vec<FinalObject>,
+    /// Pulls, pushes and builds. Empty in records of earlier versions and of real runs.
+    #[serde(default)]
+    pub images: ImageLog,
+}
+
+/// The state of the workloads when the run ended, as far as facts don't show it. Empty in records
+/// of real runs and of earlier versions.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ending {
+    /// Roll-outs of a new template that were not complete.
+    pub rollouts: Vec<UnfinishedRollout>,
+    /// Pods that were not available, grouped by workload and reason.
+    pub waiting: Vec<WaitingPods>,
+    pub missed_runs: Vec<MissedRuns>,
+    /// In the order of the Services.
+    pub overloads: Vec<Overload>,
+}
+
+/// The attempts of clients that failed because the pods of a Service had too many requests. A
+/// request that is repeated counts once for each such attempt.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Overload {
+    pub service: Key,
+    /// When the first and the last of them failed.
+    pub first: Time,
+    pub last: Time,
+    /// Refused by a pod whose queue was full.
+    pub refused: u64,
+    /// Timed out at a pod that would have answered in time without other requests.
+    pub timed_out: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct UnfinishedRollout {
+    pub workload: Key,
+    /// `1 of 3 pods updated`
+    pub progress: Name,
+}
+
+/// Pods of one workload that were not available for the same reason.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct WaitingPods {
+    /// The top-level workload. `None` for pods without a controller.
+    pub workload: Option<Key>,
+    pub pods: u64,
+    /// The first pod. `None` if they were never created.
+    pub first: Option<Key>,
+    /// As in `kubectl get pods`, for example `Pending` or `CrashLoopBackOff`; `not Ready` for pods
+    /// that run, and `not created`.
+    pub state: Name,
+    /// `Insufficient cpu on 3 nodes`. Empty if it is unknown.
+    pub reason: Name,
+    /// When the first of them was no longer Ready, or was created.
+    pub since: Option<Time>,
+}
+
+/// The runs of a CronJob without a Job within a minute after their scheduled time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct MissedRuns {
+    pub cron_job: Key,
+    pub runs: u64,
+    /// The scheduled times of the first three.
+    pub first: Vec<Time>,
+}
+
+/// An object at the end of the run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct FinalObject(#[serde(with = "clustersim_protocol::wire::codec::object")] pub Arc<Object>);
+
+/// A step that failed, or had not ended when the run ended.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct UnfinishedStep {
+    pub at: Time,
+    /// `drain worker-1`
+    pub description: Name,
+    /// The error, or what the step was waiting for: `web-1 waits for the budget shop/web
+    /// (minAvailable 2 of 2)`.
+    pub reason: Name,
+    /// Whether the run succeeds all the same. Records without this field are of a version in which
+    /// no unfinished step made a run fail.
+    #[serde(default = "yes")]
+    pub may_fail: bool,
+}
+
+fn yes() -> bool {
+    true
+}
+
+/// The parts of the plan that reports need.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ScenarioInfo {
+    pub name: Name,
+    pub description: Name,
+    pub seed: u64,
+    pub start: Time,
+    pub end: Time,
+    pub nodes: Vec<NodeInfo>,
+    pub etcd_members: u16,
+    pub faults: Vec<FaultInfo>,
+    /// The service of each traffic source.
+    pub traffic: Vec<Key>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NodeInfo {
+    pub name: Name,
+    pub zone: Name,
+    pub cpu_milli: i64,
+    pub memory_bytes: i64,
+}
+
+/// A fault as it was injected.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FaultInfo {
+    pub description: Name,
+    /// `power loss`, `kill`, `partition`, ...
+    pub kind: Name,
+    /// The names of nodes or the addresses of components.
+    pub targets: Vec<Name>,
+    pub at: Time,
+    pub until: Option<Time>,
+    /// The description of the scenario entry, if the fault was drawn at random.
+    pub drawn: Option<Name>,
+}
+
+impl FaultInfo {
+    /// When the fault ends in a run that ends at `end`.
+    pub fn end(&self, end: Time) -> Time {
+        self.until.unwrap_or(if is_instant(&self.kind) { self.at } else { end })
+    }
+}
+
+/// A fact with its id, its time, and the id of the fact that caused it. The cause is `None` if
+/// nothing in the run caused the fact.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Entry {
+    pub id: FactId,
+    pub at: Time,
+    pub cause: Option<FactId>,
+    pub fact: Fact,
+}
+
+/// Measurements at one instant.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Sample {
+    pub at: Time,
+    /// The requests of the pods that are bound to each node, in the plan's order: (pods, milli-CPU,
+    /// bytes of memory). Successive samples share this data while it does not change. Without that,
+    /// 5,000 nodes would need 70 MB in ten minutes.
+    pub nodes: Arc<[(u32, i64, i64)]>,
+    pub etcd: Vec<EtcdSample>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct EtcdSample {
+    pub role: Role,
+    pub term: u64,
+    pub commit: u64,
+    pub applied: u64,
+    pub revision: u64,
+    pub db_bytes: u64,
+    /// The 99th percentile for proposals committed since the last sample, measured at the leader.
+    pub commit_latency_p99: Option<Duration>,
+    /// Whether the member refuses writes because the database has reached its quota (the alarm
+    /// NOSPACE).
+    #[serde(default)]
+    pub no_space: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Role {
+    Down,
+    Follower,
+    Candidate,
+    Leader,
+}
+
+/// The result of an expectation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Verdict {
+    pub description: Name,
+    pub held: bool,
+    /// Whether the run lasted long enough to evaluate the expectation.
+    pub reached: bool,
+    /// The observed value, for example `8 ready at 400.0 s`.
+    pub seen: Name,
+    /// The description that earlier versions generated, if it was another one.
+    #[serde(default)]
+    pub formerly: Name,
+}
+
+impl Verdict {
+    /// Whether an expectation with this description in a baseline is this one.
+    pub fn is_named(&self, description: &str) -> bool {
+        self.description == *description || (!self.formerly.is_empty() && self.formerly == *description)
+    }
+
+    pub fn failed(&self) -> bool {
+        self.reached && !self.held
+    }
+}
+
+/// Both digests at the end of a second of virtual time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkpoint {
+    pub at: Time,
+    pub outcome: Digest,
+    pub trace: Digest,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    pub events: u64,
+    pub messages: u64,
+    pub revisions: u64,
+    /// Heartbeats of nodes that took a revision, but were counted instead of played.
+    #[serde(default)]
+    pub counted_renewals: u64,
+}
+
+impl Record {
+    /// Returns the fact with this id.
+    pub fn fact(&self, id: FactId) -> Option<&Entry> {
+        self.facts.binary_search_by_key(&id, |entry| entry.id).ok().map(|at| &self.facts[at])
+    }
+
+    /// Whether everything went as expected: no invariant broke, no expectation failed, and all
+    /// steps ended without an error.
+    pub fn held(&self) -> bool {
+        self.violations.is_empty()
+            && !self.expectations.iter().any(Verdict::failed)
+            && self.broken_steps().next().is_none()
+    }
+
+    /// The steps that failed or had not ended, and may not, each with the word for it.
+    pub fn broken_steps(&self) -> impl Iterator<Item = (&UnfinishedStep, &'static str)> {
+        let failed = self.failed_steps.iter().map(|step| (step, "failed"));
+        let unfinished = self.unfinished.iter().map(|step| (step, "had not finished"));
+        failed.chain(unfinished).filter(|(step, _)| !step.may_fail)
+    }
+
+    /// The number of each step that ended, successfully or not, and the time of its end.
+    pub fn step_ends(&self) -> impl Iterator<Item = (u32, Time)> {
+        self.facts.iter().filter_map(|entry| match entry.fact.what {
+            What::StepDone { step, .. } | What::StepFailed { step, .. } => Some((step, entry.at)),
+            _ => None,
+        })
+    }
+
+    /// An object as it was at the end, if the record has it.
+    pub fn object(&self, key: &Key) -> Option<&Object> {
+        self.objects.iter().map(|object| &*object.0).find(|object| object.key() == *key)
+    }
+
+    /// Returns a fact and the chain of its causes, back to one without a cause.
+    pub fn chain(&self, id: FactId) -> Vec<&Entry> {
+        let mut chain = Vec::new();
+        let mut next = Some(id);
+        while let Some(entry) = next.and_then(|id| self.fact(id)) {
+            chain.push(entry);
+            next = entry.cause;
+        }
+        chain
+    }
+}

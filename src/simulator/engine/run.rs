@@ -1,0 +1,692 @@
+//! The simulation loop: takes the earliest event, delivers it to its actor, and performs the
+//! effects that the actor asks for.
+//!
+//! The loop manages the lives of processes. It drops inputs for a life that is over, and holds back
+//! inputs for a frozen process. It also arms wake-ups: each actor has at most one in the queue,
+//! which is checked against `deadline()` when it is due. A deadline that was moved later therefore
+//! costs one extra check.
+//!
+//! The functions that deliver an event or send a message are always inlined. The compiler doesn't
+//! do that by itself, and it saves about 4 % of a large run.
+
+mod clock;
+mod counting;
+mod directory;
+pub(super) mod gate;
+mod heartbeats;
+mod prefetch;
+mod ties;
+
+use std::hash::{Hash, Hasher};
+
+pub use clock::Clock;
+use clustersim_base::digest::{Digester, StableHasher};
+use clustersim_base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Time};
+use clustersim_protocol::wire::etcd::Applied;
+use clustersim_protocol::wire::fact::{Fact, Subject, What};
+use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, NodeId, Outbox, Provision, codec};
+pub use counting::Counting;
+pub use directory::Directory;
+pub use gate::Gate;
+use ties::Ties;
+
+use super::audit::Audit;
+use super::checks::history::History;
+#[cfg(feature = "planted-bugs")]
+use super::checks::planted::{Bug, Planted};
+use super::checks::streams::Streams;
+use super::event::{Event, Life, Pending, Queue, Shape, push};
+use super::host::Host;
+use super::recorder::Recorder;
+use crate::engine::plan::{Fault, FaultPlan};
+
+/// The actors of a run, as the loop uses them.
+pub trait Actors {
+    /// Creates the actor for a new incarnation of a process.
+    fn spawn(&mut self, address: Address, incarnation: Incarnation);
+
+    /// Drops the actor of an incarnation that has ended.
+    fn retire(&mut self, address: Address);
+
+    fn step(&mut self, now: Time, event: Event, out: &mut Outbox);
+
+    fn deadline(&self, address: Address) -> Time;
+
+    /// Begins to load the state of a kubelet into the cache, because it will soon get an input.
+    fn prefetch_kubelet(&self, _node: NodeId) {}
+
+    /// A member of the store applied a revision. Checks invariants across members and records facts
+    /// about objects.
+    fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox);
+
+    /// The actors as a whole cluster, whose heartbeats can be counted.
+    fn cluster(&mut self) -> Option<&mut super::Cluster> {
+        None
+    }
+
+    /// Whether [`Actors::applied`] needs the changes of each revision.
+    fn reads_changes(&self) -> bool {
+        true
+    }
+
+    /// Passes the store's initial contents, if there are any.
+    fn preload(
+        &mut self,
+        _now: Time,
+        _stored: &[clustersim_objects::Stored],
+        _recorder: &mut Recorder,
+        _out: &mut Outbox,
+    ) {
+    }
+
+    /// A process will start with different data on its disk, so its earlier promises no longer bind
+    /// it. Returns the revision to which the store was restored, if it was restored.
+    fn provisioned(&mut self, _provision: &Provision, _recorder: &mut Recorder) -> Option<Revision> {
+        None
+    }
+
+    /// Called at the end of each second of virtual time, for samples and regular checks.
+    fn second(&mut self, now: Time, up: &dyn Fn(Address) -> bool, recorder: &mut Recorder);
+
+    /// An etcd client added an event to the recorder's history, where it is now the last one.
+    fn history_added(&mut self, _recorder: &mut Recorder) {}
+
+    /// The clients with requests that have waited for more than a second.
+    fn late_clients(&self, _now: Time) -> Vec<Address> {
+        Vec::new()
+    }
+
+    /// Ends these requests, because the run ends.
+    fn finish_client(&mut self, _now: Time, _client: Address, _out: &mut Outbox) {}
+
+    /// The connection of a request that a client will no longer wait for.
+    fn gives_up(&self, _now: Time, _client: Address) -> Option<Conn> {
+        None
+    }
+
+    /// A process that was paused or frozen runs again.
+    fn resumed(&mut self, _now: Time, _address: Address) {}
+
+    /// A process sent a message.
+    fn message_sent(&mut self, _now: Time, _from: (Address, Conn), _message: &Message, _recorder: &mut Recorder) {}
+
+    /// An actor finished a step. Called only with [`Options::check_full`].
+    fn step_done(&mut self, _address: Address, _recorder: &mut Recorder) {}
+
+    /// Runs the expensive checks at the end of each second. Called only with
+    /// [`Options::check_full`].
+    fn check_full(&mut self, _history: &History, _recorder: &mut Recorder) {}
+
+    /// Replaces the targets that a fault names by role, such as the leader of etcd, with those that
+    /// have the role now.
+    fn resolve(&self, fault: &FaultPlan) -> FaultPlan;
+
+    /// The processes on these machines.
+    fn on_machines(&self, _machines: &[clustersim_protocol::wire::MachineId]) -> Vec<Address> {
+        Vec::new()
+    }
+}
+
+/// Options of a run. They must not change the outcome, except for `shuffle_ties`: with it, the
+/// outcome may differ, but all checks must still succeed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Options {
+    /// Encode and decode every message, as between real processes.
+    pub codec: bool,
+    /// Seed for shuffling events that are due at the same time and come from different sources.
+    /// This finds code that depends on their order by accident.
+    pub shuffle_ties: Option<u64>,
+    /// Also run the expensive checks, which compare caches with the store.
+    pub check_full: bool,
+    /// Play every heartbeat of a node and every bookmark, even if its effect is known. `check_full`
+    /// and `shuffle_ties` imply this.
+    pub exact: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum State {
+    Down,
+    Up,
+    Frozen,
+}
+
+struct Process {
+    address: Address,
+    incarnation: Incarnation,
+    state: State,
+    clock: Clock,
+    /// When the queued wake-up is due; `NEVER` if none is queued.
+    armed: Time,
+    /// Inputs that arrived while it was frozen.
+    waiting: Vec<Pending>,
+}
+
+/// A run in progress.
+pub struct Engine<A, H> {
+    pub actors: A,
+    pub host: H,
+    pub recorder: Recorder,
+    /// Set it to collect the writes to the API.
+    pub audit: Option<Audit>,
+    pub(crate) queue: Queue,
+    pub gate: Gate,
+    pub counting: Counting,
+    out: Outbox,
+    /// Empty between steps. Kept to reuse its allocation.
+    applied: Vec<Applied>,
+    processes: Vec<Process>,
+    directory: Directory,
+    faults: Vec<FaultPlan>,
+    /// Each fault that has begun, with its resolved targets. The same targets recover when it ends.
+    played: Vec<Option<FaultPlan>>,
+    options: Options,
+    ties: Ties,
+    /// Covers the events up to the last whole second, and those since then.
+    trace: Digester,
+    recent_trace: StableHasher,
+    streams: Streams,
+    /// Only with [`Options::check_full`].
+    history: Option<History>,
+    /// Messages that a test alters on purpose.
+    #[cfg(feature = "planted-bugs")]
+    pub planted: Planted,
+    prefetched: prefetch::Prefetched,
+    now: Time,
+    seed: u64,
+    events: u64,
+    messages: u64,
+}
+
+impl<A: Actors, H: Host> Engine<A, H> {
+    /// Creates a run that begins at `start`. `processes` has the start time of each process, in the
+    /// order that [`Directory`] needs.
+    pub fn new(
+        actors: A,
+        host: H,
+        processes: &[(Address, Time)],
+        start: Time,
+        seed: u64,
+        faults: Vec<FaultPlan>,
+        options: Options,
+    ) -> Engine<A, H> {
+        let addresses: Vec<Address> = processes.iter().map(|(address, _)| *address).collect();
+        let process = |address: &Address| Process {
+            address: *address,
+            incarnation: Incarnation(0),
+            state: State::Down,
+            clock: Clock::default(),
+            armed: Time::NEVER,
+            waiting: Vec::new(),
+        };
+        let mut engine = Engine {
+            actors,
+            host,
+            recorder: Recorder::new(start),
+            audit: None,
+            gate: Gate::new(start, &clustersim_kubelet::Config::default()),
+            counting: Counting::none(),
+            queue: Queue::new(),
+            out: Outbox::new(),
+            applied: Vec::new(),
+            processes: addresses.iter().map(process).collect(),
+            directory: Directory::new(&addresses),
+            played: vec![None; faults.len()],
+            faults,
+            options,
+            ties: Ties::new(&addresses, options.shuffle_ties),
+            trace: Digester::default(),
+            recent_trace: StableHasher::default(),
+            streams: Streams::new(options.check_full),
+            history: options.check_full.then(History::default),
+            #[cfg(feature = "planted-bugs")]
+            planted: Planted::default(),
+            prefetched: Default::default(),
+            now: start,
+            seed,
+            events: 0,
+            messages: 0,
+        };
+        if !options.check_full && !engine.actors.reads_changes() {
+            engine.out.omit_changes();
+        }
+        for (address, at) in processes {
+            engine.queue.push(*at, Pending::any(Event::Life(*address, Life::Start), Cause::NONE));
+        }
+        for (number, fault) in engine.faults.iter().enumerate() {
+            let event = |begins| Pending::any(Event::Fault { fault: number as u32, begins }, Cause::NONE);
+            engine.queue.push(fault.at.max(start), event(true));
+            if let Some(until) = fault.until {
+                engine.queue.push(until.max(start), event(false));
+            }
+        }
+        engine.queue.push(start + Duration::from_secs(1), Pending::any(Event::Second, Cause::NONE));
+        engine
+    }
+
+    /// Prepares the engine for one process of a real run. `lived` is the number of its earlier
+    /// incarnations, and `first_fact` is its first fact id.
+    pub fn in_its_own_process(&mut self, lived: Incarnation, first_fact: FactId) {
+        assert_eq!(self.events, 0, "the engine has already handled events");
+        self.out.number_facts_from(first_fact);
+        for process in &mut self.processes {
+            process.incarnation = lived;
+        }
+    }
+
+    pub fn now(&self) -> Time {
+        self.now
+    }
+
+    /// The number of events delivered to actors so far.
+    pub fn events(&self) -> u64 {
+        self.events
+    }
+
+    /// The number of messages sent so far.
+    pub fn messages(&self) -> u64 {
+        self.messages
+    }
+
+    pub fn trace_digest(&self) -> Digest {
+        let mut trace = self.trace.clone();
+        trace.number(self.recent_trace.finish());
+        trace.digest()
+    }
+
+    pub fn is_up(&self, address: Address) -> bool {
+        self.processes[self.directory.index(address)].state != State::Down
+    }
+
+    /// Passes the store's initial contents for a run that begins with a running cluster.
+    pub fn preload(&mut self, stored: &[clustersim_objects::Stored]) {
+        if let Some(history) = &mut self.history {
+            history.preload(stored);
+        }
+        self.actors.preload(self.now, stored, &mut self.recorder, &mut self.out);
+    }
+
+    /// Lets a fault begin now that the plan does not have. It does not end. Returns its number.
+    pub fn add_fault(&mut self, fault: FaultPlan) -> u32 {
+        let number = self.faults.len() as u32;
+        self.faults.push(FaultPlan { at: self.now, until: None, ..fault });
+        self.played.push(None);
+        self.queue.push(self.now, Pending::any(Event::Fault { fault: number, begins: true }, Cause::NONE));
+        number
+    }
+
+    /// Reads the deadline of an actor again, after it was changed from outside.
+    pub fn rearm(&mut self, address: Address) {
+        self.arm(self.directory.index(address));
+    }
+
+    /// Runs everything that is due up to and including `until`, or up to the first broken
+    /// invariant.
+    pub fn run_until(&mut self, until: Time) {
+        let mut tied = Vec::new();
+        while self.goes_on()
+            && let Some(next) = self.queue.next_time().filter(|next| *next <= until)
+        {
+            let reached = self.host.advance(next, &mut self.queue);
+            if reached < next {
+                continue;
+            }
+            self.prefetch();
+            let pending = self.queue.pop_item();
+            self.now = next;
+            if self.queue.has_tie() && !matches!(self.ties, Ties::AsQueued) {
+                self.deliver_ties(pending, &mut tied);
+            } else {
+                self.deliver(pending);
+            }
+        }
+        if self.recorder.violations.is_empty() {
+            self.now = self.now.max(until);
+        }
+    }
+
+    fn goes_on(&self) -> bool {
+        self.recorder.violations.is_empty() && !self.counting.is_void()
+    }
+
+    /// Does one turn on a host that runs in real time: waits until the next event is due or an
+    /// input arrives, then handles everything that is due. Unlike with [`Engine::run_until`],
+    /// actors see the time at which they really woke up, which may be late.
+    pub fn turn(&mut self) {
+        let next = self.queue.next_time().unwrap_or(Time::NEVER);
+        let reached = self.host.advance(next, &mut self.queue);
+        self.now = self.now.max(reached);
+        while self.recorder.violations.is_empty() && self.queue.next_time().is_some_and(|next| next <= self.now) {
+            let pending = self.queue.pop_item();
+            self.deliver(pending);
+        }
+    }
+
+    fn deliver(&mut self, pending: Pending) {
+        let Pending { event, incarnation, mut cause } = pending;
+        let Some(address) = event.target() else {
+            match event {
+                Event::Life(address, life) => self.life(address, life, cause),
+                Event::Host(host_event) => self.host.wake(self.now, host_event, cause, &mut self.queue),
+                Event::Fault { fault, begins } => self.fault(fault as usize, begins),
+                Event::Heartbeats(turn) => self.take_turn(turn),
+                _ => self.second(),
+            }
+            return;
+        };
+        let index = self.directory.index(address);
+        let process = &mut self.processes[index];
+        if incarnation.0 != 0 && incarnation != process.incarnation {
+            return;
+        }
+        match process.state {
+            State::Down => return,
+            State::Frozen => {
+                process.waiting.push(Pending { event, incarnation: process.incarnation, cause });
+                return;
+            }
+            State::Up => {}
+        }
+        let now = process.clock.show(self.now);
+        let shape = event.shape();
+        if shape.is_wake() {
+            // An earlier wake-up has replaced this one. If this one queued another, both chains of
+            // wake-ups would continue forever.
+            if process.armed > self.now {
+                return;
+            }
+            process.armed = Time::NEVER;
+            if self.actors.deadline(address) > now {
+                self.arm(index);
+                return;
+            }
+            if let Address::Kubelet(node) = address
+                && self.withhold_heartbeat(index, node).is_some()
+            {
+                return;
+            }
+            // A client that gives up waiting can't know why there was no answer, but the host does.
+            if let Some(conn) = self.actors.gives_up(now, address) {
+                cause = self.host.left_unanswered_by(address, conn);
+            }
+        }
+        if let Some(conn) = shape.conn()
+            && (shape.is_data() || shape.closes() || shape.opens())
+            && !self.host.delivers(address, conn, shape.closes())
+        {
+            return;
+        }
+        if let Some(conn) = shape.conn().filter(|_| shape.closes()) {
+            self.streams.closed(conn);
+        }
+        if shape.closes() || shape.blocks() {
+            self.counting.connection_lost(address);
+        }
+        self.step(index, now, event, shape, cause);
+    }
+
+    #[inline(always)]
+    fn step(&mut self, index: usize, now: Time, event: Event, shape: Shape, cause: Cause) {
+        let address = self.processes[index].address;
+        self.events += 1;
+        (self.now, index as u64 | u64::from(shape.tag) << 32, shape.number).hash(&mut self.recent_trace);
+        if let (Some(audit), Event::Api(server, input)) = (&mut self.audit, &event) {
+            audit.received(self.now, *server, input);
+        }
+        self.out.begin(cause);
+        self.actors.step(now, event, &mut self.out);
+        self.perform(address);
+        if let Address::Kubelet(node) = address {
+            self.kubelet_stepped(node);
+        }
+        self.arm(index);
+    }
+
+    /// Ends the requests that clients still wait for, because the run ends.
+    pub fn end_requests(&mut self) {
+        for client in self.actors.late_clients(self.now) {
+            let conn = self.actors.gives_up(Time::NEVER, client);
+            self.out.begin(conn.map_or(Cause::NONE, |conn| self.host.left_unanswered_by(client, conn)));
+            self.actors.finish_client(self.now, client, &mut self.out);
+            self.perform(client);
+        }
+    }
+
+    /// Performs the actor's effects in order. Applied revisions come last, so that facts are
+    /// numbered in order.
+    #[inline(always)]
+    fn perform(&mut self, address: Address) {
+        let has_applied = self.out.has_applied();
+        if has_applied {
+            self.out.take_applied(&mut self.applied);
+            if let Some(history) = &mut self.history {
+                self.applied.iter().for_each(|applied| history.applied(applied));
+            }
+        }
+        while let Some((cause, effect)) = self.out.pop() {
+            match effect {
+                Effect::Net(NetOp::Write(conn, message)) => self.write(address, conn, cause, message),
+                effect => self.perform_other(address, cause, effect),
+            }
+        }
+        if self.out.has_events() {
+            for (component, event) in self.out.drain_events() {
+                self.counting.event_reported(&event.about);
+                self.recorder.event_objects.report(self.now, address, component, event);
+            }
+        }
+        if has_applied {
+            for what in self.applied.drain(..) {
+                self.actors.applied(self.now, address, what, &mut self.recorder, &mut self.out);
+            }
+        }
+        if self.options.check_full {
+            self.actors.step_done(address, &mut self.recorder);
+        }
+        debug_assert!(self.out.is_empty());
+    }
+
+    /// Checks a message, and passes it to the host or to the gate.
+    #[inline(always)]
+    fn write(&mut self, from: Address, conn: Conn, cause: Cause, message: Message) {
+        self.messages += 1;
+        self.prefetch_connection(from, conn);
+        self.counting.message_sent(self.now, from, &message);
+        let (history, violations) = (self.history.as_ref(), &mut self.recorder.violations);
+        #[cfg(feature = "planted-bugs")]
+        let (message, bug) = {
+            let mut message = message;
+            let bug = self.planted.bug(&mut message);
+            (message, bug)
+        };
+        #[cfg(feature = "planted-bugs")]
+        match bug {
+            Bug::Lost => return,
+            Bug::Twice => self.streams.written(from, conn, &message, self.events, history, violations),
+            Bug::LostOnTheWay | Bug::None => {}
+        }
+        if !matches!(message, Message::Raft(_)) {
+            self.streams.written(from, conn, &message, self.events, history, violations);
+        }
+        if let (Some(audit), Address::Api(server), Message::ApiResponse(response)) = (&mut self.audit, from, &message) {
+            audit.answered(self.now, server, conn, response);
+        }
+        self.actors.message_sent(self.now, (from, conn), &message, &mut self.recorder);
+        #[cfg(feature = "planted-bugs")]
+        if bug == Bug::LostOnTheWay {
+            return;
+        }
+        let message = if self.options.codec { through_codec(&message) } else { message };
+        if let (true, Address::Kubelet(node)) = (cause.is_heartbeat(), from)
+            && let Some(beat) = heartbeats::beat_of(&message)
+            && self.host.heartbeat_peer(conn).is_some()
+        {
+            let turn = self.gate.join(self.now, beat, heartbeats::turns_in(&mut self.queue));
+            return turn.requests.push((node, conn, message));
+        }
+        self.host.write(self.now, from, conn, cause, message, &mut self.queue);
+    }
+
+    /// Performs an effect that is not a message.
+    #[inline(never)]
+    fn perform_other(&mut self, address: Address, cause: Cause, effect: Effect) {
+        match effect {
+            Effect::Record(id, fact) => {
+                let cause = match &fact.what {
+                    What::Silent { of, .. } => self.recorder.cause_of_silence(of, self.now, &self.host).or(cause),
+                    _ => cause,
+                };
+                if matches!(fact.what, What::Leading) {
+                    self.counting.leads(address);
+                }
+                self.recorder.record(self.now, id, cause, *fact);
+            }
+            Effect::History(event) => {
+                self.recorder.history(self.now, *event);
+                self.actors.history_added(&mut self.recorder);
+                self.recorder.drop_delivered();
+            }
+            effect => {
+                if let Effect::Net(NetOp::Close(conn)) = &effect {
+                    self.streams.closed(*conn);
+                } else if let Effect::Provision(provision) = &effect
+                    && let Some(revision) = self.actors.provisioned(provision, &mut self.recorder)
+                {
+                    self.out.rewind_applied(revision);
+                }
+                self.host.perform(self.now, address, cause, effect, &mut self.queue);
+            }
+        }
+    }
+
+    fn arm(&mut self, index: usize) {
+        let process = &mut self.processes[index];
+        let deadline = self.actors.deadline(process.address);
+        if deadline == Time::NEVER {
+            return;
+        }
+        let at = process.clock.truth(deadline).max(self.now);
+        if at < process.armed {
+            process.armed = at;
+            let wake = Event::input(process.address, clustersim_protocol::wire::Input::Wake);
+            push(&mut self.queue, at, wake, process.incarnation, Cause::NONE);
+        }
+    }
+
+    #[cold]
+    fn life(&mut self, address: Address, life: Life, cause: Cause) {
+        self.counting.life_changed(address);
+        if let Address::Kubelet(node) = address {
+            self.kubelet_life_changes(node, life);
+        }
+        let index = self.directory.index(address);
+        let process = &mut self.processes[index];
+        match life {
+            Life::Start if process.state == State::Down && self.host.may_start(address) => {
+                process.state = State::Up;
+                process.incarnation = process.incarnation.next();
+                process.armed = Time::NEVER;
+                let incarnation = process.incarnation;
+                self.actors.spawn(address, incarnation);
+                self.recorder.event_objects.started(self.now, address);
+                let boot = self.host.boot(self.now, address, incarnation);
+                if incarnation.0 > 1 {
+                    self.record_fact(cause, Subject::Actor(address), What::Started);
+                }
+                let event = Event::input(address, clustersim_protocol::wire::Input::Boot(Box::new(boot)));
+                let now = self.processes[index].clock.show(self.now);
+                let shape = event.shape();
+                self.step(index, now, event, shape, cause);
+            }
+            Life::Stop if process.state != State::Down => {
+                process.state = State::Down;
+                process.waiting.clear();
+                self.actors.retire(address);
+                self.recorder.event_objects.stopped(address);
+                self.host.stopped(self.now, address, cause, &mut self.queue);
+                self.record_fact(cause, Subject::Actor(address), What::Stopped);
+            }
+            Life::Freeze if process.state == State::Up => process.state = State::Frozen,
+            Life::Thaw if process.state == State::Frozen => {
+                process.state = State::Up;
+                self.actors.resumed(self.now, address);
+                // Deliver the held-back inputs first, in their order. Timers run late, as after
+                // SIGCONT.
+                for mut pending in std::mem::take(&mut process.waiting) {
+                    // With any of them, a client finds that its requests have timed out. A step has
+                    // one cause, so an input without one shares that of the timeouts.
+                    if let Some(conn) = self.actors.gives_up(self.processes[index].clock.show(self.now), address) {
+                        pending.cause = pending.cause.or(self.host.left_unanswered_by(address, conn));
+                    }
+                    self.deliver(pending);
+                }
+                self.arm(index);
+            }
+            Life::Start | Life::Stop | Life::Freeze | Life::Thaw => {}
+        }
+    }
+
+    /// Records a fact of the engine itself.
+    fn record_fact(&mut self, cause: Cause, subject: Subject, what: What) -> Cause {
+        let id = self.out.next_fact_id();
+        self.recorder.record(self.now, id, cause, Fact { subject, what });
+        Cause::fact(id)
+    }
+
+    #[cold]
+    fn fault(&mut self, number: usize, begins: bool) {
+        if begins {
+            let plan = self.actors.resolve(&self.faults[number]);
+            let what = What::FaultInjected { fault: number as u32, description: plan.description.clone() };
+            let cause = self.record_fact(Cause::NONE, Subject::Place(plan.description.clone()), what);
+            self.recorder.fault_began(number, &plan, cause);
+            self.drift(&plan.fault, 1);
+            self.host.inject(self.now, number as u32, &plan.fault, cause, &mut self.queue);
+            self.played[number] = Some(plan);
+        } else if let Some(plan) = self.played[number].take() {
+            let what = What::FaultEnded { fault: number as u32, description: plan.description.clone() };
+            let began = self.recorder.fault_cause(number);
+            self.drift(&plan.fault, -1);
+            let cause = self.record_fact(began, Subject::Place(plan.description.clone()), what);
+            self.host.heal(self.now, number as u32, &plan.fault, cause, &mut self.queue);
+        }
+    }
+
+    /// Changes the rate of clocks when a clock fault begins, and back when it ends (`sign` -1).
+    fn drift(&mut self, fault: &Fault, sign: i64) {
+        let Fault::ClockDrift(drift) = fault else { return };
+        for address in self.actors.on_machines(&drift.on) {
+            let index = self.directory.index(address);
+            let process = &mut self.processes[index];
+            process.clock = process.clock.drifting(self.now, sign * drift.ppm * 1000);
+            // The process's next deadline may be earlier now.
+            if process.state == State::Up {
+                self.arm(index);
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn second(&mut self) {
+        let Engine { actors, recorder, processes, directory, history, .. } = self;
+        let up = |address: Address| processes[directory.index(address)].state != State::Down;
+        actors.second(self.now, &up, recorder);
+        recorder.event_objects.advance(self.now);
+        if let Some(history) = history {
+            actors.check_full(history, recorder);
+        }
+        self.trace.number(std::mem::take(&mut self.recent_trace).finish());
+        self.recorder.checkpoint(self.now, self.trace.digest());
+        self.queue.push(self.now + Duration::from_secs(1), Pending::any(Event::Second, Cause::NONE));
+    }
+
+    /// The position in the run, for messages about broken invariants.
+    pub fn whereabouts(&self) -> Name {
+        format!("seed {}, {} after {} events", self.seed, self.now, self.events).into()
+    }
+}
+
+#[cold]
+fn through_codec(message: &Message) -> Message {
+    let frame = codec::encode(message);
+    codec::decode(&frame).unwrap_or_else(|error| panic!("{message:?} cannot be decoded: {error}"))
+}

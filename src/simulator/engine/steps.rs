@@ -1,0 +1,194 @@
+//! Finds the steps of a scenario that failed, and those that had begun but not ended when the run
+//! ended, with what they waited for.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clustersim_base::{Name, Time};
+use clustersim_clients::operator::{APPLY_WORKLOAD, Drain, NodePair, Replacement, WORKLOAD};
+use clustersim_objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
+use clustersim_protocol::wire::fact::What;
+
+use super::observer::Observer;
+use super::plan::{Action, Plan};
+use super::record::{Entry, UnfinishedStep};
+
+/// The unfinished steps of a run that ended at `end`, in the order of the scenario. If the run was
+/// stopped early, they are no failures.
+pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) -> Vec<UnfinishedStep> {
+    let ended: BTreeSet<u32> = facts
+        .iter()
+        .filter_map(|entry| match entry.fact.what {
+            What::StepDone { step, .. } | What::StepFailed { step, .. } => Some(step),
+            _ => None,
+        })
+        .collect();
+    let is_cut_short = plan.length() < plan.duration;
+    let step = |at: Time, description: &Name, reason: String, may_fail: bool| UnfinishedStep {
+        at,
+        description: description.clone(),
+        reason: reason.into(),
+        may_fail: may_fail || is_cut_short,
+    };
+    let is_left = |number: u32, at: Time| at < end && !ended.contains(&number);
+    let on_objects = (0..).zip(&plan.steps).filter(|(number, it)| is_left(*number, it.at));
+    let on_etcd = (plan.steps.len() as u32..).zip(&plan.etcd_steps).filter(|(number, it)| is_left(*number, it.at));
+    on_objects
+        .map(|(_, it)| step(it.at, &it.description, waiting_for(&it.action, observer), it.may_fail))
+        .chain(on_etcd.map(|(_, it)| step(it.at, &it.description, "etcd had not answered".to_owned(), it.may_fail)))
+        .collect()
+}
+
+/// The steps that failed, in order of time. Applying several objects can fail more than once.
+pub fn failed(plan: &Plan, facts: &[Entry]) -> Vec<UnfinishedStep> {
+    let about = |number: u32| {
+        let number = number as usize;
+        match plan.steps.get(number) {
+            Some(step) => Some((step.at, &step.description, step.may_fail)),
+            None => {
+                let step = plan.etcd_steps.get(number.checked_sub(plan.steps.len())?)?;
+                Some((step.at, &step.description, step.may_fail))
+            }
+        }
+    };
+    let failed = facts.iter().filter_map(|entry| {
+        let What::StepFailed { step, error } = &entry.fact.what else { return None };
+        let workload = Name::new(APPLY_WORKLOAD);
+        let (at, description, may_fail) = match *step {
+            WORKLOAD => (plan.start, &workload, false),
+            number => about(number)?,
+        };
+        // The error begins with the description.
+        let reason = error.strip_prefix(&**description).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(error);
+        Some(UnfinishedStep { at, description: description.clone(), reason: Name::new(reason), may_fail })
+    });
+    failed.collect()
+}
+
+/// What a step that has begun is waiting for.
+pub fn waiting_for(action: &Action, observer: &Observer) -> String {
+    match action {
+        Action::Drain(drain) => holding_up(drain, observer),
+        Action::Delete { key, .. } => still_there(key, observer),
+        Action::ReplaceNodes(replacement) => replacing(replacement, observer),
+        Action::Apply(_)
+        | Action::Restart { .. }
+        | Action::Taint(_)
+        | Action::Scale { .. }
+        | Action::SetImage { .. }
+        | Action::Patch { .. }
+        | Action::Cordon { .. }
+        | Action::Uncordon { .. } => NO_ANSWER.to_owned(),
+    }
+}
+
+const NO_ANSWER: &str = "the API server had not answered";
+
+/// The pairs of nodes whose replacement has not ended, each with whether its drain has begun.
+pub fn pairs_left<'r>(replacement: &'r Replacement, observer: &Observer) -> Vec<(&'r NodePair, bool)> {
+    let node = |name: &str| observer.get(&Key::node(name)).and_then(|stored| stored.object.as_node());
+    let left = replacement.pairs.iter().filter_map(|pair| {
+        let (old, new) = (node(&pair.drain.node), node(&pair.new_name));
+        let may_drain = replacement.surge == 0 || new.is_some_and(Node::has_joined);
+        (old.is_some() || new.is_none()).then_some((pair, may_drain && old.is_some()))
+    });
+    left.collect()
+}
+
+/// `1 of 3 nodes replaced; the drain of worker-2: web-1 waits for the budget ...`
+fn replacing(replacement: &Replacement, observer: &Observer) -> String {
+    let (left, all) = (pairs_left(replacement, observer), replacement.pairs.len());
+    let why = match left.first() {
+        Some((pair, true)) => format!("the drain of {}: {}", pair.drain.node, holding_up(&pair.drain, observer)),
+        Some((pair, false)) => format!("{} had not joined", pair.new_name),
+        None => NO_ANSWER.to_owned(),
+    };
+    format!("{} of {all} nodes replaced; {why}", all - left.len())
+}
+
+/// The reason why an object still exists after its deletion was requested.
+fn still_there(key: &Key, observer: &Observer) -> String {
+    let Some(object) = observer.get(key).map(|stored| &stored.object).filter(|object| object.meta().is_deleting())
+    else {
+        return NO_ANSWER.to_owned();
+    };
+    let finalizers = &object.meta().finalizers;
+    let node = object.as_pod().and_then(|pod| pod.node.as_ref());
+    match node {
+        _ if !finalizers.is_empty() => {
+            let names: Vec<&str> = finalizers.iter().map(|name| &**name).collect();
+            format!("{} waits for its finalizers {}", key.name(), names.join(", "))
+        }
+        Some(node) => format!("the kubelet of {node} had not ended {}", key.name()),
+        None => format!("{} was being deleted", key.name()),
+    }
+}
+
+/// Budgets that allow no eviction, each with the names of the pods that wait for it.
+pub type HeldPods<'o> = BTreeMap<Key, (&'o PodDisruptionBudget, Vec<&'o str>)>;
+
+/// The pods that a drain is waiting for: those that a budget protects, and the others.
+pub fn pods_left<'o>(drain: &Drain, observer: &'o Observer) -> (HeldPods<'o>, Vec<&'o str>) {
+    let objects = || observer.objects().values().map(|stored| &*stored.object);
+    let pods = || objects().filter_map(|object| object.as_pod()).filter(|pod| pod.node.as_ref() == Some(&drain.node));
+    let budgets: Vec<&PodDisruptionBudget> = objects().filter_map(|object| object.as_pod_disruption_budget()).collect();
+    let budget_of = |pod: &Pod| -> Option<&PodDisruptionBudget> {
+        budgets.iter().copied().find(|budget| {
+            budget.meta.namespace == pod.meta.namespace
+                && budget.status.disruptions_allowed == 0
+                && budget.selects(&pod.meta.labels)
+        })
+    };
+    let mut held = HeldPods::new();
+    let mut others = Vec::new();
+    for pod in pods().filter(|pod| drain.deletes(pod)) {
+        match budget_of(pod).filter(|_| !pod.meta.is_deleting() && !drain.disable_eviction) {
+            Some(budget) => {
+                let key = Key::new(Kind::PodDisruptionBudget, &budget.meta.namespace, &budget.meta.name);
+                held.entry(key).or_insert_with(|| (budget, Vec::new())).1.push(&pod.meta.name);
+            }
+            None => others.push(&*pod.meta.name),
+        }
+    }
+    (held, others)
+}
+
+/// What the drain of a node is waiting for: budgets that allow no eviction, or pods that have not
+/// ended yet.
+fn holding_up(drain: &Drain, observer: &Observer) -> String {
+    let (held, others) = pods_left(drain, observer);
+    let mut reasons: Vec<String> = held
+        .values()
+        .map(|(budget, pods)| {
+            let meta = &budget.meta;
+            let wait = if pods.len() == 1 { "waits" } else { "wait" };
+            format!("{} {wait} for the budget {}/{} ({})", some(pods), meta.namespace, meta.name, limit(budget))
+        })
+        .collect();
+    if !others.is_empty() {
+        reasons.push(format!("{} had not ended", some(&others)));
+    }
+    if reasons.is_empty() { NO_ANSWER.to_owned() } else { reasons.join("; ") }
+}
+
+/// `minAvailable 2 of 2`, `maxUnavailable 1 of 3, 2 healthy`.
+fn limit(budget: &PodDisruptionBudget) -> String {
+    let (spec, status) = (&budget.spec, &budget.status);
+    let limit = match (&spec.min_available, &spec.max_unavailable) {
+        (Some(least), _) => format!("minAvailable {least}"),
+        (None, Some(most)) => format!("maxUnavailable {most}"),
+        (None, None) => "no limit".to_owned(),
+    };
+    let healthy = match status.current_healthy == status.expected_pods {
+        true => String::new(),
+        false => format!(", {} healthy", status.current_healthy),
+    };
+    format!("{limit} of {}{healthy}", status.expected_pods)
+}
+
+/// The name of a single pod, or the number of the pods.
+fn some(pods: &[&str]) -> String {
+    match pods {
+        [one] => (*one).to_owned(),
+        pods => format!("{} pods", pods.len()),
+    }
+}

@@ -1,0 +1,618 @@
+//! The simulated host: jumps through time and models network, disks, cores and containers.
+//!
+//! [`connections`] contains the streams between processes, [`machines`] the state of each machine
+//! (power, disk, cores), and [`storage`] the logs of processes. The models themselves are in
+//! `models`. This file passes the effects of actors to them, and adds their results to the event
+//! queue. `host/faults` defines the effect of each fault. Invariant: a machine without power
+//! neither sends nor receives anything.
+
+mod connections;
+mod damaged_records;
+pub(super) mod holds;
+mod imported;
+mod initial;
+mod lifecycle;
+mod machines;
+mod network;
+mod processes;
+#[doc(hidden)]
+pub mod run;
+mod runtimes;
+mod scheduler_alone;
+mod serving;
+mod shared_runtime;
+mod shutdown;
+mod silence;
+mod storage;
+
+use std::collections::BTreeMap;
+
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Stream, Time, prefetch};
+use clustersim_clients::proxy::{EndpointLog, NodeTable};
+use clustersim_objects::Key;
+use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::usage::Resource;
+use clustersim_protocol::wire::{
+    Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, Message, NetOp, Provision, Server,
+};
+use connections::{Connections, EndState};
+use holds::{Hold, Holds};
+use machines::Machine;
+pub(super) use machines::Slowdown;
+use processes::Processes;
+#[doc(hidden)]
+pub use run::Run;
+pub use run::{Progress, run};
+use storage::Storage;
+
+use crate::engine::event::{Event, HostEvent, Life, Pending, push};
+use crate::engine::plan::{Fault, Plan};
+use crate::engine::record::Overload;
+use crate::engine::{Host, Queue};
+use crate::host::faults::{Change, effect, partition};
+use crate::models::container_engine::{Answer, ContainerEngine};
+use crate::models::image_store::ImageStore;
+use crate::models::memory::UsageLimits;
+use crate::models::network::{Links, Place};
+use crate::models::registry::{PullResult, Registry, Trouble};
+use crate::models::shared_daemon::SharedDaemon;
+use crate::models::workload::Workloads;
+
+/// A process of the plan.
+pub struct Process {
+    pub(super) machine: MachineId,
+    pub(super) up: bool,
+    pub(super) incarnation: Incarnation,
+    /// The faults that affect the process itself. Those that affect its machine are in
+    /// [`Machine::holds`].
+    pub(super) holds: Holds,
+    /// Whether the process was killed while its machine was frozen. It then ends when the machine
+    /// resumes.
+    pub(super) condemned: bool,
+    /// Whether the process reports that it is ready (API servers only).
+    healthy: bool,
+    /// Whether the load balancer in front of the API servers sends connections to the process.
+    balanced: bool,
+}
+
+/// A pod's response that was due while its machine was frozen.
+struct Unanswered {
+    machine: MachineId,
+    conn: Conn,
+    response: HttpResponse,
+    /// The time that the pod still needs for the response.
+    left: Duration,
+    cause: Cause,
+}
+
+/// The host of a simulated run.
+pub struct SimHost {
+    pub(super) plan: std::sync::Arc<Plan>,
+    pub(super) machines: Vec<Machine>,
+    pub(super) processes: Processes,
+    pub(super) links: Links,
+    pub(super) connections: Connections,
+    /// Dials without an answer so far.
+    dialling: Map<Conn, network::Dialling>,
+    pub(super) storage: Storage,
+    /// The container runtimes of the worker nodes.
+    pub(super) runtimes: runtimes::Runtimes,
+    /// The machine of each block of pod addresses.
+    blocks: Vec<MachineId>,
+    /// The machines of imported pods. Their addresses are not from the blocks of their machines.
+    imported_addresses: Map<PodIp, MachineId>,
+    pub(super) registry: Registry,
+    /// When the registry will be woken. [`Time::NEVER`] if no wake-up is queued.
+    registry_armed: Time,
+    /// The daemon that all container runtimes share, if the plan's profile has one.
+    shared_runtime: SharedDaemon,
+    /// When the shared daemon will be woken.
+    shared_runtime_armed: Time,
+    workloads: Workloads,
+    /// All changes of the endpoints of services.
+    log: EndpointLog,
+    /// The services as known to each machine's proxy, and the phase of the proxy's updates.
+    tables: Map<MachineId, (NodeTable, Duration)>,
+    /// The endpoints of all services, without the delay of any node.
+    endpoints: NodeTable,
+    /// For each service with clients: the most pods that it has had, and why it has fewer.
+    shortages: BTreeMap<Key, (usize, Cause)>,
+    /// The unanswered requests at pods with a capacity, and when an idle pod would answer each.
+    due_if_idle: Map<Conn, Time>,
+    /// The attempts that failed because of too many requests, by service.
+    overloads: BTreeMap<Key, Overload>,
+    stream: Stream,
+    /// Random stream for the service times of pods.
+    served: Stream,
+    /// The active faults that fill disks, by fault number, and the facts that record them.
+    pub(super) full_disks: BTreeMap<u32, Cause>,
+    /// The flapping partitions, by fault number.
+    pub(super) flaps: BTreeMap<u32, partition::Flapping>,
+    /// The active faults of registries and mirrors, by fault number.
+    registry_faults: BTreeMap<u32, (Option<Name>, Trouble, Cause)>,
+    unanswered: Vec<Unanswered>,
+    /// Why the last program at each pod address ended. Clients may go on sending requests there.
+    ended_pods: Map<PodIp, Cause>,
+    /// The API server that gets the next connection, and the next one for heartbeats, counted from
+    /// 0.
+    next_server: [usize; 2],
+    /// See [`Host::control_plane_busy_until`].
+    busy_until: Time,
+    /// Empty between calls. Kept to reuse its allocation.
+    answers: Vec<Answer>,
+    pulls: Vec<PullResult>,
+}
+
+impl SimHost {
+    /// `addresses` contains all processes with their machines.
+    pub fn new(plan: std::sync::Arc<Plan>, addresses: &[(Address, MachineId)]) -> SimHost {
+        let seed = Seed(plan.seed);
+        let places: Vec<Place> = plan
+            .machines
+            .iter()
+            .map(|machine| Place {
+                region: machine.region.clone(),
+                zone: machine.zone.clone(),
+                rack: machine.rack.clone(),
+            })
+            .collect();
+        let process = |machine: MachineId| Process {
+            machine,
+            up: false,
+            incarnation: Incarnation(0),
+            holds: Holds::default(),
+            condemned: false,
+            healthy: false,
+            balanced: false,
+        };
+        let images = std::sync::Arc::new(plan.images.clone());
+        // Resources that no container uses need no limits.
+        let uses = |resource: &Resource| plan.behaviours.values().any(|behaviour| behaviour.uses(*resource));
+        let used: Vec<Resource> = Resource::ALL.into_iter().filter(uses).collect();
+        let times = std::sync::Arc::new(plan.runtime.clone());
+        let runtime = |(block, node): (usize, &crate::engine::plan::NodePlan)| {
+            let stream = seed.stream(&format!("container engine {}", node.shape.name));
+            let disk = node.shape.disk().filter(|_| plan.timings.kubelet.has_image_disk);
+            let store = ImageStore::new(&images, node.shape.platform()).or_disk(disk);
+            let runtime = ContainerEngine::new(node.machine, block as u32, times.clone(), store, stream);
+            let limits = |resource: Resource| {
+                let (most, alarm) = plan.timings.kubelet.eviction.limits(&node.shape, resource);
+                (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
+            };
+            let limits: Vec<_> = used.iter().copied().map(limits).collect();
+            (node.machine, runtime.with_limits(&limits))
+        };
+        SimHost {
+            machines: machines::all(&plan, seed),
+            processes: Processes::new(
+                addresses.iter().map(|(address, machine)| (*address, process(*machine))).collect(),
+            ),
+            links: Links::new(plan.network.clone(), &places, seed),
+            connections: Connections::new(plan.machines.len()),
+            dialling: Map::default(),
+            storage: Storage::new(seed.stream("power loss"), seed.stream("damaged records")),
+            runtimes: runtimes::Runtimes::new(plan.machines.len(), plan.nodes.iter().enumerate().map(runtime)),
+            blocks: plan.nodes.iter().map(|node| node.machine).collect(),
+            registry: Registry::new(
+                images,
+                plan.machines.iter().map(|machine| (machine.name.clone(), machine.bandwidth)).collect(),
+                seed.stream("registry"),
+            ),
+            imported_addresses: Map::default(),
+            registry_armed: Time::NEVER,
+            shared_runtime: SharedDaemon::new(plan.runtime.sharing.as_deref().cloned().unwrap_or_default()),
+            shared_runtime_armed: Time::NEVER,
+            workloads: Workloads::new(seed, plan.behaviours.clone()),
+            log: EndpointLog::default(),
+            tables: Map::default(),
+            endpoints: NodeTable::default(),
+            shortages: BTreeMap::new(),
+            due_if_idle: Map::default(),
+            overloads: BTreeMap::new(),
+            stream: seed.stream("host"),
+            served: seed.stream("requests served"),
+            full_disks: BTreeMap::new(),
+            flaps: BTreeMap::new(),
+            registry_faults: BTreeMap::new(),
+            unanswered: Vec::new(),
+            ended_pods: Map::default(),
+            next_server: [0; 2],
+            busy_until: Time::ZERO,
+            answers: Vec::new(),
+            pulls: Vec::new(),
+            plan,
+        }
+    }
+
+    /// Returns the container runtime of a worker node, so that the caller can add containers that
+    /// run from the start.
+    pub fn place(&mut self, machine: MachineId) -> (&mut ContainerEngine, &mut Workloads) {
+        (self.runtimes.get_mut(&machine).expect("every worker node has a container runtime"), &mut self.workloads)
+    }
+
+    /// The requests per second, in thousandths, that a pod receives from the clients of the
+    /// scenario: its equal share of the requests to each of its services.
+    pub fn requests_milli(&mut self, pod: PodIp, now: Time) -> u64 {
+        self.follow_endpoints();
+        let sources = self.plan.traffic.iter().filter(|source| (source.start..source.end).contains(&now));
+        sources
+            .map(|source| {
+                let pods = self.endpoints.usable(&source.service);
+                if pods.contains(&pod) { source.rate_milli / pods.len() as u64 } else { 0 }
+            })
+            .sum()
+    }
+
+    /// Sets the initial contents of a process's disk.
+    pub fn preload_disk(&mut self, address: Address, records: Vec<clustersim_protocol::wire::DiskRecord>) {
+        self.storage.preload(address, records);
+    }
+
+    pub(super) fn machine(&mut self, id: MachineId) -> &mut Machine {
+        &mut self.machines[id.0 as usize]
+    }
+
+    fn runs(&self, id: MachineId) -> bool {
+        self.machines[id.0 as usize].runs()
+    }
+
+    fn push_input(
+        &self,
+        queue: &mut Queue,
+        at: Time,
+        to: Address,
+        input: Input<std::convert::Infallible>,
+        cause: Cause,
+    ) {
+        let incarnation = self.processes.get(&to).map_or(Incarnation(0), |process| process.incarnation);
+        push(queue, at, Event::input(to, input), incarnation, cause);
+    }
+
+    pub(super) fn push_host(queue: &mut Queue, at: Time, event: HostEvent, cause: Cause) {
+        queue.push(at, Pending::any(Event::Host(event), cause));
+    }
+
+    pub(super) fn push_life(queue: &mut Queue, at: Time, address: Address, life: Life, cause: Cause) {
+        queue.push(at, Pending::any(Event::Life(address, life), cause));
+    }
+
+    /// Queues a wake-up of a machine's container runtime, unless one is queued that is early
+    /// enough.
+    pub(super) fn arm_runtime(&mut self, id: MachineId, queue: &mut Queue) {
+        let Some(runtime) = self.runtimes.get(&id) else { return };
+        let deadline = runtime.deadline();
+        let machine = &mut self.machines[id.0 as usize];
+        if deadline < machine.runtime_armed {
+            machine.runtime_armed = deadline;
+            SimHost::push_host(queue, deadline, HostEvent::ContainerRuntime(id), Cause::NONE);
+        }
+    }
+
+    /// Queues a wake-up of the registry, unless one is queued that is early enough.
+    pub(super) fn arm_registry(&mut self, queue: &mut Queue) {
+        let deadline = self.registry.deadline();
+        if deadline < self.registry_armed {
+            self.registry_armed = deadline;
+            SimHost::push_host(queue, deadline, HostEvent::Registry, Cause::NONE);
+        }
+    }
+
+    /// Runs the registry's due work, and passes finished pulls to the container runtimes.
+    fn wake_registry(&mut self, now: Time, queue: &mut Queue) {
+        // An earlier wake-up has replaced this one. If this one queued another, both chains of
+        // wake-ups would continue forever.
+        if self.registry_armed > now {
+            return;
+        }
+        self.registry_armed = Time::NEVER;
+        let mut pulls = std::mem::take(&mut self.pulls);
+        self.registry.wake(now, &mut pulls);
+        self.hand_out_pulls(now, pulls, queue);
+        self.arm_registry(queue);
+    }
+
+    pub(super) fn hand_out_pulls(&mut self, now: Time, mut pulls: Vec<PullResult>, queue: &mut Queue) {
+        for pull in pulls.drain(..) {
+            if let Some(runtime) = self.runtimes.get_mut(&pull.machine) {
+                runtime.pulled(now, &pull, &mut self.registry, &mut self.answers);
+                self.answer_kubelet(now, pull.machine, queue);
+            }
+        }
+        self.pulls = pulls;
+    }
+
+    fn wake_runtime(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+        self.runtimes.get(&id).into_iter().for_each(ContainerEngine::prefetch);
+        // An earlier wake-up has replaced this one, as in `wake_registry`.
+        if self.machine(id).runtime_armed > now {
+            return;
+        }
+        self.machine(id).runtime_armed = Time::NEVER;
+        let uncounted = self.runtimes.get(&id).map(|runtime| runtime.uncounted_pods(now)).unwrap_or_default();
+        for (pod, ip) in uncounted {
+            let requests_milli = self.requests_milli(ip, now);
+            self.runtimes.get_mut(&id).expect("the runtime exists").count_requests(&pod, requests_milli);
+        }
+        if let Some(runtime) = self.runtimes.get_mut(&id) {
+            runtime.wake(now, &mut self.workloads, &mut self.answers);
+        }
+        self.answer_kubelet(now, id, queue);
+        self.arm_runtime(id, queue);
+    }
+
+    /// Delivers the responses of a container runtime to the kubelet of its machine, and resets the
+    /// connections of containers that exited.
+    fn answer_kubelet(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+        let mut answers = std::mem::take(&mut self.answers);
+        let kubelet = self.machines[id.0 as usize].kubelet;
+        let silent = self.runtimes.get(&id).is_some_and(ContainerEngine::is_paused);
+        for Answer { asked, cause, event } in answers.drain(..) {
+            assert!(
+                self.machines[id.0 as usize].powered,
+                "a container of a machine without power made progress: {event:?}"
+            );
+            if let clustersim_protocol::wire::container::ContainerEvent::Exited { container, .. } = &event
+                && let Some(ip) = self.runtimes[&id].address(&container.pod)
+            {
+                self.ended_pods.insert(ip, cause);
+            }
+            if let clustersim_protocol::wire::container::ContainerEvent::Exited { .. }
+            | clustersim_protocol::wire::container::ContainerEvent::SandboxStopped { .. } = event
+            {
+                self.reset_dead_pods(now, id, cause, queue);
+            }
+            if silent && !event.is_without_runtime() {
+                self.runtimes.get_mut(&id).expect("the runtime exists").keep_untold(Answer { asked, cause, event });
+                continue;
+            }
+            if let Some(kubelet) = kubelet {
+                let input = Event::input(kubelet, Input::Container(Box::new(event)));
+                push(queue, now, input, asked.unwrap_or(Incarnation(0)), cause);
+            }
+        }
+        self.answers = answers;
+    }
+}
+
+impl SimHost {
+    /// Handles the end of a sync. If the disk is stalled, the sync waits instead.
+    fn synced(&mut self, now: Time, number: u64, cause: Cause, queue: &mut Queue) {
+        if let Some(address) = self.storage.syncing(number).filter(|_| !self.weighs_nothing(cause)) {
+            let machine = self.processes[&address].machine;
+            let machine = self.machine(machine);
+            if machine.disk.is_stalled() {
+                machine.waiting.push((number, cause));
+                return;
+            }
+        }
+        if let Some((address, incarnation, id)) = self.storage.synced(number) {
+            push(queue, now, Event::input(address, Input::Synced(id)), incarnation, cause);
+        }
+    }
+}
+
+impl Host for SimHost {
+    fn advance(&mut self, deadline: Time, _queue: &mut Queue) -> Time {
+        deadline
+    }
+
+    fn perform(&mut self, now: Time, from: Address, cause: Cause, effect: Effect, queue: &mut Queue) {
+        match effect {
+            Effect::Net(op) => {
+                if let (Address::Traffic(_), NetOp::Close(conn)) = (from, &op) {
+                    self.abandoned(now, *conn);
+                }
+                self.net(now, from, cause, op, queue);
+            }
+            Effect::Disk(DiskOp::Write(record)) => {
+                let machine = self.processes[&from].machine;
+                if self.machine(machine).disk.filled_by().is_empty() || self.weighs_nothing(cause) {
+                    self.storage.write(from, record);
+                } else {
+                    self.end_for_lack_of_space(now, from, queue);
+                }
+            }
+            Effect::Disk(DiskOp::Sync(id)) => {
+                let process = &self.processes[&from];
+                let (machine, incarnation) = (process.machine, process.incarnation);
+                let number = self.storage.sync(from, incarnation, id);
+                let light = self.weighs_nothing(cause);
+                let machine = self.machine(machine);
+                if light {
+                    SimHost::push_host(queue, now, HostEvent::Synced(number), cause);
+                } else if machine.disk.is_stalled() {
+                    machine.waiting.push((number, cause));
+                } else {
+                    let done = machine.disk.sync(now);
+                    self.busy_until = self.busy_until.max(done);
+                    SimHost::push_host(queue, done, HostEvent::Synced(number), cause);
+                }
+            }
+            Effect::Disk(DiskOp::Repair) => self.storage.repair(from),
+            Effect::Exit => {
+                SimHost::push_life(queue, now, from, Life::Stop, cause);
+                if let Address::Kubelet(_) = from {
+                    self.finish_shutdown(now, self.processes[&from].machine, queue);
+                }
+            }
+            Effect::Container(op) => {
+                let (machine, incarnation) = (self.processes[&from].machine, self.processes[&from].incarnation);
+                if matches!(*op, clustersim_protocol::wire::container::ContainerOp::List) {
+                    self.report_silent_runtime(now, machine, incarnation, queue);
+                }
+                let runtime =
+                    self.runtimes.get_mut(&machine).expect("the machine of a kubelet has a container runtime");
+                runtime.request(now, incarnation, cause, *op, &mut self.registry);
+                self.begin_shared_work(now, machine, queue);
+                self.arm_runtime(machine, queue);
+                self.arm_registry(queue);
+            }
+            Effect::Compute(id, work) => {
+                let machine = self.processes[&from].machine;
+                let done = self.machine(machine).cores.request(now, work);
+                self.push_input(queue, done, from, Input::Done(id), cause);
+            }
+            Effect::Endpoints(change) => self.log.append(now, cause, *change),
+            Effect::Provision(provision) => {
+                let Provision { process, disk } = *provision;
+                self.storage.provision(process, disk);
+                SimHost::push_life(queue, now, process, Life::Stop, cause);
+                self.start(now, process, cause, queue);
+            }
+            Effect::Power { node, on } => {
+                let machine = self.plan.nodes[node.0 as usize].machine;
+                match on {
+                    true => self.power_on(now, machines::NOT_PROVISIONED, machine, cause, queue),
+                    false => self.power_off(now, machines::NOT_PROVISIONED, machine, true, cause, queue),
+                }
+            }
+            // The engine handles these itself.
+            Effect::Record(..) | Effect::History(_) => unreachable!("facts do not reach the host"),
+        }
+    }
+
+    #[inline(always)]
+    fn write(&mut self, now: Time, from: Address, conn: Conn, cause: Cause, message: Message, queue: &mut Queue) {
+        match self.plain_arrival(now, from, conn, cause) {
+            Some((at, to, incarnation)) => push(queue, at, Event::data(to, conn, message), incarnation, cause),
+            None => self.write_message(now, from, conn, cause, message, queue),
+        }
+    }
+
+    fn inject(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue) {
+        effect(fault).begin(self, Change { now, fault: number, cause, queue });
+    }
+
+    fn heal(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue) {
+        effect(fault).end(self, Change { now, fault: number, cause, queue });
+    }
+
+    fn wake(&mut self, now: Time, event: HostEvent, cause: Cause, queue: &mut Queue) {
+        match event {
+            HostEvent::KeepAlive(conn, side) => self.check_keep_alive(now, conn, usize::from(side), queue),
+            HostEvent::Unacknowledged(conn, side) => self.check_unacknowledged(now, conn, usize::from(side), queue),
+            HostEvent::DialAgain(conn) => self.dial_again(now, conn, queue),
+            HostEvent::Requested(conn) => self.requested(now, conn, cause, queue),
+            HostEvent::Served(conn, response) => self.served(now, conn, response, cause, queue),
+            HostEvent::Serving(machine) => self.wake_servers(now, machine, queue),
+            HostEvent::ContainerRuntime(machine) => self.wake_runtime(now, machine, queue),
+            HostEvent::SharedContainerRuntime => self.wake_shared_runtime(now, queue),
+            HostEvent::Registry => self.wake_registry(now, queue),
+            HostEvent::Synced(number) => self.synced(now, number, cause, queue),
+            HostEvent::HealthChecked(server) => self.check_health(server),
+            HostEvent::ProcessStarted(address) => SimHost::push_life(queue, now, address, Life::Start, cause),
+            HostEvent::ShutDown { fault, machine } => self.end_shutdown(now, fault, machine, queue),
+            HostEvent::Rebooted { fault, machine } => self.power_on(now, fault, machine, cause, queue),
+            HostEvent::Flap(fault) => partition::flap(self, now, fault, queue),
+        }
+    }
+
+    fn prefetch_process(&self, address: Address) {
+        self.processes.prefetch(address);
+    }
+
+    #[inline]
+    fn prefetch_connection(&self, conn: Conn) {
+        self.connections.prefetch(conn).inspect(|link| self.links.prefetch(*link));
+    }
+
+    fn prefetch_runtime(&self, machine: MachineId) {
+        prefetch(&self.machines[machine.0 as usize]);
+        self.runtimes.prefetch(machine);
+    }
+
+    fn may_start(&self, address: Address) -> bool {
+        self.processes.get(&address).is_none_or(|process| !process.holds.any(Hold::Down) && self.runs(process.machine))
+    }
+
+    fn boot(&mut self, _now: Time, address: Address, incarnation: Incarnation) -> Boot {
+        let (disk, damaged) = self.storage.read(address);
+        let process = self.processes.get_mut(&address).expect("the host knows every process");
+        process.up = true;
+        process.incarnation = incarnation;
+        Boot { incarnation, machine_boot: self.machines[process.machine.0 as usize].boot, disk, damaged }
+    }
+
+    fn stopped(&mut self, now: Time, address: Address, cause: Cause, queue: &mut Queue) {
+        let process = self.processes.get_mut(&address).expect("the host knows every process");
+        process.up = false;
+        process.healthy = false;
+        process.condemned = false;
+        process.holds.end_all(now, Hold::Still);
+        let id = process.machine;
+        let machine = &self.machines[id.0 as usize];
+        let kernel_lives = machine.powered || machine.shut_down;
+        self.storage.stopped(address, kernel_lives);
+        // Drop the process's dials, so that none opens a connection for the next incarnation.
+        self.dialling.retain(|_, dial| !dial.is_from(address));
+        self.end_connections_of(now, address, id, kernel_lives, cause, queue);
+        if matches!(address, Address::Api(_)) {
+            self.queue_health_check(now, address, queue);
+        }
+    }
+
+    #[inline(always)]
+    fn delivers(&mut self, to: Address, conn: Conn, closes: bool) -> bool {
+        match self.connections.open_side(conn, to) {
+            Some(side) => {
+                if closes {
+                    self.connections.end(conn, side, EndState::Closed);
+                }
+                true
+            }
+            // The connection of a failed dial was never open, but the process must be informed.
+            None => closes && self.connections.get(conn).is_none(),
+        }
+    }
+
+    fn heartbeat_peer(&mut self, conn: Conn) -> Option<Server> {
+        let [kubelet, server] = &self.connections.get(conn)?.ends;
+        let (here, there, Address::Api(number)) = (kubelet.machine, server.machine, server.address) else {
+            return None;
+        };
+        let is_clear = kubelet.for_heartbeats
+            && kubelet.is_undisturbed()
+            && server.is_undisturbed()
+            && self.flaps.is_empty()
+            && self.links.is_prompt(here, there);
+        is_clear.then_some(number)
+    }
+
+    fn forget_logs(&mut self) {
+        self.storage.forget_logs();
+    }
+
+    fn control_plane_busy_until(&self) -> Time {
+        self.busy_until
+    }
+
+    fn silenced_by(&self, now: Time, address: Address) -> Cause {
+        let any = |addresses: &mut dyn Iterator<Item = Address>| {
+            addresses.map(|address| self.silenced_by(now, address)).find(|cause| !cause.is_none()).unwrap_or_default()
+        };
+        let Some(process) = self.processes.get(&address) else {
+            let servers = 1..=self.plan.api_servers.len() as u16;
+            return if address == Address::ApiBalancer {
+                any(&mut servers.map(|n| Address::Api(Server(n))))
+            } else {
+                Cause::NONE
+            };
+        };
+        let machine = &self.machines[process.machine.0 as usize];
+        let cut = self.links.cut_around(process.machine).unwrap_or_default();
+        let own = process.holds.cause(now).or(machine.holds.cause(now)).or(cut);
+        match address {
+            // If a healthy API server does not answer, it is waiting for an etcd member.
+            Address::Api(_) if own.is_none() => {
+                any(&mut (1..=self.plan.etcd.len() as u16).map(|n| Address::Etcd(Member(n))))
+            }
+            _ => own,
+        }
+    }
+
+    fn left_unanswered_by(&mut self, client: Address, request: Conn) -> Cause {
+        let silence = self.silence_before(client, request);
+        if silence.is_none() { self.overload_before(request) } else { silence }
+    }
+}

@@ -1,0 +1,50 @@
+//! The processes of a run. They are found by their addresses without hashing.
+
+use std::ops::Index;
+
+use clustersim_protocol::wire::Address;
+
+use super::Process;
+use crate::engine::run::Directory;
+
+/// All processes. Pods, services and the load balancer are not processes, so their addresses are
+/// not found here.
+pub struct Processes {
+    directory: Directory,
+    all: Vec<(Address, Process)>,
+}
+
+impl Processes {
+    /// `all` must be in the order that [`Directory::new`] requires.
+    pub(super) fn new(all: Vec<(Address, Process)>) -> Processes {
+        let addresses: Vec<Address> = all.iter().map(|(address, _)| *address).collect();
+        Processes { directory: Directory::new(&addresses), all }
+    }
+
+    #[inline]
+    pub(in crate::host) fn get(&self, address: &Address) -> Option<&Process> {
+        let (found, process) = self.all.get(self.directory.index(*address))?;
+        found.is(*address).then_some(process)
+    }
+
+    pub(super) fn prefetch(&self, address: Address) {
+        self.all.get(self.directory.index(address)).into_iter().for_each(clustersim_base::prefetch);
+    }
+
+    pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut Process> {
+        let (found, process) = self.all.get_mut(self.directory.index(*address))?;
+        found.is(*address).then_some(process)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &Process)> {
+        self.all.iter().map(|(address, process)| (address, process))
+    }
+}
+
+impl Index<&Address> for Processes {
+    type Output = Process;
+
+    fn index(&self, address: &Address) -> &Process {
+        self.get(address).expect("the host knows every process")
+    }
+}

@@ -1,0 +1,184 @@
+//! Runs a plan in the simulator and returns the record.
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, Time};
+
+use super::SimHost;
+use crate::engine::audit::Audit;
+use crate::engine::plan::{Initial, Plan};
+use crate::engine::record::{Counts, ImageLog, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
+use crate::engine::run::{Counting, Gate};
+use crate::engine::{self, Cluster, Engine, Options, ending, steps};
+use crate::host::prepare;
+
+/// The progress of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    /// Virtual time since the start.
+    pub elapsed: Duration,
+    pub events: u64,
+}
+
+/// Simulates the plan and returns its record. `progress` is called once per simulated second.
+/// It starts again from 0 if the run has to be repeated with [`Options::exact`], for example
+/// because the control plane failed without a planned fault.
+///
+/// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
+pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
+    if let Some(study) = &plan.study {
+        return engine::study::play(&plan, study);
+    }
+    if let Some(docker) = &plan.docker {
+        return engine::docker::play(&plan, docker);
+    }
+    if let Some(delays) = plan.scheduler_alone {
+        return super::scheduler_alone::play(plan, delays, progress);
+    }
+    if !(options.exact || options.check_full || options.shuffle_ties.is_some() || plan.nodes.is_empty()) {
+        let mut run = Run::new(plan.clone(), options);
+        run.engine.count_heartbeats(Counting::of(&run.plan));
+        run.play(progress);
+        if !run.engine.counting.is_void() {
+            return run.finish();
+        }
+    }
+    let mut run = Run::new(plan, options);
+    run.play(progress);
+    run.finish()
+}
+
+/// A run that can be paused and inspected at any instant. It plays every heartbeat.
+pub struct Run {
+    pub plan: Arc<Plan>,
+    pub engine: Engine<Cluster, SimHost>,
+}
+
+impl Run {
+    pub fn new(mut plan: Plan, options: Options) -> Run {
+        let (outside, service_ips) = prepare::prepare(&mut plan);
+        let plan = Arc::new(plan);
+        let mut cluster = Cluster::new(plan.clone(), &service_ips);
+        cluster.keep_databases();
+        let places = cluster.places(outside);
+        let mut host = SimHost::new(plan.clone(), &places);
+        let preloaded = match (&plan.imported, plan.initial) {
+            (Some(imported), _) => super::imported::preload(&plan, imported, &mut host),
+            (None, Initial::Empty) => Vec::new(),
+            (None, Initial::Running) => super::initial::preload(&plan, &mut host),
+        };
+        let starts: Vec<_> = places.iter().map(|(address, _)| (*address, plan.begins(*address))).collect();
+        let faults = plan.faults.clone();
+        let mut engine = Engine::new(cluster, host, &starts, plan.start, plan.seed, faults, options);
+        engine.gate = Gate::new(plan.start, &plan.timings.kubelet);
+        engine.actors.introduce(&mut engine.recorder);
+        let pods = plan.workload.iter().map(|object| object.pods()).sum::<u64>() as usize;
+        engine.recorder.reserve(preloaded.len(), pods.saturating_sub(preloaded.len()) + plan.steps.len());
+        engine.preload(&preloaded);
+        // Builds push their images without a request from any actor.
+        engine.host.arm_registry(&mut engine.queue);
+        Run { plan, engine }
+    }
+
+    /// Plays the whole run like [`run`], and collects the writes to the API.
+    pub fn audited(mut self, progress: &mut dyn FnMut(Progress)) -> (Record, Audit) {
+        let initial = self.engine.actors.observer().objects().values().cloned().collect();
+        self.engine.audit = Some(Audit::new(initial));
+        self.play(progress);
+        let audit = self.engine.audit.take().unwrap_or_default();
+        (self.finish(), audit)
+    }
+
+    /// Lets a step of the plan begin now. Its own time must be [`Time::NEVER`].
+    pub fn begin_step(&mut self, step: u32) {
+        let now = self.engine.now();
+        self.engine.actors.operator().expect("the operator starts with the run").begin(now, step);
+        self.engine.rearm(clustersim_protocol::wire::Address::Operator);
+    }
+
+    pub fn end(&self) -> Time {
+        self.plan.start + self.plan.length()
+    }
+
+    /// Runs to the end, to a broken invariant, or until the run is void.
+    fn play(&mut self, progress: &mut dyn FnMut(Progress)) {
+        let (mut at, end) = (self.plan.start, self.end());
+        while at < end && self.engine.recorder.violations.is_empty() && !self.engine.counting.is_void() {
+            at = (at + Duration::from_secs(1)).min(end);
+            self.engine.run_until(at);
+            progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
+        }
+    }
+
+    /// Returns the record of everything that has happened so far.
+    pub fn finish(self) -> Record {
+        let now = self.engine.now();
+        self.finish_at(now)
+    }
+
+    pub(super) fn finish_at(self, now: Time) -> Record {
+        let Run { plan, mut engine } = self;
+        engine.end_requests();
+        let expectations = engine.actors.finish(now, &mut engine.recorder);
+        let violations = std::mem::take(&mut engine.recorder.violations);
+        let unfinished = steps::unfinished(&plan, now, engine.actors.observer(), engine.recorder.facts());
+        let images = engine.host.registry.take_log(now);
+        let mut failed_steps = steps::failed(&plan, engine.recorder.facts());
+        failed_steps.extend(failed_pushes(&images));
+        let events = engine.recorder.event_objects.all();
+        let mut ending = ending::of(now, engine.actors.observer(), engine.recorder.facts(), events);
+        ending.overloads = engine.host.overloads.values().cloned().collect();
+        let whereabouts = engine.whereabouts();
+        let mut record = Record {
+            scenario: ScenarioInfo {
+                name: plan.name.clone(),
+                description: plan.description.clone(),
+                seed: plan.seed,
+                start: plan.start,
+                end: now,
+                nodes: plan.nodes.iter().map(node_info).collect(),
+                etcd_members: plan.etcd.len() as u16,
+                faults: Vec::new(),
+                traffic: engine.actors.traffic_services(),
+            },
+            expectations,
+            unfinished,
+            failed_steps,
+            assumptions: engine.host.unknown_capacities(now),
+            ending,
+            images,
+            objects: engine.actors.observer().settings(),
+            counts: Counts {
+                events: engine.events(),
+                messages: engine.messages(),
+                revisions: engine.actors.revision().0,
+                counted_renewals: engine.counting.counted(),
+            },
+            trace_digest: engine.trace_digest(),
+            violations: violations.into_iter().map(|what| format!("{what} ({whereabouts})").into()).collect(),
+            ..Record::default()
+        };
+        engine.recorder.finish(&mut record);
+        record
+    }
+}
+
+/// A failed push counts as a failed step. The log has builds and their pushes in the same order.
+fn failed_pushes(log: &ImageLog) -> impl Iterator<Item = UnfinishedStep> {
+    log.transfers.iter().filter(|transfer| transfer.node.is_none()).zip(&log.builds).filter_map(|(push, build)| {
+        let (reason, description) = (push.error?.words().into(), format!("push {}", push.image).into());
+        Some(UnfinishedStep { at: push.begun, description, reason, may_fail: build.may_fail })
+    })
+}
+
+/// Returns the data about a node that reports need.
+pub fn node_info(node: &crate::engine::plan::NodePlan) -> NodeInfo {
+    let amount = |name: &str| node.shape.allocatable.get(name).copied().unwrap_or_default();
+    let zone = node.shape.labels.get(clustersim_objects::node::labels::ZONE).cloned().unwrap_or_default();
+    NodeInfo {
+        name: node.shape.name.clone(),
+        zone,
+        cpu_milli: amount("cpu").milli_value(),
+        memory_bytes: amount("memory").value(),
+    }
+}

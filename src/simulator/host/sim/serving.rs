@@ -1,0 +1,275 @@
+//! Requests to pods whose capacity is limited (`models::server`), and the services whose pods get
+//! more load although their capacity is unknown.
+
+use std::collections::BTreeMap;
+
+use clustersim_base::{Cause, Duration, Name, Time};
+use clustersim_objects::Key;
+use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
+
+use super::SimHost;
+use super::connections::EndState;
+use crate::engine::Queue;
+use crate::engine::event::HostEvent;
+use crate::engine::plan::Traffic;
+use crate::engine::record::Overload;
+use crate::models::server::{Capacity, Request};
+
+/// If the load of a pod grows by more than this factor, in thousandths, its capacity matters (our
+/// choice).
+const MUCH_MORE_MILLI: u64 = 1_200;
+
+impl SimHost {
+    /// The capacity of the pod at this address. `None` if it answers any number of requests.
+    pub(super) fn capacity(&self, machine: MachineId, ip: PodIp, now: Time) -> Option<Capacity> {
+        let runtime = self.runtimes.get(&machine).filter(|_| self.workloads.has_limits())?;
+        self.workloads.capacity(runtime.serving_once_resumed(ip, now, &self.workloads)?)
+    }
+
+    /// A request has arrived at a pod whose capacity is limited.
+    pub(super) fn requested(&mut self, now: Time, conn: Conn, cause: Cause, queue: &mut Queue) {
+        let Some(connection) = self.connections.get(conn) else { return };
+        let (id, Address::Pod(ip)) = (connection.ends[1].machine, connection.ends[1].address) else { return };
+        // Without the container, the connection is about to be reset.
+        let Some(answering) = self.runtimes[&id].serving_once_resumed(ip, now, &self.workloads) else { return };
+        let Some(capacity) = self.workloads.capacity(answering) else { return };
+        let takes = self.workloads.service_time(answering.pod, answering.container, &mut self.served);
+        let mut answered = Vec::new();
+        let servers = &mut self.machines[id.0 as usize].servers;
+        let result = servers.request(now, ip, capacity, Request { conn, cause, takes }, &mut answered);
+        self.answer(now, answered, queue);
+        if result.is_ok() {
+            let alone = time_alone(takes, capacity, self.machine(id).speed_milli());
+            self.due_if_idle.insert(conn, now + alone);
+        } else {
+            if let Some(overload) = self.overload(now, conn) {
+                overload.refused += 1;
+            }
+            let cause = self.overload_before(conn).or(cause);
+            self.served(now, conn, HttpResponse::Unavailable, cause, queue);
+        }
+        self.arm_servers(id, queue);
+    }
+
+    /// A client closes a connection. If its request is still at the pod, it has timed out.
+    pub(super) fn abandoned(&mut self, now: Time, conn: Conn) {
+        if self.due_if_idle.remove(&conn).is_some_and(|due| due < now)
+            && self.connections.silence_of(conn).is_none()
+            && let Some(overload) = self.overload(now, conn)
+        {
+            overload.timed_out += 1;
+        }
+    }
+
+    /// The counts for the service of a request that fails now. `None` if the client has given up
+    /// earlier, or if the pod's machine is frozen or without power.
+    fn overload(&mut self, now: Time, conn: Conn) -> Option<&mut Overload> {
+        let [client, pod] = &self.connections.get(conn)?.ends;
+        let Address::Traffic(number) = client.address else { return None };
+        let machine = &self.machines[pod.machine.0 as usize];
+        if client.state != EndState::Open || machine.frozen.is_some() || !machine.powered {
+            return None;
+        }
+        // Each source has one client on each of its machines.
+        let sources = self.plan.traffic.iter();
+        let mut services = sources.flat_map(|source| std::iter::repeat_n(&source.service, source.from.len()));
+        let service = services.nth(number as usize)?;
+        let new = || Overload { service: service.clone(), first: now, last: now, refused: 0, timed_out: 0 };
+        let overload = self.overloads.entry(service.clone()).or_insert_with(new);
+        overload.last = now;
+        Some(overload)
+    }
+
+    /// Responses of pods on this machine may be finished.
+    pub(super) fn wake_servers(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+        // An earlier wake-up has replaced this one, as in `wake_registry`.
+        if self.machine(id).servers_armed > now {
+            return;
+        }
+        self.machine(id).servers_armed = Time::NEVER;
+        let mut answered = Vec::new();
+        self.machine(id).servers.wake(now, &mut answered);
+        self.answer(now, answered, queue);
+        self.arm_servers(id, queue);
+    }
+
+    /// Adjusts the pods of a machine to its speed. A frozen machine has none.
+    pub(in crate::host) fn update_servers(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+        // These times were computed for the old speed.
+        let connections = &mut self.connections;
+        self.due_if_idle.retain(|conn, _| connections.get(*conn).is_some_and(|it| it.ends[1].machine != id));
+        let mut answered = Vec::new();
+        let machine = self.machine(id);
+        let speed = if machine.frozen.is_some() { 0 } else { machine.speed_milli() };
+        machine.servers.set_speed_milli(now, speed, &mut answered);
+        self.answer(now, answered, queue);
+        self.arm_servers(id, queue);
+    }
+
+    /// Forgets the requests of pods that no longer serve.
+    pub(super) fn end_requests(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
+        let (runtime, workloads) = (&self.runtimes[&id], &self.workloads);
+        let serves = |ip| runtime.serving_once_resumed(ip, now, workloads).is_some();
+        self.machines[id.0 as usize].servers.retain(now, serves);
+        // The others may get more of the machine's cores.
+        self.arm_servers(id, queue);
+    }
+
+    fn answer(&mut self, now: Time, answered: Vec<Request>, queue: &mut Queue) {
+        for Request { conn, cause, .. } in answered {
+            self.due_if_idle.remove(&conn);
+            self.served(now, conn, HttpResponse::Ok, cause, queue);
+        }
+    }
+
+    fn arm_servers(&mut self, id: MachineId, queue: &mut Queue) {
+        let machine = self.machine(id);
+        let deadline = machine.servers.deadline();
+        if deadline < machine.servers_armed {
+            machine.servers_armed = deadline;
+            SimHost::push_host(queue, deadline, HostEvent::Serving(id), Cause::NONE);
+        }
+    }
+
+    /// Why a pod takes long for a request: its machine is slow, or it has more load than earlier.
+    pub(super) fn overload_before(&mut self, request: Conn) -> Cause {
+        let Some(pod) = self.connections.get(request).map(|connection| &connection.ends[1]) else { return Cause::NONE };
+        let (id, Address::Pod(ip)) = (pod.machine, pod.address) else { return Cause::NONE };
+        let load = if self.workloads.has_limits() { self.cause_of_load(ip) } else { Cause::NONE };
+        self.machine(id).slowed_by().or(load)
+    }
+
+    /// Why this pod shares the requests to its service with fewer pods than earlier.
+    fn cause_of_load(&mut self, pod: PodIp) -> Cause {
+        self.follow_endpoints();
+        let mut short = self.shortages.iter().filter(|(_, (_, cause))| !cause.is_none());
+        let found = short.find(|(service, _)| self.endpoints.usable(service).contains(&pod));
+        found.map_or(Cause::NONE, |(_, (_, cause))| *cause)
+    }
+
+    /// Applies all changes of endpoints until now, without the delay of any node.
+    pub(super) fn follow_endpoints(&mut self) {
+        while let Some((changed, cause)) = self.endpoints.next(&self.log) {
+            let Some(service) = changed.filter(|_| self.workloads.has_limits()) else { continue };
+            if self.plan.traffic.iter().all(|source| source.service != service) {
+                continue;
+            }
+            let pods = self.endpoints.usable(&service).len();
+            let (most, shortage) = self.shortages.entry(service).or_default();
+            if pods >= *most {
+                (*most, *shortage) = (pods, Cause::NONE);
+            } else if shortage.is_none() {
+                *shortage = cause;
+            }
+        }
+    }
+
+    /// The services whose pods got much more load during the run although their capacity is
+    /// unknown, each as a sentence.
+    pub(super) fn unknown_capacities(&self, end: Time) -> Vec<Name> {
+        let mut services: BTreeMap<Key, Vec<&Traffic>> = BTreeMap::new();
+        for source in self.plan.traffic.iter().filter(|source| !source.has_capacity) {
+            services.entry(source.service.clone()).or_default().push(source);
+        }
+        let sizes = self.log.sizes(&services.keys().cloned().collect());
+        let more = services.iter().filter_map(|(service, sources)| {
+            let Growth { at, load_milli, factor_milli } = growth(sizes.get(service)?, sources, end)?;
+            let at = at.since(self.plan.start).as_secs();
+            let (load, factor) = (decimal(load_milli), decimal(factor_milli));
+            let (namespace, name) = (service.namespace(), service.name());
+            Some(Name::from(format!(
+                "{namespace}/{name}: up to {load} requests/s per pod (at {at} s), {factor} times as many as before; \
+                 the pods' capacity is unknown (behaviours: serving)"
+            )))
+        });
+        more.collect()
+    }
+}
+
+/// How long a pod needs for a request with the service time `takes` if there is no other one.
+fn time_alone(takes: Duration, capacity: Capacity, speed_milli: u64) -> Duration {
+    let needs = capacity.serving.cpu_share_milli.max(1);
+    let gets = capacity.cpu_milli.map_or(needs, |limit| limit.clamp(1, needs));
+    takes.scale(needs * 1000, gets * speed_milli.max(1))
+}
+
+/// The highest load of a service's pods.
+#[derive(Debug, PartialEq)]
+struct Growth {
+    at: Time,
+    /// Thousandths of a request per second and pod.
+    load_milli: u64,
+    /// Compared with the lowest load before, in thousandths.
+    factor_milli: u64,
+}
+
+/// The highest load of a pod, if it is much higher than an earlier one. `sizes` says how many pods
+/// share the requests from each time on.
+fn growth(sizes: &[(Time, u64)], sources: &[&Traffic], end: Time) -> Option<Growth> {
+    let mut changes: Vec<Time> = sizes.iter().map(|(at, _)| *at).collect();
+    changes.extend(sources.iter().flat_map(|source| [source.start, source.end]));
+    changes.sort_unstable();
+    let (mut lowest, mut most) = (u64::MAX, None);
+    for at in changes.into_iter().filter(|at| *at < end) {
+        let active = sources.iter().filter(|source| (source.start..source.end).contains(&at));
+        let rate: u64 = active.map(|source| source.rate_milli).sum();
+        let known = sizes.partition_point(|(since, _)| *since <= at);
+        let pods = known.checked_sub(1).map_or(0, |last| sizes[last].1);
+        if rate == 0 || pods == 0 {
+            continue;
+        }
+        let load_milli = (rate / pods).max(1);
+        lowest = lowest.min(load_milli);
+        let factor_milli = load_milli.saturating_mul(1000) / lowest;
+        if factor_milli > MUCH_MORE_MILLI && most.as_ref().is_none_or(|most: &Growth| load_milli > most.load_milli) {
+            most = Some(Growth { at, load_milli, factor_milli });
+        }
+    }
+    most
+}
+
+/// Thousandths with up to two decimals, or without any from 100 on: `1.25`, `4`, `2000`.
+fn decimal(milli: u64) -> String {
+    match milli {
+        100_000.. => (milli / 1000).to_string(),
+        _ => {
+            let digits = format!("{}.{:02}", milli / 1000, milli % 1000 / 10);
+            digits.trim_end_matches('0').trim_end_matches('.').to_owned()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clustersim_objects::Kind;
+
+    use super::*;
+
+    #[test]
+    fn the_load_of_a_pod_grows_if_there_are_fewer_pods_or_more_requests() {
+        let at = Time::from_secs;
+        let source = |rate: u64, start: u64| Traffic {
+            service: Key::new(Kind::Service, "default", "web"),
+            rate_milli: rate * 1000,
+            timeout: Duration::from_secs(1),
+            start: at(start),
+            end: Time::NEVER,
+            from: Vec::new(),
+            users: None,
+            keep_alive: 0,
+            retries: None,
+            has_capacity: false,
+            has_times: false,
+        };
+        let steady = source(100, 10);
+        let starting = [(at(1), 1), (at(12), 5), (at(13), 10)];
+        assert_eq!(growth(&starting, &[&steady], at(100)), None, "more and more pods");
+        let failing = [&starting[..], &[(at(50), 9), (at(60), 4), (at(70), 0), (at(80), 10)]].concat();
+        let found = growth(&failing, &[&steady], at(100));
+        assert_eq!(found, Some(Growth { at: at(60), load_milli: 25_000, factor_milli: 2_500 }));
+        assert_eq!(growth(&failing, &[&steady], at(60)), None, "the run ends before");
+        let found = growth(&starting, &[&steady, &source(200, 90)], at(100));
+        assert_eq!(found, Some(Growth { at: at(90), load_milli: 30_000, factor_milli: 3_000 }));
+    }
+}

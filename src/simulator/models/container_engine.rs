@@ -1,0 +1,796 @@
+//! The modelled container runtime of one machine. It consists of a daemon, which answers every
+//! [`ContainerOp`] after the time that the operation takes, and of the processes that it has
+//! started. The processes don't depend on the daemon: they serve, exit, crash, and are killed when
+//! their grace period is over.
+//!
+//! The daemon works on [`presets::DAEMON_PARALLELISM`] operations at a time, first in, first out.
+//! These are the creation, start and removal of containers, and the creation and stop of sandboxes.
+//! Probes, lists and signals are not queued. Pulls wait for the registry; two pulls of one image
+//! share a transfer. An accepted operation is carried out even if the kubelet that requested it has
+//! stopped. The next kubelet finds the result when it lists.
+//!
+//! A container that is stopped with SIGTERM exits after its workload's `stops_after` with the code
+//! `stop_code`, or with code 137 if the grace period ends first. Not modelled: failures of the
+//! runtime itself (except a full or paused disk and a paused daemon) and network policies.
+//!
+//! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
+
+mod images;
+mod past;
+mod pause;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, PrefixMap, Prefixed, Stream, Time};
+use clustersim_objects::Uid;
+use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::MachineId;
+use clustersim_protocol::wire::container::{
+    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, NewContainer, PodIdentity, ProbeKind, RuntimeError,
+    SandboxInfo,
+};
+use clustersim_protocol::wire::usage::Resource;
+pub use past::Past;
+
+use super::consumption::Consumption;
+use super::distribution::Distribution;
+use super::image_store::ImageStore;
+use super::memory::{Shortage, UsageLimits};
+use super::presets;
+use super::registry::Registry;
+use super::shared_daemon::{Sharing, Verb};
+use super::workload::{Role, Workloads, names};
+
+/// How long a container runtime takes for each operation. The defaults are in `presets`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RuntimeTimes {
+    pub sandbox: Distribution,
+    pub create: Distribution,
+    pub start: Distribution,
+    pub stop: Distribution,
+    pub remove: Distribution,
+    pub probe: Distribution,
+    /// From the end of a process until the daemon reports it.
+    pub exit: Distribution,
+    /// Set if all machines share one daemon, which slows down when it works on several operations
+    /// at once.
+    pub sharing: Option<Arc<Sharing>>,
+}
+
+impl Default for RuntimeTimes {
+    fn default() -> RuntimeTimes {
+        RuntimeTimes {
+            sandbox: presets::sandbox(),
+            create: presets::create(),
+            start: presets::start(),
+            stop: presets::engine_stop(),
+            remove: presets::engine_remove(),
+            probe: presets::probe(),
+            exit: Distribution::Constant(Duration::ZERO),
+            sharing: None,
+        }
+    }
+}
+
+/// The exit code of a process that was killed: 128 + SIGKILL (`docker run` reference, exit status).
+pub const KILLED: i32 = 137;
+
+/// An event for a kubelet, with its cause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Answer {
+    /// The incarnation of the kubelet that sent the request. `None` for an exit, which goes to
+    /// whichever incarnation is running.
+    pub asked: Option<Incarnation>,
+    pub cause: Cause,
+    pub event: ContainerEvent,
+}
+
+/// The container runtime of one machine. The host passes it the requests of the kubelet, calls
+/// `wake` when `deadline` is reached, and delivers the answers. State that all machines share, such
+/// as the registry, is passed to each call.
+pub struct ContainerEngine {
+    machine: MachineId,
+    times: Arc<RuntimeTimes>,
+    stream: Stream,
+    addresses: Addresses,
+    sandboxes: PrefixMap<Uid, SandboxInfo>,
+    by_ip: Map<PodIp, Uid>,
+    containers: PrefixMap<ContainerId, Container>,
+    images: ImageStore,
+    pulling: BTreeMap<Name, Vec<Requester>>,
+    pending: BTreeMap<(Time, u64), Pending>,
+    /// Used if all machines share one daemon. `shared_pending` holds the operations that the shared
+    /// daemon is working on, by number. `begun` holds those that it has not been given yet, with
+    /// the time that each takes alone.
+    shared_pending: BTreeMap<u64, Pending>,
+    begun: Vec<(u64, Verb, Duration)>,
+    sequence: u64,
+    /// When each of the daemon's workers will be free.
+    workers: [Time; presets::DAEMON_PARALLELISM],
+    frozen: Option<Time>,
+    pause: pause::PauseState,
+    /// Whether the disk is full, so that nothing can be written.
+    full: bool,
+    /// The speed of the machine's cores, in thousandths.
+    speed_milli: u64,
+    usage: Consumption,
+}
+
+#[derive(Clone, Copy)]
+struct Requester {
+    incarnation: Incarnation,
+    cause: Cause,
+}
+
+struct Container {
+    /// Its name in the pod's specification.
+    name: Name,
+    init: bool,
+    cause: Cause,
+    process: Option<Process>,
+    exit: Option<Exit>,
+    /// Whether the process was killed because it ran out of memory.
+    oom_killed: bool,
+    /// Its CPU limit in thousandths of a core.
+    cpu_milli: Option<u64>,
+}
+
+/// The container that answers requests to a pod.
+#[derive(Clone, Copy, Debug)]
+pub struct Answering<'a> {
+    pub pod: &'a PodIdentity,
+    pub container: &'a Name,
+    /// The container's CPU limit in thousandths of a core.
+    pub cpu_milli: Option<u64>,
+}
+
+struct Process {
+    started_at: Time,
+    ready_at: Time,
+    /// See [`super::workload::Behaviour::alive_after`].
+    alive_after: Option<Duration>,
+    stops_after: Duration,
+    stop_code: i32,
+    /// The planned end of the process: its time, the exit code, and the number of the pending
+    /// event. The number identifies events that a newer plan has replaced.
+    end: Option<(Time, i32, u64)>,
+    /// Set if the process was asked to stop and takes longer than its grace period.
+    kill: Option<Box<Kill>>,
+}
+
+#[derive(Clone, Copy)]
+struct Kill {
+    due: Time,
+    /// When the process would end without the kill, and its exit code.
+    itself: (Time, i32),
+}
+
+/// Large parts are boxed, because each insertion into the queue moves its neighbours.
+enum Pending {
+    List(Requester),
+    /// An answer about images that is already known.
+    Reply(Requester, Box<ContainerEvent>),
+    RunSandbox(Requester, Uid, Box<PodIdentity>),
+    Create(Requester, ContainerId, Box<NewContainer>),
+    Start(Requester, ContainerId),
+    Remove(Requester, ContainerId),
+    StopSandbox(Requester, Uid),
+    Probe(Requester, ContainerId, ProbeKind),
+    End(ContainerId),
+    /// Answers a stop of a container that is not running.
+    NotRunning(Requester, ContainerId),
+    Usage(Requester),
+}
+
+/// A machine's block of pod addresses: a /24 of 10.0.0.0/8, selected by the machine's number, in
+/// the same way as a cluster's pod CIDR is divided. Addresses are handed out in turn, so that one
+/// is not reused soon.
+struct Addresses {
+    first: u32,
+    next: u32,
+}
+
+impl Addresses {
+    const BASE: u32 = 10 << 24;
+    const COUNT: u32 = 254;
+
+    fn of(block: u32) -> Addresses {
+        assert!(block < 1 << 16, "block {block} is out of range: 10.0.0.0/8 has 65,536 blocks of 256 addresses");
+        Addresses { first: Self::BASE + (block << 8) + 1, next: 0 }
+    }
+
+    fn take(&mut self, used: &Map<PodIp, Uid>) -> Option<PodIp> {
+        (0..Self::COUNT).find_map(|_| {
+            let ip = PodIp(self.first + self.next);
+            self.next = (self.next + 1) % Self::COUNT;
+            (!used.contains_key(&ip)).then_some(ip)
+        })
+    }
+}
+
+/// The number of the machine's block that an address belongs to.
+pub fn block_of(ip: PodIp) -> Option<u32> {
+    (ip.0 >> 24 == 10).then_some((ip.0 >> 8) & 0xffff)
+}
+
+impl ContainerEngine {
+    /// `block` is the number of the machine's block of pod addresses and must be unique in the
+    /// cluster.
+    pub fn new(
+        machine: MachineId,
+        block: u32,
+        times: impl Into<Arc<RuntimeTimes>>,
+        images: ImageStore,
+        stream: Stream,
+    ) -> ContainerEngine {
+        ContainerEngine {
+            machine,
+            times: times.into(),
+            stream,
+            addresses: Addresses::of(block),
+            sandboxes: PrefixMap::default(),
+            by_ip: Map::default(),
+            containers: PrefixMap::default(),
+            images,
+            pulling: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            shared_pending: BTreeMap::new(),
+            begun: Vec::new(),
+            sequence: 0,
+            workers: [Time::ZERO; presets::DAEMON_PARALLELISM],
+            frozen: None,
+            pause: pause::PauseState::default(),
+            full: false,
+            speed_milli: 1000,
+            usage: Consumption::new(&[]),
+        }
+    }
+
+    /// Sets how much of each resource the containers may use. Without this there is no limit.
+    pub fn with_limits(self, limits: &[(Resource, UsageLimits)]) -> ContainerEngine {
+        ContainerEngine { usage: Consumption::new(limits), ..self }
+    }
+
+    /// Accepts a request from incarnation `asked` of the kubelet.
+    pub fn request(&mut self, now: Time, asked: Incarnation, cause: Cause, op: ContainerOp, registry: &mut Registry) {
+        let requester = Requester { incarnation: asked, cause };
+        if self.pause.intercepts(requester, &op) {
+            return;
+        }
+        match op {
+            ContainerOp::Usage => self.push(now, now, Pending::Usage(requester)),
+            ContainerOp::List => {
+                // A kubelet that starts learns whether a resource is short.
+                self.usage.watch(now);
+                let takes = self.times.probe.sample(&mut self.stream);
+                let at = now + self.stretch(takes);
+                self.push(now, at, Pending::List(requester));
+            }
+            ContainerOp::Pull { image, puller } => self.pull(now, requester, image, &puller, registry),
+            ContainerOp::RemoveImages { policy, in_use } => {
+                self.remove_images(now, requester, policy, &in_use, registry)
+            }
+            ContainerOp::RunSandbox { pod, identity } => {
+                self.queue(now, Verb::Sandbox, Pending::RunSandbox(requester, pod, Box::new(identity)));
+            }
+            ContainerOp::Create { container, from } => {
+                self.queue(now, Verb::Create, Pending::Create(requester, container, Box::new(from)));
+            }
+            ContainerOp::Start { container } => {
+                self.queue(now, Verb::Start, Pending::Start(requester, container));
+            }
+            ContainerOp::Stop { container, grace } => self.stop(now, requester, container, grace),
+            ContainerOp::Remove { container } => {
+                self.queue(now, Verb::Remove, Pending::Remove(requester, container));
+            }
+            ContainerOp::StopSandbox { pod } => {
+                self.queue(now, Verb::Stop, Pending::StopSandbox(requester, pod));
+            }
+            ContainerOp::Probe { container, probe, timeout } => {
+                // A healthy program always answers within the timeout. Otherwise a slow draw could
+                // break the promise that a probe's result holds until a certain time.
+                let takes = self.times.probe.sample(&mut self.stream);
+                let takes = self.stretch(takes).min(timeout);
+                self.push(now, now + takes, Pending::Probe(requester, container, probe));
+            }
+        }
+    }
+
+    pub fn deadline(&self) -> Time {
+        match self.frozen {
+            Some(_) => Time::NEVER,
+            None => self.next_pending().min(self.usage.deadline()),
+        }
+    }
+
+    fn next_pending(&self) -> Time {
+        self.pending.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at)
+    }
+
+    /// The pods whose requests the host has to count now, because what they use depends on them.
+    pub fn uncounted_pods(&self, now: Time) -> Vec<(Uid, PodIp)> {
+        let pods = self.usage.uncounted(now).into_iter();
+        pods.filter_map(|pod| Some((pod.clone(), self.sandboxes.get(&pod)?.ip))).collect()
+    }
+
+    /// Sets how many requests a pod receives, in thousandths per second.
+    pub fn count_requests(&mut self, pod: &Uid, requests_milli: u64) {
+        self.usage.count(pod, requests_milli);
+    }
+
+    /// Kills the containers that exceed a limit of the memory, and tells the kubelet when it has to
+    /// evict pods.
+    fn resource_short(&mut self, now: Time, answers: &mut Vec<Answer>) {
+        for shortage in self.usage.wake(now) {
+            match shortage {
+                Shortage::Killed(id) => {
+                    let cause = self.containers.get(&id).map_or(Cause::NONE, |container| container.cause);
+                    self.crash(now, cause, &id, KILLED, true);
+                }
+                Shortage::Alarm => {
+                    answers.push(Answer { asked: None, cause: Cause::NONE, event: ContainerEvent::UsageHigh });
+                }
+            }
+        }
+    }
+
+    pub fn wake(&mut self, now: Time, workloads: &mut Workloads, answers: &mut Vec<Answer>) {
+        while self.deadline() <= now {
+            if self.usage.deadline() < self.next_pending() {
+                self.resource_short(self.usage.deadline(), answers);
+                continue;
+            }
+            let ((at, number), pending) =
+                self.pending.pop_first().expect("an operation is pending if there is a deadline");
+            self.complete(at, number, pending, workloads, answers);
+        }
+        // An empty tree keeps its root, which would have left the cache by the next operation.
+        if self.pending.is_empty() {
+            self.pending = BTreeMap::new();
+        }
+    }
+
+    /// Ends the process of this container now with this exit code, if it is running. `oom_killed`
+    /// means that it ran out of memory. The next `wake` reports the exit.
+    pub fn crash(&mut self, now: Time, cause: Cause, container: &ContainerId, code: i32, oom_killed: bool) {
+        if let Some(present) = self.containers.get_mut(container).filter(|container| container.runs()) {
+            present.cause = cause;
+            present.oom_killed = oom_killed;
+            self.end_at(container, self.frozen.unwrap_or(now), code);
+        }
+    }
+
+    /// Sets whether the machine's disk is full. While it is, pulls fail, and no sandbox or
+    /// container can be created.
+    pub fn set_full(&mut self, full: bool) {
+        self.full = full;
+    }
+
+    /// Sets the speed of the machine's cores for operations that begin from now on. 1000 is the
+    /// normal speed.
+    pub fn set_speed_milli(&mut self, speed_milli: u64) {
+        self.speed_milli = speed_milli.max(1);
+    }
+
+    fn stretch(&self, takes: Duration) -> Duration {
+        takes.scale(1000, self.speed_milli)
+    }
+
+    /// Power is lost: all containers, sandboxes and operations are gone, and nothing is reported.
+    /// Images stay.
+    pub fn kill_all(&mut self) {
+        self.sandboxes.clear();
+        self.by_ip.clear();
+        self.containers.clear();
+        self.pulling.clear();
+        self.pending.clear();
+        self.shared_pending.clear();
+        self.begun.clear();
+        self.pause.reset();
+        self.usage.clear();
+        self.workers.fill(Time::ZERO);
+        self.frozen = None;
+    }
+
+    /// Freezes the machine, including its containers.
+    pub fn freeze(&mut self, now: Time) {
+        self.frozen.get_or_insert(now);
+    }
+
+    /// Resumes a frozen machine. Everything that was planned happens later by the time that the
+    /// machine was frozen.
+    pub fn thaw(&mut self, now: Time) {
+        let Some(since) = self.frozen.take() else { return };
+        let frozen_for = now.since(since);
+        self.usage.thawed(now, frozen_for);
+        self.pending = std::mem::take(&mut self.pending)
+            .into_iter()
+            .map(|((at, number), what)| ((at + frozen_for, number), what))
+            .collect();
+        self.delay_workers(since, frozen_for);
+        for process in self.containers.values_mut().filter_map(|container| container.process.as_mut()) {
+            if process.ready_at > since {
+                process.ready_at += frozen_for;
+            }
+            if let Some((at, ..)) = &mut process.end {
+                *at += frozen_for;
+            }
+            if let Some(kill) = &mut process.kill {
+                **kill = Kill { due: kill.due + frozen_for, itself: (kill.itself.0 + frozen_for, kill.itself.1) };
+            }
+        }
+    }
+
+    /// The workers that were busy at `since` are free that much later.
+    fn delay_workers(&mut self, since: Time, delay: Duration) {
+        self.workers.iter_mut().filter(|free| **free > since).for_each(|free| *free += delay);
+    }
+
+    /// The first container that answers requests to this address. `None` if none does.
+    pub fn serving(&self, ip: PodIp, now: Time, workloads: &Workloads) -> Option<Answering<'_>> {
+        if self.frozen.is_some() { None } else { self.serving_once_resumed(ip, now, workloads) }
+    }
+
+    /// The same, for requests that have reached a machine even though it is frozen.
+    pub fn serving_once_resumed(&self, ip: PodIp, now: Time, workloads: &Workloads) -> Option<Answering<'_>> {
+        let uid = self.by_ip.get(&ip)?;
+        let pod = &self.sandboxes[uid].identity;
+        let serves = |container: &Container| {
+            !container.init
+                && container.process.as_ref().is_some_and(|process| process.ready_at <= now)
+                && workloads.answers(pod, &container.name)
+        };
+        let (_, container) = self.of(uid).find(|(_, container)| container.runs() && serves(container))?;
+        Some(Answering { pod, container: &container.name, cpu_milli: container.cpu_milli })
+    }
+
+    /// Begins to load the state that most operations read.
+    pub fn prefetch(&self) {
+        self.sandboxes.prefetch();
+        self.containers.prefetch();
+    }
+
+    /// The address of a pod.
+    pub fn address(&self, pod: &Uid) -> Option<PodIp> {
+        self.sandboxes.get(pod).map(|sandbox| sandbox.ip)
+    }
+
+    /// The addresses of all pods.
+    pub fn addresses(&self) -> impl Iterator<Item = PodIp> {
+        self.sandboxes.values().map(|sandbox| sandbox.ip)
+    }
+
+    /// The running app containers of a workload as (pod, container), ordered by the pods' UIDs.
+    pub fn running<'a>(
+        &'a self,
+        namespace: &'a str,
+        workload: &'a str,
+    ) -> impl Iterator<Item = (&'a PodIdentity, &'a ContainerId)> {
+        self.containers.iter().filter(|(_, container)| container.runs() && !container.init).filter_map(
+            move |(id, _)| {
+                let identity = &self.sandboxes.get(&id.pod)?.identity;
+                let is_meant =
+                    *identity.namespace == *namespace && names(&identity.workload).any(|name| name == workload);
+                is_meant.then_some((identity, id))
+            },
+        )
+    }
+
+    /// Adds a pod that is already running when the run starts. `containers` lists its init
+    /// containers first. Those that run to completion have done so. Returns the pod's address.
+    pub fn place(
+        &mut self,
+        at: Time,
+        pod: &Uid,
+        identity: &PodIdentity,
+        containers: &[NewContainer],
+        past: Option<&Past>,
+        workloads: &mut Workloads,
+    ) -> Option<PodIp> {
+        let ip = past.and_then(|past| past.ip).or_else(|| self.addresses.take(&self.by_ip))?;
+        self.add_sandbox(pod.clone(), identity.clone(), ip);
+        for (index, from) in containers.iter().enumerate() {
+            let NewContainer { name, image, init, .. } = from;
+            let attempt = past.map_or(0, |past| past.containers[index].container.attempt);
+            let id = ContainerId { pod: pod.clone(), index: index as u16, attempt };
+            self.images.preload(image, 0);
+            let mut container = Container::new(from, Cause::NONE);
+            if *init {
+                container.exit = Some(Exit { code: 0, oom_killed: false, at });
+            }
+            self.containers.insert(id.clone(), container);
+            if *init {
+                let (stops_after, stop_code) = (Duration::ZERO, 0);
+                let process = Process {
+                    started_at: at,
+                    ready_at: at,
+                    alive_after: None,
+                    stops_after,
+                    stop_code,
+                    end: None,
+                    kill: None,
+                };
+                self.containers.get_mut(&id).expect("just inserted").process = Some(process);
+            } else {
+                self.usage.created(&id, from, workloads.usage(identity, name));
+                self.begin_process(at, &id, workloads);
+                let process = self.containers.get_mut(&id).and_then(|container| container.process.as_mut());
+                process.expect("just begun").ready_at = at;
+            }
+        }
+        if let Some(past) = past {
+            self.backdate(past);
+        }
+        Some(ip)
+    }
+
+    /// Gives the daemon an operation. The time it takes is drawn from the verb's distribution.
+    fn queue(&mut self, now: Time, verb: Verb, pending: Pending) {
+        let times = &self.times;
+        let times = match verb {
+            Verb::Sandbox => &times.sandbox,
+            Verb::Create => &times.create,
+            Verb::Start => &times.start,
+            Verb::Stop => &times.stop,
+            Verb::Remove => &times.remove,
+        };
+        let takes = times.sample(&mut self.stream);
+        let takes = self.stretch(takes);
+        if self.times.sharing.is_some() {
+            self.sequence += 1;
+            self.shared_pending.insert(self.sequence, pending);
+            self.begun.push((self.sequence, verb, takes));
+            return;
+        }
+        let free = self.workers.iter_mut().min().expect("the daemon has at least one worker");
+        let at = now.max(*free) + takes;
+        *free = at;
+        self.push(now, at, pending);
+    }
+
+    /// Removes and returns the operations that the shared daemon has not been given yet.
+    pub fn take_begun(&mut self) -> Vec<(u64, Verb, Duration)> {
+        std::mem::take(&mut self.begun)
+    }
+
+    /// The shared daemon has completed this operation. The next `wake` returns the answer.
+    pub fn finish(&mut self, now: Time, number: u64) {
+        // Operations that were lost with the machine's power have no answer.
+        if let Some(pending) = self.shared_pending.remove(&number) {
+            self.push(now, now, pending);
+        }
+    }
+
+    fn push(&mut self, now: Time, at: Time, pending: Pending) {
+        if self.pause.must_wait(&pending) {
+            return self.pause.hold(at, now, pending);
+        }
+        self.sequence += 1;
+        self.pending.insert((at, self.sequence), pending);
+    }
+
+    fn stop(&mut self, now: Time, requester: Requester, id: ContainerId, grace: Duration) {
+        let Some(container) = self.containers.get_mut(&id).filter(|container| container.runs()) else {
+            self.push(now, now, Pending::NotRunning(requester, id));
+            return;
+        };
+        container.cause = requester.cause;
+        let process = container.process.as_mut().expect("the container is running");
+        if process.stops_after < grace {
+            let at = now + process.stops_after;
+            let code = process.stop_code;
+            return self.end_at(&id, at, code);
+        }
+        let planned = process.end.map(|(at, code, _)| (at, code));
+        let by_request = (now + process.stops_after, process.stop_code);
+        let itself = process
+            .kill
+            .as_ref()
+            .map_or_else(|| planned.map_or(by_request, |planned| planned.min(by_request)), |kill| kill.itself);
+        process.kill = Some(Box::new(Kill { due: now + grace, itself }));
+        self.end_at(&id, now + grace, KILLED);
+    }
+
+    /// Plans the end of a process, unless it is already planned to end earlier.
+    fn end_at(&mut self, id: &ContainerId, at: Time, code: i32) {
+        let at = at + self.times.exit.sample(&mut self.stream);
+        self.sequence += 1;
+        let number = self.sequence;
+        let process = self
+            .containers
+            .get_mut(id)
+            .and_then(|container| container.process.as_mut())
+            .expect("only a started container can exit");
+        if let Some((planned, _, superseded)) = process.end {
+            if planned <= at {
+                return;
+            }
+            self.pending.remove(&(planned, superseded));
+        }
+        process.end = Some((at, code, number));
+        self.pending.insert((at, number), Pending::End(id.clone()));
+    }
+
+    fn add_sandbox(&mut self, pod: Uid, identity: PodIdentity, ip: PodIp) {
+        self.by_ip.insert(ip, pod.clone());
+        self.sandboxes.insert(pod.clone(), SandboxInfo { pod, identity, ip });
+    }
+
+    fn begin_process(&mut self, now: Time, id: &ContainerId, workloads: &mut Workloads) {
+        let container = self.containers.get_mut(id).expect("a container is created before it is started");
+        let init = container.init;
+        let role = Role { index: id.index, name: &container.name, init };
+        let life = workloads.life(&self.sandboxes[&id.pod].identity, role, id.attempt);
+        let (ready_after, stops_after) = (self.stretch(life.ready_after), self.stretch(life.stops_after));
+        let (ready_at, stop_code) = (now + ready_after, life.stop_code);
+        let alive_after = life.alive_after.map(|after| self.stretch(after));
+        let process = Process { started_at: now, ready_at, alive_after, stops_after, stop_code, end: None, kill: None };
+        self.containers.get_mut(id).expect("the container exists").process = Some(process);
+        self.usage.started(now, id);
+        if let Some((after, code)) = life.exits_after {
+            // An init container computes, so it takes longer on a slow machine. The running time of
+            // other programs does not depend on the machine's speed.
+            let after = if init { self.stretch(after) } else { after };
+            self.end_at(id, now + after, code);
+        }
+    }
+
+    fn complete(
+        &mut self,
+        now: Time,
+        number: u64,
+        pending: Pending,
+        workloads: &mut Workloads,
+        answers: &mut Vec<Answer>,
+    ) {
+        match pending {
+            Pending::List(requester) => answers.push(requester.answer(self.list())),
+            Pending::Reply(requester, event) => answers.push(requester.answer(*event)),
+            Pending::RunSandbox(requester, pod, identity) => {
+                let present = self.sandboxes.get(&pod).map(|sandbox| sandbox.ip);
+                let has_space = !self.full;
+                let fresh = || has_space.then(|| self.addresses.take(&self.by_ip)).flatten();
+                let result = present.or_else(fresh).ok_or(RuntimeError::Engine);
+                if let (None, Ok(ip)) = (present, result) {
+                    self.add_sandbox(pod.clone(), *identity, ip);
+                }
+                answers.push(requester.answer(ContainerEvent::SandboxRunning { pod, result }));
+            }
+            Pending::Create(requester, container, from) => {
+                let result = self.create(requester, &container, &from);
+                if result.is_ok() {
+                    let usage = workloads.usage(&self.sandboxes[&container.pod].identity, &from.name);
+                    self.usage.created(&container, &from, usage);
+                }
+                answers.push(requester.answer(ContainerEvent::Created { container, result }));
+            }
+            Pending::Start(requester, container) => {
+                let present =
+                    self.containers.get_mut(&container).filter(|_| self.sandboxes.contains_key(&container.pod));
+                let result = match present {
+                    Some(present) if present.process.is_none() => {
+                        present.cause = requester.cause;
+                        self.begin_process(now, &container, workloads);
+                        Ok(())
+                    }
+                    _ => Err(RuntimeError::Engine),
+                };
+                answers.push(requester.answer(ContainerEvent::Started { container, result }));
+            }
+            Pending::Remove(requester, container) => {
+                if self.containers.get(&container).is_none_or(|present| !present.runs()) {
+                    self.containers.remove(&container);
+                }
+                answers.push(requester.answer(ContainerEvent::Removed { container }));
+            }
+            Pending::StopSandbox(requester, pod) => {
+                let running: Vec<ContainerId> =
+                    self.of(&pod).filter(|(_, container)| container.runs()).map(|(id, _)| id.clone()).collect();
+                for id in running {
+                    self.exit(now, id, KILLED, answers);
+                }
+                self.usage.forget(&pod);
+                if let Some(sandbox) = self.sandboxes.remove(&pod) {
+                    self.by_ip.remove(&sandbox.ip);
+                }
+                answers.push(requester.answer(ContainerEvent::SandboxStopped { pod }));
+            }
+            Pending::Probe(requester, container, probe) => {
+                let (success, holds_until) = self.probe(now, &container, probe);
+                answers.push(requester.answer(ContainerEvent::Probed { container, probe, success, holds_until }));
+            }
+            Pending::Usage(requester) => {
+                answers.push(requester.answer(ContainerEvent::Usage { usage: self.usage.read(now) }));
+            }
+            Pending::End(id) => {
+                let end = self.containers.get(&id).and_then(|container| container.process.as_ref()?.end);
+                if let Some((_, code, planned)) = end
+                    && planned == number
+                {
+                    self.exit(now, id, code, answers);
+                }
+            }
+            Pending::NotRunning(requester, container) => {
+                let known = self.containers.get(&container).and_then(|container| container.exit);
+                let exit = known.unwrap_or(Exit { code: KILLED, oom_killed: false, at: now });
+                answers.push(requester.answer(ContainerEvent::Exited { container, exit }));
+            }
+        }
+    }
+
+    fn of<'a>(&'a self, pod: &'a Uid) -> impl Iterator<Item = (&'a ContainerId, &'a Container)> {
+        self.containers.with_prefix(pod.prefix()).filter(move |(id, _)| id.pod == *pod)
+    }
+
+    /// Creates a container and removes the previous attempt's exited container. The kubelet's
+    /// garbage collection also keeps one exited container for each container.
+    fn create(&mut self, requester: Requester, id: &ContainerId, from: &NewContainer) -> Result<(), RuntimeError> {
+        if self.full || !self.sandboxes.contains_key(&id.pod) || self.images.size(&from.image).is_none() {
+            return Err(RuntimeError::Engine);
+        }
+        let older = self.of(&id.pod).filter(|(other, _)| other.index == id.index && other.attempt < id.attempt);
+        let dead: Vec<ContainerId> =
+            older.filter(|(_, container)| !container.runs()).map(|(id, _)| id.clone()).collect();
+        for id in dead {
+            self.containers.remove(&id);
+        }
+        self.containers.insert(id.clone(), Container::new(from, requester.cause));
+        Ok(())
+    }
+
+    fn exit(&mut self, now: Time, id: ContainerId, code: i32, answers: &mut Vec<Answer>) {
+        let container = self.containers.get_mut(&id).expect("a container is created before it exits");
+        let exit = Exit { code, oom_killed: container.oom_killed && code == KILLED, at: now };
+        assert!(container.exit.is_none(), "{id:?} exits twice");
+        container.exit = Some(exit);
+        self.usage.ended(now, &id);
+        answers.push(Answer {
+            asked: None,
+            cause: container.cause,
+            event: ContainerEvent::Exited { container: id, exit },
+        });
+    }
+
+    /// The current result of a probe, and the time until which it cannot change.
+    fn probe(&self, now: Time, id: &ContainerId, kind: ProbeKind) -> (bool, Time) {
+        let running = self.containers.get(id).filter(|container| container.runs());
+        let Some(process) = running.and_then(|container| container.process.as_ref()) else {
+            return (false, Time::NEVER);
+        };
+        let early = process.alive_after.filter(|_| kind != ProbeKind::Readiness);
+        let from = early.map_or(process.ready_at, |after| process.ready_at.min(process.started_at + after));
+        if now < from { (false, from) } else { (true, process.end.map_or(Time::NEVER, |(at, ..)| at)) }
+    }
+
+    fn list(&self) -> ContainerEvent {
+        let info = |(id, container): (&ContainerId, &Container)| ContainerInfo {
+            container: id.clone(),
+            started_at: container.process.as_ref().map(|process| process.started_at),
+            exit: container.exit,
+        };
+        ContainerEvent::Listed {
+            sandboxes: self.sandboxes.values().cloned().collect(),
+            containers: self.containers.iter().map(info).collect(),
+            images: self.images().collect(),
+        }
+    }
+}
+
+impl Container {
+    fn new(from: &NewContainer, cause: Cause) -> Container {
+        let NewContainer { name, init, cpu_milli, .. } = from;
+        let (name, init, cpu_milli) = (name.clone(), *init, *cpu_milli);
+        Container { name, init, cause, process: None, exit: None, oom_killed: false, cpu_milli }
+    }
+
+    fn runs(&self) -> bool {
+        self.process.is_some() && self.exit.is_none()
+    }
+}
+
+impl Requester {
+    fn answer(self, event: ContainerEvent) -> Answer {
+        Answer { asked: Some(self.incarnation), cause: self.cause, event }
+    }
+}

@@ -1,0 +1,133 @@
+//! Distributions of latencies. They are sampled by inverse transform, so that the draws from a
+//! stream stay the same between versions (see `base/random.rs`).
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, Stream, maths};
+use serde::{Deserialize, Serialize};
+
+/// A distribution of durations.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Distribution {
+    Constant(Duration),
+    Uniform {
+        low: Duration,
+        high: Duration,
+    },
+    /// Negative draws become zero.
+    Normal {
+        mean: Duration,
+        deviation: Duration,
+    },
+    /// `median * exp(sigma * normal)`.
+    LogNormal {
+        median: Duration,
+        sigma: f64,
+    },
+    Exponential {
+        mean: Duration,
+    },
+    /// Measured samples, sorted. Draws are interpolated between neighbours.
+    Empirical(Arc<[Duration]>),
+    /// Draws from `first` with probability `weight`, otherwise from `second`. Used for long tails
+    /// that no single distribution describes.
+    Mixture {
+        weight: f64,
+        first: Box<Distribution>,
+        second: Box<Distribution>,
+    },
+}
+
+/// A draw that has taken its random numbers. See [`Distribution::begin`].
+#[derive(Clone, Copy, Default)]
+pub struct Draw {
+    /// The result, or the median of a log-normal distribution.
+    value: Duration,
+    /// For the latter: sigma, and the uniform random number.
+    spread: Option<(f64, f64)>,
+}
+
+fn scaled(base: Duration, factor: f64) -> Duration {
+    Duration::from_secs_f64(base.as_secs_f64() * factor)
+}
+
+impl Distribution {
+    /// The mean of the draws. For a normal distribution, negative draws are left out of account.
+    pub fn mean(&self) -> Duration {
+        let seconds = match self {
+            Distribution::Constant(value) => return *value,
+            Distribution::Uniform { low, high } => (low.as_secs_f64() + high.as_secs_f64()) / 2.0,
+            Distribution::Normal { mean, .. } | Distribution::Exponential { mean } => return *mean,
+            Distribution::LogNormal { median, sigma } => median.as_secs_f64() * maths::exp(sigma * sigma / 2.0),
+            Distribution::Empirical(samples) => match &**samples {
+                [] => 0.0,
+                [only] => return *only,
+                [first, .., last] => {
+                    // Each gap between two neighbours has the same probability.
+                    let sum: f64 = samples.iter().map(|sample| sample.as_secs_f64()).sum();
+                    let ends = first.as_secs_f64() + last.as_secs_f64();
+                    (sum - ends / 2.0) / (samples.len() - 1) as f64
+                }
+            },
+            Distribution::Mixture { weight, first, second } => {
+                first.mean().as_secs_f64() * weight + second.mean().as_secs_f64() * (1.0 - weight)
+            }
+        };
+        Duration::from_secs_f64(seconds)
+    }
+
+    /// Computes the results of draws. Each stage is done for all of them, so that the processor can
+    /// overlap their operations.
+    #[inline]
+    pub fn finish<const N: usize>(draws: [Draw; N]) -> [Duration; N] {
+        let mut numbers = [0.0; N];
+        for (draw, number) in draws.iter().zip(&mut numbers) {
+            *number = draw.spread.map_or(0.0, |(sigma, unit)| sigma * maths::normal_quantile(unit));
+        }
+        for (draw, number) in draws.iter().zip(&mut numbers) {
+            *number = draw.spread.map_or(0.0, |_| maths::exp(*number));
+        }
+        std::array::from_fn(|at| draws[at].spread.map_or(draws[at].value, |_| scaled(draws[at].value, numbers[at])))
+    }
+
+    /// Takes the random numbers of a draw, but leaves slow computations to
+    /// [`Distribution::finish`].
+    #[inline(always)]
+    pub fn begin(&self, stream: &mut Stream) -> Draw {
+        let mut part = self;
+        while let Distribution::Mixture { weight, first, second } = part {
+            part = if stream.chance(*weight) { first } else { second };
+        }
+        match part {
+            Distribution::LogNormal { median, sigma } => Draw { value: *median, spread: Some((*sigma, stream.unit())) },
+            other => Draw { value: other.sample(stream), spread: None },
+        }
+    }
+
+    /// Draws a duration. [`Distribution::begin`] handles log-normal distributions and mixtures, and
+    /// calls this function only for the others.
+    pub fn sample(&self, stream: &mut Stream) -> Duration {
+        match self {
+            Distribution::Constant(value) => *value,
+            Distribution::Uniform { low, high } => stream.duration_between(*low, *high),
+            Distribution::Normal { mean, deviation } => {
+                Duration::from_secs_f64(mean.as_secs_f64() + deviation.as_secs_f64() * stream.normal())
+            }
+            Distribution::Exponential { mean } => scaled(*mean, stream.exponential()),
+            Distribution::Empirical(samples) => match samples.len() {
+                0 => Duration::ZERO,
+                1 => samples[0],
+                count => {
+                    let place = stream.unit() * (count - 1) as f64;
+                    let below = (place as usize).min(count - 2);
+                    let (low, high) = (samples[below].as_secs_f64(), samples[below + 1].as_secs_f64());
+                    Duration::from_secs_f64(low + (high - low) * (place - below as f64))
+                }
+            },
+            Distribution::LogNormal { .. } | Distribution::Mixture { .. } => {
+                let [value] = Distribution::finish([self.begin(stream)]);
+                value
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The images on a node. Images share the layers at their bottom, which take space only once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use clustersim_base::{Name, Time};
+use clustersim_objects::image_reference::{is_same, repository};
+use clustersim_protocol::wire::container::{ImageGc, ImagesRemoved, RuntimeError};
+
+use super::image_manifest::{ChainId, Manifest};
+use super::images::ImageCatalog;
+
+/// The image store of one container runtime.
+pub struct ImageStore {
+    catalog: Arc<ImageCatalog>,
+    platform: Name,
+    /// In bytes. `None`: unlimited.
+    disk: Option<u64>,
+    /// By name, as written in manifests.
+    images: BTreeMap<Name, StoredImage>,
+}
+
+struct StoredImage {
+    /// The size that the runtime reports, in bytes.
+    size: u64,
+    /// `None` for a preloaded image without known layers. Large clusters have many of these.
+    manifest: Option<Arc<Manifest>>,
+    /// `None` if the image was there at the start.
+    pulled: Option<Time>,
+    last_used: Time,
+}
+
+impl ImageStore {
+    /// A store with the catalog's preloaded images. `platform` is that of the node.
+    pub fn new(catalog: &Arc<ImageCatalog>, platform: Name) -> ImageStore {
+        let mut store = ImageStore { catalog: catalog.clone(), platform, disk: catalog.disk, images: BTreeMap::new() };
+        catalog.preloaded.iter().for_each(|image| store.preload(image, catalog.size(image)));
+        store
+    }
+
+    /// Sets the size of the disk in bytes, unless the catalog has one.
+    pub fn or_disk(self, disk: Option<u64>) -> ImageStore {
+        ImageStore { disk: self.disk.or(disk), ..self }
+    }
+
+    /// Adds an image that is there at the start, unless the store has it. `size` is its compressed
+    /// size in bytes, or 0 if unknown. It applies if the catalog doesn't have the image's layers.
+    pub fn preload(&mut self, image: &Name, size: u64) {
+        self.images.entry(image.clone()).or_insert_with(|| {
+            let manifest = self.catalog.tags.find(image).and_then(|index| index.manifest(&self.platform));
+            let size = manifest.as_ref().map_or(size, |manifest| manifest.size());
+            StoredImage { size, manifest, pulled: None, last_used: Time::ZERO }
+        });
+    }
+
+    pub fn platform(&self) -> &Name {
+        &self.platform
+    }
+
+    /// The reported size of an image in bytes. `None` if it is not on the node.
+    pub fn size(&self, image: &str) -> Option<u64> {
+        self.images.get(image).map(|stored| stored.size)
+    }
+
+    /// All images with their sizes, sorted by name.
+    pub fn sizes(&self) -> impl Iterator<Item = (Name, u64)> {
+        self.images.iter().map(|(name, stored)| (name.clone(), stored.size))
+    }
+
+    pub fn manifest(&self, image: &str) -> Option<Arc<Manifest>> {
+        let stored = self.images.get(image)?;
+        let size = if stored.size == 0 { self.catalog.size(image) } else { stored.size };
+        Some(stored.manifest.clone().unwrap_or_else(|| Manifest::opaque(image, size)))
+    }
+
+    /// All layers with their sizes on disk.
+    pub fn layers(&self) -> BTreeMap<ChainId, u64> {
+        let mut layers = BTreeMap::new();
+        for manifest in self.images.keys().filter_map(|image| self.manifest(image)) {
+            layers.extend(manifest.layers.iter().map(|(chain, blob)| (*chain, blob.unpacked)));
+        }
+        layers
+    }
+
+    /// The bytes on disk, with those of a further image.
+    fn used(&self, further: Option<&Manifest>) -> u64 {
+        let mut layers = self.layers();
+        layers.extend(further.iter().flat_map(|it| &it.layers).map(|(chain, blob)| (*chain, blob.unpacked)));
+        layers.into_values().fold(0, u64::saturating_add)
+    }
+
+    /// Adds a pulled image and returns its size. If its tag has moved, the earlier image stays on
+    /// the disk without a tag.
+    pub fn add(&mut self, now: Time, image: &Name, manifest: Arc<Manifest>) -> Result<u64, RuntimeError> {
+        if self.disk.is_some_and(|disk| self.used(Some(&manifest)) > disk) {
+            return Err(RuntimeError::NoSpace);
+        }
+        let (size, earlier) = (manifest.size(), self.manifest(image).filter(|old| old.id() != manifest.id()));
+        let stored = StoredImage { size, manifest: Some(manifest), pulled: Some(now), last_used: now };
+        if let (Some(old), Some(earlier)) = (self.images.insert(image.clone(), stored), earlier) {
+            let name = format!("{}@{}", repository(image), earlier.id().0);
+            self.images.insert(name.into(), StoredImage { manifest: Some(earlier), ..old });
+        }
+        Ok(size)
+    }
+
+    /// One pass of the kubelet's garbage collection (k/k `pkg/kubelet/images/image_gc_manager.go`).
+    /// It removes the least recently used images first.
+    pub fn collect(&mut self, now: Time, policy: ImageGc, in_use: &BTreeSet<Name>) -> ImagesRemoved {
+        let mut unused = Vec::new();
+        for (name, stored) in &mut self.images {
+            if in_use.iter().any(|used| is_same(used, name)) {
+                stored.last_used = now;
+            } else if stored.pulled.is_none_or(|at| now.since(at) >= policy.minimum_age) {
+                unused.push((stored.last_used, stored.pulled, name.clone()));
+            }
+        }
+        let mut removed = ImagesRemoved::default();
+        let Some(disk) = self.disk else { return removed };
+        let threshold = |percent: u64| (u128::from(disk) * u128::from(percent) / 100) as u64;
+        let before = self.used(None);
+        (removed.used, removed.capacity) = (before, disk);
+        if before >= threshold(policy.high_percent) {
+            removed.wanted = before.saturating_sub(threshold(policy.low_percent));
+        }
+        unused.sort();
+        let mut freed = 0;
+        for (.., name) in unused {
+            if freed >= removed.wanted {
+                break;
+            }
+            self.images.remove(&name);
+            let bytes = before - self.used(None) - freed;
+            freed += bytes;
+            removed.images.push((name, bytes));
+        }
+        // Clearing a full disk has no target that it could miss (`DeleteUnusedImages`).
+        if policy.high_percent == 0 {
+            removed.wanted = freed;
+        }
+        removed
+    }
+}

@@ -1,0 +1,487 @@
+//! How long a message takes between two machines, and whether it arrives.
+//!
+//! The latency depends on how far apart the machines are. Each direction of a link has its own
+//! random stream. On a connection, a lost segment shows as delay, because TCP retransmits it after
+//! 200 ms, then after twice that time, and so on. The host manages the connections themselves.
+//!
+//! Messages that don't rely on one connection ([`Links::passage`]) may also be lost, duplicated or
+//! reordered.
+
+mod ahead;
+
+use clustersim_base::random::Seed;
+use clustersim_base::{Cause, Duration, Map, Name, Stream, Time, prefetch};
+use clustersim_protocol::wire::MachineId;
+
+use self::ahead::Delays;
+use super::distribution::Distribution;
+
+/// One-way latencies by the distance between two machines. The values are our choice; the etcd.io
+/// docs (`tuning.md`) give several hundred us within a data centre.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Network {
+    pub same_machine: Distribution,
+    pub same_rack: Distribution,
+    pub same_zone: Distribution,
+    pub between_zones: Distribution,
+    pub between_regions: Distribution,
+    /// The probability that a segment is lost; default 1e-5. On a connection this appears as delay:
+    /// a retransmission after 200 ms, doubling each time.
+    pub loss: f64,
+}
+
+impl Default for Network {
+    /// The preset `datacenter` (our choice): medians of 20 us, 50 us, 150 us, 500 us and 30 ms,
+    /// with a sigma of 0.2 in the logarithm. Between machines, one message in 10,000 takes 5 ms
+    /// more.
+    fn default() -> Network {
+        let around = |median| Distribution::LogNormal { median, sigma: 0.2 };
+        let spiky = |micros| {
+            let median = Duration::from_micros(micros);
+            let second = around(median + Duration::from_millis(5));
+            Distribution::Mixture { weight: 0.9999, first: Box::new(around(median)), second: Box::new(second) }
+        };
+        Network {
+            same_machine: around(Duration::from_micros(20)),
+            same_rack: spiky(50),
+            same_zone: spiky(150),
+            between_zones: spiky(500),
+            between_regions: spiky(30_000),
+            loss: 1e-5,
+        }
+    }
+}
+
+impl Network {
+    /// The latencies from the shortest distance to the longest.
+    fn latencies(&self) -> [&Distribution; 5] {
+        [&self.same_machine, &self.same_rack, &self.same_zone, &self.between_zones, &self.between_regions]
+    }
+
+    /// For each distance, whether at most 1 % of the segments are lost and the mean latency is at
+    /// most 50 ms (our choice). A heartbeat then practically never comes near its timeout.
+    fn are_good(&self) -> [bool; 5] {
+        self.latencies().map(|latency| self.loss <= 0.01 && latency.mean() <= Duration::from_millis(50))
+    }
+}
+
+/// The distance between two machines, as an index of [`Network::latencies`].
+fn distance(places: &[[u32; 3]], from: MachineId, to: MachineId) -> usize {
+    let (a, b) = (places[from.0 as usize], places[to.0 as usize]);
+    if from == to { 0 } else { (0..3).find(|level| a[*level] != b[*level]).map_or(1, |level| 4 - level) }
+}
+
+/// The location of a machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Place {
+    pub region: Name,
+    pub zone: Name,
+    pub rack: Name,
+}
+
+/// TCP's first and longest retransmission timeouts (Linux `TCP_RTO_MIN` and `TCP_RTO_MAX`).
+pub const RETRANSMISSION: Duration = Duration::from_millis(200);
+const RETRANSMISSION_MAX: Duration = Duration::from_secs(120);
+/// The first retransmission timeout of a SYN (RFC 6298; Linux `TCP_TIMEOUT_INIT`).
+pub const SYN_RETRANSMISSION: Duration = Duration::from_secs(1);
+/// Maximum number of losses of one segment in this model; after that it arrives.
+const DOUBLINGS_MAX: u32 = 6;
+
+/// Returns the first retransmission at or after `now` of a segment first sent at `since`. The first
+/// retransmission comes after `first`; each later wait is twice as long.
+pub fn next_retransmission(since: Time, now: Time, first: Duration) -> Time {
+    let (mut at, mut wait) = (since, first);
+    while at < now {
+        at += wait;
+        wait = (wait * 2).min(RETRANSMISSION_MAX);
+    }
+    at
+}
+
+/// Probabilities, from 0 to 1, that a link loses, duplicates or reorders a message. They apply to
+/// messages between etcd members, which may arrive out of order or not at all.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Unreliable {
+    pub drop: f64,
+    pub duplicate: f64,
+    pub reorder: f64,
+    /// How much later a duplicate or a reordered message arrives.
+    pub late: Distribution,
+}
+
+/// The effect of an unreliable link on a message: the additional delay of the message and of its
+/// duplicate. `None` means that it does not arrive, or that there is no duplicate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Passage {
+    pub first: Option<Duration>,
+    pub second: Option<Duration>,
+}
+
+/// Identifies a disturbance of links, so that it can be ended: the fault's number in the plan.
+pub type Disturbance = u32;
+
+struct Cut {
+    id: Disturbance,
+    from: Vec<bool>,
+    to: Vec<bool>,
+    one_way: bool,
+    cause: Cause,
+}
+
+struct Slow {
+    id: Disturbance,
+    from: Vec<bool>,
+    to: Vec<bool>,
+    latency: Distribution,
+    loss: f64,
+}
+
+struct UnreliableLink {
+    id: Disturbance,
+    from: Vec<bool>,
+    to: Vec<bool>,
+    how: Unreliable,
+}
+
+/// The link between two machines, in both directions.
+#[derive(Clone, Copy, Default)]
+pub struct Link(u32);
+
+/// The links between all machines, with their current disturbances.
+pub struct Links {
+    network: Network,
+    /// See [`Network::are_good`].
+    are_good: [bool; 5],
+    /// The region, zone and rack of each machine, as numbers.
+    places: Vec<[u32; 3]>,
+    /// The links that have been used, by their machines. The lower machine comes first.
+    used: Map<(MachineId, MachineId), Link>,
+    /// For each [`Link`]: the direction from the lower machine, and the one to it.
+    delays: Vec<[Delays; 2]>,
+    /// Separate streams for the heartbeats of nodes, so that their number doesn't change other
+    /// delays.
+    heartbeat_streams: Map<(MachineId, MachineId), Box<Stream>>,
+    /// Separate streams for [`Links::passage`], so that an unreliable link doesn't change the drawn
+    /// delays.
+    passage_streams: Map<(MachineId, MachineId), Stream>,
+    seed: Seed,
+    cuts: Vec<Cut>,
+    slows: Vec<Slow>,
+    unreliable: Vec<UnreliableLink>,
+}
+
+impl Links {
+    pub fn new(network: Network, places: &[Place], seed: Seed) -> Links {
+        let mut names: Map<(u8, Name), u32> = Map::default();
+        let mut number = |level: u8, name: &Name| {
+            let next = names.len() as u32;
+            *names.entry((level, name.clone())).or_insert(next)
+        };
+        let places = places
+            .iter()
+            .map(|place| [number(0, &place.region), number(1, &place.zone), number(2, &place.rack)])
+            .collect();
+        Links {
+            are_good: network.are_good(),
+            network,
+            places,
+            used: Map::default(),
+            delays: Vec::new(),
+            heartbeat_streams: Map::default(),
+            passage_streams: Map::default(),
+            seed,
+            cuts: Vec::new(),
+            slows: Vec::new(),
+            unreliable: Vec::new(),
+        }
+    }
+
+    pub fn between(&mut self, one: MachineId, other: MachineId) -> Link {
+        let (low, high) = (one.min(other), one.max(other));
+        self.used.get(&(low, high)).copied().unwrap_or_else(|| self.add_link(low, high))
+    }
+
+    #[cold]
+    fn add_link(&mut self, low: MachineId, high: MachineId) -> Link {
+        let link = Link(u32::try_from(self.delays.len()).expect("a run uses fewer than 2^32 links"));
+        let direction = |(from, to)| Delays::new(stream_of(self.seed, "network", from, to));
+        self.delays.push([(low, high), (high, low)].map(direction));
+        self.used.insert((low, high), link);
+        link
+    }
+
+    /// Begins to load the next delays of a link.
+    #[inline]
+    pub fn prefetch(&self, link: Link) {
+        prefetch(&self.delays[link.0 as usize]);
+    }
+
+    /// Draws how long a message takes from one machine to another.
+    pub fn delay(&mut self, from: MachineId, to: MachineId) -> Duration {
+        let link = self.between(from, to);
+        self.delay_on(link, from, to)
+    }
+
+    /// The same without a search. `link` must be the one between these machines.
+    #[inline(always)]
+    pub fn delay_on(&mut self, link: Link, from: MachineId, to: MachineId) -> Duration {
+        debug_assert_eq!(link.0, self.between(from, to).0);
+        let delays = &mut self.delays[link.0 as usize][usize::from(from > to)];
+        let route = || Route::of(&self.network, &self.places, from, to);
+        if self.slows.is_empty() { delays.next(route) } else { maybe_slowed(delays, route(), &self.slows, from, to) }
+    }
+
+    /// The same for a heartbeat of a node on its way to an API server or back.
+    pub fn heartbeat_delay(&mut self, from: MachineId, to: MachineId) -> Duration {
+        let new = || Box::new(stream_of(self.seed, "heartbeats", from, to));
+        let stream = self.heartbeat_streams.entry((from, to)).or_insert_with(new);
+        Route::of(&self.network, &self.places, from, to).draw(slows_of(&self.slows, from, to), stream)
+    }
+
+    /// Draws what an unreliable link does to the next message that doesn't rely on one connection.
+    /// `None` if the link is reliable.
+    pub fn passage(&mut self, from: MachineId, to: MachineId) -> Option<Passage> {
+        if !self.is_unreliable(from, to) {
+            return None;
+        }
+        let stream = self.passage_streams.entry((from, to)).or_insert_with(|| stream_of(self.seed, "fates", from, to));
+        let (mut first, mut second, mut late) = (true, None, Duration::ZERO);
+        for UnreliableLink { how, .. } in
+            self.unreliable.iter().filter(|bad| crosses(&bad.from, &bad.to, false, from, to))
+        {
+            first &= !stream.chance(how.drop);
+            if stream.chance(how.duplicate) {
+                second = Some(how.late.sample(stream));
+            }
+            if stream.chance(how.reorder) {
+                late += how.late.sample(stream);
+            }
+        }
+        // If the first copy of a message is lost, the duplicate is lost too: one draw decides for
+        // both.
+        Some(Passage { first: first.then_some(late), second: second.filter(|_| first) })
+    }
+
+    pub fn is_reliable(&self) -> bool {
+        self.unreliable.is_empty()
+    }
+
+    /// The fault that currently blocks messages from one machine to another, if any.
+    pub fn cut(&self, from: MachineId, to: MachineId) -> Option<Cause> {
+        self.cuts.iter().find(|cut| crosses(&cut.from, &cut.to, cut.one_way, from, to)).map(|cut| cut.cause)
+    }
+
+    /// Whether the latency between two machines is negligible for the heartbeats of nodes: the
+    /// link is good, and neither cut nor slowed down, in either direction.
+    pub fn is_prompt(&self, one: MachineId, other: MachineId) -> bool {
+        self.are_good[distance(&self.places, one, other)]
+            && self.cut(one, other).or(self.cut(other, one)).is_none()
+            && slows_of(&self.slows, one, other).next().is_none()
+    }
+
+    /// Whether messages from one machine to another meet neither a cut nor an unreliable link.
+    #[inline(always)]
+    pub fn is_clear(&self, from: MachineId, to: MachineId) -> bool {
+        self.is_cut_free() && self.is_reliable() || !self.is_disturbed(from, to)
+    }
+
+    #[inline(never)]
+    fn is_disturbed(&self, from: MachineId, to: MachineId) -> bool {
+        self.cut(from, to).is_some() || self.is_unreliable(from, to)
+    }
+
+    fn is_unreliable(&self, from: MachineId, to: MachineId) -> bool {
+        self.unreliable.iter().any(|bad| crosses(&bad.from, &bad.to, false, from, to))
+    }
+
+    pub fn is_cut_free(&self) -> bool {
+        self.cuts.is_empty()
+    }
+
+    /// A fault that cuts this machine off from other machines, if any.
+    pub fn cut_around(&self, machine: MachineId) -> Option<Cause> {
+        let here = machine.0 as usize;
+        self.cuts.iter().find(|cut| cut.from[here] || cut.to[here]).map(|cut| cut.cause)
+    }
+
+    pub fn add_cut(&mut self, id: Disturbance, from: &[MachineId], to: &[MachineId], one_way: bool, cause: Cause) {
+        let (from, to) = (self.set(from), self.set(to));
+        self.cuts.push(Cut { id, from, to, one_way, cause });
+    }
+
+    /// Adds latency and loss to links. Several disturbances of one link add up.
+    pub fn add_slow(
+        &mut self,
+        id: Disturbance,
+        from: &[MachineId],
+        to: &[MachineId],
+        latency: Distribution,
+        loss: f64,
+    ) {
+        let (from, to) = (self.set(from), self.set(to));
+        self.slows.push(Slow { id, from, to, latency, loss });
+    }
+
+    /// Makes links unreliable. If several such disturbances affect one link, each is applied.
+    pub fn add_unreliable(&mut self, id: Disturbance, from: &[MachineId], to: &[MachineId], how: Unreliable) {
+        let (from, to) = (self.set(from), self.set(to));
+        self.unreliable.push(UnreliableLink { id, from, to, how });
+    }
+
+    pub fn end(&mut self, id: Disturbance) {
+        self.cuts.retain(|cut| cut.id != id);
+        self.slows.retain(|slow| slow.id != id);
+        self.unreliable.retain(|bad| bad.id != id);
+    }
+
+    fn set(&self, machines: &[MachineId]) -> Vec<bool> {
+        let mut set = vec![false; self.places.len()];
+        for machine in machines {
+            set[machine.0 as usize] = true;
+        }
+        set
+    }
+}
+
+fn stream_of(seed: Seed, purpose: &str, from: MachineId, to: MachineId) -> Stream {
+    seed.stream(&format!("{purpose} {} -> {}", from.0, to.0))
+}
+
+/// Draws a delay while some links are slow.
+#[inline(never)]
+fn maybe_slowed(delays: &mut Delays, route: Route<'_>, slows: &[Slow], from: MachineId, to: MachineId) -> Duration {
+    if slows_of(slows, from, to).next().is_none() {
+        return delays.next(|| route);
+    }
+    route.draw(slows_of(slows, from, to), delays.stream(route))
+}
+
+fn slows_of(slows: &[Slow], from: MachineId, to: MachineId) -> impl Iterator<Item = &Slow> {
+    slows.iter().filter(move |slow| crosses(&slow.from, &slow.to, false, from, to))
+}
+
+/// The undisturbed way from one machine to another.
+#[derive(Clone, Copy)]
+struct Route<'a> {
+    latency: &'a Distribution,
+    loss: f64,
+}
+
+impl<'a> Route<'a> {
+    fn of(network: &'a Network, places: &[[u32; 3]], from: MachineId, to: MachineId) -> Route<'a> {
+        let loss = if from == to { 0.0 } else { network.loss };
+        Route { latency: network.latencies()[distance(places, from, to)], loss }
+    }
+
+    /// Draws the delay of a message under these disturbances.
+    fn draw(self, slows: impl Iterator<Item = &'a Slow>, stream: &mut Stream) -> Duration {
+        let (mut delay, mut loss) = (self.latency.sample(stream), self.loss);
+        for slow in slows {
+            delay += slow.latency.sample(stream);
+            loss = 1.0 - (1.0 - loss) * (1.0 - slow.loss);
+        }
+        delay + retransmissions(loss, stream)
+    }
+}
+
+/// Draws how long a segment waits to be sent again, if it is lost with this probability.
+#[inline(always)]
+fn retransmissions(loss: f64, stream: &mut Stream) -> Duration {
+    let (mut delay, mut again) = (Duration::ZERO, 0);
+    while again < DOUBLINGS_MAX && stream.chance(loss) {
+        delay += RETRANSMISSION * (1 << again);
+        again += 1;
+    }
+    delay
+}
+
+/// Whether a message between two machines crosses from one set to the other. Unless `one_way`, the
+/// opposite direction counts, too.
+fn crosses(from_set: &[bool], to_set: &[bool], one_way: bool, from: MachineId, to: MachineId) -> bool {
+    let (from, to) = (from.0 as usize, to.0 as usize);
+    from != to && ((from_set[from] && to_set[to]) || (!one_way && from_set[to] && to_set[from]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retransmission_timeouts_double() {
+        let at = |millis| Time::ZERO + Duration::from_millis(millis);
+        let again = |now, first| next_retransmission(at(1000), at(now), first);
+        assert_eq!(
+            [1000, 1001, 1200, 1201, 10_000].map(|now| again(now, RETRANSMISSION)),
+            [1000, 1200, 1200, 1600, 13_600].map(at)
+        );
+        assert_eq!(again(10_000, SYN_RETRANSMISSION), at(16_000));
+        let (first, second) = (again(1_000_000, RETRANSMISSION), again(1_100_000, RETRANSMISSION));
+        assert_eq!(second.since(first), RETRANSMISSION_MAX);
+    }
+
+    fn place() -> Place {
+        Place { region: Name::new("r"), zone: Name::new("a"), rack: Name::new("a-1") }
+    }
+
+    fn links() -> Links {
+        Links::new(Network::default(), &[place(), place(), place()], Seed(7))
+    }
+    const HERE: MachineId = MachineId(0);
+    const THERE: MachineId = MachineId(1);
+
+    #[test]
+    fn an_unreliable_link_loses_duplicates_and_reorders_with_the_given_probabilities() {
+        let mut links = links();
+        let late = Distribution::Constant(Duration::from_millis(30));
+        links.add_unreliable(4, &[HERE], &[THERE], Unreliable { drop: 0.1, duplicate: 0.2, reorder: 0.3, late });
+        let passages: Vec<Passage> = (0..10_000)
+            .map(|_| links.passage(THERE, HERE).expect("the link is unreliable in both directions"))
+            .collect();
+        let count = |which: &dyn Fn(&Passage) -> bool| passages.iter().filter(|passage| which(passage)).count();
+        assert!((850..1150).contains(&count(&|passage| passage.first.is_none())));
+        assert!(
+            (1650..1950).contains(&count(&|passage| passage.second == Some(Duration::from_millis(30)))),
+            "20 % of the 90 % that arrive"
+        );
+        assert!(
+            (2550..2850).contains(&count(&|passage| passage.first == Some(Duration::from_millis(30)))),
+            "30 % of the 90 % that arrive"
+        );
+        assert_eq!(links.passage(HERE, MachineId(2)), None, "this link is reliable");
+        links.end(4);
+        assert_eq!(links.passage(HERE, THERE), None);
+        assert!(links.is_reliable());
+    }
+
+    #[test]
+    fn delays_that_are_drawn_ahead_equal_single_draws_when_disturbances_come_and_go() {
+        let network = Network { loss: 0.2, ..Network::default() };
+        let mut links = Links::new(network.clone(), &[place(), place()], Seed(7));
+        let ways = [(HERE, THERE), (THERE, HERE), (HERE, HERE)];
+        let mut streams = ways.map(|(from, to)| stream_of(Seed(7), "network", from, to));
+        let mut choices = Seed(1).stream("choices");
+        for _ in 0..3000 {
+            match choices.index(20) {
+                0 => links.add_slow(0, &[HERE], &[THERE], network.same_zone.clone(), 0.1),
+                1 | 2 => links.end(0),
+                number => {
+                    let ((from, to), stream) = (ways[number % 3], &mut streams[number % 3]);
+                    let route = Route::of(&network, &links.places, from, to);
+                    let single = route.draw(slows_of(&links.slows, from, to), stream);
+                    assert_eq!(links.delay(from, to), single);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn unreliable_links_do_not_change_the_drawn_delays() {
+        let (mut plain, mut bad) = (links(), links());
+        let late = Distribution::Exponential { mean: Duration::from_millis(5) };
+        bad.add_unreliable(0, &[HERE], &[THERE], Unreliable { drop: 0.5, duplicate: 0.5, reorder: 0.5, late });
+        for _ in 0..100 {
+            bad.passage(HERE, THERE);
+            assert_eq!(plain.delay(HERE, THERE), bad.delay(HERE, THERE));
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! The behaviour of a workload's containers: when they become ready, when and how they end, how
+//! long a request takes, and what they use.
+//!
+//! Random draws are keyed by namespace, workload, the pod's number within the workload, container
+//! and attempt. They never depend on a generated pod name, so two runs with different policies or
+//! settings get the *same* pods.
+
+use std::collections::BTreeMap;
+
+use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Map, Name, Stream};
+use clustersim_protocol::wire::container::PodIdentity;
+use clustersim_protocol::wire::usage::{Resource, Usage};
+
+use super::container_engine::Answering;
+use super::distribution::Distribution;
+use super::presets;
+use super::server::{Capacity, Serving};
+
+/// How the containers of a workload behave.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Behaviour {
+    /// From the start of the process until it serves requests and its probes succeed.
+    pub ready_after: Distribution,
+    /// Liveness and startup probes succeed after this time, even if the process is not ready.
+    pub alive_after: Option<Duration>,
+    /// From the start of the process until it ends by itself with `exit_code`. `None`: it runs
+    /// until it is stopped.
+    pub exits_after: Option<Distribution>,
+    pub exit_code: i32,
+    /// Random failures, in addition to `exits_after`.
+    pub failures: Option<Failures>,
+    /// From SIGTERM until the process ends.
+    pub stops_after: Distribution,
+    /// The exit code of a process that was stopped with SIGTERM.
+    pub stop_code: i32,
+    /// The time to answer a request.
+    pub service_time: Distribution,
+    /// How many requests a container can answer. `None`: any number, each in its service time.
+    pub serving: Option<Serving>,
+    /// What each container uses.
+    pub usage: Usage,
+    /// The behaviour of single containers, by name. The others behave as described above.
+    pub containers: BTreeMap<Name, Behaviour>,
+}
+
+impl Behaviour {
+    /// Whether a container may use this resource.
+    pub fn uses(&self, resource: Resource) -> bool {
+        self.usage.of(resource).is_some() || self.containers.values().any(|container| container.uses(resource))
+    }
+}
+
+/// Failures at a constant rate. The time until the next one is exponentially distributed.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Failures {
+    /// The mean time from the start of a process until it fails.
+    pub mtbf: Duration,
+    pub exit_code: i32,
+}
+
+/// A container within its pod.
+#[derive(Clone, Copy, Debug)]
+pub struct Role<'a> {
+    /// Its number. Init containers come first.
+    pub index: u16,
+    pub name: &'a str,
+    /// Whether it is an init container that runs to completion instead of serving.
+    pub init: bool,
+}
+
+impl Default for Behaviour {
+    fn default() -> Behaviour {
+        Behaviour {
+            ready_after: Distribution::Constant(Duration::ZERO),
+            alive_after: None,
+            exits_after: None,
+            exit_code: 0,
+            failures: None,
+            stops_after: presets::container_stop(),
+            stop_code: 0,
+            service_time: presets::service_time(),
+            serving: None,
+            usage: Usage::default(),
+            containers: BTreeMap::new(),
+        }
+    }
+}
+
+impl Behaviour {
+    /// Whether the capacity of any container is limited.
+    pub fn has_limits(&self) -> bool {
+        self.serving.is_some() || self.containers.values().any(|container| container.serving.is_some())
+    }
+
+    /// Whether this container of the workload answers requests. If only single containers have a
+    /// capacity, the others don't.
+    fn answers(&self, container: &str) -> bool {
+        let limited = |container: &Behaviour| container.serving.is_some();
+        self.serving.is_some() || !self.has_limits() || self.containers.get(container).is_some_and(limited)
+    }
+}
+
+/// The behaviour of one run of a container. All draws are made when it starts.
+#[derive(Clone, Debug)]
+pub struct Life {
+    pub ready_after: Duration,
+    pub alive_after: Option<Duration>,
+    /// When the process ends by itself, and its exit code.
+    pub exits_after: Option<(Duration, i32)>,
+    pub stops_after: Duration,
+    pub stop_code: i32,
+}
+
+/// The names by which a scenario refers to a workload: its own, and that of the CronJob that
+/// created it. Its Jobs are called `NAME-NUMBER`. The number is a Unix time in minutes.
+pub fn names(workload: &str) -> impl Iterator<Item = &str> {
+    let is_number = |suffix: &str| suffix.starts_with('-') && suffix.bytes().skip(1).all(|byte| byte.is_ascii_digit());
+    let parts = workload.len().checked_sub("-12345678".len()).and_then(|at| workload.split_at_checked(at));
+    std::iter::once(workload).chain(parts.filter(|(_, suffix)| is_number(suffix)).map(|(name, _)| name))
+}
+
+/// The behaviours of a run's workloads, and the numbers of their pods.
+pub struct Workloads {
+    seed: Seed,
+    /// By the name of the workload, in all namespaces.
+    behaviours: BTreeMap<Name, Behaviour>,
+    /// By namespace and name. These take precedence.
+    in_namespace: BTreeMap<Name, BTreeMap<Name, Behaviour>>,
+    default: Behaviour,
+    numbers: Map<(Name, Name), Numbers>,
+    /// Whether the capacity of any container is limited.
+    has_limits: bool,
+}
+
+/// The numbers of a workload's pods. A pod without a controller is a workload of its own, so the
+/// first pod needs no table.
+struct Numbers {
+    first: Name,
+    others: Map<Name, u64>,
+}
+
+impl Workloads {
+    /// `behaviours` is keyed by `NAME` or `NAMESPACE/NAME`. Workloads that are not listed use
+    /// `Behaviour::default()`.
+    pub fn new(seed: Seed, mut behaviours: BTreeMap<Name, Behaviour>) -> Workloads {
+        let has_limits = behaviours.values().any(Behaviour::has_limits);
+        let mut in_namespace: BTreeMap<Name, BTreeMap<Name, Behaviour>> = BTreeMap::new();
+        behaviours.retain(|key, behaviour| match key.split_once('/') {
+            None => true,
+            Some((namespace, name)) => {
+                in_namespace.entry(Name::new(namespace)).or_default().insert(Name::new(name), behaviour.clone());
+                false
+            }
+        });
+        let default = Behaviour::default();
+        Workloads { seed, behaviours, in_namespace, default, numbers: Map::default(), has_limits }
+    }
+
+    /// The number of this pod within its workload, counted from 0. A pod gets its number on the
+    /// first call, so call this for each pod in the order of creation. A pod without a number gets
+    /// one when its sandbox is created.
+    pub fn number(&mut self, identity: &PodIdentity) -> u64 {
+        let workload = self.numbers.entry((identity.namespace.clone(), identity.workload.clone()));
+        let pods = workload.or_insert_with(|| Numbers { first: identity.pod.clone(), others: Map::default() });
+        if pods.first == identity.pod {
+            return 0;
+        }
+        let next = pods.others.len() as u64 + 1;
+        *pods.others.entry(identity.pod.clone()).or_insert(next)
+    }
+
+    /// The behaviour of a workload. The first of its [`names`] that has a behaviour counts.
+    pub fn behaviour(&self, namespace: &str, workload: &str) -> &Behaviour {
+        let here = self.in_namespace.get(namespace);
+        let find = |name: &str| here.and_then(|here| here.get(name)).or_else(|| self.behaviours.get(name));
+        names(workload).find_map(find).unwrap_or(&self.default)
+    }
+
+    /// What a container of this pod uses.
+    pub fn usage(&self, identity: &PodIdentity, container: &str) -> &Usage {
+        let behaviour = self.behaviour(&identity.namespace, &identity.workload);
+        &behaviour.containers.get(container).unwrap_or(behaviour).usage
+    }
+
+    /// Draws the behaviour of one attempt of a container.
+    pub fn life(&mut self, identity: &PodIdentity, container: Role<'_>, attempt: u32) -> Life {
+        let number = self.number(identity);
+        let name = format!(
+            "behaviour {}/{} pod {number} container {} attempt {attempt}",
+            identity.namespace, identity.workload, container.index
+        );
+        let mut stream = self.seed.stream(&name);
+        let behaviour = self.behaviour(&identity.namespace, &identity.workload);
+        let own = behaviour.containers.get(container.name);
+        let behaviour = own.unwrap_or(behaviour);
+        // Make every draw even if it is not used, so that a change of one setting doesn't change
+        // the draws for others.
+        let ready_after = behaviour.ready_after.sample(&mut stream);
+        let stops_after = behaviour.stops_after.sample(&mut stream);
+        let stop_code = behaviour.stop_code;
+        let exits_after = behaviour.exits_after.as_ref().map(|after| (after.sample(&mut stream), behaviour.exit_code));
+        let init_takes = container.init.then(|| presets::init_container_run().sample(&mut stream));
+        let fails_after = behaviour.failures.as_ref().map(|failures| {
+            let after = Distribution::Exponential { mean: failures.mtbf }.sample(&mut stream);
+            (after, failures.exit_code)
+        });
+        let Some(init_takes) = init_takes else {
+            let exits_after = exits_after.into_iter().chain(fails_after).min();
+            return Life { ready_after, alive_after: behaviour.alive_after, exits_after, stops_after, stop_code };
+        };
+        // The behaviour of the workload describes its servers. An init container succeeds after a
+        // while, unless it has an entry of its own.
+        let ends = match own {
+            None => (init_takes, 0),
+            Some(own) => {
+                let by_itself = exits_after.unwrap_or((init_takes, own.exit_code));
+                fails_after.map_or(by_itself, |failure| failure.min(by_itself))
+            }
+        };
+        Life { ready_after: Duration::ZERO, alive_after: None, exits_after: Some(ends), stops_after, stop_code }
+    }
+
+    /// Draws how long a container of this pod takes to answer a request. Uses the caller's stream,
+    /// because requests don't belong to a pod's own draws.
+    pub fn service_time(&self, identity: &PodIdentity, container: &str, stream: &mut Stream) -> Duration {
+        let behaviour = self.behaviour(&identity.namespace, &identity.workload);
+        behaviour.containers.get(container).unwrap_or(behaviour).service_time.sample(stream)
+    }
+
+    /// Whether this container of a pod answers requests.
+    pub fn answers(&self, identity: &PodIdentity, container: &str) -> bool {
+        !self.has_limits || self.behaviour(&identity.namespace, &identity.workload).answers(container)
+    }
+
+    /// Whether the capacity of any container is limited.
+    pub fn has_limits(&self) -> bool {
+        self.has_limits
+    }
+
+    /// How many requests a container can answer. `None`: any number.
+    pub fn capacity(&self, answering: Answering<'_>) -> Option<Capacity> {
+        let Answering { pod, container, cpu_milli } = answering;
+        let behaviour = self.behaviour(&pod.namespace, &pod.workload);
+        let serving = behaviour.containers.get(container).unwrap_or(behaviour).serving?;
+        Some(Capacity { serving, cpu_milli })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_jobs_of_a_cron_job_behave_like_it_unless_they_have_an_entry() {
+        let exits_with = |exit_code: i32| Behaviour { exit_code, ..Behaviour::default() };
+        let behaviours = BTreeMap::from([("report".into(), exits_with(1)), ("report-26297340".into(), exits_with(2))]);
+        let workloads = Workloads::new(Seed(1), behaviours);
+        let exit_code = |workload: &str| workloads.behaviour("default", workload).exit_code;
+        assert_eq!(["report-26297340", "report-26297400", "report-1"].map(exit_code), [2, 1, 0]);
+    }
+
+    #[test]
+    fn a_behaviour_may_belong_to_one_namespace() {
+        let exits_with = |exit_code: i32| Behaviour { exit_code, ..Behaviour::default() };
+        let behaviours = BTreeMap::from([("web".into(), exits_with(1)), ("shop/web".into(), exits_with(2))]);
+        let workloads = Workloads::new(Seed(1), behaviours);
+        assert_eq!(["default", "shop"].map(|namespace| workloads.behaviour(namespace, "web").exit_code), [1, 2]);
+    }
+
+    fn identity(workload: &str, pod: &str) -> PodIdentity {
+        PodIdentity { namespace: "default".into(), pod: pod.into(), workload: workload.into() }
+    }
+
+    #[test]
+    fn pods_behave_the_same_in_two_runs_whatever_their_names() {
+        let behaviours = || {
+            BTreeMap::from([(Name::new("web"), Behaviour { ready_after: presets::sandbox(), ..Behaviour::default() })])
+        };
+        let (mut one, mut other) = (Workloads::new(Seed(1), behaviours()), Workloads::new(Seed(1), behaviours()));
+        let main = Role { index: 0, name: "main", init: false };
+        let life = |workloads: &mut Workloads, pod: &str| workloads.life(&identity("web", pod), main, 0).ready_after;
+        let first: Vec<_> = ["web-x", "web-y"].map(|pod| life(&mut one, pod)).into();
+        let second: Vec<_> = ["web-q", "web-r"].map(|pod| life(&mut other, pod)).into();
+        assert_eq!(first, second);
+        assert_ne!(first[0], first[1]);
+        assert_eq!(life(&mut one, "web-x"), first[0], "a pod keeps its number");
+        assert_ne!(
+            one.life(&identity("web", "web-x"), main, 1).ready_after,
+            first[0],
+            "each attempt has its own draws"
+        );
+    }
+
+    #[test]
+    fn a_container_with_an_entry_behaves_differently_from_the_others() {
+        let ends = |seconds: u64| Some(Distribution::Constant(Duration::from_secs(seconds)));
+        let setup = Behaviour { exit_code: 3, ..Behaviour::default() };
+        let main = Behaviour {
+            exits_after: ends(900),
+            failures: Some(Failures { mtbf: Duration::from_secs(60), exit_code: 2 }),
+            ..Behaviour::default()
+        };
+        let containers = BTreeMap::from([("setup".into(), setup), ("main".into(), main)]);
+        let web = Behaviour { exits_after: ends(30), exit_code: 1, containers, ..Behaviour::default() };
+        let mut workloads = Workloads::new(Seed(1), BTreeMap::from([("web".into(), web)]));
+        let mut end = |name: &str, init: bool| {
+            let role = Role { index: 0, name, init };
+            workloads.life(&identity("web", "web-x"), role, 0).exits_after.expect("it ends")
+        };
+        assert_eq!(end("sidecar", false), (Duration::from_secs(30), 1));
+        assert_eq!((end("migrate", true).1, end("setup", true).1), (0, 3));
+        let (fails_after, code) = end("main", false);
+        assert!(fails_after < Duration::from_secs(900) && code == 2, "{fails_after} {code}");
+    }
+}

@@ -1,0 +1,143 @@
+//! Derives the `behaviours` of a scenario from a dump: start-up times, running times of CronJobs,
+//! and usage.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clustersim_base::{Duration, Name};
+use clustersim_objects::{Conditions, Container, ContainerState, Key, Kind, Object, Pod, Quantity};
+use clustersim_protocol::wire::container::PodIdentity;
+use clustersim_scenario::units::format_duration;
+use serde_json::{Map, Value, json};
+
+use super::state::State;
+use super::tables::Usage;
+
+/// A pod that took longer was ready before, and then not ready for a moment.
+const LONGEST_START: Duration = Duration::from_secs(15 * 60);
+
+pub fn all(state: &mut State, usage: &[Usage]) -> Map<String, Value> {
+    let by_pod = usage_by_pod(state, usage);
+    let mut workloads: BTreeMap<Key, Vec<&Pod>> = BTreeMap::new();
+    for pod in state.objects.values().filter_map(Object::as_pod).filter(|pod| !pod.status.phase.is_terminal()) {
+        if let Some(key) = workload_of(state, pod) {
+            workloads.entry(key).or_default().push(pod);
+        }
+    }
+    let scalers = state.objects.values().filter_map(Object::as_horizontal_pod_autoscaler);
+    let scaled: BTreeSet<(&str, &str)> =
+        scalers.map(|scaler| (&*scaler.meta.namespace, &*scaler.spec.scale_target_ref.name)).collect();
+    let mut found: Vec<(Key, Value)> = Vec::new();
+    for (key, pods) in workloads {
+        let mut behaviour = json!({});
+        let times = pods.iter().filter_map(|pod| Some((start_up_time(pod)?, &pod.spec.containers)));
+        if let Some((mut time, containers)) = times.min_by_key(|(time, _)| *time) {
+            // The pod has not restarted, so it passed its liveness and startup probes in time.
+            if let Some(limit) = containers.iter().filter_map(start_up_limit).min().filter(|limit| *limit < time) {
+                match containers.iter().any(|container| container.readiness_probe.is_some()) {
+                    true => behaviour["aliveAfter"] = format_duration(limit).into(),
+                    false => time = limit,
+                }
+            }
+            behaviour["readyAfter"] = json!({ "constant": format_duration(time) });
+        } else if pods.iter().any(|pod| {
+            pod.is_ready() && pod.spec.containers.iter().any(|container| container.readiness_probe.is_some())
+        }) {
+            let finding = "no pod shows the start-up time of these workloads, so their first probe succeeds";
+            state.notes.add(finding, format!("{}/{}", key.namespace(), key.name()));
+        }
+        // A constant usage doesn't fall with more replicas, so an autoscaler would never stop.
+        if !scaled.contains(&(key.namespace(), key.name())) {
+            add_usage(&mut behaviour, &state.objects[&key], &pods, &by_pod);
+        }
+        found.push((key, behaviour));
+    }
+    let jobs = state.by_controller(Kind::Job);
+    for (key, object) in state.of_kind(Kind::CronJob) {
+        let runs = jobs.get(&object.meta().uid).into_iter().flatten().filter_map(|job| state.objects[job].as_job());
+        let last = runs.rev().find_map(|job| Some(job.status.completion_time?.since(job.status.start_time?)));
+        found.extend(last.map(|time| (key.clone(), json!({ "exitsAfter": { "constant": format_duration(time) } }))));
+    }
+    // Containers don't know the kind of their workload, so a name can have only one entry.
+    let mut names = BTreeSet::new();
+    found.retain(|(key, _)| names.insert((key.namespace().to_owned(), key.name().to_owned())));
+    let name = |key: &Key| format!("{}/{}/{}", key.kind().name().to_lowercase(), key.namespace(), key.name());
+    found.into_iter().map(|(key, behaviour)| (name(&key), behaviour)).collect()
+}
+
+/// The pod or the owner by whose name the pod's containers find their behaviour.
+fn workload_of(state: &State, pod: &Pod) -> Option<Key> {
+    let (name, own) = (PodIdentity::of(pod).workload, Key::pod(&pod.meta.namespace, &pod.meta.name));
+    let above = |key: &Key| state.objects.get(key)?.meta().controller()?.key(key.namespace());
+    std::iter::successors(Some(own), above)
+        .find(|key| key.name() == &*name && state.objects.get(key).is_some_and(|object| object.pod_spec().is_some()))
+}
+
+/// From the start of the last container until the pod was ready. `None` after a restart.
+fn start_up_time(pod: &Pod) -> Option<Duration> {
+    let ready = pod.status.conditions.get("Ready").filter(|_| pod.is_ready())?.last_transition_time?;
+    let started = pod.status.container_statuses.iter().map(|status| match status.state {
+        ContainerState::Running { started_at } => Some(started_at).filter(|_| status.restart_count == 0),
+        ContainerState::Waiting { .. } | ContainerState::Terminated { .. } => None,
+    });
+    let time = ready.since(started.collect::<Option<Vec<_>>>()?.into_iter().max()?);
+    // Without a probe, Ready says nothing about the program.
+    let containers = &pod.spec.containers;
+    let is_probed =
+        containers.iter().any(|container| container.readiness_probe.is_some() || container.startup_probe.is_some());
+    (is_probed && time <= LONGEST_START).then_some(time)
+}
+
+/// The longest start-up for which the kubelet never restarts a container. It has a margin of one
+/// second, since the kubelet counts from a start time in whole seconds.
+fn start_up_limit(container: &Container) -> Option<Duration> {
+    let probe = container.startup_probe.as_ref().or(container.liveness_probe.as_ref())?;
+    let retries = probe.failure_threshold?.saturating_sub(1).saturating_mul(probe.period_seconds?);
+    let seconds = retries.saturating_add(probe.initial_delay_seconds.unwrap_or(0)).saturating_sub(1);
+    Some(Duration::from_secs(seconds.min(LONGEST_START.as_secs())))
+}
+
+type UsageByPod<'a> = BTreeMap<&'a str, Vec<&'a Usage>>;
+
+/// Sorts the usage by the names of pods, and warns of nodes that are almost full.
+fn usage_by_pod<'a>(state: &mut State, usage: &'a [Usage]) -> UsageByPod<'a> {
+    let mut by_pod = UsageByPod::new();
+    let names: BTreeSet<Name> = state.pods().filter(|_| !usage.is_empty()).map(|pod| pod.meta.name.clone()).collect();
+    for usage in usage {
+        match state.objects.get(&Key::node(&usage.name)).and_then(Object::as_node).filter(|_| usage.is_of_node) {
+            Some(node) => {
+                for (resource, used) in [("cpu", usage.cpu.milli_value()), ("memory", usage.memory.value())] {
+                    if used > node.allocatable(resource) / 10 * 9 {
+                        state.notes.add(format!("nodes use over 90% of their {resource}"), &usage.name);
+                    }
+                }
+            }
+            None if names.contains(&*usage.name) => by_pod.entry(&usage.name).or_default().push(usage),
+            None => state.notes.add("usage of pods or nodes that are not in the dump is ignored", &usage.name),
+        }
+    }
+    by_pod
+}
+
+/// Gives each container the lowest usage among the pods, so that no node is fuller than it was. The
+/// containers of a pod share its usage equally, within their limits.
+fn add_usage(behaviour: &mut Value, workload: &Object, pods: &[&Pod], by_pod: &UsageByPod) {
+    for container in workload.pod_spec().iter().flat_map(|spec| &spec.containers) {
+        let mut amounts = Vec::new();
+        for pod in pods {
+            for usage in by_pod.get(&*pod.meta.name).into_iter().flatten() {
+                let fits = |known: &Option<String>, name: &str| known.as_deref().is_none_or(|known| known == name);
+                if fits(&usage.namespace, &pod.meta.namespace) && fits(&usage.container, &container.name) {
+                    let sharing = if usage.container.is_some() { 1 } else { pod.spec.containers.len() as i64 };
+                    amounts.push((usage.memory.value().max(0) / sharing, usage.cpu.milli_value().max(0) / sharing));
+                }
+            }
+        }
+        let Some((memory, cpu)) = amounts.into_iter().min() else { continue };
+        let namesakes = pods.iter().flat_map(|pod| &pod.spec.containers).filter(|other| other.name == container.name);
+        let limits =
+            namesakes.filter_map(|other| other.resources.limits.get("memory")).filter(|limit| !limit.is_zero());
+        let memory = Quantity::from_bytes(limits.map(|limit| limit.value() - 1).fold(memory, i64::min));
+        behaviour["containers"][&*container.name] =
+            json!({ "cpu": { "constant": Quantity::from_milli(cpu) }, "memory": { "constant": memory } });
+    }
+}

@@ -1,0 +1,82 @@
+//! What the import does with each kind, and how the paths of archives name kinds.
+
+use clustersim_objects::Kind;
+use clustersim_objects::resource::group_of;
+use clustersim_simulator::engine::imported::ADMISSION_GROUP;
+
+/// The kinds that can change a verdict, each with its name for `kubectl get` and in summaries.
+pub const IMPORTANT: [(&str, &str, &str); 20] = [
+    ("Node", "nodes", "nodes"),
+    ("Namespace", "ns", "Namespaces"),
+    ("Deployment", "deploy", "Deployments"),
+    ("ReplicaSet", "rs", "ReplicaSets"),
+    ("StatefulSet", "sts", "StatefulSets"),
+    ("DaemonSet", "ds", "DaemonSets"),
+    ("Job", "job", "Jobs"),
+    ("CronJob", "cronjob", "CronJobs"),
+    ("Pod", "pod", "pods"),
+    ("Service", "svc", "Services"),
+    ("PodDisruptionBudget", "pdb", "budgets"),
+    ("HorizontalPodAutoscaler", "hpa", "HPAs"),
+    ("PersistentVolumeClaim", "pvc", "claims"),
+    ("PersistentVolume", "pv", "volumes"),
+    ("StorageClass", "sc", "StorageClasses"),
+    ("PriorityClass", "priorityclass", "PriorityClasses"),
+    ("ResourceQuota", "quota", "quotas"),
+    ("LimitRange", "limitrange", "LimitRanges"),
+    ("MutatingWebhookConfiguration", "mutatingwebhookconfigurations", "mutating webhooks"),
+    ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations", "validating webhooks"),
+];
+
+/// The command that exports every kind that matters. Its lines are short, because the help would
+/// wrap a long one, and it could no longer be pasted.
+pub fn export_command() -> String {
+    let lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
+    format!("kubectl get {},\\\nrc,csinodes,csidrivers -A -o yaml > dump.yaml", lines.join(",\\\n"))
+}
+
+pub fn is_important(kind: Kind) -> bool {
+    IMPORTANT.iter().any(|(name, ..)| *name == kind.name())
+}
+
+/// The built-in kind with this group and name. Until Kubernetes 1.15, kubectl printed workloads in
+/// the group `extensions`.
+pub fn built_in(api_version: &str, name: &str) -> Option<Kind> {
+    let group = group_of(api_version);
+    Kind::built_in()
+        .find(|kind| kind.name() == name && (kind.group() == group || group == "extensions" || api_version.is_empty()))
+}
+
+/// Whether the simulated components create the objects of this kind themselves.
+pub fn is_derived(name: &str) -> bool {
+    ["Lease", "EndpointSlice", "Endpoints", "VolumeAttachment", "ControllerRevision", "Event"].contains(&name)
+}
+
+/// Whether the scenario has the objects of this built-in kind.
+pub fn is_kept(kind: Kind) -> bool {
+    let is_read = kind.number().is_some() || kind.group() == ADMISSION_GROUP;
+    (is_read && !is_derived(kind.name())) || ["ConfigMap", "Secret"].contains(&kind.name())
+}
+
+/// The kind that the path of a file names: `cluster-resources/pod-disruption-budgets/NS.json`,
+/// `config/node/NAME.json`, `resources/deployments.apps/..`, or else the file's own name.
+pub fn of_path(path: &str) -> Option<Kind> {
+    let parts: Vec<&str> = path.split(['/', '\\']).collect();
+    if parts.contains(&"custom-resources") {
+        return None;
+    }
+    let mut below_root = parts.windows(2).filter(|two| ["cluster-resources", "config", "resources"].contains(&two[0]));
+    let of_folder = || parts.iter().rev().take(3).find_map(|part| of_word(part));
+    below_root.find_map(|two| of_word(two[1])).or_else(|| of_folder().filter(|_| !parts.contains(&"cluster-resources")))
+}
+
+fn of_word(part: &str) -> Option<Kind> {
+    let stem =
+        [".gz", ".json", ".yaml", ".yml", "-errors"].iter().fold(part, |stem, ending| stem.trim_end_matches(ending));
+    let (word, group) = stem.split_once('.').unwrap_or((stem, ""));
+    let word = word.replace(['-', '_'], "");
+    Kind::built_in().filter(|kind| group.is_empty() || kind.group() == group).find(|kind| {
+        let is_short = word.strip_suffix('s').is_some_and(|short| kind.names().short.contains(&short));
+        is_short || kind.resource() == word || kind.name().eq_ignore_ascii_case(&word)
+    })
+}

@@ -1,0 +1,148 @@
+//! Turns a dump of a real cluster into a scenario that starts with everything running
+//! where it runs.
+//!
+//! 1. `files`, `documents` and `dump` find the objects, which `clean` and `redact` reduce.
+//! 2. `state` reads them into the simulator's types, and `leftovers` removes stale marks.
+//! 3. `owners`, `revisions` and `references` add what controllers need and dumps lack.
+//! 4. `health`, `images` and `behaviours` derive the rest of the scenario, and `write` writes it.
+//!
+//! Invariant: the same dump gives the same bytes, with any number of threads.
+
+mod behaviours;
+mod clean;
+mod derived;
+mod documents;
+mod dump;
+mod files;
+mod health;
+mod images;
+mod kinds;
+mod leftovers;
+mod mask;
+mod notes;
+mod owners;
+mod redact;
+mod references;
+mod revisions;
+mod signs;
+mod state;
+mod summary;
+mod tables;
+mod times;
+mod write;
+
+use std::path::Path;
+
+use clustersim_manifest::{InputError, MAX_ERRORS, Syntax};
+use clustersim_objects::Kind;
+use clustersim_scenario::Source;
+use dump::Dump;
+pub use kinds::export_command;
+use state::State;
+use times::Clock;
+
+/// How a dump is imported.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// Every kind was exported, so the cluster has no objects of the kinds that the dump lacks.
+    pub complete: bool,
+    /// Replace all names.
+    pub mask: bool,
+    /// The file that the scenario is for. It decides the scenario's name, and JSON or YAML.
+    pub name: Option<String>,
+    /// Name every object in the summary and the warnings, instead of the first few.
+    pub verbose: bool,
+}
+
+/// A scenario, and for a dump the lines that describe its import.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub source: Source,
+    pub summary: Vec<String>,
+    pub warnings: Vec<String>,
+}
+
+/// Reads a cluster that is given as a dump, a scenario file or the name of a shipped scenario.
+pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>> {
+    let plain = |source| Cluster { source, summary: Vec::new(), warnings: Vec::new() };
+    let is_shipped =
+        !Path::new(path).is_file() && clustersim_scenario::shipped().iter().any(|shipped| shipped.name == path);
+    if is_shipped || (path != "-" && !Path::new(path).exists()) {
+        return clustersim_scenario::find(path).map(plain).map_err(|error| vec![error]);
+    }
+    let (mut dump, mut source) = (Dump::default(), None);
+    let mut visit = |member: files::Member| {
+        if member.is_named && clustersim_manifest::text(path, &member.bytes).is_ok_and(|text| dump::is_scenario(&text))
+        {
+            source = Some(Source {
+                file: member.name,
+                text: member.bytes,
+                folder: Path::new(path).parent().map(Path::to_owned),
+            });
+        } else {
+            dump.add(&member);
+        }
+    };
+    files::each(path, &mut visit).map_err(|error| vec![error])?;
+    source.map_or_else(|| convert(dump, path, options), |source| Ok(plain(source)))
+}
+
+/// Imports the files, folders and archives of one cluster. `-` is standard input.
+pub fn dumps(paths: &[String], options: &Options) -> Result<Cluster, Vec<InputError>> {
+    let mut dump = Dump::default();
+    for path in paths {
+        if let Err(error) = files::each(path, &mut |member| dump.add(&member)) {
+            dump.errors.push(error);
+        }
+    }
+    convert(dump, &notes::some_of(paths, false), options)
+}
+
+/// `shown` is the name of the dump in errors.
+fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Vec<InputError>> {
+    if !dump.errors.is_empty() {
+        dump.errors.truncate(MAX_ERRORS);
+        return Err(dump.errors);
+    }
+    dump.remove_collectors();
+    dump.check_namespaces();
+    dump.usage.extend(dump.items.values_mut().flat_map(|item| std::mem::take(&mut item.usage)));
+    if options.mask {
+        state::mask(&mut dump);
+    }
+    let clock = Clock::of(dump.items.values().map(|item| item.times));
+    let mut state = State::new(&mut dump, clock).map_err(|error| vec![error])?;
+    if state.of_kind(Kind::Node).next().is_none() {
+        let message = format!("the dump has no {}", if dump.items.is_empty() { "Kubernetes objects" } else { "nodes" });
+        let expected =
+            "the output of \"kubectl get nodes -o yaml\" among the files; sim import --help has the whole command";
+        return Err(vec![
+            InputError::new(if shown == "-" { "standard input" } else { shown }, None, "", message).expecting(expected),
+        ]);
+    }
+    state.knowledge = summary::knowledge(&dump, options.complete);
+    health::remove_homeless_pods(&mut state, &dump);
+    leftovers::remove(&mut state);
+    owners::complete(&mut state);
+    revisions::complete(&mut state);
+    references::complete(&mut state);
+    health::mark(&mut state);
+    health::cross_check(&mut state);
+    let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage));
+    let summary = summary::lines(&state, &dump, clock, options.verbose);
+    drop(dump);
+    let file = options.name.clone().unwrap_or_else(|| "cluster.yaml".to_owned());
+    let settings = write::Settings {
+        name: &clustersim_scenario::name_from(&file, "cluster"),
+        description: &summary[0],
+        images,
+        behaviours,
+    };
+    let text = write::scenario(&state, settings, Syntax::of(&file, b"")).into_bytes();
+    let file = options.name.clone().unwrap_or_else(|| format!("{shown} (imported)"));
+    Ok(Cluster {
+        source: Source { file, text, folder: Some(".".into()) },
+        summary,
+        warnings: state.notes.lines(options.verbose),
+    })
+}

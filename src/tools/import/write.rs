@@ -1,0 +1,83 @@
+//! Writes the scenario of an imported cluster.
+
+use clustersim_base::{KubernetesVersion, Name};
+use clustersim_manifest::Syntax;
+use clustersim_objects::imported::SAME_SPEC;
+use clustersim_objects::{Object, Pod, PodSpec, Shared};
+use clustersim_report::kubectl::yaml;
+use rayon::prelude::*;
+use serde_json::{Map, Value, json};
+
+use super::state::State;
+
+/// The parts of the scenario besides the objects.
+pub struct Settings<'a> {
+    pub name: &'a str,
+    pub description: &'a str,
+    pub images: Map<String, Value>,
+    pub behaviours: Map<String, Value>,
+}
+
+pub fn scenario(state: &State, settings: Settings, syntax: Syntax) -> String {
+    // A dump doesn't show where the control plane runs, so no lost zone may hit it.
+    let cluster = json!({
+        "kubernetesVersion": release(state),
+        "controlPlane": { "zones": ["control-plane"] },
+        "images": { "list": settings.images },
+    });
+    let fields = [
+        ("version", json!(1)),
+        ("name", json!(settings.name)),
+        ("description", json!(settings.description)),
+        ("startTime", json!(state.now)),
+        ("duration", json!("10m")),
+        ("cluster", cluster),
+        ("behaviours", settings.behaviours.into()),
+        ("imported", json!({ "knowledge": state.knowledge })),
+    ];
+    if syntax == Syntax::Json {
+        let mut root: Value = fields.into_iter().collect();
+        root["imported"]["objects"] = objects(state).into();
+        return format!("{root:#}\n");
+    }
+    let mut text =
+        "# Written by sim import. Add steps, faults, traffic and expectations as in any scenario.\n".to_owned();
+    text.extend(fields.map(|(name, value)| yaml::document(&json!({ name: value }))));
+    text.push_str("  objects:\n");
+    for object in objects(state) {
+        text.extend(["  - '", &object.replace('\'', "''"), "'\n"]);
+    }
+    text
+}
+
+/// The simulated release that is nearest to that of the newest kubelet.
+fn release(state: &State) -> &'static str {
+    let minor = |version: &str| version.split('.').nth(1)?.parse::<u32>().ok();
+    let newest =
+        state.nodes().filter_map(|node| minor(node.status.rest.get("nodeInfo")?["kubeletVersion"].as_str()?)).max();
+    let names = KubernetesVersion::ALL.map(|(name, _)| name);
+    names.into_iter().find(|name| newest.is_some() && minor(name) >= newest).unwrap_or(names[names.len() - 1])
+}
+
+/// Each object as JSON. A pod with the spec of an earlier one only names that pod.
+fn objects(state: &State) -> Vec<String> {
+    let mut first: clustersim_base::Map<(&Name, &Shared<PodSpec>), &Name> = clustersim_base::Map::default();
+    let with_earlier = |object| {
+        let earlier =
+            Object::as_pod(object).map(|pod| *first.entry((&pod.meta.namespace, &pod.spec)).or_insert(&pod.meta.name));
+        (object, earlier.filter(|earlier| **earlier != object.meta().name))
+    };
+    let all: Vec<(&Object, Option<&Name>)> = state.objects.values().map(with_earlier).collect();
+    let text = |(object, earlier): (&Object, Option<&Name>)| {
+        let value = match object.as_pod().zip(earlier) {
+            Some((pod, earlier)) => {
+                let mut value = Object::from(Pod { spec: Shared::default(), ..pod.clone() }).to_json();
+                value["spec"] = json!({ "nodeName": pod.node, SAME_SPEC: earlier });
+                value
+            }
+            None => object.to_json(),
+        };
+        serde_json::to_string(&value).expect("a tree of JSON can be written")
+    };
+    all.into_par_iter().map(text).collect()
+}

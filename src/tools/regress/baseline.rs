@@ -1,0 +1,394 @@
+//! Baselines: recorded results that later runs are compared with. `NAME.json` is for people and may
+//! be edited. `NAME.facts.zst` beside it holds the run's facts ([`super::facts`]), so that a report
+//! of a difference can show both sides.
+//!
+//! A new baseline ignores the digest, which changes with any detail of a run, and allows small
+//! differences in figures.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clustersim_base::Duration;
+use clustersim_base::digest::Digester;
+use clustersim_report::ReportError;
+use clustersim_report::files::{make_folder, write_whole};
+use clustersim_simulator::engine::record::Record;
+use serde::{Deserialize, Serialize};
+use serde_json::{Number, Value};
+
+use super::facts::Facts;
+use super::figures::{self, Figure};
+
+/// Replaces the digest in `NAME.json`. Only figures, expectations and invariants are compared then.
+pub const IGNORE: &str = "ignore";
+/// The tolerances of a new baseline that ignores the digest, by the names of figures: differences
+/// that another version of the program may cause in any run, as JSON.
+const CALM: [(&str, &str); 5] = [
+    ("*_after", "1"),
+    ("*_seconds", "5"),
+    ("counts.facts", "\"10%\""),
+    ("counts.revisions", "\"10%\""),
+    ("traffic.*", "\"5%\""),
+];
+/// The maximum number of checkpoints. For a longer run, only every second, fourth, ... one is kept.
+const MOST_CHECKPOINTS: u64 = 1_024;
+/// Checkpoints per line of the file.
+const IN_A_LINE: usize = 10;
+
+/// The content of `NAME.json`. Fields are only added, never removed.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Baseline {
+    pub format: u32,
+    /// The scenario's name, and that of the file.
+    pub name: String,
+    /// The seed of the run. It replaces the scenario's own. May be edited.
+    pub seed: u64,
+    /// A digest of the scenario with all settings applied. It tells a changed scenario from a
+    /// changed program.
+    pub scenario: String,
+    /// The digest of the outcome, or `ignore`. May be edited.
+    pub digest: String,
+    pub expectations: Vec<Expectation>,
+    pub violations: Vec<String>,
+    pub figures: BTreeMap<String, Option<Number>>,
+    /// Whether `figures` includes the recovery from steps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_steps: bool,
+    /// The tolerance of figures, by name: `2.5` in the figure's unit, or `"5%"`. `*` in a name
+    /// matches any text, and the longest matching name applies. May be edited, and is kept when the
+    /// baseline is recorded again.
+    #[serde(default)]
+    pub tolerance: BTreeMap<String, Value>,
+    #[serde(default)]
+    pub checkpoints: Checkpoints,
+}
+
+/// An expectation and whether it held; `null` if the run ended too early to judge it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Expectation {
+    pub description: String,
+    pub held: Option<bool>,
+}
+
+/// The outcome digest at regular intervals: its first eight digits, ten per line.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Checkpoints {
+    pub every_seconds: u64,
+    pub digests: Vec<String>,
+}
+
+/// How far a figure may differ.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Tolerance {
+    /// In millionths of the figure's unit.
+    Absolute(i64),
+    /// In millionths of the baseline's value.
+    Share(i64),
+}
+
+impl Baseline {
+    /// The baseline that a run gives. Tolerances, and whether the digest counts, are taken from the
+    /// baseline `before`. `with_digest`: the digest counts in any case.
+    pub fn of(record: &Record, scenario: String, before: Option<&Baseline>, with_digest: bool) -> Baseline {
+        let held = |verdict: &clustersim_simulator::engine::record::Verdict| Expectation {
+            description: verdict.description.to_string(),
+            held: verdict.reached.then_some(verdict.held),
+        };
+        let ignored = !with_digest && before.is_none_or(Baseline::ignores_digest);
+        let figures: BTreeMap<String, Option<Number>> = figures::figures(record, ignored)
+            .into_iter()
+            .map(|figure| (figure.name, figure.value.map(number)))
+            .collect();
+        let calm = || {
+            let is_used = |pattern: &str| ignored && figures.keys().any(|name| fits(pattern, name));
+            let used = CALM.into_iter().filter(|(pattern, _)| is_used(pattern));
+            used.map(|(pattern, tolerance)| {
+                (pattern.to_owned(), serde_json::from_str(tolerance).expect("the tolerances are JSON"))
+            })
+            .collect()
+        };
+        // Figures may have gone with a part of the scenario.
+        let kept = |before: &Baseline| {
+            let is_used = |pattern: &str| figures.keys().any(|name| fits(pattern, name));
+            let used = before.tolerance.iter().filter(|(pattern, _)| is_used(pattern));
+            used.map(|(pattern, value)| (pattern.clone(), value.clone())).collect()
+        };
+        Baseline {
+            format: 1,
+            name: record.scenario.name.to_string(),
+            seed: record.scenario.seed,
+            scenario,
+            digest: if ignored { IGNORE.to_owned() } else { record.digest.to_string() },
+            expectations: record.expectations.iter().map(held).collect(),
+            violations: record.violations.iter().map(|violation| violation.to_string()).collect(),
+            tolerance: before.map_or_else(calm, kept),
+            figures,
+            with_steps: ignored,
+            checkpoints: if ignored { Checkpoints::default() } else { Checkpoints::of(record, None) },
+        }
+    }
+
+    pub fn ignores_digest(&self) -> bool {
+        self.digest == IGNORE
+    }
+
+    /// The value of a figure, in millionths of its unit. The outer `None` means that there is no
+    /// such figure.
+    pub fn figure(&self, name: &str) -> Option<Option<i64>> {
+        self.figures.get(name).map(|value| value.as_ref().map(millionths))
+    }
+
+    /// The tolerance of a figure; zero by default.
+    pub fn tolerance(&self, name: &str) -> Tolerance {
+        let fitting =
+            self.tolerance.iter().filter(|(pattern, _)| fits(pattern, name)).max_by_key(|(pattern, _)| pattern.len());
+        fitting.and_then(|(_, value)| Tolerance::read(value)).unwrap_or(Tolerance::Absolute(0))
+    }
+
+    pub fn file(folder: &Path, name: &str) -> PathBuf {
+        folder.join(format!("{name}.json"))
+    }
+
+    /// Reads the baseline of a scenario. `None` if there is none.
+    pub fn read(folder: &Path, name: &str) -> Result<Option<Baseline>, String> {
+        let path = Baseline::file(folder, name);
+        let wrong = |why: String| format!("{}: {why}", path.display());
+        let bytes = match std::fs::read(&path) {
+            Ok(bytes) => bytes,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(wrong(format!("cannot be read: {error}"))),
+        };
+        let text = clustersim_manifest::text(&path.to_string_lossy(), &bytes).map_err(|error| error.to_string())?;
+        let baseline: Baseline =
+            serde_json::from_str(&text).map_err(|error| wrong(format!("not a baseline: {error}")))?;
+        if baseline.format != 1 {
+            return Err(wrong(format!("baseline format {} is unknown (expected 1)", baseline.format)));
+        }
+        if baseline.name != name {
+            return Err(wrong(format!("it is the baseline of \"{}\" (expected \"{name}\")", baseline.name)));
+        }
+        for (pattern, value) in &baseline.tolerance {
+            if Tolerance::read(value).is_none() {
+                return Err(wrong(format!(
+                    "tolerance: {pattern}: {value} is not a tolerance (expected a number such as 2.5, or a share such as \"5%\")"
+                )));
+            }
+            if !baseline.figures.keys().any(|name| fits(pattern, name)) {
+                return Err(wrong(format!("tolerance: {pattern}: no figure has this name")));
+            }
+        }
+        Ok(Some(baseline))
+    }
+
+    /// Writes both files, each completely or not at all.
+    pub fn write(&self, folder: &Path, facts: &Facts) -> Result<(), ReportError> {
+        make_folder(folder)?;
+        write_whole(folder, &facts_file(&self.name), |path| std::fs::write(path, facts.pack()))?;
+        let mut text = serde_json::to_string_pretty(self).expect("numbers and text can be serialized");
+        text.push('\n');
+        write_whole(folder, &format!("{}.json", self.name), |path| std::fs::write(path, text))
+    }
+
+    /// Reads the baseline's facts. The error says why there are none.
+    pub fn facts(&self, folder: &Path) -> Result<Facts<'static>, String> {
+        let path = folder.join(facts_file(&self.name));
+        let file = std::fs::read(&path).map_err(|error| format!("{}: cannot be read: {error}", path.display()))?;
+        Facts::unpack(&file).map_err(|why| format!("{}: not the facts of a baseline: {why}", path.display()))
+    }
+}
+
+impl Checkpoints {
+    /// Takes checkpoints every `every` seconds or, without it, as often as the limit allows.
+    pub fn of(record: &Record, every: Option<u64>) -> Checkpoints {
+        let start = record.scenario.start;
+        let length = record.checkpoints.last().map_or(0, |last| last.at.since(start).as_secs());
+        let mut spacing = every.unwrap_or(1).max(1);
+        while every.is_none() && length / spacing >= MOST_CHECKPOINTS {
+            spacing *= 2;
+        }
+        let digest = |at: u64| {
+            let at = start + Duration::from_secs(at);
+            let reached = record.checkpoints.partition_point(|checkpoint| checkpoint.at <= at);
+            let so_far = reached.checked_sub(1).map_or(0, |last| record.checkpoints[last].outcome.0);
+            format!("{:08x}", (so_far >> 96) as u32)
+        };
+        let digests: Vec<String> = (0..=length / spacing).map(|number| digest(number * spacing)).collect();
+        Checkpoints { every_seconds: spacing, digests: digests.chunks(IN_A_LINE).map(|line| line.join(" ")).collect() }
+    }
+
+    /// The interval in which the runs first differ: from, to, in seconds.
+    pub fn first_difference(&self, other: &Checkpoints) -> Option<(u64, u64)> {
+        let all = |checkpoints: &Checkpoints| -> Vec<String> {
+            checkpoints.digests.iter().flat_map(|line| line.split(' ')).map(str::to_owned).collect()
+        };
+        let (was, is) = (all(self), all(other));
+        let parted = was
+            .iter()
+            .zip(&is)
+            .position(|(was, is)| was != is)
+            .or((was.len() != is.len()).then_some(was.len().min(is.len())))?;
+        let end = parted as u64 * self.every_seconds;
+        Some((end.saturating_sub(self.every_seconds), end))
+    }
+}
+
+impl Tolerance {
+    fn read(value: &Value) -> Option<Tolerance> {
+        let of =
+            |number: f64| (number.is_finite() && (0.0..=1e9).contains(&number)).then(|| (number * 1e6).round() as i64);
+        match value {
+            Value::Number(number) => of(number.as_f64()?).map(Tolerance::Absolute),
+            Value::String(text) => {
+                of(text.strip_suffix('%')?.trim().parse::<f64>().ok()? / 100.0).map(Tolerance::Share)
+            }
+            _ => None,
+        }
+    }
+
+    /// No tolerance covers a value that only one of the runs has.
+    pub fn allows(self, was: Option<i64>, is: Option<i64>) -> bool {
+        let (Some(was), Some(is)) = (was, is) else { return was == is };
+        let distance = was.abs_diff(is);
+        match self {
+            Tolerance::Absolute(most) => distance <= most.unsigned_abs(),
+            Tolerance::Share(share) => {
+                u128::from(distance) * 1_000_000 <= u128::from(share.unsigned_abs()) * u128::from(was.unsigned_abs())
+            }
+        }
+    }
+
+    pub fn words(self) -> String {
+        match self {
+            Tolerance::Absolute(most) => figures::shown(Some(most)),
+            Tolerance::Share(share) => format!("{}%", figures::shown(Some(share.saturating_mul(100)))),
+        }
+    }
+}
+
+fn facts_file(name: &str) -> String {
+    format!("{name}.facts.zst")
+}
+
+/// Whether `name` matches `pattern`, in which `*` matches anything.
+fn fits(pattern: &str, name: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let first = parts.next().unwrap_or_default();
+    let Some(mut rest) = name.strip_prefix(first) else { return false };
+    let parts: Vec<&str> = parts.collect();
+    let Some((last, middle)) = parts.split_last() else { return rest.is_empty() };
+    for part in middle {
+        let Some(at) = rest.find(part) else { return false };
+        rest = &rest[at + part.len()..];
+    }
+    rest.ends_with(last)
+}
+
+/// Millionths as a JSON number, without a fraction if possible.
+fn number(value: i64) -> Number {
+    if value % 1_000_000 == 0 {
+        Number::from(value / 1_000_000)
+    } else {
+        Number::from_f64(value as f64 / 1e6).expect("a quotient of whole numbers is finite")
+    }
+}
+
+fn millionths(number: &Number) -> i64 {
+    match number.as_i64() {
+        Some(whole) => whole.saturating_mul(1_000_000),
+        None => (number.as_f64().unwrap_or(0.0) * 1e6).round() as i64,
+    }
+}
+
+/// A figure that differs from the baseline.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Changed {
+    pub name: String,
+    pub was: Option<i64>,
+    pub is: Option<i64>,
+    pub unit: &'static str,
+    pub tolerance: Tolerance,
+    /// It is within the tolerance: reported, but not a failure.
+    pub tolerated: bool,
+}
+
+/// All figures that differ. Those that only the baseline has come last.
+pub fn changed(baseline: &Baseline, figures: &[Figure]) -> Vec<Changed> {
+    let row = |name: &str, was: Option<i64>, is: Option<i64>, unit: &'static str, known: bool| {
+        let tolerance = baseline.tolerance(name);
+        Changed { name: name.to_owned(), was, is, unit, tolerance, tolerated: known && tolerance.allows(was, is) }
+    };
+    let mut rows: Vec<Changed> = figures
+        .iter()
+        .map(|figure| (figure, baseline.figure(&figure.name)))
+        .filter(|(figure, was)| *was != Some(figure.value))
+        .map(|(figure, was)| row(&figure.name, was.flatten(), figure.value, figure.unit, was.is_some()))
+        .collect();
+    let gone = baseline.figures.keys().filter(|name| figures.iter().all(|figure| figure.name != **name));
+    rows.extend(gone.map(|name| row(name, baseline.figure(name).flatten(), None, "", false)));
+    rows
+}
+
+/// The digest of a scenario with all settings applied.
+pub fn content(resolved: &str) -> String {
+    let mut digester = Digester::default();
+    digester.bytes(resolved.as_bytes());
+    digester.digest().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_star_matches_any_text() {
+        for (pattern, name, wanted) in [
+            ("fault1.*", "fault1.default/web.down_seconds", true),
+            ("*.down_seconds", "fault1.default/web.down_seconds", true),
+            ("fault*.default/web.*", "fault12.default/web.down_seconds", true),
+            ("counts.pods", "counts.pods", true),
+            ("counts.pod", "counts.pods", false),
+            ("*", "", true),
+            ("a*a", "a", false),
+        ] {
+            assert_eq!(fits(pattern, name), wanted, "{pattern} {name}");
+        }
+    }
+
+    #[test]
+    fn a_tolerance_is_absolute_or_a_share_of_the_old_value() {
+        let read = |text: &str| Tolerance::read(&serde_json::from_str(text).unwrap());
+        let share = read("\"5%\"").unwrap();
+        assert!(share.allows(Some(100_000_000), Some(105_000_000)));
+        assert!(!share.allows(Some(100_000_000), Some(105_000_001)));
+        let absolute = read("2.5").unwrap();
+        assert!(absolute.allows(Some(1_000_000), Some(3_500_000)));
+        assert!(!absolute.allows(Some(3_500_001), Some(1_000_000)));
+        assert!(!absolute.allows(None, Some(0)), "no tolerance covers a missing value");
+        assert_eq!((share.words(), absolute.words()), ("5%".to_owned(), "2.5".to_owned()));
+        assert_eq!([read("\"5\""), read("-1"), read("null"), read("\"-3%\"")], [None; 4]);
+    }
+
+    #[test]
+    fn figures_go_through_the_file_unchanged() {
+        for value in [0, 1, 999_999, 1_000_000, 51_234_567, 86_400_000_001, -5_000_000] {
+            assert_eq!(millionths(&number(value)), value);
+            let text = number(value).to_string();
+            assert_eq!(millionths(&serde_json::from_str::<Number>(&text).unwrap()), value);
+        }
+    }
+
+    #[test]
+    fn the_first_difference_lies_between_two_checkpoints() {
+        let of = |lines: &[&str]| Checkpoints {
+            every_seconds: 2,
+            digests: lines.iter().map(|line| (*line).to_owned()).collect(),
+        };
+        assert_eq!(of(&["a b c", "d"]).first_difference(&of(&["a b x", "y"])), Some((2, 4)));
+        assert_eq!(of(&["a b"]).first_difference(&of(&["a b"])), None);
+        assert_eq!(of(&["a b"]).first_difference(&of(&["a b", "c"])), Some((2, 4)));
+    }
+}

@@ -1,0 +1,176 @@
+//! Compares two runs by their records: figures, expectations, and where they first differ.
+
+mod labels;
+mod picture;
+mod rows;
+
+use std::path::Path;
+
+use clustersim_base::text::printable;
+use clustersim_manifest::InputError;
+use clustersim_report::files::{make_folder, remove, write_whole};
+use clustersim_report::picture::canvas::Canvas;
+use clustersim_report::{Report, ReportError};
+use clustersim_simulator::engine::record::Record;
+pub use rows::Row;
+
+use super::difference::{self, Difference, Search};
+use super::facts::Facts;
+use super::figures::{change, shown};
+use super::text;
+use crate::sweep;
+use crate::sweep::slide::{self, Group, Wanted};
+
+/// A run. Reports call the two runs A and B.
+pub struct Run {
+    /// The name by which the user called it.
+    pub label: String,
+    /// The scenario with all settings applied, as JSON. Empty if it is not known.
+    pub scenario: String,
+    pub record: Record,
+}
+
+/// The comparison of two runs.
+pub struct Comparison<'r> {
+    pub a: &'r Run,
+    pub b: &'r Run,
+    /// What differs between the runs: name, seed, settings.
+    pub labels: [String; 2],
+    pub rows: Vec<Row>,
+    /// (description, results of A and B). The outer `None`: that run has no such expectation. The
+    /// inner `None`: it ended too early to judge it.
+    pub expectations: Vec<(String, [Option<Option<bool>>; 2])>,
+    pub difference: Option<Box<Difference>>,
+}
+
+impl<'r> Comparison<'r> {
+    pub fn new(a: &'r Run, b: &'r Run) -> Comparison<'r> {
+        let difference = match difference::first(&Facts::of(&a.record), &Facts::of(&b.record)) {
+            Search::Difference(difference) => Some(difference),
+            Search::Equal | Search::Incomplete => None,
+        };
+        Comparison {
+            a,
+            b,
+            labels: labels::of([a, b]),
+            rows: rows::of(&a.record, &b.record),
+            expectations: expectations(&a.record, &b.record),
+            difference,
+        }
+    }
+
+    /// Whether both outcomes are the same, fact by fact.
+    pub fn equal(&self) -> bool {
+        self.a.record.digest == self.b.record.digest
+    }
+
+    /// The terminal output.
+    pub fn text(&self) -> String {
+        let described = |letter: &str, label: &str, run: &Run| {
+            let scenario = &run.record.scenario;
+            let length = scenario.end.since(scenario.start).as_secs();
+            let called = if label == run.label { String::new() } else { format!("{}: ", run.label) };
+            let (label, called, name) = (printable(label), printable(&called), printable(&scenario.name));
+            format!("{letter}  {label}  ({called}{name}, seed {}, {length} s)\n", scenario.seed)
+        };
+        let [a, b] = &self.labels;
+        let mut text = described("A", a, self.a) + &described("B", b, self.b) + "\n";
+        let mut table = vec![["figure", "A", "B", "B - A", ""].map(str::to_owned)];
+        for row in self.rows.iter().filter(|row| !rows::is_empty(row)) {
+            let [a, b] = row.values.map(|value| shown(value.flatten()));
+            let change = if a == b { String::new() } else { change(row.values[0].flatten(), row.values[1].flatten()) };
+            table.push([printable(&row.words).into_owned(), a, b, change, row.unit.to_owned()]);
+        }
+        text.push_str(&indented(&text::table(&table)));
+        if !self.expectations.is_empty() {
+            let mark = |held: Option<Option<bool>>| match held {
+                None => " ",
+                Some(None) => "-",
+                Some(Some(true)) => "✓",
+                Some(Some(false)) => "✗",
+            };
+            text.push_str("\n  A B  expectation\n");
+            for (description, held) in &self.expectations {
+                let description = printable(description);
+                text.push_str(&format!("  {} {}  {description}\n", mark(held[0]), mark(held[1])));
+            }
+        }
+        text.push('\n');
+        match &self.difference {
+            Some(difference) => text.push_str(&indented(&text::of_difference(difference, ["A", "B"]))),
+            None if self.equal() => text.push_str("  no difference: the outcomes are the same, fact by fact\n"),
+            None => text.push_str("  the facts are the same\n"),
+        }
+        text.push_str(&format!("digest {} of A\ndigest {} of B\n", self.a.record.digest, self.b.record.digest));
+        text
+    }
+
+    /// Draws one figure of both runs, for a slide.
+    pub fn slide(&self, wanted: &Wanted) -> Result<Canvas, InputError> {
+        let [a, b] = [self.a, self.b].map(|run| [sweep::Outcome::of(&run.record)]);
+        let groups = [
+            Group { label: self.labels[0].clone(), outcomes: &a },
+            Group { label: self.labels[1].clone(), outcomes: &b },
+        ];
+        slide::draw(wanted, &self.a.record.scenario.name, &groups)
+    }
+
+    /// Writes `compare.csv` and `compare.png`.
+    pub fn write(&self, folder: &Path, plots: bool) -> Result<(), ReportError> {
+        make_folder(folder)?;
+        write_whole(folder, "compare.csv", |path| std::fs::write(path, self.csv()?))?;
+        if plots {
+            let (a, b) = (Report::new(&self.a.record), Report::new(&self.b.record));
+            write_whole(folder, "compare.png", |path| picture::draw(self, &a, &b).save(path))
+        } else {
+            remove(folder, "compare.png")
+        }
+    }
+
+    fn csv(&self) -> std::io::Result<Vec<u8>> {
+        let mut writer = csv::Writer::from_writer(Vec::new());
+        let cell = |value: Option<Option<i64>>| value.flatten().map_or_else(String::new, |value| shown(Some(value)));
+        let mut record = |cells: [&str; 5]| {
+            writer.write_record(cells.map(clustersim_base::text::cell)).map_err(std::io::Error::other)
+        };
+        record(["figure", "unit", "a", "b", "difference"])?;
+        for row in &self.rows {
+            let [a, b] = row.values;
+            let difference = match (a.flatten(), b.flatten()) {
+                (Some(a), Some(b)) => shown(Some(b - a)),
+                _ => String::new(),
+            };
+            record([&row.name, row.unit, &cell(a), &cell(b), &difference])?;
+        }
+        for (description, held) in &self.expectations {
+            let [a, b] = held.map(|held| match held.flatten() {
+                None => "",
+                Some(true) => "1",
+                Some(false) => "0",
+            });
+            record([&format!("expectation: {description}"), "held", a, b, ""])?;
+        }
+        writer.into_inner().map_err(|error| error.into_error())
+    }
+}
+
+fn expectations(a: &Record, b: &Record) -> Vec<(String, [Option<Option<bool>>; 2])> {
+    use clustersim_simulator::engine::record::Verdict;
+    let of = |record: &Record, wanted: &Verdict| {
+        let is_same =
+            |verdict: &&Verdict| verdict.is_named(&wanted.description) || wanted.is_named(&verdict.description);
+        let verdict = record.expectations.iter().find(is_same)?;
+        Some(verdict.reached.then_some(verdict.held))
+    };
+    let mut all: Vec<(String, [Option<Option<bool>>; 2])> = Vec::new();
+    for verdict in a.expectations.iter().chain(&b.expectations) {
+        if !all.iter().any(|(known, _)| verdict.is_named(known)) {
+            all.push((verdict.description.to_string(), [of(a, verdict), of(b, verdict)]));
+        }
+    }
+    all
+}
+
+fn indented(text: &str) -> String {
+    text.lines().map(|line| format!("  {line}\n")).collect()
+}

@@ -1,0 +1,119 @@
+//! The figures of two runs, side by side.
+
+use clustersim_simulator::engine::record::Record;
+
+use crate::regress::figures;
+use crate::sweep::Outcome;
+use crate::sweep::figure::{self, Source, What};
+
+/// A figure of both runs. The outer `None`: that run has no such figure.
+pub struct Row {
+    /// The name in `compare.csv`: `fault1.default/web.ready_again_after`.
+    pub name: String,
+    /// The same in words: `power loss of worker-3: default/web ready again`.
+    pub words: String,
+    pub unit: &'static str,
+    pub values: [Option<Option<i64>>; 2],
+}
+
+struct Figure {
+    name: String,
+    words: String,
+    unit: &'static str,
+    value: Option<i64>,
+}
+
+/// The figures of both runs, in the order of A.
+pub fn of(a: &Record, b: &Record) -> Vec<Row> {
+    let outcomes = [Outcome::of(a), Outcome::of(b)];
+    let (a, b) = (figures_of(a, &outcomes[0], &outcomes[0]), figures_of(b, &outcomes[1], &outcomes[0]));
+    let of =
+        |figures: &[Figure], name: &str| figures.iter().find(|figure| figure.name == name).map(|figure| figure.value);
+    let only_b = b.iter().filter(|figure| of(&a, &figure.name).is_none());
+    let row = |figure: &Figure| Row {
+        name: figure.name.clone(),
+        words: figure.words.clone(),
+        unit: figure.unit,
+        values: [of(&a, &figure.name), of(&b, &figure.name)],
+    };
+    let mut rows: Vec<Row> = a.iter().chain(only_b).map(row).collect();
+    // Totals stay at the end. The sort is stable.
+    rows.sort_by_key(|row| row.name.starts_with("counts."));
+    rows
+}
+
+/// The figures of a run. Its faults and steps get the numbers that they have in `first`, so that
+/// the same fault has the same name in both runs, whatever happened before it.
+fn figures_of(record: &Record, outcome: &Outcome, first: &Outcome) -> Vec<Figure> {
+    let outcomes = std::slice::from_ref(outcome);
+    let numbers = Numbers::new(outcome, first);
+    let mut all: Vec<Figure> = Vec::new();
+    for figure in figure::figures(outcomes) {
+        let source = figure.source_words(outcomes);
+        let object = figure.workload.as_deref().map_or_else(String::new, |name| format!("{name} "));
+        let words = match figure.source {
+            Source::All => format!("{object}{}", figure.what.words()),
+            _ => format!("{source}: {object}{}", figure.what.words()),
+        };
+        let value = figure.of(outcome).map(|value| i64::try_from(value).unwrap_or(i64::MAX));
+        let unit = figure.what.unit();
+        let named = figure::Figure { source: numbers.of(&figure.source), ..figure };
+        all.push(Figure { name: named.name(), words, unit, value });
+    }
+    all.extend(figures::others(record).into_iter().map(|figure| Figure {
+        words: figure.name.clone(),
+        name: figure.name,
+        unit: figure.unit,
+        value: figure.value,
+    }));
+    all
+}
+
+/// The faults and steps of a run with their descriptions, and those of the run that it is compared
+/// with.
+struct Numbers {
+    ours: Vec<(Source, String)>,
+    first: Vec<(Source, String)>,
+}
+
+impl Numbers {
+    fn new(outcome: &Outcome, first: &Outcome) -> Numbers {
+        Numbers { ours: sources(outcome), first: sources(first) }
+    }
+
+    /// The fault or step of the other run with the same description. Of several, the one at the
+    /// same place among them. A fault that the other run lacks gets a number after those that it
+    /// has.
+    fn of(&self, source: &Source) -> Source {
+        let Some(place) = self.ours.iter().position(|(ours, _)| ours == source) else { return source.clone() };
+        let words = &self.ours[place].1;
+        let before = self.ours[..place].iter().filter(|(_, other)| other == words).count();
+        if let Some((same, _)) = self.first.iter().filter(|(_, other)| other == words).nth(before) {
+            return same.clone();
+        }
+        let is_taken = |source: &Source| self.first.iter().any(|(first, _)| first == source);
+        match source {
+            Source::Fault(fault) if is_taken(source) => Source::Fault(fault + self.first.len()),
+            Source::Step(step) if is_taken(source) => Source::Step(step.saturating_add(self.first.len() as u32)),
+            _ => source.clone(),
+        }
+    }
+}
+
+fn sources(outcome: &Outcome) -> Vec<(Source, String)> {
+    let outcomes = std::slice::from_ref(outcome);
+    let mut sources: Vec<(Source, String)> = Vec::new();
+    for figure in figure::figures(outcomes) {
+        if figure.source != Source::All && sources.iter().all(|(known, _)| *known != figure.source) {
+            let words = figure.source_words(outcomes).to_owned();
+            sources.push((figure.source, words));
+        }
+    }
+    sources.sort();
+    sources
+}
+
+/// Whether a figure is zero or missing in both runs, so that its row says nothing.
+pub fn is_empty(row: &Row) -> bool {
+    row.name.ends_with(What::FailedRequests.name()) && row.values.iter().all(|value| value.flatten().unwrap_or(0) == 0)
+}

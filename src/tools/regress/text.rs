@@ -1,0 +1,306 @@
+//! The terminal output of `sim regress` and `sim compare`: expectations, figures, then the first
+//! second that differs, with the facts of both sides and their causes. What matters most to users
+//! comes first.
+
+use clustersim_base::Duration;
+use clustersim_base::text::printable;
+
+use super::baseline::Changed;
+use super::difference::{Difference, Side};
+use super::{Case, ChangedExpectation, Changes, Check, Divergence, figures};
+
+/// The maximum number of figures per scenario in the output. The others are counted.
+const MOST_FIGURES: usize = 20;
+
+/// All results and their totals. `bless` is the command that records new baselines.
+pub fn suite(cases: &[Case], checks: &[Check], bless: &str) -> String {
+    let mut text = String::new();
+    let width = cases.iter().map(|case| case.name.chars().count()).max().unwrap_or(0);
+    for (case, check) in cases.iter().zip(checks) {
+        text.push_str(&format!("{} {:width$}  seed {}: {}\n", mark(check), case.name, case.seed, headline(check)));
+        text.push_str(&indented(&details(check)));
+    }
+    let count = |fits: fn(&Check) -> bool| checks.iter().filter(|check| fits(check)).count();
+    let blessed = count(|check| matches!(check, Check::Blessed { .. }));
+    let (missing, panicked) =
+        (count(|check| matches!(check, Check::Missing)), count(|check| matches!(check, Check::Panicked(_))));
+    let mut parts = Vec::new();
+    for (number, words) in [
+        (count(|check| matches!(check, Check::Same)), "unchanged"),
+        (count(|check| matches!(check, Check::Differs(_))), "different"),
+        (missing, "without a baseline"),
+        (blessed, "recorded"),
+        (panicked, "panicked"),
+    ] {
+        if number > 0 {
+            parts.push(format!("{number} {words}"));
+        }
+    }
+    text.push_str(&format!("{}\n", parts.join(", ")));
+    if checks.iter().any(|check| matches!(check, Check::Missing | Check::Differs(_))) {
+        text.push_str(&format!("to accept these results as baselines: {bless}\n"));
+    }
+    text
+}
+
+fn mark(check: &Check) -> &'static str {
+    if check.held() { "✓" } else { "✗" }
+}
+
+/// A result in one line.
+pub fn headline(check: &Check) -> String {
+    match check {
+        Check::Same => "unchanged".to_owned(),
+        Check::Missing => "there is no baseline".to_owned(),
+        Check::Panicked(words) => format!("the simulator panicked: {words}"),
+        Check::Blessed { new: true, .. } => "recorded".to_owned(),
+        Check::Blessed { changed: true, .. } => "recorded again".to_owned(),
+        Check::Blessed { .. } => "recorded again, unchanged".to_owned(),
+        Check::Differs(changes) => {
+            let figures = changes.figures.iter().filter(|figure| !figure.tolerated).count();
+            let mut parts = Vec::new();
+            if !changes.violations.is_empty() {
+                parts.push(counted(changes.violations.len(), "broken invariant"));
+            }
+            if !changes.expectations.is_empty() {
+                parts.push(counted(changes.expectations.len(), "expectation"));
+            }
+            if figures > 0 {
+                parts.push(counted(figures, "figure"));
+            }
+            match &changes.divergence {
+                // The facts only explain the other differences.
+                _ if changes.digest.is_none() => {}
+                Divergence::None => parts.push("the digest".to_owned()),
+                Divergence::At(difference) => {
+                    parts.push(format!("the facts from second {} on", first_second(difference)))
+                }
+                Divergence::Between { to, .. } => {
+                    parts.push(format!("the facts from second {} on", to.saturating_sub(1)))
+                }
+            }
+            match parts.is_empty() {
+                true => "differs from its baseline".to_owned(),
+                false => format!("differs from its baseline in {}", listed(&parts)),
+            }
+        }
+    }
+}
+
+/// The differences, shown below the headline.
+pub fn details(check: &Check) -> String {
+    match check {
+        Check::Differs(changes) => of_changes(changes),
+        _ => String::new(),
+    }
+}
+
+fn of_changes(changes: &Changes) -> String {
+    let mut text = String::new();
+    if changes.other_scenario {
+        text.push_str("the scenario, or a setting, has changed since the baseline was recorded\n");
+    }
+    for violation in &changes.violations {
+        text.push_str(&format!("a broken invariant: {violation}\n"));
+    }
+    for expectation in &changes.expectations {
+        text.push_str(&of_expectation(expectation));
+    }
+    if !changes.figures.is_empty() {
+        if !text.is_empty() {
+            text.push('\n');
+        }
+        text.push_str(&of_figures(&changes.figures));
+    }
+    match &changes.divergence {
+        Divergence::None => {}
+        Divergence::At(difference) => {
+            text.push('\n');
+            text.push_str(&of_difference(difference, ["was", "is"]));
+        }
+        Divergence::Between { from, to, why, is } => {
+            text.push_str(&format!(
+                "\nthe first difference is between {from} s and {to} s; the facts of the baseline are not available: {why}\n"
+            ));
+            text.push_str(&of_side("is", is, ""));
+        }
+    }
+    if let Some((was, is)) = &changes.digest {
+        text.push_str(&format!("\ndigest was {was}\n       is  {is}\n"));
+    }
+    text
+}
+
+/// How much a figure matters to users, the most important first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Weight {
+    /// Lost pods and requests.
+    Loss,
+    /// Times, and everything else.
+    Time,
+    /// Totals of the run, and successful requests.
+    Count,
+}
+
+impl Weight {
+    fn of(figure: &str) -> Weight {
+        let last = figure.rsplit('.').next().unwrap_or(figure);
+        let is_loss = ["unavailable", "down", "refused", "reset", "timeout", "failed"];
+        if figure.starts_with("counts.") || (figure.starts_with("traffic.") && last == "ok") {
+            Weight::Count
+        } else if is_loss.iter().any(|start| last.starts_with(start)) {
+            Weight::Loss
+        } else {
+            Weight::Time
+        }
+    }
+}
+
+fn of_figures(changed: &[Changed]) -> String {
+    // Figures beyond their tolerance come first. The sort is stable.
+    let mut sorted: Vec<&Changed> = changed.iter().collect();
+    sorted.sort_by_key(|figure| (figure.tolerated, Weight::of(&figure.name)));
+    let mut rows = vec![["figure", "was", "is", "change", "tolerance", ""].map(str::to_owned)];
+    for figure in sorted.into_iter().take(MOST_FIGURES) {
+        rows.push([
+            figure.name.clone(),
+            figures::shown(figure.was),
+            figures::shown(figure.is),
+            figures::change(figure.was, figure.is),
+            figure.tolerance.words(),
+            if figure.tolerated { "tolerated" } else { figure.unit }.to_owned(),
+        ]);
+    }
+    let mut text = table(&rows);
+    if changed.len() > MOST_FIGURES {
+        text.push_str(&format!("... {} more\n", changed.len() - MOST_FIGURES));
+    }
+    text
+}
+
+/// A table with aligned columns. The first and the last column are left-aligned, the others
+/// right-aligned.
+pub fn table<const N: usize>(rows: &[[String; N]]) -> String {
+    let widths: Vec<usize> =
+        (0..N).map(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0)).collect();
+    let mut text = String::new();
+    for row in rows {
+        let cell = |(at, cell): (usize, &String)| {
+            let width = widths[at];
+            if at == 0 || at + 1 == N { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
+        };
+        let cells: Vec<String> = row.iter().enumerate().map(cell).collect();
+        text.push_str(cells.join("  ").trim_end());
+        text.push('\n');
+    }
+    text
+}
+
+fn of_expectation(expectation: &ChangedExpectation) -> String {
+    let words = |held: Option<Option<bool>>| match held {
+        None => "was not there",
+        Some(None) => "was not reached",
+        Some(Some(true)) => "held",
+        Some(Some(false)) => "failed",
+    };
+    let now = match expectation.is {
+        None => "is gone",
+        Some(None) => "is not reached",
+        Some(Some(true)) => "holds",
+        Some(Some(false)) => "does not hold",
+    };
+    let seen = if expectation.seen.is_empty() { String::new() } else { format!(" ({})", expectation.seen) };
+    let (description, seen) = (printable(&expectation.description), printable(&seen));
+    format!("expectation \"{description}\": {}, now it {now}{seen}\n", words(expectation.was))
+}
+
+/// The first second that differs. `names` are the names of both sides.
+pub fn of_difference(difference: &Difference, names: [&str; 2]) -> String {
+    let mut text = String::new();
+    if let Some(unworded) = &difference.unworded {
+        let revision =
+            |revision: Option<u64>| revision.map_or_else(String::new, |revision| format!(" (revision {revision})"));
+        text.push_str(&format!(
+            "first difference in second {}, only in numbers: at {} s {}\n  {}{}, {}{}\n",
+            difference.second,
+            seconds(unworded.at),
+            printable(&unworded.sentence),
+            names[0],
+            revision(unworded.was),
+            names[1],
+            revision(unworded.is),
+        ));
+    }
+    let Some(worded) = &difference.worded else {
+        if text.is_empty() {
+            text.push_str("the facts differ only in the template hashes in the names of pods and ReplicaSets\n");
+        }
+        return text;
+    };
+    let others = if worded.same > 0 {
+        format!("; {} of that second {} on both sides", counted(worded.same, "fact"), are(worded.same))
+    } else {
+        String::new()
+    };
+    let first = if difference.unworded.is_some() { "first difference in words" } else { "first difference" };
+    text.push_str(&format!(
+        "{first} in second {} ({} s to {} s){others}\n",
+        worded.second,
+        worded.second,
+        worded.second + 1
+    ));
+    text.push_str(&of_side(names[0], &worded.was, names[1]));
+    text.push_str(&of_side(names[1], &worded.is, names[0]));
+    text
+}
+
+/// The facts of one side with their causes. `other` is the name of the other side.
+fn of_side(name: &str, side: &Side, other: &str) -> String {
+    let mut text = format!("  {name}:\n");
+    if side.facts.is_empty() {
+        text.push_str("    nothing else\n");
+    }
+    for fact in &side.facts {
+        let elsewhere = fact.elsewhere.map_or_else(String::new, |at| format!("  [{other}: at {} s]", seconds(at)));
+        text.push_str(&format!("    {:>9} s  {}{elsewhere}\n", seconds(fact.at), printable(&fact.sentence)));
+        for cause in &fact.causes {
+            text.push_str(&format!("                 because {}\n", printable(cause)));
+        }
+    }
+    if side.more > 0 {
+        text.push_str(&format!("    ... {} more\n", side.more));
+    }
+    text
+}
+
+/// The first second in which anything differs.
+pub fn first_second(difference: &Difference) -> u64 {
+    difference.second
+}
+
+/// Seconds with three decimal places, rounded down: `160.403`.
+pub fn seconds(at: Duration) -> String {
+    let millis = at.nanos() / 1_000_000;
+    format!("{}.{:03}", millis / 1000, millis % 1000)
+}
+
+fn counted(number: usize, what: &str) -> String {
+    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+}
+
+fn are(number: usize) -> &'static str {
+    if number == 1 { "is" } else { "are" }
+}
+
+fn listed(parts: &[String]) -> String {
+    match parts {
+        [] => String::new(),
+        [one] => one.clone(),
+        [most @ .., last] => format!("{} and {last}", most.join(", ")),
+    }
+}
+
+fn indented(text: &str) -> String {
+    let line = |line: &str| if line.is_empty() { "\n".to_owned() } else { format!("    {line}\n") };
+    text.lines().map(line).collect()
+}

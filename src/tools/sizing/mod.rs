@@ -1,0 +1,264 @@
+//! Finds how many nodes a scenario needs (`sim plan`).
+//!
+//! The search asks two questions, one after the other:
+//!
+//! 1. On how many nodes does everything fit, so that no pod waits for a node at the end? With
+//!    [`Lose`], the pods must also fit on the rest after the loss of nodes.
+//! 2. Do all expectations hold then? If not, more nodes may help, for example because a node that
+//!    fails then has fewer pods. If they don't, the search tries other changes ([`remedy`]).
+//!
+//! A [`Trial`] plays one number of nodes with several seeds. A number counts only if it is
+//! sufficient with all of them.
+
+pub mod loss;
+pub mod remedy;
+pub mod trial;
+
+use clustersim_manifest::InputError;
+use clustersim_scenario::Source;
+pub use loss::Lose;
+pub use remedy::Remedy;
+pub use trial::Trial;
+
+use crate::sweep::plan::Seeds;
+
+/// The default for the most nodes to add.
+pub const MOST: u64 = 1024;
+/// By default, expectations are tried with up to this many times the nodes on which everything
+/// fits.
+const MOST_TIMES: u64 = 4;
+/// If this many more nodes take none of the waiting pods, more nodes don't either.
+const WITHOUT_EFFECT: u64 = 8;
+
+/// A search for the number of nodes.
+pub struct Search<'s> {
+    pub source: &'s Source,
+    /// Settings as `PATH=VALUE`.
+    pub sets: Vec<String>,
+    /// The index of the group that gets more nodes, and their number in the scenario.
+    pub group: (usize, u64),
+    /// The most nodes to add; `None` for the defaults.
+    pub most: Option<u64>,
+    pub seeds: Seeds,
+    pub lose: Option<Lose>,
+    /// The memory for all runs that are played at the same time, in bytes. `None` if unknown.
+    pub memory: Option<u64>,
+}
+
+/// The result of a search.
+pub struct Found {
+    /// In the order in which they were played.
+    pub trials: Vec<Trial>,
+    pub answer: Answer,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Answer {
+    /// Everything fits, and all expectations hold, with this many more nodes.
+    Enough { more: u64 },
+    /// Some pods wait for a node even with `most` more. `is_hopeless`: more nodes of this group
+    /// take none of them.
+    TooFew { most: u64, is_hopeless: bool },
+    /// Everything fits with `more` nodes, but something else fails, and more nodes don't help.
+    OnlyFits {
+        more: u64,
+        /// The largest number with which the expectations were tried.
+        tried: u64,
+        /// What the additional nodes change.
+        effect: Effect,
+        /// The trial with other changes that left the fewest failures, if they helped at all.
+        best: Option<usize>,
+    },
+}
+
+/// What more nodes do against failures that are no lack of room.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Effect {
+    None,
+    /// Nothing fails, but only because some fault or step then hits none of the pods.
+    Luck,
+    /// More runs succeed although pods are hit, but not all.
+    Some,
+}
+
+impl Answer {
+    /// The number of additional nodes with which everything holds.
+    pub fn more(self) -> Option<u64> {
+        match self {
+            Answer::Enough { more } => Some(more),
+            Answer::TooFew { .. } | Answer::OnlyFits { .. } => None,
+        }
+    }
+
+    /// The number of additional nodes on which everything fits.
+    pub fn more_to_fit(self) -> Option<u64> {
+        match self {
+            Answer::Enough { more } | Answer::OnlyFits { more, .. } => Some(more),
+            Answer::TooFew { .. } => None,
+        }
+    }
+}
+
+impl Search<'_> {
+    /// Searches. `watch` is called after each trial.
+    pub fn run(&self, watch: &mut dyn FnMut(&Trial)) -> Result<Found, Vec<InputError>> {
+        let mut played = Played { search: self, trials: Vec::new(), watch };
+        let answer = played.answer()?;
+        Ok(Found { trials: played.trials, answer })
+    }
+}
+
+/// The trials so far. Each number of nodes is played once.
+struct Played<'a, 's> {
+    search: &'a Search<'s>,
+    trials: Vec<Trial>,
+    watch: &'a mut dyn FnMut(&Trial),
+}
+
+impl Played<'_, '_> {
+    /// Plays a trial and returns its index.
+    fn play(&mut self, more: u64, remedies: &[Remedy]) -> Result<usize, Vec<InputError>> {
+        let known = self.trials.iter().position(|trial| trial.more == more && trial.remedies == remedies);
+        if let Some(known) = known {
+            return Ok(known);
+        }
+        let trial = self.search.play(more, remedies)?;
+        (self.watch)(&trial);
+        self.trials.push(trial);
+        Ok(self.trials.len() - 1)
+    }
+
+    fn answer(&mut self) -> Result<Answer, Vec<InputError>> {
+        let most = self.search.most.unwrap_or(MOST);
+        let (mut last, mut is_hopeless) = (0, false);
+        let fits = least(0, most, &mut |more| {
+            let trial = self.play(more, &[])?;
+            let (first, trial) = (&self.trials[0], &self.trials[trial]);
+            last = more;
+            if trial.everything_fits() {
+                return Ok::<Verdict, Vec<InputError>>(Verdict::Enough);
+            }
+            is_hopeless = more >= WITHOUT_EFFECT && trial.lacking() >= first.lacking() && trial.placed <= first.placed;
+            Ok(if is_hopeless { Verdict::Hopeless } else { Verdict::TooFew })
+        })?;
+        let Some(more) = fits else { return Ok(Answer::TooFew { most: last, is_hopeless }) };
+        let trial = self.play(more, &[])?;
+        if self.trials[trial].holds() { Ok(Answer::Enough { more }) } else { self.for_expectations(more, trial) }
+    }
+
+    /// Everything fits with `more` nodes, but not everything holds in that trial.
+    fn for_expectations(&mut self, more: u64, trial: usize) -> Result<Answer, Vec<InputError>> {
+        let nodes = self.trials[trial].nodes;
+        let most = self.search.most.unwrap_or_else(|| (more + nodes * (MOST_TIMES - 1)).min(MOST)).max(more);
+        let (hurt, unharmed) = (self.trials[trial].hurt.clone(), self.trials[trial].unharmed);
+        let (mut tried, mut effect) = (more, Effect::None);
+        let enough = least(more, most, &mut |more| {
+            let trial = self.play(more, &[])?;
+            let trial = &self.trials[trial];
+            tried = tried.max(more);
+            Ok::<Verdict, Vec<InputError>>(if !trial.holds() {
+                if trial.unharmed > unharmed {
+                    effect = Effect::Some;
+                }
+                Verdict::TooFew
+            } else if hurt.is_subset(&trial.hurt) {
+                Verdict::Enough
+            } else {
+                effect = Effect::Luck;
+                Verdict::Hopeless
+            })
+        })?;
+        if let Some(more) = enough {
+            return Ok(Answer::Enough { more });
+        }
+        let best = self.with_remedies(more, trial)?;
+        Ok(Answer::OnlyFits { more, tried, effect, best })
+    }
+
+    /// Tries other changes than more nodes, and keeps those that help. Returns the best trial.
+    fn with_remedies(&mut self, more: u64, without: usize) -> Result<Option<usize>, Vec<InputError>> {
+        let plan = clustersim_scenario::load(self.search.source, &self.search.sets)?.plan;
+        let (mut best, mut kept) = (without, Vec::new());
+        loop {
+            let before = best;
+            for remedy in remedy::candidates(&plan, &self.trials[before]) {
+                if self.trials[best].holds() {
+                    break;
+                }
+                let mut remedies: Vec<Remedy> = kept.clone();
+                remedies.retain(|other| other.kind != remedy.kind);
+                remedies.push(remedy);
+                // Some changes are not possible, for example if a step applies the object.
+                let Ok(trial) = self.play(more, &remedies) else { continue };
+                if self.trials[trial].failures() < self.trials[best].failures() {
+                    (best, kept) = (trial, remedies);
+                }
+            }
+            // One change may uncover what another one helps against: a drain that goes on ends
+            // pods.
+            if best == before {
+                break;
+            }
+        }
+        Ok(Some(best).filter(|best| *best != without))
+    }
+}
+
+/// Whether a number of nodes is sufficient.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Verdict {
+    Enough,
+    TooFew,
+    /// And no larger number is sufficient either.
+    Hopeless,
+}
+
+/// The smallest sufficient number from `from` to `most`, assuming that larger ones are sufficient,
+/// too. Doubles the distance until it is sufficient, and then searches by bisection.
+fn least<E>(from: u64, most: u64, judge: &mut impl FnMut(u64) -> Result<Verdict, E>) -> Result<Option<u64>, E> {
+    let (mut too_few, mut tried, mut step) = (from, from, 1);
+    loop {
+        match judge(tried)? {
+            Verdict::Enough => break,
+            Verdict::Hopeless => return Ok(None),
+            Verdict::TooFew if tried == most => return Ok(None),
+            Verdict::TooFew => {}
+        }
+        too_few = tried;
+        tried = (from + step).min(most);
+        step *= 2;
+    }
+    let mut enough = tried;
+    while enough - too_few > 1 {
+        let middle = too_few + (enough - too_few) / 2;
+        if judge(middle)? == Verdict::Enough { enough = middle } else { too_few = middle }
+    }
+    Ok(Some(enough))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_least_number_is_found_with_few_trials() {
+        let enough = |is: bool| Ok::<Verdict, ()>(if is { Verdict::Enough } else { Verdict::TooFew });
+        for (from, needed) in (0..40).flat_map(|needed| [(0, needed), (needed / 2, needed)]) {
+            let mut trials = 0;
+            let found = least(from, 1024, &mut |more| {
+                trials += 1;
+                enough(more >= needed)
+            });
+            assert_eq!(found, Ok(Some(needed)));
+            assert!(trials <= 13, "{needed} took {trials} trials");
+        }
+        assert_eq!(least(0, 10, &mut |more| enough(more > 10)), Ok(None));
+        assert_eq!(least(0, 10, &mut |more| enough(more > 9)), Ok(Some(10)), "the most itself is tried");
+        let mut tried = Vec::new();
+        let hopeless = least(0, 1024, &mut |more| {
+            tried.push(more);
+            Ok::<Verdict, ()>(if more < 4 { Verdict::TooFew } else { Verdict::Hopeless })
+        });
+        assert_eq!((hopeless, tried), (Ok(None), vec![0, 1, 2, 4]));
+    }
+}

@@ -1,0 +1,232 @@
+//! The statistics of a sweep, and `summary.json`. Its `format` is 1; fields are only added, never
+//! removed.
+
+use std::collections::BTreeMap;
+
+use clustersim_base::Time;
+use clustersim_base::digest::Digester;
+use clustersim_scenario::units::format_duration;
+use clustersim_simulator::engine::plan::Plan;
+use serde::Serialize;
+
+use super::figure::{Figure, Source, figures};
+use super::statistics::{Distribution, Share};
+use super::study::{self, Means};
+use super::{Outcome, Results, table};
+
+/// All statistics of a sweep.
+#[derive(Serialize)]
+pub struct Summary {
+    format: u32,
+    pub name: String,
+    pub first_seed: u64,
+    pub last_seed: u64,
+    /// The faults of the first seed, in order of time. Faults drawn at random are one entry, as in
+    /// the scenario.
+    pub faults: Vec<String>,
+    /// The steps that made requests fail in any run, by the names in figures.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub steps: BTreeMap<String, String>,
+    /// The varied fields with their values.
+    pub vary: Vec<Varied>,
+    /// Runs in which all expectations and invariants held.
+    pub held: Share,
+    pub variations: Vec<Part>,
+    pub failing: Vec<Failing>,
+    /// The digest of `sweep.csv`, which contains the digest of every run.
+    pub digest: String,
+}
+
+#[derive(Serialize)]
+pub struct Varied {
+    pub path: String,
+    pub values: Vec<String>,
+}
+
+/// The results of one variation.
+#[derive(Serialize)]
+pub struct Part {
+    pub values: BTreeMap<String, String>,
+    pub held: Share,
+    pub expectations: Vec<Expectation>,
+    pub figures: Vec<Statistics>,
+    /// Only for the scheduler alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub study: Option<Means>,
+}
+
+#[derive(Serialize)]
+pub struct Expectation {
+    pub description: String,
+    #[serde(flatten)]
+    pub held: Share,
+}
+
+/// A figure over the runs that have it, in seconds, pod-seconds or requests, rounded down to
+/// millionths.
+#[derive(Serialize)]
+pub struct Statistics {
+    pub figure: String,
+    pub fault: String,
+    pub workload: Option<String>,
+    pub unit: &'static str,
+    pub count: usize,
+    /// Runs in which it did not happen.
+    pub missing: usize,
+    pub min: Option<f64>,
+    pub mean: Option<f64>,
+    pub median: Option<f64>,
+    /// The 95 % confidence interval of the median; `null` for fewer than six values.
+    pub median_low: Option<f64>,
+    pub median_high: Option<f64>,
+    pub p95: Option<f64>,
+    pub p99: Option<f64>,
+    pub max: Option<f64>,
+    #[serde(skip)]
+    pub of: Figure,
+    #[serde(skip)]
+    pub distribution: Option<Distribution>,
+}
+
+/// A seed that failed, and the command that repeats it.
+#[derive(Serialize)]
+pub struct Failing {
+    pub values: BTreeMap<String, String>,
+    pub seed: u64,
+    pub digest: String,
+    pub expectations: Vec<super::outcome::Verdict>,
+    pub violations: Vec<String>,
+    /// Steps that failed or had not ended.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<String>,
+    pub command: String,
+}
+
+impl Summary {
+    pub fn new(results: &Results) -> Summary {
+        let sweep = results.sweep;
+        let figures = figures(&results.outcomes);
+        let values = |variation: usize| {
+            let paths = sweep.vary.iter().map(|vary| vary.path.clone());
+            paths.zip(sweep.variations[variation].values.iter().cloned()).collect::<BTreeMap<_, _>>()
+        };
+        let part = |variation: usize| {
+            let outcomes = results.of(variation);
+            Part {
+                values: values(variation),
+                held: held(outcomes),
+                expectations: expectations(outcomes),
+                figures: figures.iter().map(|figure| statistics(figure, outcomes, &results.outcomes)).collect(),
+                study: study::means(outcomes),
+            }
+        };
+        let failing = |(number, outcome): (usize, &Outcome)| {
+            let (variation, seed) = sweep.run(number);
+            Failing {
+                values: values(variation),
+                seed,
+                digest: outcome.digest.clone(),
+                expectations: outcome.expectations.iter().filter(|verdict| !verdict.held).cloned().collect(),
+                violations: outcome.violations.clone(),
+                steps: outcome.steps.clone(),
+                command: sweep.command(variation, seed),
+            }
+        };
+        let mut digest = Digester::default();
+        digest.bytes(&table::csv(results));
+        Summary {
+            format: 1,
+            name: sweep.name.clone(),
+            first_seed: sweep.seeds.first,
+            last_seed: sweep.seeds.last(),
+            faults: sweep.faults.clone(),
+            steps: harmful_steps(&figures, &results.outcomes),
+            vary: sweep
+                .vary
+                .iter()
+                .map(|vary| Varied { path: vary.path.clone(), values: vary.values.clone() })
+                .collect(),
+            held: held(&results.outcomes),
+            variations: (0..sweep.variations.len()).map(part).collect(),
+            failing: results.outcomes.iter().enumerate().filter(|(_, outcome)| !outcome.held()).map(failing).collect(),
+            digest: digest.digest().to_string(),
+        }
+    }
+
+    /// The text of `summary.json`, which `--json` prints.
+    pub fn json(&self) -> String {
+        let mut text = serde_json::to_string_pretty(self).expect("numbers and text can be serialized");
+        text.push('\n');
+        text
+    }
+}
+
+fn harmful_steps(figures: &[Figure], outcomes: &[Outcome]) -> BTreeMap<String, String> {
+    let steps = figures.iter().filter(|figure| matches!(figure.source, Source::Step(_)));
+    steps.map(|figure| (figure.source.name(), figure.source_words(outcomes).to_owned())).collect()
+}
+
+/// One line per fault. Faults drawn from one entry share a line.
+pub(super) fn timeline(plan: &Plan) -> Vec<String> {
+    let mut lines: Vec<(Option<Time>, String)> = Vec::new();
+    for fault in &plan.faults {
+        let line = match &fault.drawn {
+            Some(drawn) => (None, format!("at random: {drawn}")),
+            None => {
+                let seconds = |at: Time| format_duration(at.since(plan.start));
+                let until = fault.ends().map_or_else(String::new, |until| format!(" to {}", seconds(until)));
+                (Some(fault.at), format!("{}{until}: {}", seconds(fault.at), fault.description))
+            }
+        };
+        if !lines.contains(&line) {
+            lines.push(line);
+        }
+    }
+    lines.sort_by_key(|(at, _)| at.unwrap_or(Time::NEVER));
+    lines.into_iter().map(|(_, line)| line).collect()
+}
+
+fn held(outcomes: &[Outcome]) -> Share {
+    Share::new(outcomes.iter().filter(|outcome| outcome.held()).count(), outcomes.len())
+}
+
+/// In the order of the scenario. A run in which the simulator panicked judged none.
+fn expectations(outcomes: &[Outcome]) -> Vec<Expectation> {
+    let Some(first) = outcomes.iter().find(|outcome| !outcome.expectations.is_empty()) else { return Vec::new() };
+    let expectation = |(place, verdict): (usize, &super::outcome::Verdict)| {
+        let judged = || outcomes.iter().filter_map(|outcome| outcome.expectations.get(place));
+        let held = Share::new(judged().filter(|verdict| verdict.held).count(), judged().count());
+        Expectation { description: verdict.description.clone(), held }
+    };
+    first.expectations.iter().enumerate().map(expectation).collect()
+}
+
+fn statistics(figure: &Figure, outcomes: &[Outcome], all: &[Outcome]) -> Statistics {
+    let distribution = Distribution::new(outcomes.iter().filter_map(|outcome| figure.of(outcome)));
+    let of = |value: fn(&Distribution) -> u64| distribution.as_ref().map(|distribution| seconds(value(distribution)));
+    let interval = distribution.as_ref().and_then(Distribution::median_interval);
+    let count = distribution.as_ref().map_or(0, |distribution| distribution.values.len());
+    Statistics {
+        figure: figure.name(),
+        fault: figure.source_words(all).to_owned(),
+        workload: figure.workload.clone(),
+        unit: figure.what.unit(),
+        count,
+        missing: outcomes.len() - count,
+        min: of(Distribution::min),
+        mean: of(Distribution::mean),
+        median: of(Distribution::median),
+        median_low: interval.map(|(low, _)| seconds(low)),
+        median_high: interval.map(|(_, high)| seconds(high)),
+        p95: of(|distribution| distribution.percentile(95)),
+        p99: of(|distribution| distribution.percentile(99)),
+        max: of(Distribution::max),
+        of: figure.clone(),
+        distribution,
+    }
+}
+
+/// One division, which IEEE 754 rounds the same way on every machine.
+pub fn seconds(micros: u64) -> f64 {
+    micros as f64 / 1e6
+}

@@ -1,0 +1,212 @@
+//! Findings, and the verdict over all seeds. [`Answer`] is also the format of `--json`.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use clustersim_base::Duration;
+use clustersim_objects::Key;
+use clustersim_report::model::path_name;
+use serde::Serialize;
+
+use super::assumptions::{self, Assumption};
+use super::causes::Explanation;
+use super::experiment::Experiment;
+use super::play::Measured;
+
+/// The gravest comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Verdict {
+    Blocked,
+    Harm,
+    Unsure,
+    NoHarmFound,
+}
+
+/// The kinds of findings. The gravest comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Class {
+    Blocked,
+    LostPod,
+    MissingReplicas,
+    NoEndpoint,
+    BelowBudget,
+    BelowStrategy,
+    FailedRequests,
+    Unknown,
+    /// Listed, but not judged.
+    Dip,
+}
+
+impl Class {
+    pub fn verdict(self) -> Verdict {
+        match self {
+            Class::Blocked => Verdict::Blocked,
+            Class::LostPod
+            | Class::MissingReplicas
+            | Class::NoEndpoint
+            | Class::BelowBudget
+            | Class::BelowStrategy
+            | Class::FailedRequests => Verdict::Harm,
+            Class::Unknown => Verdict::Unsure,
+            Class::Dip => Verdict::NoHarmFound,
+        }
+    }
+}
+
+/// One thing that the changes do, or may do. Its figures are those of its first seed.
+#[derive(Clone, Debug, Serialize)]
+pub struct Finding {
+    pub class: Class,
+    /// The object or change that it is about.
+    pub subject: String,
+    pub summary: String,
+    /// Empty if it is not known.
+    pub cause: String,
+    pub instead: Option<String>,
+    /// The workloads that suffer, as `NAMESPACE/NAME`.
+    pub workloads: Vec<String>,
+    pub seeds: Vec<u64>,
+    /// The object whose gauge shows it.
+    #[serde(skip)]
+    pub(super) gauge: Option<Key>,
+}
+
+impl Finding {
+    pub(super) fn new(class: Class, subject: impl Display, summary: String, why: Explanation) -> Finding {
+        Finding {
+            class: if why.is_unsure { class.max(Class::Unknown) } else { class },
+            subject: subject.to_string(),
+            summary,
+            cause: why.cause,
+            instead: why.instead,
+            workloads: Vec::new(),
+            seeds: Vec::new(),
+            gauge: None,
+        }
+    }
+
+    /// Adds the measured object and its workloads. An object without any stands for itself.
+    pub(super) fn of(self, key: &Key, workloads: &[&Key]) -> Finding {
+        let workloads = workloads.iter().copied().chain(workloads.is_empty().then_some(key));
+        Finding { gauge: Some(key.clone()), workloads: workloads.map(path_name).collect(), ..self }
+    }
+}
+
+/// What the two runs of a seed have shown.
+pub(super) struct SeedResult {
+    pub seed: u64,
+    pub findings: Vec<Finding>,
+    pub effects: Vec<String>,
+    pub unhealthy: Vec<String>,
+    pub assumptions: Vec<Assumption>,
+    pub took: Duration,
+    pub is_steady: bool,
+    /// Without the changes, and with them.
+    pub runs: [Measured; 2],
+}
+
+impl SeedResult {
+    fn verdict(&self) -> Verdict {
+        self.findings.iter().map(|finding| finding.class.verdict()).min().unwrap_or(Verdict::NoHarmFound)
+    }
+}
+
+/// The result of one seed.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SeedVerdict {
+    pub seed: u64,
+    pub verdict: Verdict,
+    /// From the first change to its last effect.
+    pub took_seconds: u64,
+    /// From the first change to the end of the runs.
+    pub simulated_seconds: u64,
+    /// Whether nothing changed any more at the end.
+    pub steady: bool,
+}
+
+/// The answer to a question.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Answer {
+    format: u32,
+    pub cluster: String,
+    pub changes: Vec<String>,
+    /// The gravest verdict of any seed.
+    pub verdict: Verdict,
+    /// The gravest comes first.
+    pub findings: Vec<Finding>,
+    /// In the order of their gravest harm.
+    pub harmed: Vec<String>,
+    pub unhealthy_before: Vec<String>,
+    pub effects: Vec<String>,
+    pub assumptions: Vec<String>,
+    pub test_traffic: bool,
+    pub limit_seconds: u64,
+    pub seeds: Vec<SeedVerdict>,
+    /// The seed of the effects and the picture: the first one with the gravest finding.
+    pub shown_seed: u64,
+    #[serde(skip)]
+    pub(super) runs: [Measured; 2],
+}
+
+impl Answer {
+    pub(super) fn new(experiment: &Experiment, mut results: Vec<SeedResult>) -> Answer {
+        let findings = joined(&results);
+        let mut seen = BTreeSet::new();
+        let harm = findings.iter().filter(|finding| finding.class.verdict() == Verdict::Harm);
+        let harmed = harm.flat_map(|finding| &finding.workloads).filter(|name| seen.insert(*name)).cloned().collect();
+        let seeds = results.iter().map(|result| SeedVerdict {
+            seed: result.seed,
+            verdict: result.verdict(),
+            took_seconds: result.took.as_millis().div_ceil(1000),
+            simulated_seconds: result.runs[1].end.since(result.runs[1].begin).as_secs(),
+            steady: result.is_steady,
+        });
+        let seeds = seeds.collect();
+        let assumptions = assumptions::sentences(results.iter().flat_map(|result| &result.assumptions));
+        let shown = findings.first().and_then(|first| results.iter().position(|it| it.seed == first.seeds[0]));
+        let shown = results.swap_remove(shown.unwrap_or(0));
+        Answer {
+            format: 1,
+            cluster: experiment.plan.name.to_string(),
+            changes: experiment.changes.iter().map(|change| change.description.clone()).collect(),
+            verdict: shown.verdict(),
+            findings,
+            harmed,
+            unhealthy_before: shown.unhealthy,
+            effects: shown.effects,
+            assumptions,
+            test_traffic: experiment.has_test_traffic,
+            limit_seconds: experiment.question.limit.as_secs(),
+            seeds,
+            shown_seed: shown.seed,
+            runs: shown.runs,
+        }
+    }
+
+    /// The findings that count for the verdict, and the smaller dips.
+    pub fn judged_and_dips(&self) -> (&[Finding], &[Finding]) {
+        self.findings.split_at(self.findings.partition_point(|finding| finding.class != Class::Dip))
+    }
+}
+
+/// The findings of all seeds, each once. Within a class, those of the most seeds come first.
+fn joined(results: &[SeedResult]) -> Vec<Finding> {
+    let mut all: Vec<Finding> = Vec::new();
+    for result in results {
+        for finding in &result.findings {
+            let is_same = |known: &&mut Finding| {
+                known.class == finding.class && known.subject == finding.subject && !known.seeds.contains(&result.seed)
+            };
+            match all.iter_mut().find(is_same) {
+                Some(known) => known.seeds.push(result.seed),
+                None => all.push(Finding { seeds: vec![result.seed], ..finding.clone() }),
+            }
+        }
+    }
+    all.sort_by_key(|finding| (finding.class, std::cmp::Reverse(finding.seeds.len())));
+    all
+}

@@ -1,0 +1,62 @@
+//! Questions about the objects of a run at one instant.
+
+use std::ops::Bound;
+
+use clustersim_objects::service::selects;
+use clustersim_objects::{Key, Kind, Node, Object, Pod, RolloutState};
+use clustersim_simulator::engine::observer::Observer;
+
+/// The objects of a kind, in the order of their keys.
+pub fn all(observer: &Observer, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {
+    let from = observer.objects().range::<str, _>((Bound::Included(kind.prefix().as_str()), Bound::Unbounded));
+    from.take_while(move |(key, _)| key.kind() == kind).map(|(key, stored)| (key, &*stored.object))
+}
+
+pub fn get<'o>(observer: &'o Observer, key: &Key) -> Option<&'o Object> {
+    observer.get(key).map(|stored| &*stored.object)
+}
+
+pub fn node<'o>(observer: &'o Observer, name: &str) -> Option<&'o Node> {
+    get(observer, &Key::node(name))?.as_node()
+}
+
+/// The pods that have not ended.
+pub fn pods(observer: &Observer) -> impl Iterator<Item = (&Key, &Pod)> {
+    let pods = all(observer, Kind::Pod).filter_map(|(key, object)| Some((key, object.as_pod()?)));
+    pods.filter(|(_, pod)| !pod.status.phase.is_terminal())
+}
+
+/// The workloads that keep pods running and belong to no Deployment.
+pub fn workloads(observer: &Observer) -> impl Iterator<Item = (&Key, &Object)> {
+    let kinds = Kind::MODELLED.into_iter().filter(|kind| kind.is_workload() && !kind.is_finite());
+    let objects = kinds.flat_map(move |kind| all(observer, kind));
+    objects.filter(|(_, object)| object.meta().controller().is_none_or(|owner| owner.kind != "Deployment"))
+}
+
+/// Whether a Service or a budget selects this pod, or the pods of this workload.
+pub fn covers(selecting: &Object, object: &Object) -> bool {
+    let labels = object.pod_labels().filter(|_| selecting.meta().namespace == object.meta().namespace);
+    labels.is_some_and(|labels| {
+        selecting.as_service().is_some_and(|service| selects(&service.spec.selector, labels))
+            || selecting.as_pod_disruption_budget().is_some_and(|budget| budget.selects(labels))
+    })
+}
+
+/// The HorizontalPodAutoscaler of a workload.
+pub fn autoscaler<'o>(observer: &'o Observer, workload: &Key) -> Option<&'o Key> {
+    all(observer, Kind::HorizontalPodAutoscaler).find_map(|(key, object)| {
+        let target = &object.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
+        let is_named = target.name == *workload.name() && target.kind == *workload.kind().name();
+        (is_named && key.namespace() == workload.namespace()).then_some(key)
+    })
+}
+
+/// Whether a workload is replacing its pods, or lacks some.
+pub fn is_rolling(workload: &Object) -> bool {
+    workload.rollout().is_some_and(|rollout| rollout.state != RolloutState::Complete)
+}
+
+/// Whether both versions of a workload have the same pod template.
+pub fn same_template(old: &Object, new: &Object) -> bool {
+    old.workload().map(|it| it.template) == new.workload().map(|it| it.template)
+}

@@ -1,0 +1,270 @@
+//! Finds what is not known or not modelled, and can change the placement, admission, replicas or
+//! readiness of a pod that the changes touch.
+
+use std::collections::BTreeSet;
+
+use clustersim_base::Name;
+use clustersim_objects::{Key, Kind, Labels, Object};
+use clustersim_report::model::path_name;
+use clustersim_simulator::engine::imported::{ADMISSION_GROUP, ObjectName};
+use clustersim_simulator::engine::plan::Action;
+
+use super::answer::{Class, Finding};
+use super::causes::Explanation;
+use super::webhooks::{self, Request};
+use super::{Comparison, span, state};
+
+const EXPORT: &str = "export every kind (sim import --help has the command)";
+
+/// The ConfigMaps and Secrets that the pods of an object need, apart from the one that each
+/// namespace has.
+fn needs(object: &Object) -> Vec<Key> {
+    let references = object.pod_spec().into_iter().flat_map(|spec| spec.references());
+    let references = references.filter(|it| it.name.as_str() != "kube-root-ca.crt");
+    references.map(|it| Key::new(it.kind, &object.meta().namespace, &it.name)).collect()
+}
+
+impl Comparison<'_> {
+    pub(super) fn unknowns(&self) -> Vec<Finding> {
+        let concerned: BTreeSet<&Key> = self.with.touched.keys().chain(&self.with.written).collect();
+        let mut found: Vec<Finding> = concerned.into_iter().filter_map(|key| self.not_modelled(key)).collect();
+        found.extend(self.lost_control_plane());
+        found.extend(self.with_missing_references());
+        found.extend(self.webhooks());
+        found.extend(self.absent_kinds());
+        if !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none() {
+            let summary = format!("the cluster is still changing after {}", span(self.experiment.question.limit));
+            let why = Explanation::new("later harm is not known").instead("give it more time with --until");
+            found.push(Finding::new(Class::Unknown, "limit", summary, why));
+        }
+        found
+    }
+
+    /// An object whose fate depends on a controller that the simulator lacks.
+    fn not_modelled(&self, key: &Key) -> Option<Finding> {
+        let (object, knowledge) = (self.object(key)?, &self.experiment.knowledge);
+        let (touched, is_written) = (self.with.touched.get(key), self.with.written.contains(key));
+        let is_it = |name: &ObjectName| name.is(key);
+        let owns = |pods: &[String]| key.kind() == Kind::Pod && pods.iter().any(|name| name == key.name());
+        let custom = knowledge
+            .custom_controllers
+            .iter()
+            .find(|it| it.workloads.iter().any(is_it) || (it.owner.namespace == key.namespace() && owns(&it.pods)));
+        let own_pod = custom.zip(touched).and_then(|(custom, touched)| {
+            touched.ended.iter().find(|pod| custom.pods.iter().any(|name| name == pod.name()))
+        });
+        let creates = touched.is_some_and(|it| it.created > 0);
+        let has = |field: &str| creates && object.pod_spec().is_some_and(|spec| spec.rest.get(field).is_some());
+        let (summary, cause) = if !Kind::built_in().any(|kind| kind == key.kind()) {
+            (
+                format!("what the controller of {key} does with the change is not known"),
+                "custom controllers are not modelled",
+            )
+        } else if let Some(custom) = custom {
+            let name = path_name(own_pod.unwrap_or(key));
+            let cause = match own_pod {
+                Some(_) => "only that controller knows whether, when and with which data the pod returns",
+                None if is_written => "that controller may undo the change",
+                None => "that controller may react when pods end",
+            };
+            (format!("{name} belongs to the {}, whose controller is not modelled", custom.owner), cause)
+        } else if knowledge.assumed.iter().any(is_it)
+            && key.kind().is_workload()
+            && (is_written || key.kind() != Kind::DaemonSet)
+        {
+            (format!("{key} is not in the dump"), "its replicas, template and strategy are derived from its pods")
+        } else if creates && !self.experiment.lacks("PersistentVolume") && self.uses_assumed_volume(key) {
+            (format!("a volume of {} is not in the dump", path_name(key)), "it could tie a pod to a zone or node")
+        } else if has("readinessGates") {
+            (
+                format!("new pods of {} have readiness gates", path_name(key)),
+                "the controller that sets them is not modelled",
+            )
+        } else if has("resourceClaims") {
+            (format!("new pods of {} claim devices", path_name(key)), "dynamic resource allocation is not modelled")
+        } else if is_written && key.kind().name() == "NetworkPolicy" {
+            (format!("what {key} does to requests is not known"), "network policies are not modelled")
+        } else {
+            return None;
+        };
+        Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)))
+    }
+
+    /// The workloads that need an object which the changes delete, or which is new to a dump.
+    /// Simulated pods start without it.
+    fn with_missing_references(&self) -> Vec<Finding> {
+        if self.with.written.is_empty() {
+            return Vec::new();
+        }
+        let used: BTreeSet<Key> = self.with.before.values().flat_map(|stored| needs(&stored.object)).collect();
+        let is_dump = self.experiment.plan.imported.is_some();
+        let others = [Kind::CronJob, Kind::Job, Kind::Pod].into_iter().flat_map(|kind| state::all(self.end, kind));
+        let others = others.filter(|(key, _)| key.kind() == Kind::CronJob || self.with.written.contains(*key));
+        let found = state::workloads(self.end).chain(others).filter_map(|(key, object)| {
+            let is_deleted = |needed: &Key| self.with.written.contains(needed);
+            let mut absent = needs(object).into_iter().filter(|needed| self.end.get(needed).is_none());
+            let needed = absent.find(|needed| is_deleted(needed) || (is_dump && !used.contains(needed)))?;
+            let (fate, instead) = match is_deleted(&needed) {
+                true => ("is deleted", "remove the reference first"),
+                false => ("is not in the dump", "add it to the manifests, or to the dump"),
+            };
+            let why = Explanation::new("real pods can't start without it").instead(instead);
+            Some(Finding::new(Class::Unknown, key, format!("{} needs {needed}, which {fate}", path_name(key)), why))
+        });
+        found.collect()
+    }
+
+    /// Whether a workload's pods use a claim or a volume that the import has made up.
+    fn uses_assumed_volume(&self, workload: &Key) -> bool {
+        let is_assumed = |key: &Key| self.experiment.knowledge.assumed.iter().any(|it| it.is(key));
+        let claims = self.end.pods(workload).flat_map(|pod| pod.claims().map(|claim| pod.claim_key(&claim.name)));
+        claims
+            .filter_map(|key| self.object(&key)?.as_persistent_volume_claim())
+            .any(|claim| is_assumed(&Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name)))
+    }
+
+    /// The control plane of a dump is simulated on machines of its own, which no change hits.
+    fn lost_control_plane(&self) -> Option<Finding> {
+        let plan = &self.experiment.plan;
+        plan.imported.as_ref()?;
+        let roles = ["control-plane", "controlplane", "master"].map(|role| format!("node-role.kubernetes.io/{role}"));
+        let nodes = plan.first_nodes().filter(|node| roles.iter().any(|role| node.shape.labels.contains_key(&**role)));
+        let nodes: BTreeSet<&Name> = nodes.map(|node| &node.shape.name).collect();
+        let replaced_at_once = |action: &Action| {
+            let Action::ReplaceNodes(it) = action else { return 0 };
+            it.pairs.iter().filter(|pair| nodes.contains(&pair.drain.node)).count().min(it.surge.max(1))
+        };
+        let replaced = self.with.actions().map(replaced_at_once).max().unwrap_or(0);
+        let lost = self.with.lost_nodes.iter().filter(|node| nodes.contains(node)).count();
+        let (gone, all) = ((lost + replaced).min(nodes.len()), nodes.len());
+        let why = Explanation::new(match lost * 2 >= all {
+            true => "the real control plane probably stops, and then replaces no pod",
+            false => "it stops unless etcd and the API server move to the new nodes first, which is not modelled",
+        });
+        let share = if all == 1 { "its only node".to_owned() } else { format!("{gone} of its {all} nodes") };
+        (gone > 0 && gone * 2 >= all)
+            .then(|| Finding::new(Class::Unknown, "control plane", format!("the control plane loses {share}"), why))
+    }
+
+    fn webhooks(&self) -> Vec<Finding> {
+        let requests = self.api_requests();
+        let configurations = self.end.objects().iter().filter(|(key, _)| key.kind().group() == ADMISSION_GROUP);
+        let asked = configurations.filter_map(|(key, stored)| {
+            let request = webhooks::first_asked(&stored.object, &requests)?;
+            let what = if key.kind().name().contains("Webhook") { "webhook" } else { "admission policy" };
+            let summary = format!("the {what} {} decides about {}", key.name(), request.words);
+            let can = if key.kind().name().starts_with("Mutating") { "change or refuse" } else { "refuse" };
+            let why = Explanation::new(format!("its answer is not known: it can {can} the request"));
+            Some(Finding::new(Class::Unknown, key, summary, why))
+        });
+        asked.collect()
+    }
+
+    /// The requests of the changes that matter to pods.
+    fn api_requests(&self) -> Vec<Request> {
+        let mut requests = Vec::new();
+        let mut add = |key: &Key,
+                       (operation, kind, subresource): (&'static str, Kind, &'static str),
+                       labels: &Labels,
+                       words: String| {
+            let namespace = self.namespace_labels(key.namespace());
+            requests.push(Request { operation, kind, subresource, labels: labels.clone(), namespace, words });
+        };
+        for (key, touched) in &self.with.touched {
+            let Some(labels) = self.object(key).and_then(Object::pod_labels) else { continue };
+            for (happens, operation, subresource, what) in [
+                (touched.created > 0, "CREATE", "", "new pods"),
+                (touched.is_evicted, "CREATE", "eviction", "evictions"),
+                (!touched.ended.is_empty(), "DELETE", "", "deletions of pods"),
+            ] {
+                if happens {
+                    add(key, (operation, Kind::Pod, subresource), labels, format!("{what} in {}", key.namespace()));
+                }
+            }
+        }
+        for key in &self.with.written {
+            let Some(object) = self.object(key).filter(|object| object.pod_spec().is_some()) else { continue };
+            let scales = |action: &Action| matches!(action, Action::Scale { key: scaled, .. } if scaled == key);
+            let (operation, subresource) = match (self.with.old(key), state::get(self.end, key)) {
+                (None, _) => ("CREATE", ""),
+                (_, None) => ("DELETE", ""),
+                (Some(old), Some(new)) if state::same_template(old, new) && self.with.actions().any(scales) => {
+                    ("UPDATE", "scale")
+                }
+                _ => ("UPDATE", ""),
+            };
+            add(key, (operation, key.kind(), subresource), &object.meta().labels, format!("the change of {key}"));
+        }
+        requests
+    }
+
+    /// `None` if the dump lacks the Namespace.
+    fn namespace_labels(&self, name: &str) -> Option<Labels> {
+        let key = Key::new(Kind::Namespace, "", name);
+        let is_assumed =
+            self.experiment.lacks("Namespace") || self.experiment.knowledge.assumed.iter().any(|it| it.is(&key));
+        let mut labels = Labels::clone(&self.object(&key).filter(|_| !is_assumed)?.meta().labels);
+        labels.insert("kubernetes.io/metadata.name".into(), name.into());
+        Some(labels)
+    }
+
+    /// The kinds that the dump lacks and that matter to these changes.
+    fn absent_kinds(&self) -> Option<Finding> {
+        let touched = || self.with.touched.iter();
+        let starting = || touched().filter(|(_, touched)| touched.created > 0).map(|(key, _)| key);
+        let new_pods = || starting().flat_map(|key| self.end.pods(key));
+        let (creates, ends) = (starting().next().is_some(), touched().any(|(_, it)| !it.ended.is_empty()));
+        let is_resized = |key: &Key| {
+            self.with.old(key).zip(state::get(self.end, key)).is_some_and(|(old, new)| old.pods() != new.pods())
+        };
+        let drains = self.with.actions().any(|action| matches!(action, Action::Drain(_) | Action::ReplaceNodes(_)));
+        let takes_nodes = drains || !self.with.lost_nodes.is_empty();
+        let kinds: [(&[&str], &str, bool, &str); 9] = [
+            (
+                &["PodDisruptionBudget"],
+                "disruption budgets",
+                touched().any(|(_, it)| it.is_evicted),
+                "a budget could block the drain",
+            ),
+            (&["Pod"], "pods", creates || takes_nodes, "the nodes may run further pods"),
+            (
+                &["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"],
+                "webhooks",
+                creates,
+                "a webhook could refuse or change the new pods",
+            ),
+            (&["ResourceQuota"], "quotas", creates, "a quota could refuse the new pods"),
+            (&["LimitRange"], "LimitRanges", creates, "a LimitRange could refuse or enlarge the new pods"),
+            (
+                &["HorizontalPodAutoscaler"],
+                "autoscalers",
+                self.with.written.iter().any(is_resized),
+                "an autoscaler could undo the new size",
+            ),
+            (
+                &["PersistentVolumeClaim", "PersistentVolume"],
+                "volumes",
+                new_pods().any(|pod| pod.spec.uses_claims()),
+                "a volume could tie a pod to a zone or node",
+            ),
+            (
+                &["PriorityClass"],
+                "PriorityClasses",
+                new_pods().any(|pod| pod.node.is_none()),
+                "a Pending pod could preempt others",
+            ),
+            (&["Service"], "Services", ends, "a Service could lose its endpoints"),
+        ];
+        let absent =
+            kinds.iter().filter(|(kinds, _, matters, _)| *matters && kinds.iter().any(|it| self.experiment.lacks(it)));
+        let absent: Vec<_> = absent.collect();
+        let (names, risks): (Vec<&str>, Vec<&str>) = absent.iter().map(|(_, name, _, risk)| (*name, *risk)).unzip();
+        let is_certain = |kind: &&str| self.experiment.knowledge.incomplete_kinds.iter().any(|it| it == kind);
+        let (has, instead) = match absent.iter().any(|(kinds, ..)| kinds.iter().any(is_certain)) {
+            true => ("lacks", EXPORT.to_owned()),
+            false => ("has no", format!("{EXPORT}; if you did, add --complete")),
+        };
+        let (summary, why) = (format!("the dump {has} {}", names.join(", ")), Explanation::new(risks.join("; ")));
+        (!absent.is_empty()).then(|| Finding::new(Class::Unknown, "absent kinds", summary, why.instead(instead)))
+    }
+}
