@@ -1,8 +1,9 @@
 //! A sorted index that exists only while it is read.
 
-use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use crate::SortedMap;
 
 /// An index survives this many changes without a read, however small it is.
 const UNREAD_CHANGES: usize = 1024;
@@ -13,7 +14,7 @@ const UNREAD_CHANGES: usize = 1024;
 /// collections of pods are hardly ever listed. So the first read builds the tree, and it is dropped
 /// when its updates since the last read have cost about as much as building it again.
 pub struct LazyOrder<K, V> {
-    sorted: OnceLock<BTreeMap<K, V>>,
+    sorted: OnceLock<SortedMap<K, V>>,
     unread_changes: AtomicUsize,
 }
 
@@ -25,7 +26,7 @@ impl<K, V> Default for LazyOrder<K, V> {
 
 impl<K: Ord + Clone, V: Clone> LazyOrder<K, V> {
     /// Returns the index. `entries` is the whole collection, and is consumed only if necessary.
-    pub fn get(&self, entries: impl Iterator<Item = (K, V)>) -> &BTreeMap<K, V> {
+    pub fn get(&self, entries: impl Iterator<Item = (K, V)>) -> &SortedMap<K, V> {
         self.unread_changes.store(0, Ordering::Relaxed);
         self.sorted.get_or_init(|| entries.collect())
     }
@@ -50,7 +51,7 @@ mod tests {
 
     #[test]
     fn equals_its_collection_and_is_dropped_when_unread() {
-        let (mut order, mut all, mut stream) = (LazyOrder::default(), BTreeMap::new(), Seed(1).stream("keys"));
+        let (mut order, mut all, mut stream) = (LazyOrder::default(), SortedMap::new(), Seed(1).stream("keys"));
         for (changes, is_kept) in [(10, false), (900, true), (900, true), (2000, false), (1, true)] {
             for value in 0..changes {
                 let key = stream.below(300);

@@ -18,6 +18,7 @@ pub mod prefix_map;
 pub mod queue;
 pub mod random;
 pub mod slot_index;
+pub mod sorted;
 pub mod text;
 pub mod time;
 pub mod version;
@@ -33,6 +34,7 @@ pub use prefix_map::{PrefixMap, Prefixed};
 pub use queue::Queue;
 pub use random::Stream;
 pub use slot_index::SlotIndex;
+pub use sorted::{Order, SortedMap, SortedSet};
 pub use time::{Duration, Time};
 pub use version::KubernetesVersion;
 

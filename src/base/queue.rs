@@ -25,6 +25,7 @@
 //! plain heap.
 
 use super::time::Time;
+use crate::Order;
 
 /// A queue of pending events with payloads `T`. Default values of `T` may be forgotten instead of
 /// dropped.
@@ -221,7 +222,7 @@ impl<T: Default> Near<T> {
         }
         // Slots are numbered in the order of the pushes, so an unstable sort keeps the order of
         // equal times.
-        self.keys.sort_unstable();
+        self.keys.order();
         self.cover(base, level);
     }
 

@@ -1,10 +1,10 @@
 //! `sim oracle`: compares the scheduler with recorded decisions of kube-scheduler.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_base::{Order, SortedMap};
 use clustersim_scenario::unpacked;
 use clustersim_scheduler::oracle::{self, Comparison, Counts, Tally};
 
@@ -33,7 +33,7 @@ struct Total {
     cases: usize,
     agreeing_cases: usize,
     pods: Counts,
-    groups: BTreeMap<String, Counts>,
+    groups: SortedMap<String, Counts>,
     tally: Tally,
     disagreements: Vec<String>,
 }
@@ -81,7 +81,7 @@ fn collect(path: &Path) -> Result<Vec<PathBuf>, String> {
     let mut entries: Vec<PathBuf> = std::fs::read_dir(path)
         .and_then(|entries| entries.map(|entry| entry.map(|entry| entry.path())).collect::<std::io::Result<_>>())
         .map_err(describe)?;
-    entries.sort();
+    entries.order();
     let mut files = Vec::new();
     for entry in entries {
         let name = entry.to_string_lossy();

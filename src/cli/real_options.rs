@@ -1,9 +1,9 @@
 //! `--runtime` and `--links` of real runs: chooses the container runtime, and removes what
 //! interrupted runs have left behind.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use clustersim_base::SortedSet;
 use clustersim_real::cgroup;
 use clustersim_real::docker::engine::Engine;
 use clustersim_real::folder::Folder;
@@ -74,7 +74,7 @@ fn choose(asked: &str) -> Result<Kind, String> {
 /// simulated, or the runtime is missing, prints the reason and returns the exit status.
 pub fn options(plan: &Plan, runtime: &str, links: &str, out: Option<&Path>) -> Result<Options, Outcome> {
     // Random faults may have the same reason many times.
-    let unsupported: BTreeSet<String> = supervisor::unsupported(plan).into_iter().collect();
+    let unsupported: SortedSet<String> = supervisor::unsupported(plan).into_iter().collect();
     if !unsupported.is_empty() {
         unsupported.iter().for_each(|why| eprintln!("error: {}: {why}", plan.name));
         return Err(Outcome::BadInput);
@@ -115,7 +115,7 @@ pub fn clean() -> std::io::Result<usize> {
 fn remove_left(engine: Option<&Engine>) -> std::io::Result<usize> {
     // A run may have left a folder, containers and control groups, but counts once. Folders go
     // first, since checking whether a run is dead removes its folder.
-    let mut blocks: BTreeSet<u8> = Folder::clean()?.into_iter().collect();
+    let mut blocks: SortedSet<u8> = Folder::clean()?.into_iter().collect();
     for block in cgroup::left(cgroup::root()).into_iter().filter(|block| Folder::is_dead(*block)) {
         cgroup::remove(cgroup::root(), block);
         blocks.insert(block);

@@ -5,8 +5,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Args};
-use clustersim_base::Duration;
 use clustersim_base::text::printable;
+use clustersim_base::{Duration, Order};
 use clustersim_report::files::{make_folder, write_whole};
 use clustersim_scenario::InputError;
 use clustersim_scenario::loss::Loss;
@@ -158,7 +158,7 @@ impl Changes {
         ];
         let placed = by_flag.into_iter().flat_map(|(id, all)| matches.indices_of(id).into_iter().flatten().zip(all));
         let mut placed: Vec<(usize, Change)> = placed.collect();
-        placed.sort_by_key(|(index, _)| *index);
+        placed.order_by_key(|(index, _)| *index);
         placed.into_iter().map(|(_, change)| change).collect()
     }
 }

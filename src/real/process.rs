@@ -294,7 +294,7 @@ impl Runtime for ProcessRuntime {
         match op {
             ContainerOp::List => answers.push(answer(self.list(node))),
             // What real containers use is not measured, so real runs have no evictions.
-            ContainerOp::Usage => answers.push(answer(ContainerEvent::Usage { usage: BTreeMap::new() })),
+            ContainerOp::Usage => answers.push(answer(ContainerEvent::Usage { usage: Default::default() })),
             ContainerOp::RemoveImages { .. } => answers.push(answer(ContainerEvent::ImagesRemoved(Default::default()))),
             ContainerOp::Pull { image, .. } => {
                 let result = Ok(self.plan.images.size(&image));

@@ -1,9 +1,7 @@
 //! The lines of the summary about autoscalers: the sizes that they set, when they were at their
 //! maximum, and why one could not act.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Time;
+use clustersim_base::{Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 
@@ -41,7 +39,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
             texts.push((true, key, format!("autoscaler {} cannot act: {why}", path_name(key))));
         }
     }
-    texts.sort_by_key(|(grave, ..)| !grave);
+    texts.order_by_key(|(grave, ..)| !grave);
     let shown = if texts.len() > FEW + 1 { FEW } else { texts.len() };
     let rest = texts.split_off(shown);
     lines.extend(texts.into_iter().map(|(grave, _, text)| Line { at: None, text, grave }));
@@ -51,8 +49,8 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     }
 }
 
-fn of<'r>(model: &Model<'r>) -> BTreeMap<&'r Key, Autoscaler> {
-    let mut all: BTreeMap<&Key, Autoscaler> = BTreeMap::new();
+fn of<'r>(model: &Model<'r>) -> SortedMap<&'r Key, Autoscaler> {
+    let mut all: SortedMap<&Key, Autoscaler> = SortedMap::new();
     for entry in &model.record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let What::Autoscaled { current, replicas, wanted, limited_by, .. } = &entry.fact.what else { continue };

@@ -1,9 +1,7 @@
 //! The operations of etcd clients: each with its beginning and end, counts per second, and figures
 //! of the whole run.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Map, Time};
+use clustersim_base::{Duration, Map, Order, SortedMap, Time};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::history::{HistoryEvent, Operation, OperationId, Outcome, Step, Written};
 use clustersim_simulator::engine::record::Record;
@@ -36,7 +34,7 @@ pub struct Clients<'r> {
 impl<'r> Clients<'r> {
     pub fn new(record: &'r Record) -> Clients<'r> {
         let mut clients = Clients { operations: operations(record), ..Clients::default() };
-        let mut buckets: BTreeMap<Time, Bucket> = BTreeMap::new();
+        let mut buckets: SortedMap<Time, Bucket> = SortedMap::new();
         for entry in &record.facts {
             if let What::EtcdOperations { until, sent, ok, failed, unknown, p50, p99 } = entry.fact.what {
                 let more = Bucket { at: until, sent, ok, refused: failed, reset: 0, timeout: unknown, p50, p99 };
@@ -54,9 +52,9 @@ impl<'r> Clients<'r> {
 
     /// Computes latencies from the recorded histories. Without them, the latencies of the slowest
     /// client remain.
-    fn figures(&mut self, buckets: &mut BTreeMap<Time, Bucket>, end: Time) {
+    fn figures(&mut self, buckets: &mut SortedMap<Time, Bucket>, end: Time) {
         let mut all: Vec<Duration> = Vec::new();
-        let mut by_second: BTreeMap<Time, Vec<Duration>> = BTreeMap::new();
+        let mut by_second: SortedMap<Time, Vec<Duration>> = SortedMap::new();
         let mut acknowledged: Vec<Time> = Vec::new();
         for one in &self.operations {
             let Some((returned, Outcome::Done { .. })) = one.returned else { continue };
@@ -76,7 +74,7 @@ impl<'r> Clients<'r> {
         if !all.is_empty() {
             (self.p50, self.p99) = (Some(quantile(&mut all, 500)), Some(quantile(&mut all, 990)));
         }
-        acknowledged.sort_unstable();
+        acknowledged.order();
         // An outage may last to the end of the run.
         if let Some(&last) = acknowledged.last()
             && self.operations.iter().any(|one| one.operation.writes() && one.called >= last)
@@ -89,7 +87,7 @@ impl<'r> Clients<'r> {
 }
 
 fn quantile(latencies: &mut [Duration], per_mille: usize) -> Duration {
-    latencies.sort_unstable();
+    latencies.order();
     latencies[(latencies.len() - 1) * per_mille / 1000]
 }
 

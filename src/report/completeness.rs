@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use clustersim_base::Time;
+use clustersim_base::{Order, Time};
 use clustersim_objects::Kind;
 
 use super::Report;
@@ -60,7 +60,7 @@ fn most_complete(workloads: &[&Workload]) -> Option<Most> {
         .enumerate()
         .flat_map(|(number, workload)| workload.steps.iter().map(move |step| (step.at, number, pods(step))));
     let mut changes: Vec<(Time, usize, u64)> = steps.collect();
-    changes.sort_unstable();
+    changes.order();
     let mut counted = vec![0; workloads.len()];
     let mut now = Most { at: Time::ZERO, workloads: 0, pods: 0 };
     let mut most: Option<Most> = None;

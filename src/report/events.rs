@@ -2,7 +2,7 @@
 
 use clustersim_apiserver::uid;
 use clustersim_base::time::EPOCH_UNIX_SECONDS;
-use clustersim_base::{Name, Time, stable_hash};
+use clustersim_base::{Name, Order, Time, stable_hash};
 use clustersim_protocol::wire::{Address, Replica};
 use clustersim_simulator::engine::event_objects::{EventObject, EventVersion};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 pub fn served(events: &[EventObject], nodes: &[Name], at: Time) -> Vec<Value> {
     // The events have revisions of their own, since they are stored in an etcd of their own.
     let mut writes: Vec<Time> = events.iter().flat_map(EventObject::versions).map(|version| version.at).collect();
-    writes.sort_unstable();
+    writes.order();
     let revision = |version: &EventVersion| writes.partition_point(|write| *write <= version.at);
     let existing = events.iter().filter_map(|event| Some((event, event.version(at)?)));
     existing.map(|(event, version)| object(event, version, revision(version), nodes)).collect()
@@ -23,7 +23,7 @@ pub fn writes<'e>(
     nodes: &'e [Name],
 ) -> impl Iterator<Item = (&'e EventObject, &'e EventVersion, Value)> {
     let mut writes: Vec<_> = events.iter().flat_map(|event| event.versions().map(move |it| (event, it))).collect();
-    writes.sort_by_key(|(_, version)| version.at);
+    writes.order_by_key(|(_, version)| version.at);
     (1..).zip(writes).map(|(revision, (event, version))| (event, version, object(event, version, revision, nodes)))
 }
 
@@ -95,9 +95,7 @@ fn instance(event: &EventObject, nodes: &[Name]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
-
-    use clustersim_base::Duration;
+    use clustersim_base::{Duration, SortedMap, SortedSet};
     use clustersim_scenario::Source;
     use clustersim_simulator::engine::Options;
     use clustersim_simulator::engine::record::Record;
@@ -150,14 +148,14 @@ steps:
     type Row = (String, String, String, String);
 
     /// Names the ReplicaSets `old` and `new` by their order, and the pods after them.
-    fn roles(rows: &[Row]) -> BTreeMap<String, BTreeSet<Vec<String>>> {
+    fn roles(rows: &[Row]) -> SortedMap<String, SortedSet<Vec<String>>> {
         let mut sets: Vec<&str> = Vec::new();
         for (object, ..) in rows {
             if let Some(name) = object.strip_prefix("ReplicaSet/").filter(|name| !sets.contains(name)) {
                 sets.push(name);
             }
         }
-        let mut of_object: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut of_object: SortedMap<&str, Vec<String>> = SortedMap::new();
         for (object, kind, reason, _) in rows {
             // Whether the scheduler or the kubelet is first to report is chance.
             if reason != "Scheduled" {
@@ -169,7 +167,7 @@ steps:
             let set = sets.iter().position(|set| name.starts_with(set));
             format!("{kind} {}", set.map_or("", |number| ["old", "new"][number]))
         };
-        let mut roles: BTreeMap<String, BTreeSet<Vec<String>>> = BTreeMap::new();
+        let mut roles: SortedMap<String, SortedSet<Vec<String>>> = SortedMap::new();
         for (object, reasons) in of_object {
             roles.entry(role(object)).or_default().insert(reasons);
         }
@@ -186,7 +184,7 @@ steps:
     #[test]
     fn a_bad_rollout_has_the_events_of_a_real_one_in_their_order() {
         let path = clustersim_test_support::repository().join("tests/events/bad-rollout.json");
-        let recorded: Vec<BTreeMap<String, String>> =
+        let recorded: Vec<SortedMap<String, String>> =
             serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
         let recorded: Vec<Row> = recorded
             .iter()
@@ -212,7 +210,7 @@ steps:
         assert_eq!(roles(&simulated), roles(&recorded));
         let messages = |rows: &[Row]| {
             let of_image = rows.iter().filter(|(_, kind, ..)| kind == "Warning").map(|(.., message)| message.clone());
-            of_image.collect::<BTreeSet<String>>()
+            of_image.collect::<SortedSet<String>>()
         };
         assert_eq!(messages(&simulated), messages(&recorded));
     }

@@ -3,9 +3,7 @@
 //! The cause is that of the fact about the requests, so nothing here is guessed: requests whose
 //! cause the record does not know are counted as [`Origin::Unknown`].
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, Time};
 
 use super::model::Model;
 use super::origin::Origin;
@@ -26,7 +24,7 @@ pub struct Failures {
 }
 
 /// By origin, then by Service.
-pub type ByOrigin = BTreeMap<(Origin, usize), Failures>;
+pub type ByOrigin = SortedMap<(Origin, usize), Failures>;
 
 /// All requests that failed.
 pub fn of(model: &Model) -> ByOrigin {
@@ -35,7 +33,7 @@ pub fn of(model: &Model) -> ByOrigin {
         .iter()
         .map(|traffic| traffic.buckets.iter().find(|bucket| bucket.ok > 0).map_or(Time::NEVER, |bucket| bucket.at))
         .collect();
-    let mut seconds: BTreeMap<(Origin, usize), BTreeMap<Time, u64>> = BTreeMap::new();
+    let mut seconds: SortedMap<(Origin, usize), SortedMap<Time, u64>> = SortedMap::new();
     for failed in &model.failed_requests {
         let Ok(service) = model.traffic.binary_search_by_key(&failed.service, |traffic| traffic.service) else {
             continue;
@@ -46,7 +44,7 @@ pub fn of(model: &Model) -> ByOrigin {
         };
         *seconds.entry((origin, service)).or_default().entry(failed.at).or_default() += u64::from(failed.requests);
     }
-    let sum = |((origin, service), seconds): ((Origin, usize), BTreeMap<Time, u64>)| {
+    let sum = |((origin, service), seconds): ((Origin, usize), SortedMap<Time, u64>)| {
         let (first, last) = (*seconds.first_key_value()?.0, *seconds.last_key_value()?.0);
         // The first of equal seconds.
         let (worst, most) = seconds.iter().rev().max_by_key(|(_, requests)| **requests)?;

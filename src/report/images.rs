@@ -1,10 +1,9 @@
 //! Where the time of pulls, builds and pushes went: `images.csv`, lines of the summary, and the
 //! details in the story of a pod.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_containers::build::report::bytes;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -81,7 +80,7 @@ pub(super) fn rows(report: &Report, rows: &mut Rows) -> io::Result<()> {
             &[("action", &"remove"), ("image", &it.image), ("node", &it.node), ("result", &"ok"), ("bytes", &it.freed)],
         );
     }
-    all.sort_by_key(|(at, _)| *at);
+    all.order_by_key(|(at, _)| *at);
     all.into_iter().try_for_each(|(_, cells)| rows.row(cells))
 }
 
@@ -116,7 +115,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
 /// One line for each of the slowest registries, and one for all failures.
 fn pull_lines(pulls: &[&ImageTransfer], end: Time, lines: &mut Vec<Line>) {
     const MOST: usize = 3;
-    let (mut by_server, mut failures) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, usize>::new());
+    let (mut by_server, mut failures) = (SortedMap::<_, Vec<_>>::new(), SortedMap::<_, usize>::new());
     for pull in pulls {
         match result(pull, end) {
             "ok" if pull.present == pull.layers => {}
@@ -128,12 +127,12 @@ fn pull_lines(pulls: &[&ImageTransfer], end: Time, lines: &mut Vec<Line>) {
     for (server, pulls) in by_server {
         let (whole, phases) = pulls.iter().map(|pull| durations(pull, end)).max().unwrap_or_default();
         let (longest, phase) = phases.into_iter().zip(PHASES).max().unwrap_or_default();
-        let nodes = count(pulls.iter().map(|pull| &pull.node).collect::<BTreeSet<_>>().len(), "node");
+        let nodes = count(pulls.iter().map(|pull| &pull.node).collect::<SortedSet<_>>().len(), "node");
         let size = bytes(pulls.iter().map(|pull| pull.bytes).fold(0, u64::saturating_add));
         let slowest = format!("the slowest pull took {} s, {} s of it {phase}", tenths(whole), tenths(longest));
         texts.push((whole, format!("{nodes} pulled {size} from {server}; {slowest}")));
     }
-    texts.sort();
+    texts.order();
     lines.extend(texts.into_iter().rev().take(MOST).map(|(_, text)| Line { at: None, text, grave: false }));
     if !failures.is_empty() {
         let reasons = listed(failures.iter().map(|(error, pulls)| format!("{error} ({pulls})")));

@@ -1,8 +1,6 @@
 //! The Jobs of a run, for `jobs.csv` and the summary.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedMap, Time};
 use clustersim_objects::{CronJob, Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 
@@ -63,7 +61,7 @@ impl<'r> Job<'r> {
 pub fn of<'r>(model: &Model<'r>) -> Vec<Job<'r>> {
     let mut jobs: Vec<Job<'r>> = Vec::new();
     // All Jobs that had a name, in order of creation.
-    let mut named: BTreeMap<&'r Key, Vec<usize>> = BTreeMap::new();
+    let mut named: SortedMap<&'r Key, Vec<usize>> = SortedMap::new();
     for entry in &model.record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         if key.kind() != Kind::Job {
@@ -114,7 +112,7 @@ pub fn of<'r>(model: &Model<'r>) -> Vec<Job<'r>> {
 
 /// The Jobs that had the name of a pod's Job. The record names the CronJob as the owner of a run's
 /// pods, so their Job is recognised by its name: `JOB-SUFFIX`, or `JOB-INDEX-SUFFIX`.
-fn jobs_of<'a>(pod: &Key, owner: &Key, jobs: &'a BTreeMap<&Key, Vec<usize>>) -> Option<&'a Vec<usize>> {
+fn jobs_of<'a>(pod: &Key, owner: &Key, jobs: &'a SortedMap<&Key, Vec<usize>>) -> Option<&'a Vec<usize>> {
     if owner.kind() != Kind::CronJob {
         return jobs.get(owner);
     }

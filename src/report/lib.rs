@@ -88,6 +88,7 @@ use std::io;
 use std::path::Path;
 
 pub use clients::Clients;
+use clustersim_base::Order;
 use clustersim_simulator::engine::record::{HostResults, Record, Results, Sample};
 pub use files::ReportError;
 pub use model::Model;
@@ -181,7 +182,7 @@ impl<'r> Report<'r> {
     /// All losses, in the order of their faults and steps.
     pub fn losses(&self) -> Vec<&Recovery> {
         let mut losses: Vec<&Recovery> = self.recovery.iter().chain(&self.other_losses).collect();
-        losses.sort_by_key(|row| row.origin);
+        losses.order_by_key(|row| row.origin);
         losses
     }
 

@@ -1,8 +1,7 @@
 //! The lines of the summary about pods that a drain deleted for good, since nothing creates them
 //! again.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use clustersim_protocol::wire::fact::What;
 
 use super::Report;
@@ -18,7 +17,7 @@ fn drains(description: &str) -> bool {
 /// Adds `drain worker-1 deleted 1 pod that nothing creates again: default/tool`.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let model = &report.model;
-    let mut lost: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
+    let mut lost: SortedMap<&str, Vec<&Pod>> = SortedMap::new();
     for pod in model.pods.iter().filter(|pod| pod.workload.is_none()) {
         let Some(deleted) = pod.deleted else { continue };
         let had_ended = pod.states.iter().any(|&(at, state)| state == PodState::Finished && at < deleted.at);

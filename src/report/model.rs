@@ -3,9 +3,7 @@
 //!
 //! Invariant: every series is in order of time, because the facts are.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Map, Name, Time};
+use clustersim_base::{Duration, Map, Name, Order, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -256,7 +254,7 @@ impl<'r> Model<'r> {
         let node_index = nodes.iter().enumerate().map(|(at, node)| (node.name, at)).collect();
         let workloads = top_level_workloads(record);
         let mut fault_starts: Vec<_> = scenario.faults.iter().map(|fault| fault.at).zip(0..).collect();
-        fault_starts.sort_unstable();
+        fault_starts.order();
         let mut model = Model {
             record,
             start: scenario.start,
@@ -318,7 +316,7 @@ impl<'r> Model<'r> {
                 hit.extend((0..self.nodes.len()).filter(|&node| self.nodes[node].zone == target.as_str()));
             }
         }
-        hit.sort_unstable();
+        hit.order();
         hit.dedup();
         hit
     }
@@ -338,7 +336,7 @@ impl<'r> Model<'r> {
         let mut pod_of: Map<&'r Key, usize> = Map::default();
         let workload_of: Map<&'r Key, usize> =
             self.workloads.iter().enumerate().map(|(at, workload)| (workload.key, at)).collect();
-        let mut traffic: BTreeMap<&'r Key, BTreeMap<Time, Bucket>> = BTreeMap::new();
+        let mut traffic: SortedMap<&'r Key, SortedMap<Time, Bucket>> = SortedMap::new();
         for (index, entry) in record.facts.iter().enumerate() {
             let at = entry.at;
             let what = &entry.fact.what;
@@ -408,7 +406,7 @@ impl<'r> Model<'r> {
                 }
             }
         }
-        let of_service = |(service, buckets): (_, BTreeMap<Time, Bucket>)| Traffic {
+        let of_service = |(service, buckets): (_, SortedMap<Time, Bucket>)| Traffic {
             service,
             buckets: buckets.into_values().collect(),
         };
@@ -493,7 +491,7 @@ pub fn path_name(key: &Key) -> String {
 
 /// The workloads that no other workload controls, such as Deployments.
 fn top_level_workloads(record: &Record) -> Vec<Workload<'_>> {
-    let mut owned: BTreeMap<&Key, bool> = BTreeMap::new();
+    let mut owned: SortedMap<&Key, bool> = SortedMap::new();
     for entry in &record.facts {
         if let Subject::Object(key) = &entry.fact.subject
             && key.kind().template_path().is_some()

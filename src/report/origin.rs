@@ -1,8 +1,6 @@
 //! The faults and steps of a run, as the causes of what happened.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, Time};
 use clustersim_clients::operator::WORKLOAD;
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
@@ -36,7 +34,7 @@ pub struct Step<'r> {
 /// The steps that began. Records of the first release have only their ends.
 pub fn steps(record: &Record) -> Vec<Step<'_>> {
     let mut steps: Vec<Step> = Vec::new();
-    let mut places: BTreeMap<u32, usize> = BTreeMap::new();
+    let mut places: SortedMap<u32, usize> = SortedMap::new();
     for entry in &record.facts {
         let (number, description, ended) = match &entry.fact.what {
             What::StepBegan { step, description } => (*step, description, None),

@@ -1,8 +1,6 @@
 //! The lines of the summary about pods that the scheduler evicted to make room for others.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 
@@ -25,7 +23,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     if nominated.peek().is_none() {
         return;
     }
-    let mut pods: BTreeMap<&Key, Vec<&Pod>> = BTreeMap::new();
+    let mut pods: SortedMap<&Key, Vec<&Pod>> = SortedMap::new();
     model.pods.iter().for_each(|pod| pods.entry(pod.key).or_default().push(pod));
     // A workload, or the pod itself if it has none.
     let owner = |key: &Key, at: Time| {
@@ -33,9 +31,9 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
         let workload = pod.and_then(|pod| pod.workload);
         workload.map_or_else(|| path_name(key), |workload| model.workload_name(workload))
     };
-    let mut chosen = BTreeSet::new();
+    let mut chosen = SortedSet::new();
     // The first time and the number of victims, by victim and by cause.
-    let mut found: BTreeMap<(String, String), (Time, usize)> = BTreeMap::new();
+    let mut found: SortedMap<(String, String), (Time, usize)> = SortedMap::new();
     for (at, pod, victims) in nominated {
         // A pod can be chosen again while it ends.
         for victim in victims.iter().filter(|victim| chosen.insert(*victim)) {

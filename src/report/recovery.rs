@@ -14,9 +14,7 @@
 
 mod harm;
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, SortedMap, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::FaultInfo;
 
@@ -123,7 +121,7 @@ fn has_long_shortfall(model: &Model, workload: usize, row: &Recovery) -> bool {
 /// should have had before and after.
 fn of_steps(model: &Model) -> Vec<Recovery> {
     // The first loss of each workload because of each step.
-    let mut hurt: BTreeMap<(Origin, usize), Time> = BTreeMap::new();
+    let mut hurt: SortedMap<(Origin, usize), Time> = SortedMap::new();
     // The pods of a Job stop being available when their work is done.
     for (workload, of) in model.workloads.iter().enumerate().filter(|(_, of)| !of.key.kind().is_finite()) {
         for pair in of.steps.windows(2) {
@@ -215,7 +213,7 @@ fn count_replacements<'m>(model: &Model, row: &mut Recovery, pods: impl Iterator
         .filter(|deleted| deleted.at >= row.at && model.responsible(deleted.fact) == row.origin)
         .map(|deleted| deleted.at)
         .collect();
-    evictions.sort_unstable();
+    evictions.order();
     row.lost = evictions.len();
     row.evicted = evictions.first().copied();
     row.evicted_last = evictions.last().copied();
@@ -225,7 +223,7 @@ fn count_replacements<'m>(model: &Model, row: &mut Recovery, pods: impl Iterator
         .filter(|pod| pod.created >= first)
         .filter_map(|pod| pod.bound.map(|(at, _)| at))
         .collect();
-    successors.sort_unstable();
+    successors.order();
     row.replaced = successors.get(row.lost - 1).copied();
 }
 

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use clustersim_base::{Duration, Map, Time};
+use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -57,7 +57,7 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
             .filter_map(|row| Some((row.origin, row.requests.filter(|failed| failed.service == service)?)))
             .collect();
         // The sort is stable: equal numbers stay in the order of their causes.
-        causes.sort_by_key(|(_, failed)| Reverse(failed.requests));
+        causes.order_by_key(|(_, failed)| Reverse(failed.requests));
         let more = causes.len().saturating_sub(MOST_CAUSES);
         causes.truncate(MOST_CAUSES);
         let texts = causes.iter().map(|(origin, failed)| because(model, *origin, failed));

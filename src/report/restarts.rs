@@ -1,9 +1,7 @@
 //! The lines of the summary about containers that ended without a fault of the scenario, and about
 //! pods that kubelets evicted.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Map;
+use clustersim_base::{Map, Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::Entry;
@@ -29,14 +27,14 @@ pub(super) struct Restarts<'r> {
 }
 
 /// The restarts and OOM kills per workload.
-pub(super) type All<'r> = BTreeMap<&'r Key, Restarts<'r>>;
+pub(super) type All<'r> = SortedMap<&'r Key, Restarts<'r>>;
 
 /// Adds lines about the restarts in `all`. Other lines have named the rest.
 pub(super) fn add(report: &Report, all: &All, lines: &mut Vec<Line>) {
     // Other lines describe Jobs. Their failures are expected to be tried again.
     let is_shown = |(key, it): &(&&Key, &Restarts)| !key.kind().is_finite() || it.oom_kills > 0;
     let mut all: Vec<(&&Key, &Restarts)> = all.iter().filter(is_shown).collect();
-    all.sort_by_key(|(_, it)| std::cmp::Reverse((it.oom_kills, it.restarts)));
+    all.order_by_key(|(_, it)| std::cmp::Reverse((it.oom_kills, it.restarts)));
     let shown = if all.len() > FEW + 1 { FEW } else { all.len() };
     for (key, it) in &all[..shown] {
         lines.push(Line::about_the_end(format!("{}: {}", path_name(key), words(it))));
@@ -84,7 +82,7 @@ pub(super) fn taken(all: &mut All, workload: &Key) -> String {
 
 /// The restarts and OOM kills per workload, without the restarts that a fault caused.
 pub(super) fn of<'r>(model: &Model<'r>) -> All<'r> {
-    let mut all: BTreeMap<&Key, Restarts> = BTreeMap::new();
+    let mut all: SortedMap<&Key, Restarts> = SortedMap::new();
     let mut owners: Map<&Key, &Key> = Map::default();
     for entry in &model.record.facts {
         let Subject::Object(pod) = &entry.fact.subject else { continue };
@@ -137,17 +135,17 @@ pub(super) struct Evicted<'r> {
     pub pods: u64,
     pub resource: &'r str,
     /// The names of their workloads.
-    pub of: BTreeSet<String>,
+    pub of: SortedSet<String>,
 }
 
 /// The pods that kubelets evicted from each node, and the resource that the node lacked. It is
 /// empty if the pods exceeded limits of their own.
-pub(super) fn evictions<'r>(model: &Model<'r>) -> BTreeMap<&'r str, Evicted<'r>> {
-    let mut nodes: BTreeMap<&str, Evicted> = BTreeMap::new();
+pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>> {
+    let mut nodes: SortedMap<&str, Evicted> = SortedMap::new();
     let mut owners: Map<&Key, &Key> = Map::default();
     let mut bound: Map<&Key, &str> = Map::default();
     let events = model.record.events.iter().filter(|event| *event.reason == "Evicted");
-    let messages: BTreeMap<&Key, &str> =
+    let messages: SortedMap<&Key, &str> =
         events.map(|event| (&event.about.key, event.created.message.as_str())).collect();
     for entry in &model.record.facts {
         let Subject::Object(pod) = &entry.fact.subject else { continue };

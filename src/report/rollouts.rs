@@ -1,9 +1,7 @@
 //! The lines of the summary about roll-outs that were not finished when the run ended, or when
 //! another one replaced them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::{Deployment, Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -81,9 +79,9 @@ struct Going {
 
 /// Adds a line for each roll-out that didn't get on until another one replaced it.
 fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
-    let mut going: BTreeMap<&Key, Going> = BTreeMap::new();
+    let mut going: SortedMap<&Key, Going> = SortedMap::new();
     // The pods that were created during a roll-out, with their workload.
-    let mut new_pods: BTreeMap<&Key, &Key> = BTreeMap::new();
+    let mut new_pods: SortedMap<&Key, &Key> = SortedMap::new();
     for entry in &model.record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let what = &entry.fact.what;
@@ -118,6 +116,6 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
 }
 
 /// The workloads that have a line here, which also says why they lack pods.
-pub(super) fn unfinished<'r>(report: &Report<'r>) -> BTreeSet<&'r Key> {
+pub(super) fn unfinished<'r>(report: &Report<'r>) -> SortedSet<&'r Key> {
     report.model.record.ending.rollouts.iter().map(|rollout| &rollout.workload).collect()
 }

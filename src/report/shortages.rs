@@ -1,8 +1,6 @@
 //! The lines of the summary about workloads that lacked pods when the run ended, with the reason.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::record::WaitingPods;
 
@@ -59,7 +57,7 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     // The reasons that no line has yet: of the workloads that share one, and of pods that belong to
     // a Job or to nothing.
     let shared = [never, later].into_iter().filter(|workloads| workloads.len() > FEW).flatten();
-    let shared: BTreeSet<&Key> = shared.map(|workload| workload.key).collect();
+    let shared: SortedSet<&Key> = shared.map(|workload| workload.key).collect();
     let is_left = |group: &&WaitingPods| match &group.workload {
         Some(workload) if workload.kind().is_finite() => !is_starting(group, model.end),
         Some(workload) => shared.contains(workload),

@@ -1,11 +1,10 @@
 //! `summary.json`: the results of a run for programs. `format` is 1. New fields may be added, but
 //! none is removed or changed.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record;
 use serde::Serialize;
@@ -252,7 +251,7 @@ fn steps<'r>(steps: &'r [record::UnfinishedStep], instant: &impl Fn(Time) -> f64
 }
 
 fn times_of_steps<'r>(record: &'r record::Record, instant: &impl Fn(Time) -> f64) -> Vec<Step<'r>> {
-    let ends: BTreeMap<u32, Time> = record.step_ends().collect();
+    let ends: SortedMap<u32, Time> = record.step_ends().collect();
     let began = record.facts.iter().filter_map(|entry| match &entry.fact.what {
         What::StepBegan { step, description } => {
             let ended = ends.get(step).map(|end| instant(*end));

@@ -1,11 +1,10 @@
 //! Hand-made records for tests, and a full disk. The records resemble the scenario `node-failure`,
 //! in any size.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Digest, Duration, FactId, Name, Revision, Stream, Term, Time};
+use clustersim_base::{Digest, Duration, FactId, Name, Revision, SortedMap, Stream, Term, Time};
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Address, Member};
@@ -212,10 +211,10 @@ impl Story {
             });
         }
         let mut stream = Seed(5).stream("samples");
-        let names: BTreeMap<Name, usize> =
+        let names: SortedMap<Name, usize> =
             self.record.scenario.nodes.iter().enumerate().map(|(at, node)| (node.name.clone(), at)).collect();
         let mut nodes = vec![(0u32, 0i64, 0i64); names.len()];
-        let mut on: BTreeMap<Key, usize> = BTreeMap::new();
+        let mut on: SortedMap<Key, usize> = SortedMap::new();
         let mut next = 0;
         for second in 0..=self.end {
             while let Some(entry) = self.record.facts.get(next).filter(|entry| entry.at <= at(second * 1000)) {

@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::Path;
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::history::Outcome;
@@ -225,7 +225,7 @@ fn placement(report: &Report, rows: &mut Rows) -> io::Result<()> {
     }
     // The sort is stable, so simultaneous events of one pod stay in the order in which they
     // happened.
-    placed.sort_by_key(|&(at, index, _)| (at, index));
+    placed.order_by_key(|&(at, index, _)| (at, index));
     for (at, index, event) in placed {
         let pod = &model.pods[index];
         let node = pod.bound.map_or("", |(_, node)| model.nodes[node].name);
@@ -324,7 +324,7 @@ fn traffic(report: &Report, rows: &mut Rows) -> io::Result<()> {
         .enumerate()
         .flat_map(|(source, traffic)| traffic.buckets.iter().map(move |bucket| (bucket, source)))
         .collect();
-    buckets.sort_by_key(|&(bucket, source)| (bucket.at, source));
+    buckets.order_by_key(|&(bucket, source)| (bucket.at, source));
     for (bucket, source) in buckets {
         let answered = bucket.ok > 0;
         let latency = |duration| if answered { span(duration) } else { String::new() };

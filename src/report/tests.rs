@@ -321,7 +321,7 @@ fn pictures_are_png_files_of_their_size_with_something_on_them() {
     }
     let canvas = picture::placement(&report);
     let pixels = canvas.averaged();
-    let blue = picture::canvas::palette::BLUE;
+    let blue = clustersim_canvas::palette::BLUE;
     let of_pods = pixels.chunks_exact(3).filter(|pixel| pixel[..] == [blue.0, blue.1, blue.2]).count();
     // Ten bars of at least 1,300 by 15 pixels.
     assert!(of_pods > 150_000, "{of_pods} pixels show ready pods");

@@ -4,10 +4,8 @@
 //! Names and descriptions come from users' files. They are shown by [`printable`], so that they
 //! can't send escape sequences to the terminal.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clustersim_base::text::printable;
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_simulator::engine::ending::NOT_CREATED;
@@ -223,7 +221,7 @@ fn story(report: &Report) -> Vec<Line> {
     }
     // The sort is stable, so simultaneous lines stay in the order in which they were added. Lines
     // without a time come first, the grave ones before the others.
-    lines.sort_by_key(|line| (line.at, line.at.is_none() && !line.grave));
+    lines.order_by_key(|line| (line.at, line.at.is_none() && !line.grave));
     let timed = lines.split_off(lines.partition_point(|line| line.at.is_none()));
     let room = STORY.saturating_sub(lines.len()).max(STORY / 2);
     lines.extend(shortened(timed, room));
@@ -266,8 +264,8 @@ const LONG_STEP: Duration = Duration::from_secs(1);
 
 /// Adds lines about faults, steps and new leaders of etcd.
 fn notable_facts(model: &Model, lines: &mut Vec<Line>) {
-    let ended: BTreeMap<u32, Time> = model.record.step_ends().collect();
-    let mut began: BTreeMap<u32, Time> = BTreeMap::new();
+    let ended: SortedMap<u32, Time> = model.record.step_ends().collect();
+    let mut began: SortedMap<u32, Time> = SortedMap::new();
     let mut leaders = 0;
     for entry in &model.record.facts {
         let (text, grave) = match &entry.fact.what {
@@ -310,8 +308,8 @@ fn nodes_lost(model: &Model, lines: &mut Vec<Line>) {
     let not_ready: Vec<(Time, &str, Option<usize>)> = model.reactions.iter().filter_map(not_ready).collect();
     for (number, fault) in model.faults().iter().enumerate() {
         let next = model.faults().iter().map(|other| other.at).filter(|&at| at > fault.at).min().unwrap_or(Time::NEVER);
-        let hit: BTreeSet<&str> = model.nodes_hit(fault).into_iter().map(|node| model.nodes[node].name).collect();
-        let mut seen = BTreeSet::new();
+        let hit: SortedSet<&str> = model.nodes_hit(fault).into_iter().map(|node| model.nodes[node].name).collect();
+        let mut seen = SortedSet::new();
         let mut lost: Vec<(Time, &str)> = Vec::new();
         for &(at, name, by) in not_ready.iter().filter(|(at, ..)| *at >= fault.at) {
             if by.map_or_else(|| at < next && hit.contains(name), |by| by == number) && seen.insert(name) {
@@ -339,8 +337,8 @@ fn refused_pods(model: &Model, lines: &mut Vec<Line>) {
         (Subject::Object(key), What::Created { owner: Some(owner), .. }) => Some((key, owner)),
         _ => None,
     });
-    let owners: BTreeMap<&Key, &Key> = created.collect();
-    let mut seen = BTreeSet::new();
+    let owners: SortedMap<&Key, &Key> = created.collect();
+    let mut seen = SortedSet::new();
     for event in refused() {
         // Error creating: pods "web-7d4b9c8d5f-x2x4f" is forbidden: exceeded quota: ...
         let Some((_, why)) = event.created.message.split_once(" is forbidden: ") else { continue };

@@ -1,6 +1,6 @@
 //! The lines of the summary about the pods of a trace, which belong to no workload.
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order};
 
 use super::model::Model;
 use super::picture::grouped;
@@ -16,7 +16,7 @@ pub(super) fn text(model: &Model) -> String {
         return String::new();
     }
     let mut waits: Vec<Duration> = pods().filter_map(|pod| Some(pod.bound?.0.since(pod.created))).collect();
-    waits.sort_unstable();
+    waits.order();
     let ended = pods().filter(|pod| pod.phase.is_terminal()).count();
     let [arrived, bound, ended] = [arrived, waits.len(), ended].map(|pods| grouped(pods as u64));
     let mut text = format!("  {arrived} pods without a controller arrived, {bound} got a node, {ended} ended\n");

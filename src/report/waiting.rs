@@ -1,8 +1,6 @@
 //! The pods that were not available at the end of a run, in words: how many, and why.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Time;
+use clustersim_base::{Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::ending::{IS_NOT_READY, NOT_CREATED};
 use clustersim_simulator::engine::record::{Record, WaitingPods};
@@ -24,7 +22,7 @@ pub(super) fn of_workload(record: &Record, workload: &Key) -> String {
 /// The same for several groups. The reasons of most pods come first.
 pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> String {
     // Pods of several workloads can wait for the same reason. So can those on several lost nodes.
-    let mut joined: BTreeMap<(&str, &str, bool), (WaitingPods, Vec<&str>)> = BTreeMap::new();
+    let mut joined: SortedMap<(&str, &str, bool), (WaitingPods, Vec<&str>)> = SortedMap::new();
     for group in groups {
         let node = group.reason.split_once(IS_NOT_READY);
         let key = (group.state.as_str(), node.map_or(group.reason.as_str(), |(_, rest)| rest), node.is_some());
@@ -35,7 +33,7 @@ pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> 
         nodes.extend(node.map(|(node, _)| node));
     }
     let with_nodes = |((_, rest, _), (group, mut nodes)): ((&str, &str, bool), (WaitingPods, Vec<&str>))| {
-        nodes.sort_unstable();
+        nodes.order();
         nodes.dedup();
         if nodes.len() < 2 {
             return group;
@@ -44,7 +42,7 @@ pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> 
         WaitingPods { reason: format!("{nodes} are not Ready{rest}").into(), ..group }
     };
     let mut groups: Vec<WaitingPods> = joined.into_iter().map(with_nodes).collect();
-    groups.sort_by_key(|group| (group.reason.is_empty(), std::cmp::Reverse(group.pods)));
+    groups.order_by_key(|group| (group.reason.is_empty(), std::cmp::Reverse(group.pods)));
     let left_out = groups.len().saturating_sub(REASONS);
     let mut parts: Vec<String> = groups.iter().take(REASONS).map(|group| one(group, start)).collect();
     if left_out > 0 {

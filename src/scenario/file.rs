@@ -2,9 +2,8 @@
 //! doc comments are the descriptions in the JSON Schema.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
-use clustersim_base::KubernetesVersion;
+use clustersim_base::{KubernetesVersion, SortedMap};
 use clustersim_simulator::engine::imported::Knowledge;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
@@ -87,13 +86,13 @@ pub struct Scenario {
     pub strict_references: bool,
     /// How containers behave, by the name of their workload or bare Pod.
     #[serde(default)]
-    pub behaviours: BTreeMap<String, Behaviour>,
+    pub behaviours: SortedMap<String, Behaviour>,
     /// Clients that send requests to Services.
     #[serde(default)]
     pub traffic: Vec<Traffic>,
     /// Metrics that autoscalers read, by name. CPU and memory are part of `behaviours`.
     #[serde(default)]
-    pub metrics: BTreeMap<String, NamedMetric>,
+    pub metrics: SortedMap<String, NamedMetric>,
     /// Clients that read and write etcd directly.
     #[serde(default)]
     pub etcd_clients: Vec<EtcdClients>,
@@ -255,11 +254,11 @@ pub struct NodeGroup {
     /// Resources of each node that pods can't use, by name. The rest is allocatable. Default:
     /// nothing.
     #[serde(default)]
-    pub reserved: BTreeMap<String, Amount>,
+    pub reserved: SortedMap<String, Amount>,
     /// Labels of each node. The labels for hostname, zone, region and rack are added automatically,
     /// and those for Linux on amd64 unless given here.
     #[serde(default)]
-    pub labels: BTreeMap<String, String>,
+    pub labels: SortedMap<String, String>,
     /// Taints of each node.
     #[serde(default)]
     pub taints: Vec<Taint>,
@@ -286,7 +285,7 @@ pub struct Capacity {
     /// Local storage in bytes. Default 100Gi.
     pub ephemeral_storage: Option<Amount>,
     /// Extended resources by name, such as "example.com/gpu".
-    pub extended: BTreeMap<String, Amount>,
+    pub extended: SortedMap<String, Amount>,
 }
 
 /// A taint of a node.

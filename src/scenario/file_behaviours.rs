@@ -1,8 +1,7 @@
 //! The part of a scenario file about containers: when they are ready, how they end, and what they
 //! use.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -61,7 +60,7 @@ behaviour! {
         /// Containers that behave differently, by name: init containers and sidecars, too. For a
         /// field that is not given, the workload's value counts. The exits of an init container are
         /// an exception: without an own value it succeeds after about 500ms.
-        containers: BTreeMap<String, ContainerBehaviour>,
+        containers: SortedMap<String, ContainerBehaviour>,
     }
 }
 

@@ -1,7 +1,6 @@
 //! The part of a scenario file about images that are built from Dockerfiles.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -24,20 +23,20 @@ pub struct Build {
     pub instructions: Option<Vec<String>>,
     /// Further files of the context: their sizes by path. A path that ends with `/` is a folder.
     #[serde(default)]
-    pub files: BTreeMap<String, Bytes>,
+    pub files: SortedMap<String, Bytes>,
     /// The stage to build. Default: the last one.
     #[serde(default)]
     pub target: String,
     /// Build arguments, as for `--build-arg`.
     #[serde(default)]
-    pub args: BTreeMap<String, String>,
+    pub args: SortedMap<String, String>,
     /// The platforms to build for, one after another. Default linux/amd64.
     #[serde(default)]
     pub platforms: Vec<String>,
     /// The time and size of steps, by a part of their text such as "npm ci". The longest matching
     /// text applies.
     #[serde(default)]
-    pub costs: BTreeMap<String, StepCost>,
+    pub costs: SortedMap<String, StepCost>,
     /// The bandwidth from the builder to the registry. Default 1Gbit/s.
     pub uplink: Option<Bandwidth>,
     /// The run succeeds although a push fails. Default false.
@@ -71,7 +70,7 @@ pub struct Rebuild {
     pub change: Vec<String>,
     /// Build arguments that change.
     #[serde(default)]
-    pub args: BTreeMap<String, String>,
+    pub args: SortedMap<String, String>,
     /// Run every step, as `--no-cache` or a new builder does. Default false.
     #[serde(default)]
     pub no_cache: bool,

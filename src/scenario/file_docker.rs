@@ -1,8 +1,8 @@
 //! The types of a scenario file for a Docker host without Kubernetes.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
+use clustersim_base::SortedMap;
 use clustersim_containers::docker::spec::DockerVersion;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
@@ -31,7 +31,7 @@ pub struct DockerHost {
     pub compose: Option<ComposeFile>,
     /// How containers behave, by name. Without an entry, a simple command such as `sleep 5` or `sh
     /// -c '...'` is played, and other software runs on and is ready after 2 s.
-    pub containers: BTreeMap<String, DockerContainer>,
+    pub containers: SortedMap<String, DockerContainer>,
 }
 
 /// A Compose file: its name, or its contents as JSON.
@@ -99,7 +99,7 @@ pub struct DockerContainer {
     /// The memory that it uses once it is ready. Default 0.
     pub memory: Option<Bytes>,
     /// The containers without which it does not work, by name.
-    pub needs: BTreeMap<String, DockerNeed>,
+    pub needs: SortedMap<String, DockerNeed>,
 }
 
 /// What a container does while another one that it needs is not running and ready. Without

@@ -1,8 +1,8 @@
 //! The part of a scenario file about images, registries and mirrors.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
+use clustersim_base::SortedMap;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde_json::json;
@@ -24,12 +24,12 @@ pub struct Images {
     /// The compressed size of images that `list` doesn't name. Default 100M.
     pub default_size: Option<Bytes>,
     /// Images by name. `nginx` and `docker.io/library/nginx:latest` are the same image.
-    pub list: BTreeMap<String, Image>,
+    pub list: SortedMap<String, Image>,
     /// Registries with settings of their own, by host. Images without a host are in docker.io. All
     /// other hosts share one registry.
-    pub registries: BTreeMap<String, ImageRegistry>,
+    pub registries: SortedMap<String, ImageRegistry>,
     /// Mirrors and pull-through caches, by any name. A node asks them in the order of their names.
-    pub mirrors: BTreeMap<String, Mirror>,
+    pub mirrors: SortedMap<String, Mirror>,
     /// The size of each node's disk for images. Default: the node's `ephemeralStorage`, and
     /// unlimited in imported clusters.
     pub disk: Option<Bytes>,

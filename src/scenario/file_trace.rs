@@ -1,7 +1,6 @@
 //! The types of a scenario file for traces, and for the policy that places their pods.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -63,7 +62,7 @@ pub struct Trace {
     /// The contents of files, by name. They are used instead of files on disk. `sim run` writes
     /// them into the scenario that it saves.
     #[serde(default)]
-    pub files: BTreeMap<String, String>,
+    pub files: SortedMap<String, String>,
 }
 
 /// The delays of each pod if the scheduler runs alone.
@@ -154,7 +153,7 @@ pub enum Policy {
     /// Several policies together, each with a weight from 1 to 100. With a cluster, score plugins
     /// of the Kubernetes scheduler can be named, too: { "fgd": 2,
     /// "NodeResourcesBalancedAllocation": 1 }.
-    Weights(BTreeMap<String, u64>),
+    Weights(SortedMap<String, u64>),
 }
 
 /// Limits for the share of all GPUs that is in use. Give one or both. Only without a cluster.

@@ -59,6 +59,7 @@ pub mod warnings;
 use std::path::{Path as FilePath, PathBuf};
 use std::sync::LazyLock;
 
+use clustersim_base::Order;
 use clustersim_manifest::{Errors, Node, Place, Syntax, Value};
 pub use clustersim_manifest::{InputError, Warning};
 use clustersim_simulator::engine::plan::Plan;
@@ -202,7 +203,7 @@ fn similar_file(shown: &str, path: &FilePath) -> Option<String> {
     let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(FilePath::new("."));
     let files = std::fs::read_dir(folder).ok()?.filter_map(|entry| Some(entry.ok()?.path()));
     let mut files: Vec<PathBuf> = files.filter(|file| file.is_file()).collect();
-    files.sort();
+    files.order();
     let stems: Vec<&str> = files.iter().map(|file| file.file_stem()?.to_str()).map(Option::unwrap_or_default).collect();
     let near = clustersim_manifest::nearest(path.file_stem()?.to_str()?, stems.iter().copied())?;
     let found = stems.iter().position(|stem| *stem == near)?;

@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use clustersim_base::Order;
 use clustersim_manifest::{InputError, Node, Syntax, Value};
 
 use super::read_file;
@@ -100,7 +101,7 @@ fn in_folder(folder: &Path, recursive: bool) -> Result<Vec<PathBuf>, InputError>
     let entries = std::fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut entries: Vec<PathBuf> =
         entries.map_err(|error| InputError::new(&shown, None, "", format!("cannot be read: {error}")))?;
-    entries.sort();
+    entries.order();
     let mut files = Vec::new();
     for path in entries {
         if !path.is_dir() {

@@ -1,7 +1,6 @@
 //! Finds nodes by a name, a group or a label selector.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_manifest::{InputError, short};
 use clustersim_objects::print::select::Selector;
 use clustersim_simulator::engine::plan::NodePlan;
@@ -19,7 +18,7 @@ pub fn select<'n>(nodes: &[&'n NodePlan], text: &str) -> Result<Vec<&'n NodePlan
     };
     let named = those(&|node| node.shape.name == *name).or_else(|| those(&|node| node.group == *text));
     named.or_else(|| those(&matches)).ok_or_else(|| {
-        let mut known = BTreeSet::new();
+        let mut known = SortedSet::new();
         for node in nodes {
             known.extend([node.shape.name.to_string(), node.group.to_string()]);
             known.extend(node.shape.labels.iter().map(|(key, value)| format!("{key}={value}")));

@@ -1,10 +1,9 @@
 //! Builds a scenario around plain Kubernetes manifests: a cluster, the namespaces that they lack,
 //! and the expectation that every workload becomes available.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_manifest::{Concern, InputError, Node, Syntax, Warning};
 use clustersim_objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
 use clustersim_objects::{Key, Kind, Object};
@@ -98,11 +97,11 @@ impl Plain<'_> {
         };
         // Only checked manifests say which workloads there are.
         let checked = load(&scenario, sets)?.plan;
-        let own: BTreeSet<&str> =
+        let own: SortedSet<&str> =
             files.iter().flat_map(ManifestFile::objects).map(|it| text(it, "metadata.name")).collect();
         let before = cluster.as_ref().map_or(0, |cluster| cluster.plan.manifests().count());
         let applied = checked.manifests().skip(before).filter(|object| own.contains(&*object.meta().name));
-        let applied: BTreeMap<Key, &Object> = applied.map(|object| (object.key(), object)).collect();
+        let applied: SortedMap<Key, &Object> = applied.map(|object| (object.key(), object)).collect();
         append(&mut scenario, "expectations", applied.into_values().flat_map(|it| expectations(it, &mut notes)));
         if !self.losses.is_empty() {
             let description = "at the end: etcd has a leader, without which the state of workloads is unknown";
@@ -221,7 +220,7 @@ fn after_steps(plan: &Plan) -> Duration {
 /// Moves Namespaces before all other objects, and keeps one of each. In a folder, `namespace.yaml`
 /// comes after `deployment.yaml`.
 fn namespaces_first(mut files: Vec<ManifestFile>) -> Vec<ManifestFile> {
-    let mut namespaces = BTreeMap::new();
+    let mut namespaces = SortedMap::new();
     for file in &mut files {
         for document in file.documents.extract_if(.., |document| is_namespace(document)) {
             let name = format!("\0\0{}", text(&document, "metadata.name"));
@@ -237,9 +236,9 @@ fn missing_namespaces(files: &[ManifestFile], cluster: Option<&Plan>, notes: &mu
     let objects = || files.iter().flat_map(ManifestFile::objects);
     let of_cluster = cluster.into_iter().flat_map(Plan::manifests).filter(|it| it.kind() == Kind::Namespace);
     let created = objects().filter(|it| is_namespace(it)).map(|it| text(it, "metadata.name"));
-    let known: BTreeSet<&str> = created.chain(of_cluster.map(|it| &*it.meta().name)).chain(GIVEN_NAMESPACES).collect();
+    let known: SortedSet<&str> = created.chain(of_cluster.map(|it| &*it.meta().name)).chain(GIVEN_NAMESPACES).collect();
     // An invalid name is reported at the object that has it.
-    let used: BTreeSet<&str> =
+    let used: SortedSet<&str> =
         objects().map(|it| text(it, "metadata.namespace")).filter(|name| super::lower::is_label(name)).collect();
     let missing: Vec<&str> = used.difference(&known).copied().collect();
     if !missing.is_empty() {
@@ -264,8 +263,8 @@ fn remove_hooks(files: &mut [ManifestFile], notes: &mut Vec<String>) {
 
 /// Keeps only the last manifest of each object, which is the one that `kubectl apply` leaves.
 fn remove_repeated(files: &mut [ManifestFile], notes: &mut Vec<String>) {
-    let mut seen: BTreeSet<[String; 4]> = BTreeSet::new();
-    let mut repeated: BTreeSet<String> = BTreeSet::new();
+    let mut seen: SortedSet<[String; 4]> = SortedSet::new();
+    let mut repeated: SortedSet<String> = SortedSet::new();
     for file in files.iter_mut().rev() {
         file.documents.reverse();
         file.documents.retain(|document| {
@@ -316,7 +315,7 @@ fn missing_classes(files: &[ManifestFile], notes: &mut Vec<String>) -> Vec<Value
     let used = objects().flat_map(claims).filter_map(|it| class_of(it).or(default));
     let of_volumes = of_kind("PersistentVolume").filter_map(class_of);
     let known = of_kind("StorageClass").map(|it| text(it, "metadata.name")).chain(of_volumes).chain([""]).collect();
-    let missing: Vec<&str> = used.collect::<BTreeSet<_>>().difference(&known).copied().collect();
+    let missing: Vec<&str> = used.collect::<SortedSet<_>>().difference(&known).copied().collect();
     if !missing.is_empty() {
         notes.push(format!("StorageClasses are assumed to exist, with zonal volumes: {}", missing.join(", ")));
     }

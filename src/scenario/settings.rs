@@ -4,9 +4,9 @@
 //! `workload[deployment/shop].spec.replicas=8`. If the manifest is in a file beside the scenario,
 //! the changed documents are used instead of those in the file, which stays as it is.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
+use clustersim_base::SortedMap;
 use clustersim_manifest::{InputError, Node, Path, Step, Value};
 use clustersim_objects::Kind;
 use clustersim_objects::reference::FORMS;
@@ -22,9 +22,9 @@ const MOST_LISTED: usize = 8;
 /// The manifest files that settings have changed, and where settings changed a manifest.
 pub struct ChangedFiles {
     /// The files from the command line, by their names.
-    given: BTreeMap<String, ManifestFile>,
+    given: SortedMap<String, ManifestFile>,
     /// By the path of the field that names the file, for example `workload[1].file`.
-    files: BTreeMap<String, ManifestFile>,
+    files: SortedMap<String, ManifestFile>,
     settings: Vec<Applied>,
 }
 
@@ -63,7 +63,7 @@ enum Manifest {
 impl ChangedFiles {
     pub fn new(given: &[ManifestFile]) -> ChangedFiles {
         let given = given.iter().map(|file| (file.name.clone(), file.clone())).collect();
-        ChangedFiles { given, files: BTreeMap::new(), settings: Vec::new() }
+        ChangedFiles { given, files: SortedMap::new(), settings: Vec::new() }
     }
 
     /// Applies one `PATH=VALUE`. A value that is not valid JSON is a string. So is a number or
@@ -125,7 +125,7 @@ impl ChangedFiles {
         name: &str,
         setting: &str,
     ) -> Result<Found, InputError> {
-        let mut read = BTreeMap::new();
+        let mut read = SortedMap::new();
         let mut objects = self.objects(source, root, list, &mut read)?;
         let named = |found: &Found| found.answers_to(name);
         let mut matching: Vec<usize> = (0..objects.len()).filter(|&at| named(&objects[at])).collect();
@@ -174,7 +174,7 @@ impl ChangedFiles {
         source: &Source,
         root: &Node,
         list: &[Step],
-        read: &mut BTreeMap<String, ManifestFile>,
+        read: &mut SortedMap<String, ManifestFile>,
     ) -> Result<Vec<Found>, InputError> {
         let mut objects = Vec::new();
         let Some(Node { value: Value::List(entries), .. }) = root.follow(list) else { return Ok(objects) };

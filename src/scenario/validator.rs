@@ -4,8 +4,7 @@
 //! which are named by `format`. Other keywords are ignored, such as `allOf` and `not`. `pattern` is
 //! for editors: here the parsers of the units decide.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_manifest::{Errors, InputError, Node, Path, Value, short};
 use serde_json::Value as Json;
 
@@ -27,12 +26,12 @@ pub fn validate_at(file: &str, root: &Node, schema: &Json, path: &Path, errors: 
 /// The path of the only field with this name in a schema, without indexes: `faults.partition.flap`.
 /// `None` if no field or several fields have the name.
 pub fn path_of(root: &Json, name: &str) -> Option<String> {
-    let mut found = BTreeSet::new();
+    let mut found = SortedSet::new();
     search(root, root, name, &Path::default(), &mut found);
     found.pop_first().filter(|_| found.is_empty())
 }
 
-fn search(root: &Json, schema: &Json, name: &str, path: &Path, found: &mut BTreeSet<String>) {
+fn search(root: &Json, schema: &Json, name: &str, path: &Path, found: &mut SortedSet<String>) {
     let schema = resolved(root, schema);
     for part in ["items", "additionalProperties"] {
         schema.get(part).into_iter().for_each(|inner| search(root, inner, name, path, found));

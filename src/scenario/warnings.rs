@@ -1,8 +1,7 @@
 //! Puts the warnings about a scenario into a few lines: what matters most comes first, and similar
 //! ones share a line.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::{Order, SortedMap};
 use clustersim_manifest::{Concern, Warning};
 
 use super::Loaded;
@@ -21,7 +20,7 @@ const NAMED: usize = 10;
 /// gets a line.
 pub fn lines(loaded: &Loaded, verbose: bool) -> Vec<String> {
     let mut warnings: Vec<&Warning> = loaded.warnings.iter().collect();
-    warnings.sort_by_key(|warning| warning.concern.rank());
+    warnings.order_by_key(|warning| warning.concern.rank());
     let mut lines = by_concern(&warnings, loaded.partly_modelled, verbose);
     let count = |is_meant: fn(&Concern) -> bool| warnings.iter().filter(|warning| is_meant(&warning.concern)).count();
     let (kinds, fields) = (count(|it| matches!(it, Concern::StoredKind(_))), count(|it| matches!(it, Concern::Field)));
@@ -89,7 +88,7 @@ fn names(similar: &[&Warning]) -> String {
 
 /// Shows warnings with the same message only once.
 fn without_repeats(warnings: &[&Warning]) -> Vec<String> {
-    let mut count: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut count: SortedMap<&str, usize> = SortedMap::new();
     for warning in warnings {
         *count.entry(&warning.message).or_default() += 1;
     }

@@ -1,15 +1,14 @@
 //! Client histories for tests of the linearizability checker: a text format, random histories, and
 //! a brute-force checker.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use clustersim_base::{Revision, Stream, Time};
+use clustersim_base::{Revision, SortedMap, Stream, Time};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::history::*;
 
 pub type History = Vec<(Time, HistoryEvent)>;
-type State = BTreeMap<Key, Written>;
+type State = SortedMap<Key, Written>;
 
 /// A history from a file, with its expected verdict.
 pub struct Known {

@@ -1,11 +1,10 @@
 //! One kubelet with a fake API server, which stores objects and notifies watchers, and the
 //! simulated container runtime.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Name, Queue, Revision, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Name, Queue, Revision, SortedMap, Time};
 use clustersim_kubelet::{Config, Kubelet, NodeShape};
 use clustersim_objects::pod::{PodIp, SleepAction};
 use clustersim_objects::{
@@ -37,7 +36,7 @@ struct World {
     incarnation: u32,
     out: Outbox,
     engine: Containers,
-    objects: BTreeMap<Key, Stored>,
+    objects: SortedMap<Key, Stored>,
     revision: Revision,
     /// Each with its connection and the id of its request.
     watches: Vec<(Conn, u64, Kind)>,
@@ -52,7 +51,7 @@ const DELAY: Duration = Duration::from_millis(1);
 
 fn shape() -> NodeShape {
     let resources =
-        || BTreeMap::from([("cpu".into(), Quantity::from_units(4)), ("pods".into(), Quantity::from_units(110))]);
+        || SortedMap::from([("cpu".into(), Quantity::from_units(4)), ("pods".into(), Quantity::from_units(110))]);
     NodeShape {
         name: "worker-1".into(),
         capacity: Shared::new(resources()),
@@ -77,13 +76,13 @@ impl World {
             registry_bandwidth: 100_000_000,
             registry_latency: Distribution::Constant(Duration::from_millis(100)),
             unpack_rate: u64::MAX,
-            sizes: BTreeMap::new(),
+            sizes: SortedMap::new(),
             default_size: 100_000_000,
             missing: vec!["gone:1".into()],
             preloaded: vec!["web:1".into()],
             ..ImageCatalog::default()
         };
-        let behaviours = BTreeMap::from([(Name::new("web"), behaviour)]);
+        let behaviours = SortedMap::from([(Name::new("web"), behaviour)]);
         let mut engine =
             Containers::new(Seed(1), vec![MachineId(0)], vec![u64::MAX], &fixed_times(), catalog, behaviours);
         engine.limit(&Resource::ALL.map(|resource| {
@@ -98,7 +97,7 @@ impl World {
             incarnation: 1,
             out: Outbox::new(),
             engine,
-            objects: BTreeMap::new(),
+            objects: SortedMap::new(),
             revision: Revision(1),
             watches: Vec::new(),
             queue: Queue::new(),

@@ -1,10 +1,8 @@
 //! The container runtimes of a few nodes with an image registry and workloads, for tests that run
 //! kubelets without the simulated host. In a run, `host/sim` does this.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::usage::Resource;
 use clustersim_protocol::wire::{MachineId, NodeId};
@@ -24,7 +22,7 @@ pub struct Containers {
     registry: Registry,
     workloads: Workloads,
     /// (deadline, node number) of each runtime that has a deadline.
-    deadlines: BTreeSet<(Time, u32)>,
+    deadlines: SortedSet<(Time, u32)>,
     /// The deadline of each runtime as `deadlines` has it.
     known: Vec<Time>,
     /// Broken pulls, reported at the next `wake`.
@@ -40,7 +38,7 @@ impl Containers {
         interfaces: Vec<u64>,
         times: &RuntimeTimes,
         catalog: ImageCatalog,
-        behaviours: BTreeMap<Name, Behaviour>,
+        behaviours: SortedMap<Name, Behaviour>,
     ) -> Containers {
         let catalog = std::sync::Arc::new(catalog);
         let interfaces = interfaces.into_iter().map(|rate| (Name::default(), rate)).collect();
@@ -62,7 +60,7 @@ impl Containers {
             machines,
             registry: Registry::new(catalog, interfaces, seed.stream("registry")),
             workloads: Workloads::new(seed, behaviours),
-            deadlines: BTreeSet::new(),
+            deadlines: SortedSet::new(),
             due: Vec::new(),
         }
     }

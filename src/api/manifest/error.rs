@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use clustersim_base::Order;
 use clustersim_base::text::printable;
 
 use super::tree::Place;
@@ -68,7 +69,7 @@ pub fn partly_modelled(warnings: &[Warning]) -> usize {
         Some(end) if !path[..end].contains("spec") => path[..end].to_owned(),
         _ => String::new(),
     };
-    of_field.map(|warning| item(&warning.path)).collect::<std::collections::BTreeSet<_>>().len()
+    of_field.map(|warning| item(&warning.path)).collect::<clustersim_base::SortedSet<_>>().len()
 }
 
 /// What a warning is about. The variants are in the order of their importance for the result.
@@ -173,7 +174,7 @@ impl Errors {
     /// The errors in the order of their positions. If some were only counted, a last entry reports
     /// how many.
     pub fn into_vec(mut self) -> Vec<InputError> {
-        self.found.sort_by(|a, b| (&a.file, a.place).cmp(&(&b.file, b.place)));
+        self.found.order_by(|a, b| (&a.file, a.place).cmp(&(&b.file, b.place)));
         if self.more > 0 {
             let file = self.found[0].file.clone();
             self.found.push(InputError::new(&file, None, "", format!("and {} more errors", self.more)));

@@ -1,7 +1,6 @@
 //! Parses JSON strictly (RFC 8259) and keeps the position of each value.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use jsonc_parser::ast;
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, CommentCollectionStrategy, ParseOptions, parse_to_ast};
@@ -167,7 +166,7 @@ impl Reader<'_> {
                     .collect::<Result<_, _>>()?,
             ),
             ast::Value::Object(object) => {
-                let mut seen = BTreeSet::new();
+                let mut seen = SortedSet::new();
                 let mut entries = Vec::with_capacity(object.properties.len());
                 for property in object.properties {
                     let key_offset = property.name.range().start;

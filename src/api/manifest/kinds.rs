@@ -1,7 +1,6 @@
 //! The kinds of objects in a scenario's manifests.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_objects::Kind;
 use clustersim_objects::kinds::CustomKinds;
 
@@ -12,7 +11,7 @@ use super::tree::{Node, Value};
 pub struct UsedKinds {
     custom: CustomKinds,
     /// Kinds without behaviour that the user has already been warned about.
-    warned: BTreeSet<Kind>,
+    warned: SortedSet<Kind>,
 }
 
 impl UsedKinds {

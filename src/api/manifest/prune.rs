@@ -2,6 +2,8 @@
 //! keep their positions. Removals from lists shift indexes; [`Pruned::original`] converts a path in
 //! the tree to the path in the file.
 
+use clustersim_base::Order;
+
 use super::path::{Path, Step, parse_path};
 use super::tree::{Node, Value};
 
@@ -27,7 +29,7 @@ impl Pruned {
         }
         // Remove the last value first, so that the other indexes stay valid.
         let mut paths = paths.to_vec();
-        paths.sort();
+        paths.order();
         paths.dedup();
         let originals: Vec<Vec<Step>> = paths.iter().map(|path| self.original_steps(path)).collect();
         let mut any = false;
@@ -66,7 +68,7 @@ impl Pruned {
                 Step::Index(index) => {
                     let mut gone: Vec<usize> =
                         self.items.iter().filter(|(list, _)| *list == original).map(|(_, index)| *index).collect();
-                    gone.sort_unstable();
+                    gone.order();
                     Step::Index(
                         gone.into_iter().fold(*index, |index, gone| if gone <= index { index + 1 } else { index }),
                     )

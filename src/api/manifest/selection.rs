@@ -1,8 +1,7 @@
 //! Selectors that match no pod and ports that no container has, each with the nearest name that
 //! exists. `sim check` warns about them, and `sim explain` names them as causes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::int_or_string::IntOrString;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Labels, Object, Reference, Service};
@@ -10,11 +9,11 @@ use clustersim_objects::{Labels, Object, Reference, Service};
 use super::{nearest, suggestion};
 
 /// The distinct labels of pods, by namespace.
-pub type PodLabels<'o> = BTreeMap<&'o str, Vec<&'o Labels>>;
+pub type PodLabels<'o> = SortedMap<&'o str, Vec<&'o Labels>>;
 
 /// The labels of the pods that these objects are or create.
 pub fn pod_labels<'o>(objects: impl Iterator<Item = &'o Object>) -> PodLabels<'o> {
-    let mut pods: PodLabels = BTreeMap::new();
+    let mut pods: PodLabels = SortedMap::new();
     for object in objects {
         let Some(labels) = object.pod_labels() else { continue };
         let known = pods.entry(&object.meta().namespace).or_default();
@@ -34,7 +33,7 @@ pub fn wanted(selector: &Labels, namespace: &str, pods: &PodLabels) -> String {
     let mut elsewhere = pods.iter().filter(|(other, _)| **other != namespace);
     let matching = elsewhere.find(|(_, pods)| pods.iter().any(|labels| selects(selector, labels)));
     let here = pods.get(namespace).map_or(&[][..], Vec::as_slice);
-    let known: BTreeSet<String> = here.iter().flat_map(|labels| pairs(labels)).collect();
+    let known: SortedSet<String> = here.iter().flat_map(|labels| pairs(labels)).collect();
     let missing = wanted.iter().find(|pair| !known.contains(*pair));
     let near = missing.and_then(|pair| nearest(pair, known.iter().map(String::as_str)));
     let has_near_value = |other: &&String| {
@@ -77,7 +76,7 @@ pub fn missing_port<'o>(service: &Service, objects: impl Iterator<Item = &'o Obj
         }
         IntOrString::Int(number) => {
             let number = number.to_string();
-            let known: BTreeSet<&str> = ports.iter().map(|(_, number)| number.as_str()).collect();
+            let known: SortedSet<&str> = ports.iter().map(|(_, number)| number.as_str()).collect();
             (!known.is_empty() && !known.contains(number.as_str())).then(|| {
                 let known: Vec<&str> = known.into_iter().collect();
                 format!("no container of {of} lists the port {number}, only {}", known.join(", "))

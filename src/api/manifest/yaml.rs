@@ -2,8 +2,8 @@
 //! the limits for values and bytes.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 
+use clustersim_base::{SortedMap, SortedSet};
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Span, StrInput, Tag};
 
 use super::error::{Errors, InputError};
@@ -133,7 +133,7 @@ struct Reader<'a> {
     file: &'a str,
     parser: Parser<'a, StrInput<'a>>,
     errors: &'a mut Errors,
-    anchors: BTreeMap<usize, Anchored>,
+    anchors: SortedMap<usize, Anchored>,
     nodes: usize,
     /// Total length in bytes of the keys and strings that were copied for anchors and aliases.
     copied: usize,
@@ -157,7 +157,7 @@ fn place(marker: Marker) -> Place {
 impl<'a> Reader<'a> {
     fn new(file: &'a str, text: &'a str, errors: &'a mut Errors, tagged: Option<Vec<Tagged>>) -> Reader<'a> {
         let parser = Parser::new_from_str(text);
-        Reader { file, parser, errors, anchors: BTreeMap::new(), nodes: 0, copied: 0, tagged }
+        Reader { file, parser, errors, anchors: SortedMap::new(), nodes: 0, copied: 0, tagged }
     }
 
     fn documents(mut self) -> Result<Vec<Document>, InputError> {
@@ -300,7 +300,7 @@ impl<'a> Reader<'a> {
     }
 
     fn entries(&mut self, depth: usize, path: &Path) -> Result<Vec<Entry>, InputError> {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let mut entries = Vec::new();
         let mut merged = Vec::new();
         loop {

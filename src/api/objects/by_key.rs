@@ -1,10 +1,9 @@
 //! Collections of stored objects.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::Order;
 use clustersim_base::name::same_text;
 use clustersim_base::slot_index::{Part, key_hash};
-use clustersim_base::{LazyOrder, SlotIndex, prefetch};
+use clustersim_base::{LazyOrder, SlotIndex, SortedMap, prefetch};
 
 use super::{Key, Stored};
 
@@ -140,12 +139,12 @@ impl ObjectsByKey {
     pub fn select(&self, is_wanted: impl Fn(&Stored) -> bool) -> Vec<&Stored> {
         let wanted = self.unordered().filter(|stored| is_wanted(stored));
         let mut wanted: Vec<(&str, &Stored)> = wanted.map(|stored| (&**stored.key.path(), stored)).collect();
-        wanted.sort_unstable_by_key(|(path, _)| *path);
+        wanted.order_by_key(|(path, _)| *path);
         wanted.into_iter().map(|(_, stored)| stored).collect()
     }
 
     /// All objects in key order. The first call sorts them, and later changes take longer.
-    pub fn sorted(&self) -> &BTreeMap<Key, Stored> {
+    pub fn sorted(&self) -> &SortedMap<Key, Stored> {
         self.order.get(self.unordered().map(|stored| (stored.key.clone(), stored.clone())))
     }
 }

@@ -2,9 +2,8 @@
 //! namespace. Both only know the pairs of label and value that a selector requires. So they return
 //! candidates, which the caller tests with the whole selector.
 
-use std::collections::{BTreeSet, btree_set};
-
-use clustersim_base::{Map, Name};
+use clustersim_base::sorted::iter::Keys;
+use clustersim_base::{Map, Name, SortedSet};
 
 use super::{Labels, Pod};
 
@@ -27,7 +26,7 @@ impl IndexKey {
 }
 
 #[derive(PartialEq)]
-struct Entries<T>(Map<IndexKey, BTreeSet<T>>);
+struct Entries<T>(Map<IndexKey, SortedSet<T>>);
 
 impl<T: Ord + Clone> Entries<T> {
     fn insert(&mut self, keys: impl Iterator<Item = IndexKey>, item: &T) {
@@ -66,9 +65,9 @@ impl<T: Ord + Clone> LabelIndex<T> {
     }
 
     /// The items of the namespace that have the rarest of the `required` pairs, in their order.
-    pub fn candidates<'p>(&self, namespace: &str, required: impl Pairs<'p>) -> btree_set::Iter<'_, T> {
+    pub fn candidates<'p>(&self, namespace: &str, required: impl Pairs<'p>) -> Keys<'_, T, ()> {
         let found = IndexKey::all(namespace, required).map(|key| self.0.0.get(&key));
-        found.min_by_key(|items| items.map_or(0, BTreeSet::len)).flatten().map(BTreeSet::iter).unwrap_or_default()
+        found.min_by_key(|items| items.map_or(0, SortedSet::len)).flatten().map(SortedSet::iter).unwrap_or_default()
     }
 }
 

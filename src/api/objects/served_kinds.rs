@@ -1,8 +1,9 @@
 //! The kinds that a cluster serves.
 
-use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
+
+use clustersim_base::SortedSet;
 
 use super::key::Key;
 use super::kinds::{Kind, Object};
@@ -37,7 +38,7 @@ impl ServedKinds {
     /// The kinds that every cluster serves, and those that `used` needs.
     pub fn with(used: impl IntoIterator<Item = Kind>) -> ServedKinds {
         let always = Kind::MODELLED.into_iter().filter(|kind| matches!(kind.served(), Served::Always));
-        let mut served: BTreeSet<Kind> = always.collect();
+        let mut served: SortedSet<Kind> = always.collect();
         let mut new: Vec<Kind> = used.into_iter().collect();
         while let Some(kind) = new.pop() {
             if served.insert(kind)

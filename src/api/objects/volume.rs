@@ -4,9 +4,7 @@
 //! The scheduler and the volume controller both use [`find_matching`] (component-helpers
 //! `storage/volume/{helpers,pv_helpers}.go`).
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -146,7 +144,7 @@ pub fn find_matching<'v>(
     claim: &PersistentVolumeClaim,
     volumes: impl IntoIterator<Item = &'v PersistentVolume>,
     seeker: Seeker<'_>,
-    taken: &BTreeSet<Name>,
+    taken: &SortedSet<Name>,
 ) -> Option<&'v PersistentVolume> {
     let class = claim.class();
     let mut smallest: Option<&PersistentVolume> = None;
@@ -212,7 +210,7 @@ mod tests {
             volume("raw", "5Gi", json!({"volumeMode": "Block"})),
             volume("kept-for-another", "5Gi", json!({"claimRef": {"name": "other", "namespace": "default"}})),
         ];
-        let none = BTreeSet::new();
+        let none = SortedSet::new();
         let controller = Seeker::Controller { delayed: false };
         let name = |found: Option<&PersistentVolume>| found.map(|volume| volume.meta.name.to_string());
         assert_eq!(name(find_matching(&claim, &volumes, controller, &none)).as_deref(), Some("fitting"));

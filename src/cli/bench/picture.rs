@@ -1,7 +1,8 @@
 //! `sim bench --picture`: the CPU time and the memory of whole clusters against their size.
 
+use clustersim_base::Order;
 use clustersim_base::maths::{ln, pow};
-use clustersim_report::picture::canvas::{Canvas, Colour, MARGIN, Swatch, WIDTH, palette};
+use clustersim_canvas::{Canvas, Colour, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::grouped;
 
 use super::cluster::{Cluster, Start};
@@ -87,7 +88,7 @@ fn panel(canvas: &mut Canvas, left: f64, title: &str, clusters: &[Cluster], valu
     }
     for (start, colour, _) in SERIES {
         let mut own: Vec<&Cluster> = clusters.iter().filter(|cluster| cluster.start == start).collect();
-        own.sort_by_key(|cluster| cluster.nodes);
+        own.order_by_key(|cluster| cluster.nodes);
         let point = |cluster: &&Cluster| (across.pixel(f64::from(cluster.nodes)), up.pixel(value(cluster)));
         let points: Vec<(f64, f64)> = own.iter().map(point).collect();
         canvas.line(&points, colour, 2.5);

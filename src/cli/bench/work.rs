@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use clustersim_base::Duration;
 use clustersim_base::random::Seed;
+use clustersim_base::{Duration, Order};
 use clustersim_bench::measure;
 use clustersim_clients::operator::{Action, Step};
 use clustersim_report::Report;
@@ -186,7 +186,7 @@ fn spread_arrivals(plan: &mut Plan, copies: u64) {
     let mut stream = Seed(plan.seed).stream("arrivals");
     let (first, last) = (Duration::from_secs(10), plan.duration.scale(5, 6));
     let mut times: Vec<_> = (0..copies).map(|_| plan.start + stream.duration_between(first, last)).collect();
-    times.sort_unstable();
+    times.order();
     for (number, at) in times.into_iter().enumerate() {
         let mut copy = (*pod).clone();
         // With eight digits, a copy has the behaviour of the original (`models::workload::names`).

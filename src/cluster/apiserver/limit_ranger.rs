@@ -1,9 +1,7 @@
 //! The admission plugin LimitRanger (k/k `plugin/pkg/admission/limitranger`): gives containers the
 //! default requests and limits of their namespace, and refuses pods and claims outside the limits.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, Order, SortedSet};
 use clustersim_objects::limit_range::{CLAIM, CONTAINER, LimitRangeItem, POD};
 use clustersim_objects::pod::{Container, ResourceList};
 use clustersim_objects::{Labels, LimitRange, Object, Pod, Quantity, Resources};
@@ -57,7 +55,7 @@ fn fill<'a>(list: &mut ResourceList, defaults: impl Iterator<Item = (&'a Name, &
             added.push(name.as_str());
         }
     }
-    added.sort_unstable();
+    added.order();
     added
 }
 
@@ -69,7 +67,7 @@ pub fn check(object: &Object, ranges: &[LimitRange]) -> Result<(), ApiError> {
             Object::PersistentVolumeClaim(claim) => check_claim(&claim.spec.resources, range),
             _ => Vec::new(),
         };
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         problems.retain(|problem| seen.insert(problem.clone()));
         let text = match &problems[..] {
             [] => continue,

@@ -1,6 +1,7 @@
 //! The three types of patches, applied to JSON: merge patch (RFC 7386), JSON patch (RFC 6902) and
 //! strategic merge patch (apimachinery `util/strategicpatch`).
 
+use clustersim_base::Order;
 use clustersim_objects::merge_key::merge_key;
 use serde_json::{Map, Value};
 
@@ -134,7 +135,7 @@ fn set_order(fields: &mut Map<String, Value>, list: &str, order: &[Value]) {
         };
         order.iter().position(same).unwrap_or(order.len())
     };
-    present.sort_by_key(place);
+    present.order_by_key(place);
 }
 
 /// Removes the directives from the top level of a patch.

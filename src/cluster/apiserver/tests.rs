@@ -2,11 +2,10 @@
 
 mod watches;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, FactId, Incarnation, Revision, Term, Time};
+use clustersim_base::{Cause, FactId, Incarnation, Revision, SortedMap, Term, Time};
 use clustersim_objects::{DataKind, Key, Kind, Object, ServedKinds, Stored};
 use clustersim_protocol::wire::api::{
     ApiRequest, Body, DeleteOptions, Part, Patch, Propagation, Reason, Scope, Verb, WatchEvent,
@@ -26,7 +25,7 @@ use super::*;
 #[derive(Default)]
 struct Store {
     revision: u64,
-    kvs: BTreeMap<String, KeyValue>,
+    kvs: SortedMap<String, KeyValue>,
     watches: Vec<(Conn, u64, KeyRange)>,
     /// Keys that another client writes just before the next transaction.
     race: Vec<String>,

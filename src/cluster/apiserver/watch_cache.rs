@@ -2,6 +2,7 @@
 //! newest version of each object, the latest events, and the revision up to which both are
 //! complete.
 
+use clustersim_base::Order;
 use clustersim_base::{LazyOrder, Name, Revision, Time};
 use clustersim_objects::{Key, Kind, ObjectSlots, ObjectsByKey, Stored};
 use clustersim_protocol::wire::api::Scope;
@@ -114,7 +115,7 @@ impl KindCache {
             let bound = slots.unordered().filter_map(|(stored, slot)| Some(((node_of(stored)?.clone(), slot), ())));
             let on_node = self.by_node.get(bound).range((node.clone(), 0)..=(node.clone(), u32::MAX));
             let mut pods: Vec<Stored> = on_node.map(|((_, slot), ())| &slots[*slot]).filter(wanted).cloned().collect();
-            pods.sort_unstable_by(|one, other| one.key.cmp(&other.key));
+            pods.order_by(|one, other| one.key.cmp(&other.key));
             return pods;
         }
         match &scope.namespace {

@@ -2,7 +2,7 @@
 //! that an event is only checked against the watches that may need it (upstream
 //! `storage/cacher/cacher.go`, indexed triggers).
 
-use clustersim_base::{Map, Name, Revision, Time};
+use clustersim_base::{Map, Name, Order, Revision, Time};
 use clustersim_objects::{Kind, Stored};
 use clustersim_protocol::wire::Conn;
 use clustersim_protocol::wire::api::{Scope, WatchEvent};
@@ -133,7 +133,7 @@ impl Watchers {
             .filter(|slot| of_kind(&self.slots[*slot]))
             .map(|slot| WatcherId { slot, number: self.slots[slot].as_ref().expect("the slot was checked above").0 })
             .collect();
-        ids.sort_by_key(|id| id.number);
+        ids.order_by_key(|id| id.number);
         ids
     }
 

@@ -5,9 +5,7 @@
 //! it. Otherwise it would create or delete too many. Changes in the cache and failed requests
 //! reduce the expectations. After five minutes they are ignored.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Duration, Map, Time};
+use clustersim_base::{Duration, Map, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::client::Change;
 
@@ -25,7 +23,7 @@ pub struct Expectations {
 
 struct Expected {
     creations: usize,
-    deletions: BTreeSet<Key>,
+    deletions: SortedSet<Key>,
     since: Time,
 }
 

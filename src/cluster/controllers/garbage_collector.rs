@@ -9,10 +9,9 @@
 //! Invariant: an object is never deleted based on the cache alone. The object and its owners are
 //! read live first.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use clustersim_base::Order;
 use clustersim_base::planted::Bug;
-use clustersim_base::{Map, Time};
+use clustersim_base::{Map, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Meta, Object, OwnerReference, ServedKinds, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Propagation, Reason, Verb};
@@ -29,10 +28,10 @@ pub struct GarbageCollector {
     /// The kinds that the API server serves.
     kinds: ServedKinds,
     /// The dependents of each owner, by the owner's UID.
-    dependents: Map<Uid, BTreeSet<Key>>,
+    dependents: Map<Uid, SortedSet<Key>>,
     /// For each owner that is deleted in the foreground: the dependents that are not being deleted
     /// yet. Otherwise each dependent that goes would cost a look at all others.
-    remaining: Map<Uid, BTreeSet<Key>>,
+    remaining: Map<Uid, SortedSet<Key>>,
     started: bool,
 }
 
@@ -240,7 +239,7 @@ impl Controller for GarbageCollector {
                 due.push(stored);
             }
         }
-        due.sort_unstable_by(|one, other| (one.key.kind(), &one.key).cmp(&(other.key.kind(), &other.key)));
+        due.order_by(|one, other| (one.key.kind(), &one.key).cmp(&(other.key.kind(), &other.key)));
         for stored in due {
             items.add_because(stored.key.clone(), clustersim_base::Duration::ZERO, stored.because());
         }
@@ -333,7 +332,7 @@ impl Controller for GarbageCollector {
             },
             Progress::Owners(live) => {
                 let meta = live.object.meta();
-                let (mut owners, mut number) = (BTreeMap::new(), 0);
+                let (mut owners, mut number) = (SortedMap::new(), 0);
                 for reference in &meta.owner_references {
                     let found = match self.kinds.owner(reference, &meta.namespace) {
                         None => Owner::Solid,

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use clustersim_base::Name;
 use clustersim_base::digest::fnv32a;
+use clustersim_base::{Name, Order};
 use clustersim_objects::{ControllerRevision, Key, Kind, Meta, OwnerReference, PodTemplate, Stored, Uid};
 use clustersim_protocol::client::Cache;
 use clustersim_protocol::wire::api::{Part, Verb};
@@ -31,7 +31,7 @@ pub fn revisions(owner: &Uid, written: Option<&Stored>, cache: &Cache) -> Vec<Co
     let all = cached.map(|(_, stored)| stored).chain(written);
     let mut all: Vec<ControllerRevision> =
         all.filter_map(|stored| stored.object.as_controller_revision()).cloned().collect();
-    all.sort_by(|a, b| order(a).cmp(&order(b)));
+    all.order_by(|a, b| order(a).cmp(&order(b)));
     all
 }
 

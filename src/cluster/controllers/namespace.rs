@@ -7,10 +7,9 @@
 //! Upstream requests the deletion of all objects of a kind at once. The API server then deletes
 //! them one by one. This controller sends these deletions itself.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::namespace::KUBERNETES;
 use clustersim_objects::{Condition, Conditions, Key, Kind, Namespace, ServedKinds, Stored};
 use clustersim_protocol::client::{Cache, Change, Reply};
@@ -54,9 +53,9 @@ struct Content {
     estimate: u64,
     errors: Vec<String>,
     /// Number of objects by resource.
-    remaining: BTreeMap<String, usize>,
+    remaining: SortedMap<String, usize>,
     /// Number of objects by finalizer.
-    finalizers: BTreeMap<Name, usize>,
+    finalizers: SortedMap<Name, usize>,
     /// Pods are left, so the other kinds were not touched.
     has_pods: bool,
 }
@@ -82,7 +81,7 @@ impl NamespaceController {
     /// `kinds` are the kinds that the API server serves.
     pub fn new(kinds: &ServedKinds) -> NamespaceController {
         let mut kinds: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.namespaced()).collect();
-        kinds.sort_by_key(|kind| *kind != Kind::Pod);
+        kinds.order_by_key(|kind| *kind != Kind::Pod);
         NamespaceController { kinds }
     }
 

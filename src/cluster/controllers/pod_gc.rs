@@ -8,9 +8,7 @@
 //! Invariant: the pods of a missing node are deleted only after the node was missing for 40 s and a
 //! read from the API server confirmed it.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Cause, Duration, Map, Name, Time};
+use clustersim_base::{Cause, Duration, Map, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::node::taints::OUT_OF_SERVICE;
 use clustersim_objects::{Condition, Key, Kind, Node, Pod, Stored};
 use clustersim_protocol::client::{Cache, Change};
@@ -33,15 +31,15 @@ pub struct PodGarbageCollector {
     /// Number of pods per node name, whether the node exists or not.
     bound: Map<Name, usize>,
     /// Includes all names in `bound` whose node is missing.
-    suspects: BTreeSet<Name>,
+    suspects: SortedSet<Name>,
     /// Finished pods in the order in which they are deleted.
-    terminal: BTreeSet<TerminalPod>,
+    terminal: SortedSet<TerminalPod>,
     /// Pods that are marked for deletion.
-    deleting: BTreeSet<Key>,
+    deleting: SortedSet<Key>,
     /// Missing nodes that still have pods, with the time of the pass that first missed them.
-    absent: BTreeMap<Name, Time>,
+    absent: SortedMap<Name, Time>,
     /// The deletion of each missing node: the cause of deleting its pods.
-    deletions: BTreeMap<Name, Cause>,
+    deletions: SortedMap<Name, Cause>,
 }
 
 /// A finished pod. Evicted pods come first, then the oldest.
@@ -68,11 +66,11 @@ impl PodGarbageCollector {
             period,
             threshold,
             bound: Map::default(),
-            suspects: BTreeSet::new(),
-            terminal: BTreeSet::new(),
-            deleting: BTreeSet::new(),
-            absent: BTreeMap::new(),
-            deletions: BTreeMap::new(),
+            suspects: SortedSet::new(),
+            terminal: SortedSet::new(),
+            deleting: SortedSet::new(),
+            absent: SortedMap::new(),
+            deletions: SortedMap::new(),
         }
     }
 
@@ -190,7 +188,7 @@ impl PodGarbageCollector {
 }
 
 /// Adds an element to a set, or removes it.
-fn include<T: Ord>(set: &mut BTreeSet<T>, element: T, present: bool) {
+fn include<T: Ord>(set: &mut SortedSet<T>, element: T, present: bool) {
     if present {
         set.insert(element);
     } else {

@@ -6,9 +6,7 @@
 //!
 //! Invariant: a pod has a timer only while its node has NoExecute taints.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Duration, Map, Name, Time};
+use clustersim_base::{Duration, Map, Name, SortedSet, Time};
 use clustersim_objects::{Condition, Key, Kind, Node, Stored, Taint, TaintEffect, Toleration};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Reason, Verb};
@@ -38,7 +36,7 @@ pub enum Item {
 #[derive(Default)]
 pub struct TaintEvictionController {
     /// Names of the nodes with NoExecute taints.
-    tainted: BTreeSet<Name>,
+    tainted: SortedSet<Name>,
     timers: Map<Key, Timer>,
     /// See [`super::Config::imported_at`].
     imported_at: Option<Time>,

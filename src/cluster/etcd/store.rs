@@ -18,13 +18,12 @@ mod snapshot;
 mod tests;
 mod txn;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use changes::KeyChange;
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::slot_index::{Part, key_hash};
-use clustersim_base::{Cause, LazyOrder, Revision, SlotIndex, stable_hash};
+use clustersim_base::{Cause, LazyOrder, Revision, SlotIndex, SortedMap, SortedSet, stable_hash};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::{Alarm, EtcdError, KeyValue, LeaseId, StoreKey, Value};
 use counted::CountedRevisions;
@@ -50,7 +49,7 @@ pub struct Store {
     by_key: SlotIndex,
     ordered: LazyOrder<StoreKey, u32>,
     leases: Leases,
-    alarms: BTreeSet<(Member, Alarm)>,
+    alarms: SortedSet<(Member, Alarm)>,
     /// The sum of the hashes of all changes ever made. Because it is a sum, the hash of an earlier
     /// revision can be computed by subtraction.
     hash: u64,
@@ -93,7 +92,7 @@ impl Store {
             by_key: SlotIndex::default(),
             ordered: LazyOrder::default(),
             leases: Leases::default(),
-            alarms: BTreeSet::new(),
+            alarms: SortedSet::new(),
             hash: 0,
             bytes_in_use: 0,
             bytes_allocated: 0,
@@ -219,7 +218,7 @@ impl Store {
     }
 
     /// The slots in use, by key.
-    fn ordered(&self) -> &BTreeMap<StoreKey, u32> {
+    fn ordered(&self) -> &SortedMap<StoreKey, u32> {
         let used = self.versions.slots.iter().zip(0..).filter(|(slot, _)| !Arc::ptr_eq(&slot.key, &self.empty_key));
         self.ordered.get(used.map(|(slot, number)| (slot.key.clone(), number)))
     }

@@ -8,11 +8,9 @@
 //! Invariant: a watcher gets every change of its keys from its start revision on, once and in
 //! order. The changes of one revision are never split, except into fragments.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clustersim_base::digest::BuildStable;
 use clustersim_base::planted::{Bug, Planted};
-use clustersim_base::{Cause, Map, Revision};
+use clustersim_base::{Cause, Map, Order, Revision, SortedMap, SortedSet};
 use clustersim_protocol::wire::Conn;
 use clustersim_protocol::wire::etcd::{Answer, KeyRange, KeyValue, StoreKey, Watch, WatchEvent};
 use indexmap::IndexMap;
@@ -37,14 +35,14 @@ pub struct Watchers {
     /// Larger responses are split into fragments for watches that have requested this.
     max_bytes: usize,
     planted: Planted,
-    watchers: BTreeMap<WatcherId, Watcher>,
+    watchers: SortedMap<WatcherId, Watcher>,
     /// Watchers of a single key, by that key.
-    by_key: Map<StoreKey, BTreeSet<WatcherId>>,
+    by_key: Map<StoreKey, SortedSet<WatcherId>>,
     /// Watchers of more than one key. There are few, so checking each is cheaper than an interval
     /// tree. Their order has no effect, because `flush` sorts the watchers.
     ranges: IndexMap<WatcherId, KeyRange, BuildStable>,
-    lagging: BTreeSet<WatcherId>,
-    blocked: BTreeSet<Conn>,
+    lagging: SortedSet<WatcherId>,
+    blocked: SortedSet<Conn>,
     /// Synced watchers with events that the next `flush` will send.
     dirty: Vec<WatcherId>,
     /// The prefixes of [`Watchers::count_events`] since the last progress notifications.
@@ -250,7 +248,7 @@ impl Watchers {
 
     /// Moves the events that `notify` has queued into one notice per watcher.
     pub fn flush(&mut self, notices: &mut Vec<Notice>) {
-        self.dirty.sort_unstable();
+        self.dirty.order();
         for id in self.dirty.drain(..) {
             let Some(watcher) = self.watchers.get_mut(&id) else { continue };
             watcher.push(id, self.max_bytes, notices);

@@ -13,9 +13,7 @@
 //!
 //! Not modelled: the topology manager.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::node::taints::MEMORY_PRESSURE;
 use clustersim_objects::pod::HostPort;
 use clustersim_objects::{Labels, Node, Pod, PriorityClass, Quantity, Taint, TaintEffect};
@@ -29,9 +27,9 @@ use super::static_pods::is_static;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Admitted {
     /// The sum of their requests: `cpu` in milli-CPU, other resources in their own unit.
-    requested: BTreeMap<Name, i64>,
+    requested: SortedMap<Name, i64>,
     pods: i64,
-    host_ports: BTreeSet<HostPort>,
+    host_ports: SortedSet<HostPort>,
 }
 
 /// How the message of a rejected pod begins. The event about it has only the rest.
@@ -181,7 +179,7 @@ impl Admitted {
         Ok(())
     }
 
-    fn check_requests(&self, requests: &BTreeMap<Name, Quantity>, shape: &NodeShape) -> Result<(), PodFailure> {
+    fn check_requests(&self, requests: &SortedMap<Name, Quantity>, shape: &NodeShape) -> Result<(), PodFailure> {
         let room = |resource: &str| shape.allocatable.get(resource).map(|quantity| amount(resource, quantity));
         if let Some(most) = room("pods").filter(|most| self.pods + 1 > *most) {
             return Err(out_of("pods", 1, self.pods, most));
@@ -245,8 +243,10 @@ mod tests {
     }
 
     fn shape() -> NodeShape {
-        let allocatable =
-            BTreeMap::from([(Name::new("cpu"), Quantity::from_units(1)), (Name::new("pods"), Quantity::from_units(3))]);
+        let allocatable = SortedMap::from([
+            (Name::new("cpu"), Quantity::from_units(1)),
+            (Name::new("pods"), Quantity::from_units(3)),
+        ]);
         NodeShape { allocatable: clustersim_objects::Shared::new(allocatable), ..NodeShape::default() }
     }
 

@@ -1,10 +1,9 @@
 //! Pods that the kubelet ends itself, although they did nothing wrong: it evicts them, or its
 //! machine shuts down.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedMap};
 use clustersim_objects::Uid;
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::container::{ContainerId, ContainersUsage};
@@ -106,7 +105,7 @@ impl PodManager {
 }
 
 /// What each container of a pod uses, by its index.
-fn used_by(pod: &Uid, usage: &BTreeMap<ContainerId, u64>) -> Vec<(u16, i64)> {
+fn used_by(pod: &Uid, usage: &SortedMap<ContainerId, u64>) -> Vec<(u16, i64)> {
     let first = ContainerId { pod: pod.clone(), index: 0, attempt: 0 };
     let own = usage.range(first..).take_while(|(container, _)| container.pod == *pod);
     own.map(|(container, used)| (container.index, i64::try_from(*used).unwrap_or(i64::MAX))).collect()

@@ -1,8 +1,8 @@
 //! The images of a node: pull policy, pull queue and back-off (k/k `pkg/kubelet/images`).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Cause, Name, Time};
+use clustersim_base::{Cause, Name, Order, SortedMap, Time};
 use clustersim_objects::image_reference::is_same;
 use clustersim_objects::node::NodeImage;
 use clustersim_objects::pod::PullPolicy;
@@ -47,11 +47,11 @@ const LISTED_MAX: usize = 50;
 /// The images on a node, and the pulls in progress.
 pub(super) struct Images {
     /// Image sizes in bytes.
-    present: BTreeMap<Name, u64>,
+    present: SortedMap<Name, u64>,
     queue: VecDeque<PullRequest>,
     active: Vec<PullRequest>,
     /// Per pod and image: the back-off, and when the last pull failed.
-    backoffs: BTreeMap<(Uid, Name), (Backoff, Time)>,
+    backoffs: SortedMap<(Uid, Name), (Backoff, Time)>,
     /// registryPullQPS 5, burst 10. A pull above this rate fails.
     rate: TokenBucket,
 }
@@ -72,10 +72,10 @@ fn policy(container: &Container) -> PullPolicy {
 impl Images {
     pub fn new() -> Images {
         Images {
-            present: BTreeMap::new(),
+            present: SortedMap::new(),
             queue: VecDeque::new(),
             active: Vec::new(),
-            backoffs: BTreeMap::new(),
+            backoffs: SortedMap::new(),
             rate: TokenBucket::new(5_000, 10),
         }
     }
@@ -88,7 +88,7 @@ impl Images {
     /// The images for the node status, largest first.
     pub fn listed(&self) -> Vec<NodeImage> {
         let mut images: Vec<(&Name, &u64)> = self.present.iter().collect();
-        images.sort_by(|one, other| other.1.cmp(one.1).then(one.0.cmp(other.0)));
+        images.order_by(|one, other| other.1.cmp(one.1).then(one.0.cmp(other.0)));
         images
             .into_iter()
             .take(LISTED_MAX)

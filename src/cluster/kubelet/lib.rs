@@ -59,11 +59,10 @@ pub mod shutdown;
 mod static_pods;
 mod volumes;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, KubernetesVersion, Name, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, KubernetesVersion, Name, SortedMap, Stream, Time};
 use clustersim_objects::{Key, Kind, Labels, Pod, Quantity, Shared, Stored, Taint, Uid};
 use clustersim_protocol::client::{Informers, Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{Body, Scope, Verb};
@@ -135,7 +134,7 @@ pub struct Config {
     pub strict_references: bool,
     /// The nodes of an imported cluster, with the pressure that each reported. It lasts, because
     /// its cause is unknown.
-    pub imported_nodes: Arc<BTreeMap<Name, eviction::Pressure>>,
+    pub imported_nodes: Arc<SortedMap<Name, eviction::Pressure>>,
 }
 
 impl Config {
@@ -179,8 +178,8 @@ impl Default for Config {
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct NodeShape {
     pub name: Name,
-    pub capacity: Shared<BTreeMap<Name, Quantity>>,
-    pub allocatable: Shared<BTreeMap<Name, Quantity>>,
+    pub capacity: Shared<SortedMap<Name, Quantity>>,
+    pub allocatable: Shared<SortedMap<Name, Quantity>>,
     pub labels: Labels,
     pub taints: Vec<Taint>,
     /// The manifests of the pods that the kubelet starts itself.

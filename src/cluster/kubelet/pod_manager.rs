@@ -1,10 +1,9 @@
 //! Manages the pod workers of a node. Each API change, container event and timer is passed to the
 //! worker of the pod that it concerns.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Map, PrefixMap, Stream, Time};
+use clustersim_base::{Cause, Duration, Map, Order, PrefixMap, SortedMap, SortedSet, Stream, Time};
 use clustersim_objects::node::NodeImage;
 use clustersim_objects::{Key, Kind, Pod, Stored, Uid};
 use clustersim_protocol::client::Change;
@@ -53,11 +52,11 @@ pub(super) struct PodManager {
     /// The key of this kubelet's Node, from the first admission on.
     node_key: Option<Key>,
     /// Running containers of sandboxes whose Pod is not in the API. They are being stopped.
-    orphans: BTreeMap<Uid, BTreeSet<ContainerId>>,
+    orphans: SortedMap<Uid, SortedSet<ContainerId>>,
     pub(super) static_pods: StaticPods,
     pub(super) preemptions: Vec<Preemption>,
     /// When each worker is woken next.
-    timers: BTreeSet<(Time, Uid)>,
+    timers: SortedSet<(Time, Uid)>,
     /// The earliest of `timers`.
     deadline: Time,
     /// The containers that ran when this kubelet started, until `started`.
@@ -98,10 +97,10 @@ impl PodManager {
             workers: PrefixMap::default(),
             by_key: Map::default(),
             node_key: None,
-            orphans: BTreeMap::new(),
+            orphans: SortedMap::new(),
             static_pods: StaticPods::default(),
             preemptions: Vec::new(),
-            timers: BTreeSet::new(),
+            timers: SortedSet::new(),
             deadline: Time::NEVER,
             listed: None,
             synced: false,
@@ -178,7 +177,7 @@ impl PodManager {
         let (sandboxes, containers) = self.listed.take().expect("the containers have been listed");
         let mut pods: Vec<Stored> = env.session.cache().list(Kind::Pod).map(|(_, stored)| stored.clone()).collect();
         let created = |stored: &Stored| stored.object.meta().creation_timestamp;
-        pods.sort_by(|one, other| (created(one), &one.key).cmp(&(created(other), &other.key)));
+        pods.order_by(|one, other| (created(one), &one.key).cmp(&(created(other), &other.key)));
         let mut by_pod: Map<Uid, (&SandboxInfo, SmallVec<[&ContainerInfo; 2]>)> = Map::default();
         by_pod.reserve(sandboxes.len());
         for sandbox in &sandboxes {
@@ -266,7 +265,7 @@ impl PodManager {
     fn kill_orphan(&mut self, pod: &Uid, containers: &[ContainerInfo], env: &mut Env) {
         let runs =
             |info: &&ContainerInfo| info.container.pod == *pod && info.started_at.is_some() && info.exit.is_none();
-        let running: BTreeSet<ContainerId> =
+        let running: SortedSet<ContainerId> =
             containers.iter().filter(runs).map(|info| info.container.clone()).collect();
         for container in &running {
             // The grace period for pods that only the container runtime knows is 1 s
@@ -577,7 +576,7 @@ impl PodManager {
             self.deadline = self.timers.first().map_or(Time::NEVER, |(at, _)| *at);
             // An empty tree keeps its root, which would have left the cache by the next timer.
             if self.timers.is_empty() {
-                self.timers = BTreeSet::new();
+                self.timers = SortedSet::new();
             }
         }
         if worker.is_done() {

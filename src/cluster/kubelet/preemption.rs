@@ -2,9 +2,9 @@
 //! `pkg/kubelet/preemption/preemption.go`). Other pods of the node end as failed, one after
 //! another. Then the critical pod is admitted.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Pod, Stored, Uid};
 use clustersim_protocol::wire::ObjectEvent;
 
@@ -15,7 +15,7 @@ use super::pod_worker::{Stage, pod_of};
 use super::{Env, NodeShape};
 
 /// What is missing of each resource: `cpu` in milli-CPU, other resources in their own unit.
-pub(super) type Missing = BTreeMap<Name, i64>;
+pub(super) type Missing = SortedMap<Name, i64>;
 
 /// A critical pod that waits until others have ended.
 pub(super) struct Preemption {

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Cause, Duration, Time};
+use clustersim_base::{Cause, Duration, Order, Time};
 use clustersim_objects::{PriorityClass, Uid};
 
 use super::Env;
@@ -32,7 +32,7 @@ impl Settings {
             let critical = PriorityClass::SYSTEM.iter().map(|(_, value)| *value).min().unwrap_or(i64::MAX);
             groups = vec![(0, self.grace_period.saturating_sub(self.critical_pods)), (critical, self.critical_pods)];
         }
-        groups.sort_unstable();
+        groups.order();
         groups
     }
 

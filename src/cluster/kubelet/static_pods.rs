@@ -4,10 +4,9 @@
 //! The API has a *mirror pod* for each of them, which only shows its state. The kubelet creates it,
 //! keeps its status up to date, and creates it again if it is deleted.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Name, Revision, Time, stable_hash};
+use clustersim_base::{Cause, Duration, Name, Revision, SortedMap, Time, stable_hash};
 use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::scheduling::TolerationOperator;
 use clustersim_objects::{
@@ -102,7 +101,7 @@ struct Mirror {
 
 /// The static pods of a node, by their UIDs.
 #[derive(Default)]
-pub(super) struct StaticPods(BTreeMap<Uid, Mirror>);
+pub(super) struct StaticPods(SortedMap<Uid, Mirror>);
 
 impl StaticPods {
     pub fn deadline(&self) -> Time {

@@ -10,11 +10,10 @@
 //! restarted at once.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Order, SortedMap, Stream, Time};
 use clustersim_objects::{Condition, Conditions, Key, Kind, Node, Object, Pod, ServedKinds, Stored, Uid, volume};
 use clustersim_protocol::client::{
     Change, Informers, LeaderConfig, LeaderElector, Leadership, Reply, Session, SessionConfig, SessionOutput,
@@ -82,7 +81,7 @@ pub struct Scheduler {
     /// Preemptions in progress, by the preempting pod.
     evicting: Map<Key, evicting::Evicting>,
     /// Assumed pods whose volumes are being bound.
-    volumes: BTreeMap<Key, binding::VolumesBinding>,
+    volumes: SortedMap<Key, binding::VolumesBinding>,
     outputs: Vec<SessionOutput<Token>>,
     booted: bool,
 }
@@ -121,7 +120,7 @@ impl Scheduler {
             is_reporting_failure: false,
             assumed: Map::default(),
             evicting: Map::default(),
-            volumes: BTreeMap::new(),
+            volumes: SortedMap::new(),
             outputs: Vec::new(),
             booted: false,
             config,
@@ -350,14 +349,14 @@ impl Scheduler {
         };
         // Use a separate stream, so that recording does not change any later random choice.
         let explained = explain(profile, info, &self.snapshot, &mut Seed(0).stream("explained"));
-        let mut reasons: BTreeMap<(PluginId, Name), u32> = BTreeMap::new();
+        let mut reasons: SortedMap<(PluginId, Name), u32> = SortedMap::new();
         for rejection in explained.rejected_at_once.iter().chain(explained.rejected.values()) {
             for reason in &rejection.reasons {
                 *reasons.entry((rejection.plugin, Name::new(reason))).or_insert(0) += 1;
             }
         }
         let mut best: Vec<(Name, Vec<i64>)> = explained.scores.into_iter().collect();
-        best.sort_by_key(|(_, row)| Reverse(row.last().copied()));
+        best.order_by_key(|(_, row)| Reverse(row.last().copied()));
         best.truncate(BEST);
         if best.is_empty() {
             best = explained.best.into_iter().map(|node| (node, Vec::new())).collect();

@@ -6,9 +6,7 @@
 //! With classes, this takes one match per class (about one per ReplicaSet) and one step per node
 //! with such pods, instead of one match per pod. Indexes skip most classes that cannot match.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Map, Name, stable_hash};
+use clustersim_base::{Map, Name, SortedMap, SortedSet, stable_hash};
 use clustersim_objects::scheduling::{PodAffinity, PodAffinityTerm};
 use clustersim_objects::{Affinity, LabelIndex, LabelSelector, Labels, Pod, SelectorIndex, Shared};
 
@@ -22,7 +20,7 @@ const ANY_NAMESPACE: &str = "*";
 pub struct Term {
     pub topology_key: Name,
     selector: Option<LabelSelector>,
-    namespaces: BTreeSet<Name>,
+    namespaces: SortedSet<Name>,
     namespace_selector: Option<LabelSelector>,
 }
 
@@ -138,7 +136,7 @@ pub struct Class {
     pub key: ClassKey,
     /// Affinity terms. `None` if the pods have no affinity or anti-affinity to other pods.
     pub terms: Option<Terms>,
-    pub nodes: BTreeMap<Slot, u32>,
+    pub nodes: SortedMap<Slot, u32>,
 }
 
 /// Index of a class. It is reused after the class becomes empty.
@@ -176,7 +174,7 @@ impl Classes {
     pub fn with_terms_about(&self, namespace: &Name, labels: &Labels) -> impl Iterator<Item = (&Class, &Terms)> {
         let ids =
             [namespace.as_str(), ANY_NAMESPACE].into_iter().flat_map(|place| self.by_term.candidates(place, labels));
-        let classes = ids.copied().collect::<BTreeSet<ClassId>>().into_iter().map(|id| &self.classes[id as usize]);
+        let classes = ids.copied().collect::<SortedSet<ClassId>>().into_iter().map(|id| &self.classes[id as usize]);
         classes.filter_map(|class| Some((class, class.terms.as_ref()?)))
     }
 
@@ -191,7 +189,7 @@ impl Classes {
             Some(id) => *id,
             None => {
                 let terms = has_pod_affinity.then(|| Terms::of(pod.spec.affinity.as_ref(), &pod.meta.namespace));
-                let class = Class { key: key.clone(), terms, nodes: BTreeMap::new() };
+                let class = Class { key: key.clone(), terms, nodes: SortedMap::new() };
                 let id = self.free.pop().unwrap_or(self.classes.len() as ClassId);
                 self.by_label.insert(&key.namespace, &key.labels, &id);
                 for (namespace, selector) in class.terms.iter().flat_map(Terms::selectors) {

@@ -2,9 +2,7 @@
 //! Tests compare [`decide`](super::decide()) with it, and `sim oracle` compares it with recorded
 //! decisions.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Name, Stream};
+use clustersim_base::{Name, Order, SortedMap, Stream};
 
 use super::decide::{message, message_at_once, nominated_node};
 use super::filters::{Filters, Rejection};
@@ -25,13 +23,13 @@ pub struct Explanation {
     /// was checked.
     pub by_nomination: bool,
     /// The first rejection of each node that is not feasible.
-    pub rejected: BTreeMap<Name, Rejection>,
+    pub rejected: SortedMap<Name, Rejection>,
     /// Number of feasible nodes.
     pub feasible: usize,
     /// The plugins that scored, in order. Empty if fewer than two nodes are feasible.
     pub plugins: Vec<PluginId>,
     /// For each feasible node: the normalised and weighted score of each plugin, then their sum.
-    pub scores: BTreeMap<Name, Vec<i64>>,
+    pub scores: SortedMap<Name, Vec<i64>>,
     /// The names of the nodes with the highest sum. The scheduler chooses one of them at random.
     pub best: Vec<Name>,
     /// The result of preemption, if no node is feasible.
@@ -65,7 +63,7 @@ pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &
         return explanation;
     }
     let rejections = filters.rejections(None);
-    let rejected_slots: std::collections::BTreeSet<Slot> = rejections.iter().map(|(slot, _)| *slot).collect();
+    let rejected_slots: clustersim_base::SortedSet<Slot> = rejections.iter().map(|(slot, _)| *slot).collect();
     let feasible: Vec<Slot> = table.order().iter().copied().filter(|slot| !rejected_slots.contains(slot)).collect();
     explanation.feasible = feasible.len();
     match feasible.as_slice() {
@@ -79,7 +77,7 @@ pub fn explain(profile: &Profile, pod: &PodInfo, snapshot: &Snapshot, offsets: &
                 explanation.candidates = preemption.candidates.iter().map(|candidate| name(candidate.slot)).collect();
                 explanation.nominations =
                     preemption.best.iter().map(|at| preemption.nomination(*at, &filters)).collect();
-                explanation.nominations.sort_by(|a, b| a.node.cmp(&b.node));
+                explanation.nominations.order_by(|a, b| a.node.cmp(&b.node));
             }
             explanation.preemption = preemption;
         }
@@ -110,6 +108,6 @@ fn score(profile: &Profile, cycle: Cycle<'_>, feasible: &[Slot], explanation: &m
     let highest = rows.iter().filter_map(|row| row.last()).max().copied();
     let best = feasible.iter().zip(&rows).filter(|(_, row)| row.last().copied() == highest);
     explanation.best = best.map(|(slot, _)| name(slot)).collect();
-    explanation.best.sort();
+    explanation.best.order();
     explanation.scores = feasible.iter().map(name).zip(rows).collect();
 }

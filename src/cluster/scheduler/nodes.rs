@@ -5,10 +5,9 @@
 //! copies them.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use clustersim_base::{Map, Name};
+use clustersim_base::{Map, Name, SortedSet};
 use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::pod::HostPort;
 use clustersim_objects::{Key, Labels, Node, Object, Taint};
@@ -47,7 +46,7 @@ pub struct NodeInfo {
     pub pod_count: i64,
     /// Used host ports. As upstream, this is a set: if two pods use the same port, the first one
     /// that is removed frees it.
-    pub ports: BTreeSet<HostPort>,
+    pub ports: SortedSet<HostPort>,
     /// Normalised names of the images on the node.
     pub images: Vec<Name>,
     /// The pods on the node, in the order in which they were added.
@@ -66,7 +65,7 @@ impl NodeInfo {
             requested: Amounts::default(),
             nonzero: (0, 0),
             pod_count: 0,
-            ports: BTreeSet::new(),
+            ports: SortedSet::new(),
             images: Vec::new(),
             pods: Vec::new(),
             gpus: Gpus::default(),

@@ -9,9 +9,8 @@
 //! Invariant: after a dry run the filters are in the same state as before.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
-use clustersim_base::{Name, Stream, Time};
+use clustersim_base::{Name, Order, SortedMap, Stream, Time};
 use clustersim_objects::condition::ConditionStatus;
 use clustersim_objects::scheduling::PreemptionPolicy;
 use clustersim_objects::{Condition, Conditions, Pod, PodDisruptionBudget, Text};
@@ -106,7 +105,7 @@ pub fn preempt(
     let enough = limits.enough(may_help.len());
     let start = if enough < may_help.len() { offsets.index(may_help.len()) } else { 0 };
     let snapshot = filters.cycle.snapshot;
-    let mut reasons: BTreeMap<Text, u64> = BTreeMap::new();
+    let mut reasons: SortedMap<Text, u64> = SortedMap::new();
     let mut candidates: Vec<Candidate> = Vec::new();
     if snapshot.lowest_priority().is_some_and(|lowest| lowest < filters.cycle.pod.shape.priority) {
         for slot in may_help.iter().cycle().skip(start).take(may_help.len()) {
@@ -185,7 +184,7 @@ fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<Candidate, Reas
     let outcome = match filters.rejects(&copy) {
         Some(rejection) => Err(rejection.reasons),
         None => {
-            lower_priority.sort_by_key(importance);
+            lower_priority.order_by_key(importance);
             let (violating, others) = split_by_budget(&lower_priority, cycle.snapshot.budgets());
             let mut reprieve = |pods: Vec<PodInfo>| -> Vec<PodInfo> {
                 let victim = |pod: &PodInfo| {
@@ -201,7 +200,7 @@ fn dry_run(filters: &mut Filters<'_>, node: &NodeInfo) -> Result<Candidate, Reas
             let mut victims = reprieve(violating);
             let violations = victims.len();
             victims.extend(reprieve(others));
-            victims.sort_by_key(importance);
+            victims.order_by_key(importance);
             Ok(Candidate { slot: node.slot, victims, violations })
         }
     };

@@ -11,9 +11,8 @@
 //! Invariant: each pod is in exactly the set that its `place` names. A gated pod is in none.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
-use clustersim_base::{Cause, Duration, Map, Set, Time};
+use clustersim_base::{Cause, Duration, Map, Set, SortedSet, Time};
 use clustersim_objects::{Key, Node, Object};
 
 use super::plugins::{Cycle, PluginSet};
@@ -106,13 +105,13 @@ pub struct SchedulingQueue {
     /// Phase of the periodic checks.
     phase: Time,
     pods: Map<Key, QueuedPod>,
-    active: BTreeSet<Rank>,
+    active: SortedSet<Rank>,
     /// Pods in back-off, sorted by the end of the back-off in whole seconds. Pods whose last
     /// attempt ended with an error are separate, because they are never taken early.
-    backoff: BTreeSet<(Time, Rank)>,
-    error_backoff: BTreeSet<(Time, Rank)>,
+    backoff: SortedSet<(Time, Rank)>,
+    error_backoff: SortedSet<(Time, Rank)>,
     /// The unschedulable pool, sorted by the time at which the pods were added.
-    pool: BTreeSet<(Time, u64, Key)>,
+    pool: SortedSet<(Time, u64, Key)>,
     /// Pods whose victims are being evicted. They stay in the pool (upstream DefaultPreemption,
     /// PreEnqueue).
     held: Set<Key>,
@@ -125,10 +124,10 @@ impl SchedulingQueue {
             delays,
             phase,
             pods: Map::default(),
-            active: BTreeSet::new(),
-            backoff: BTreeSet::new(),
-            error_backoff: BTreeSet::new(),
-            pool: BTreeSet::new(),
+            active: SortedSet::new(),
+            backoff: SortedSet::new(),
+            error_backoff: SortedSet::new(),
+            pool: SortedSet::new(),
             held: Set::default(),
             next_number: 0,
         }

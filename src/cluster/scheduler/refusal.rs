@@ -1,7 +1,6 @@
 //! Sums up why no node is feasible for a pod (upstream `FitError`).
 
-use std::collections::BTreeMap;
-
+use clustersim_base::{Order, SortedMap};
 use clustersim_objects::Text;
 
 use super::filters::Rejection;
@@ -22,7 +21,7 @@ impl Refusal {
     pub fn of(nodes: usize, rejections: &[(Slot, Rejection)]) -> Refusal {
         let mut plugins = PluginSet::default();
         rejections.iter().for_each(|(_, rejection)| plugins.insert(rejection.plugin));
-        let mut reasons: BTreeMap<Text, u64> = BTreeMap::new();
+        let mut reasons: SortedMap<Text, u64> = SortedMap::new();
         for alike in rejections.chunk_by(|(_, one), (_, other)| one.reasons == other.reasons) {
             for reason in &alike[0].1.reasons {
                 *reasons.entry(reason.clone()).or_insert(0) += alike.len() as u64;
@@ -39,8 +38,8 @@ impl Refusal {
 
 /// Each reason with the number of nodes. The entries are sorted as text including the number, so
 /// `10 x` comes before `2 y`.
-pub(super) fn failure_message(nodes: usize, reasons: &BTreeMap<Text, u64>) -> String {
+pub(super) fn failure_message(nodes: usize, reasons: &SortedMap<Text, u64>) -> String {
     let mut items: Vec<String> = reasons.iter().map(|(reason, count)| format!("{count} {reason}")).collect();
-    items.sort();
+    items.order();
     format!("0/{nodes} nodes are available: {}.", items.join(", "))
 }

@@ -7,10 +7,9 @@
 //! here, because only one cycle runs at a time and makes its decision in a single step.
 
 use std::cell::{RefCell, RefMut};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Map, Name, stable_hash};
+use clustersim_base::{Map, Name, Order, SortedMap, stable_hash};
 use clustersim_objects::selector::Operator;
 use clustersim_objects::service::selects;
 use clustersim_objects::{
@@ -58,13 +57,13 @@ pub struct Snapshot {
     services_by_selector: SelectorIndex<Key>,
     /// Selectors of controllers by (kind, namespace, name).
     controllers: Map<(Name, Name, Name), LabelSelector>,
-    budgets: BTreeMap<Key, Arc<Object>>,
+    budgets: SortedMap<Key, Arc<Object>>,
     /// Nominated pods by the name of their node, and the node of each of them (upstream
     /// `backend/queue/nominator.go`). Room is reserved for them.
-    nominated: BTreeMap<Name, Vec<PodInfo>>,
+    nominated: SortedMap<Name, Vec<PodInfo>>,
     nominations: Map<Key, Name>,
     /// Number of counted pods by priority.
-    priorities: BTreeMap<i64, u32>,
+    priorities: SortedMap<i64, u32>,
     volumes: Volumes,
     /// Results of plugins that later cycles can reuse.
     tables: RefCell<Tables>,
@@ -242,7 +241,7 @@ impl Snapshot {
     pub fn nominated_nodes(&self, counts: impl Fn(&PodInfo) -> bool) -> Vec<Slot> {
         let counted = self.nominated.iter().filter(|(_, pods)| pods.iter().any(&counts));
         let mut slots: Vec<Slot> = counted.filter_map(|(node, _)| self.nodes.slot(node)).collect();
-        slots.sort_unstable();
+        slots.order();
         slots
     }
 

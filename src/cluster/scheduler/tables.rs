@@ -9,7 +9,7 @@
 
 use std::cell::OnceCell;
 
-use clustersim_base::Map;
+use clustersim_base::{Map, Order};
 
 use super::nodes::{NodeTable, Slot};
 use super::plugins::{Cycle, Filter, PluginId};
@@ -160,7 +160,7 @@ impl Table {
             self.raw.iter_mut().for_each(|raw| raw.scores.resize(nodes.slots(), 0));
             let mut exist: Vec<Slot> =
                 changed.iter().copied().filter(|slot| nodes.info(*slot).object.is_some()).collect();
-            exist.sort_unstable();
+            exist.order();
             exist.dedup();
             self.evaluate(profile, cycle, filters, &exist, nodes);
             if self.orders == changes.orders {

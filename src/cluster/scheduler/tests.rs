@@ -483,7 +483,7 @@ fn place_all_uses_the_scheduler_profile_of_each_pod() {
     let config = Config { profiles: vec![ProfileConfig::default(), packing], ..Config::default() };
     let place = || place_all(&nodes, &pods, &[], &config, &mut Seed(1).stream("ties"), &mut PodVolumes::default());
     let placed = place();
-    let used = |some: &[Option<Name>]| some.iter().flatten().collect::<std::collections::BTreeSet<_>>().len();
+    let used = |some: &[Option<Name>]| some.iter().flatten().collect::<clustersim_base::SortedSet<_>>().len();
     assert_eq!(used(&placed[..30]), 10, "the default profile spreads pods over all nodes");
     assert_eq!(used(&placed[30..60]), 1, "the packing profile uses a single node");
     assert!(placed[60..].iter().all(Option::is_none), "no profile has this name");

@@ -8,10 +8,9 @@
 //!
 //! Not modelled: the translation of in-tree volumes to CSI.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use clustersim_base::Map;
+use clustersim_base::{Map, Order, SortedSet};
 use clustersim_objects::volume::{ClaimPhase, Seeker, find_matching};
 use clustersim_objects::{
     CsiDriver, CsiNode, CsiStorageCapacity, Key, Kind, Labels, Node, Object, PersistentVolume, PersistentVolumeClaim,
@@ -23,7 +22,7 @@ use super::pods::PodInfo;
 /// The objects for volumes, with the scheduler's assumptions.
 #[derive(Default)]
 pub struct Volumes {
-    objects: std::collections::BTreeMap<Key, Arc<Object>>,
+    objects: clustersim_base::SortedMap<Key, Arc<Object>>,
     assumed: Map<Key, Arc<Object>>,
     /// How many volumes of counted pods use each claim.
     users: Map<Key, u32>,
@@ -215,8 +214,8 @@ impl Volumes {
         }
         let mut to_provision = selected;
         // The smallest claim first, so that it does not take a volume that a larger one needs.
-        to_match.sort_by_key(|(claim, _)| claim.request());
-        let mut taken = BTreeSet::new();
+        to_match.order_by_key(|(claim, _)| claim.request());
+        let mut taken = SortedSet::new();
         for (claim, class) in to_match {
             match find_matching(claim, claims.candidates.iter().copied(), Seeker::Node(&node.meta.labels), &taken) {
                 None => to_provision.push((claim, class)),

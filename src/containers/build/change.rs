@@ -5,9 +5,7 @@
 //! output, and once as if it had the same. A step that runs only in the first case is rebuilt only
 //! if the output changes.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Digest;
+use clustersim_base::{Digest, Order, SortedMap};
 
 use super::Builder;
 use super::buildkit::{self, Cache};
@@ -235,7 +233,7 @@ fn reasons(step: &Step, before: &[Step], steps: &[Step], fates: &[Fate]) -> Vec<
 }
 
 /// The files of the context that a step reads. A `RUN` has one input for each bind mount.
-fn files(step: &Step) -> BTreeMap<String, Digest> {
+fn files(step: &Step) -> SortedMap<String, Digest> {
     let lists = step.inputs.iter().filter_map(|input| if let Input::Files(files) = input { Some(files) } else { None });
     lists.flat_map(|files| files.iter().cloned()).collect()
 }
@@ -245,7 +243,7 @@ fn changed(before: &Step, after: &Step) -> Vec<String> {
     let (old, new) = (files(before), files(after));
     let differs = |path: &&String| old.get(*path) != new.get(*path);
     let mut paths: Vec<String> = old.keys().chain(new.keys()).filter(differs).cloned().collect();
-    paths.sort();
+    paths.order();
     paths.dedup();
     paths
 }

@@ -1,7 +1,6 @@
 //! The configuration of an image, as `docker image inspect` shows it.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::dockerfile::{Command, Healthcheck};
@@ -13,7 +12,7 @@ pub struct Config {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub user: String,
     #[serde(skip_serializing_if = "is_empty", deserialize_with = "or_default")]
-    pub exposed_ports: BTreeMap<String, Nothing>,
+    pub exposed_ports: SortedMap<String, Nothing>,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "or_default")]
     pub env: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "or_default")]
@@ -26,13 +25,13 @@ pub struct Config {
     #[serde(skip_serializing_if = "is_false")]
     pub args_escaped: bool,
     #[serde(skip_serializing_if = "is_empty", deserialize_with = "or_default")]
-    pub volumes: BTreeMap<String, Nothing>,
+    pub volumes: SortedMap<String, Nothing>,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub working_dir: String,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "or_default")]
     pub on_build: Vec<String>,
     #[serde(skip_serializing_if = "is_empty", deserialize_with = "or_default")]
-    pub labels: BTreeMap<String, String>,
+    pub labels: SortedMap<String, String>,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stop_signal: String,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "or_default")]
@@ -73,7 +72,7 @@ impl From<&Healthcheck> for HealthConfig {
     }
 }
 
-fn is_empty<T>(map: &BTreeMap<String, T>) -> bool {
+fn is_empty<T>(map: &SortedMap<String, T>) -> bool {
     map.is_empty()
 }
 

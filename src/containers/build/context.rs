@@ -1,8 +1,6 @@
 //! The build context: the files that `COPY` and `ADD` can use.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Digest;
+use clustersim_base::{Digest, Order, SortedMap};
 use sha2::{Digest as _, Sha256};
 
 use super::files::{Contents, Entry, Found, Node, Snapshot, Tree};
@@ -11,18 +9,18 @@ use super::files::{Contents, Entry, Found, Node, Snapshot, Tree};
 pub type Sum = [u8; 32];
 
 /// Files that get another content, by path. `None`: the file is removed.
-pub type Changes = BTreeMap<String, Option<(Entry, Sum)>>;
+pub type Changes = SortedMap<String, Option<(Entry, Sum)>>;
 
 /// The files that are sent to the builder, without those that `.dockerignore` leaves out.
 #[derive(Clone, Default, Debug)]
 pub struct Context {
     pub files: Snapshot,
     /// The sums of the classic builder, by path.
-    pub sums: BTreeMap<String, Sum>,
+    pub sums: SortedMap<String, Sum>,
 }
 
 impl Context {
-    pub fn new(files: BTreeMap<String, (Entry, Sum)>) -> Context {
+    pub fn new(files: SortedMap<String, (Entry, Sum)>) -> Context {
         let sums = files.iter().map(|(path, (_, sum))| (path.clone(), *sum)).collect();
         let tree: Tree = files.into_iter().map(|(path, (entry, _))| (path, entry)).collect();
         Context { files: Snapshot::of(tree), sums }
@@ -32,7 +30,7 @@ impl Context {
     pub fn with(&self, changes: Changes) -> Context {
         let tree = self.tree().into_iter();
         let sum = |path: &String| self.sums.get(path).copied().unwrap_or_default();
-        let mut files: BTreeMap<String, (Entry, Sum)> =
+        let mut files: SortedMap<String, (Entry, Sum)> =
             tree.map(|(path, entry)| (path.clone(), (entry, sum(&path)))).collect();
         for (path, change) in changes {
             match change {
@@ -77,7 +75,7 @@ pub fn hex(sum: &[u8]) -> String {
 pub struct Summer<'a> {
     pub files: &'a Snapshot,
     /// The sums of a context. `None`: the files are those of an image.
-    pub sums: Option<&'a BTreeMap<String, Sum>>,
+    pub sums: Option<&'a SortedMap<String, Sum>>,
     pub contents: &'a dyn Contents,
 }
 
@@ -93,7 +91,7 @@ impl Summer<'_> {
         }
         let inside = tree.keys().map(|name| super::files::join(path, name)).filter(|path| !path.is_empty());
         let mut sums: Vec<String> = inside.map(|path| self.entry(&path)).collect();
-        sums.sort();
+        sums.order();
         join_sums("dir", &sums)
     }
 

@@ -1,14 +1,13 @@
 //! Reads a build context from disk. Digests of files are kept between runs, so that a large context
 //! is read only once.
 
-use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
 use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use clustersim_base::Digest;
 use clustersim_base::digest::Digester;
+use clustersim_base::{Digest, Order, SortedMap};
 use clustersim_manifest::{InputError, Place};
 use serde::{Deserialize, Serialize};
 use sha2::Digest as _;
@@ -27,7 +26,7 @@ pub struct OnDisk {
     pub ignore: Ignore,
     root: PathBuf,
     /// A path for each content.
-    paths: BTreeMap<Digest, String>,
+    paths: SortedMap<Digest, String>,
 }
 
 impl Contents for OnDisk {
@@ -60,7 +59,7 @@ impl Stamp {
 }
 
 /// The digests of earlier runs, by path.
-type Known = BTreeMap<String, (Stamp, Digest, Sum)>;
+type Known = SortedMap<String, (Stamp, Digest, Sum)>;
 
 /// The version of the cache's file. Other versions are ignored.
 const VERSION: u32 = 1;
@@ -85,7 +84,7 @@ pub fn read(root: &Path, dockerfile: &Path, cache: Option<&Path>) -> Result<OnDi
         folder.join(format!("{}.context", super::files::digest_texts([absolute.to_string_lossy().as_ref()])))
     });
     let known = cache.as_deref().and_then(load).unwrap_or_default();
-    let mut reader = Reader { root, ignore: &ignore, known: &known, found: Known::new(), files: BTreeMap::new() };
+    let mut reader = Reader { root, ignore: &ignore, known: &known, found: Known::new(), files: SortedMap::new() };
     reader.folder("").map_err(|(path, error)| fail(&root.join(path), error))?;
     let Reader { found, files, .. } = reader;
     if let Some(path) = cache.filter(|_| found != known) {
@@ -130,7 +129,7 @@ struct Reader<'a> {
     ignore: &'a Ignore,
     known: &'a Known,
     found: Known,
-    files: BTreeMap<String, (Entry, Sum)>,
+    files: SortedMap<String, (Entry, Sum)>,
 }
 
 /// An error, and the path below the root.
@@ -145,7 +144,7 @@ impl Reader<'_> {
             // Only UTF-8 names can appear in a Dockerfile.
             names.extend(entry.file_name().into_string());
         }
-        names.sort();
+        names.order();
         for name in names {
             let path = join(folder, &name);
             let at = self.root.join(&path);

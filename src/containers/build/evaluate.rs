@@ -1,6 +1,6 @@
 //! Instructions that only change the configuration of an image.
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order};
 
 use super::config::{Config, HealthConfig, ports};
 use super::dockerfile::Instruction;
@@ -68,7 +68,7 @@ impl Metadata {
                 for word in &words {
                     all.extend(if is_unknown(word) { vec![word.clone()] } else { ports(word)? });
                 }
-                all.sort();
+                all.order();
                 all.dedup();
                 config.exposed_ports.extend(all.iter().cloned().map(|port| (port, Default::default())));
                 match builder {

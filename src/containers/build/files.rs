@@ -1,11 +1,10 @@
 //! Files of a build context and of images, without their contents: a digest stands for them.
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use clustersim_base::Digest;
 use clustersim_base::digest::Digester;
+use clustersim_base::{Digest, SortedMap};
 
 /// A file, folder or symbolic link.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -100,10 +99,10 @@ pub fn combine(digests: impl IntoIterator<Item = Digest>) -> Digest {
 }
 
 /// Files by their paths, with `/` between names and none at the beginning. The root is "".
-pub type Tree = BTreeMap<String, Entry>;
+pub type Tree = SortedMap<String, Entry>;
 
 /// New entries by their paths. `None`: removed, with everything below it.
-pub type Changes = BTreeMap<String, Option<Entry>>;
+pub type Changes = SortedMap<String, Option<Entry>>;
 
 /// The digest of files with their names and modes, but not their times.
 pub fn digest_tree(tree: &Tree) -> Digest {
@@ -288,7 +287,7 @@ impl Snapshot {
         let mut changes = Changes::new();
         for layer in self.layers.iter().rev() {
             let here = layer.changes.get(path).map(|change| ("", change));
-            let range = layer.changes.range::<str, _>((Bound::Excluded(prefix.as_str()), Bound::Unbounded));
+            let range = layer.changes.range::<str>((Bound::Excluded(prefix.as_str()), Bound::Unbounded));
             let inside = range.take_while(|(name, _)| name.starts_with(&prefix));
             let found = here.into_iter().chain(inside.map(|(name, change)| (&name[prefix.len()..], change)));
             let shown: Vec<_> = found.filter(|(name, _)| !matches!(above(&changes, name), Above::Hidden)).collect();

@@ -1,11 +1,11 @@
 //! Reads images from the files of `docker save` and from OCI layouts: configuration, history and
 //! the sizes of the layers.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Cursor, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
+use clustersim_base::SortedMap;
 use clustersim_objects::image_reference::normal;
 use serde::Deserialize;
 use serde_json::Value;
@@ -48,7 +48,7 @@ impl Bases for Images {
 enum Source {
     Folder(PathBuf),
     /// The place of each file in the archive: its offset and size.
-    Archive(PathBuf, BTreeMap<String, (u64, u64)>),
+    Archive(PathBuf, SortedMap<String, (u64, u64)>),
 }
 
 impl Source {
@@ -58,7 +58,7 @@ impl Source {
             return Ok(Source::Folder(path.to_owned()));
         }
         let mut archive = tar::Archive::new(File::open(path).map_err(text)?);
-        let mut places = BTreeMap::new();
+        let mut places = SortedMap::new();
         let unreadable = |_| "is no archive (expected the output of `docker save`, or an OCI layout)".to_owned();
         for entry in archive.entries_with_seek().map_err(unreadable)? {
             let entry = entry.map_err(unreadable)?;
@@ -111,8 +111,8 @@ struct Manifest {
 #[serde(rename_all = "camelCase", default)]
 struct Descriptor {
     digest: String,
-    annotations: BTreeMap<String, String>,
-    platform: Option<BTreeMap<String, Value>>,
+    annotations: SortedMap<String, String>,
+    platform: Option<SortedMap<String, Value>>,
 }
 
 impl Descriptor {

@@ -1,9 +1,8 @@
 //! Answers `sim build`: reads everything from disk, and builds as often as the question needs.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use clustersim_base::{Digest, Duration};
+use clustersim_base::{Digest, Duration, SortedMap};
 use clustersim_manifest::{InputError, nearest};
 use clustersim_objects::image_reference::normal;
 use serde_json::Value;
@@ -62,7 +61,7 @@ fn wrong(file: &str, message: impl Into<String>) -> Vec<InputError> {
 /// The contents of the context's files, and of earlier ones.
 struct AllContents<'a> {
     disk: &'a OnDisk,
-    earlier: BTreeMap<Digest, &'a [u8]>,
+    earlier: SortedMap<Digest, &'a [u8]>,
 }
 
 impl Contents for AllContents<'_> {
@@ -192,7 +191,7 @@ impl Question {
     fn changed(&self, paths: &[String], disk: &OnDisk, notes: &mut Vec<String>) -> Result<Changes, Vec<InputError>> {
         let tree = disk.context.tree();
         let own = self.path_in_context(&self.dockerfile);
-        let mut changed = BTreeMap::new();
+        let mut changed = SortedMap::new();
         for given in paths {
             let below = clean(given);
             // Paths may be relative to the context or to the present folder.

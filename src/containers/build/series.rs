@@ -1,8 +1,6 @@
 //! Builds one Dockerfile repeatedly with one cache. Files are known only by path and size.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Digest, Duration};
+use clustersim_base::{Digest, Duration, SortedMap};
 
 use super::change::{self, Kept, NotRun};
 use super::context::{Context, Sum};
@@ -16,7 +14,7 @@ use super::{Options, buildkit};
 
 /// The files of a context by path: the size, and a text that stands for the content. The path of a
 /// folder ends with `/`.
-pub type Sketch = BTreeMap<String, (u64, String)>;
+pub type Sketch = SortedMap<String, (u64, String)>;
 
 /// A BuildKit builder that remembers its last build.
 #[derive(Default)]
@@ -66,7 +64,7 @@ impl Series {
 }
 
 fn context(files: &Sketch) -> Context {
-    let mut tree = BTreeMap::new();
+    let mut tree = SortedMap::new();
     for (written, (size, content)) in files {
         let path = clean(written);
         tree.extend(path.match_indices('/').map(|(at, _)| (path[..at].to_owned(), Entry::FOLDER)));

@@ -1,13 +1,14 @@
 //! The files of a build context at an earlier revision of its Git repository.
 
-use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use clustersim_base::SortedMap;
+
 /// The earlier content of each file that differs from today's, by its path in the folder. `None`:
 /// the file did not exist.
-pub type Earlier = BTreeMap<String, Option<Vec<u8>>>;
+pub type Earlier = SortedMap<String, Option<Vec<u8>>>;
 
 /// Asks Git for all files below `root` that changed since a revision, with uncommitted and new
 /// ones. Files that `.gitignore` names count as unchanged.

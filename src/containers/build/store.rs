@@ -3,10 +3,9 @@
 //!
 //! Removing images follows moby's `daemon/images/image_delete.go` and `image_prune.go`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::Digest;
+use clustersim_base::{Digest, Order, SortedMap, SortedSet};
 
 use super::config::History;
 use super::evaluate::Metadata;
@@ -41,9 +40,9 @@ pub struct Use {
 /// All images, and the containers that keep them.
 #[derive(Clone, Default, Debug)]
 pub struct Store {
-    pub images: BTreeMap<Digest, Stored>,
+    pub images: SortedMap<Digest, Stored>,
     /// Images by name and tag.
-    pub names: BTreeMap<String, Digest>,
+    pub names: SortedMap<String, Digest>,
     pub uses: Vec<Use>,
     /// The number of images created so far.
     pub created: u64,
@@ -243,7 +242,7 @@ impl Store {
     }
 
     /// The chains of layers that images and containers need.
-    pub fn kept_layers(&self) -> BTreeSet<Digest> {
+    pub fn kept_layers(&self) -> SortedSet<Digest> {
         let of_images = self.images.values().flat_map(|image| chains(&image.files)).map(|(chain, _)| chain);
         of_images.chain(self.uses.iter().flat_map(|usage| usage.layers.iter().copied())).collect()
     }
@@ -251,12 +250,12 @@ impl Store {
     /// Removes images without names and children. `all` also removes those with names that no
     /// container uses. Returns the bytes of the removed layers, too.
     pub fn prune(&mut self, all: bool) -> (Vec<Removed>, u64) {
-        let sizes: BTreeMap<Digest, u64> =
+        let sizes: SortedMap<Digest, u64> =
             self.images.values().flat_map(|image| chains(&image.files)).map(|(id, layer)| (id, size(&layer))).collect();
         let is_top = |id: &Digest| !self.has_children(*id) || !self.names_of(*id).is_empty();
         let candidates = self.images.keys().filter(|id| is_top(id) && (all || self.names_of(**id).is_empty()));
         let mut oldest_first: Vec<Digest> = candidates.copied().collect();
-        oldest_first.sort_by_key(|id| self.images[id].created);
+        oldest_first.order_by_key(|id| self.images[id].created);
         let mut removed = Vec::new();
         for image in oldest_first {
             let names: Vec<String> = self.names_of(image).into_iter().map(str::to_owned).collect();

@@ -1,8 +1,7 @@
 //! Checks that a project makes sense as a whole: references to what is not there, cycles, and names
 //! or ports that two containers can't share. The errors have Docker Compose's words.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use clustersim_manifest::{Entry, Errors, InputError, Node, Path};
 
 use super::ports::Port;
@@ -99,7 +98,7 @@ pub fn services(services: &[Service], disabled: &[Disabled], errors: &mut Errors
             }
         }
     }
-    let mut names: BTreeMap<&str, &Service> = BTreeMap::new();
+    let mut names: SortedMap<&str, &Service> = SortedMap::new();
     for service in services {
         let Some(name) = &service.container_name else { continue };
         let at = path(service).key("container_name");

@@ -1,11 +1,11 @@
 //! Files of variables: `.env`, `--env-file` and the `env_file` of services.
 
-use std::collections::BTreeMap;
+use clustersim_base::SortedMap;
 
 use super::template::{self, Lookup, TemplateError};
 
 /// Variables by name.
-pub type Variables = BTreeMap<String, String>;
+pub type Variables = SortedMap<String, String>;
 
 /// Reads a file of variables. Values can refer to other variables: first to those of `environment`,
 /// which also gives the value of names without one, then to lines above, then to `earlier` files.

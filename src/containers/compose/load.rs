@@ -1,8 +1,7 @@
 //! Reads Compose files into one tree: variables, `include`, `extends`, and several files over each
 //! other, in the order of Docker Compose (compose-go, `loader/loader.go`).
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_manifest::{
     Concern, Document, Errors, InputError, Node, Path, Place, Tagged, Value, Warning, parse_compose,
 };
@@ -33,9 +32,9 @@ pub struct Loader<'a> {
     pub shell: &'a dyn Fn(&str) -> Option<String>,
     pub warnings: Vec<Warning>,
     /// The variables that have no value.
-    pub unset: BTreeSet<String>,
+    pub unset: SortedSet<String>,
     /// The variables whose value came from the shell.
-    pub from_shell: BTreeSet<String>,
+    pub from_shell: SortedSet<String>,
 }
 
 /// The maximum number of services in a file, with those of the files that it includes.

@@ -35,8 +35,7 @@ mod units;
 mod volumes;
 mod words;
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use clustersim_base::{Order, SortedMap, SortedSet};
 use clustersim_manifest::{Entry, Errors, InputError, Node, Path, parse_compose};
 
 use self::dotenv::Variables;
@@ -94,12 +93,12 @@ pub fn load<'a>(
         sources: Sources::new(read),
         shell,
         warnings: Vec::new(),
-        unset: BTreeSet::new(),
-        from_shell: BTreeSet::new(),
+        unset: SortedSet::new(),
+        from_shell: SortedSet::new(),
     };
     let located = |loader: &Loader, errors: Vec<InputError>| {
         let mut errors: Vec<InputError> = errors.into_iter().map(|error| loader.sources.locate(error)).collect();
-        errors.sort_by(|a, b| (&a.file, a.place).cmp(&(&b.file, b.place)));
+        errors.order_by(|a, b| (&a.file, a.place).cmp(&(&b.file, b.place)));
         errors
     };
     project(&mut loader, request).map_err(|errors| located(&loader, errors))
@@ -121,7 +120,7 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     let network_names = names(&model, "networks", &name);
     let mut services = Vec::new();
     let mut disabled = Vec::new();
-    let mut volumes_used = BTreeSet::new();
+    let mut volumes_used = SortedSet::new();
     for entry in model.get("services").map(entries).unwrap_or_default() {
         let own: Vec<String> = entry.node.get("profiles").map(items).unwrap_or_default().iter().map(scalar).collect();
         if !own.is_empty()
@@ -250,7 +249,7 @@ fn env_files(loader: &mut Loader, entry: &Entry, scope: &Scope, errors: &mut Err
 }
 
 /// The name on the host of each network or volume.
-fn names(model: &Node, section: &str, project: &str) -> BTreeMap<String, String> {
+fn names(model: &Node, section: &str, project: &str) -> SortedMap<String, String> {
     let implied = (section == "networks").then(|| ("default".to_owned(), format!("{project}_default")));
     let given = model.get(section).map(entries).unwrap_or_default().iter().map(|entry| {
         let own = entry.node.get("name").or(entry.node.at("external.name")).map(scalar);
@@ -261,7 +260,7 @@ fn names(model: &Node, section: &str, project: &str) -> BTreeMap<String, String>
     implied.into_iter().chain(given).collect()
 }
 
-fn resources(model: &Node, section: &str, names: &BTreeMap<String, String>) -> Vec<Resource> {
+fn resources(model: &Node, section: &str, names: &SortedMap<String, String>) -> Vec<Resource> {
     let is_external =
         |key: &str| model.get(section).and_then(|section| section.get(key)).is_some_and(check::is_external);
     names

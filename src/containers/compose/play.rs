@@ -1,10 +1,8 @@
 //! Plays a project on one Docker host: what `docker compose up` creates and starts, the commands
 //! that follow, and what is assumed where the file doesn't say how software behaves.
 
-use std::collections::BTreeMap;
-
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_manifest::nearest;
 use clustersim_objects::image_reference::is_official;
 
@@ -78,7 +76,7 @@ pub fn play(project: &Project, options: Options) -> Played<'_> {
     let seed = options.seed.or(settings.seed).unwrap_or(1);
     let mut acts = settings.steps.clone();
     acts.extend(options.acts);
-    acts.sort_by_key(|(at, _)| *at);
+    acts.order_by_key(|(at, _)| *at);
     let last = acts.last().map_or(Time::ZERO, |(at, _)| *at);
     let usual = if last > Time::ZERO { last + DURATION } else { Time::ZERO + DURATION };
     let given = options.until.or(settings.duration);
@@ -265,7 +263,7 @@ fn has_own_check(project: &Project, service: &Service) -> bool {
 
 /// What a run takes for granted, one sentence for each kind of assumption.
 pub fn assumptions(project: &Project) -> Vec<String> {
-    let mut by_kind: BTreeMap<u8, Vec<&str>> = BTreeMap::new();
+    let mut by_kind: SortedMap<u8, Vec<&str>> = SortedMap::new();
     for service in project.services.iter().filter(|service| service.replicas > 0) {
         let name = service.name.as_str();
         match known(project, service) {

@@ -1,6 +1,6 @@
 //! A project as Docker Compose understands it, after all files were merged.
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order};
 use clustersim_manifest::{Place, Warning};
 
 use super::ports::Port;
@@ -104,9 +104,9 @@ impl Project {
     /// Sorts the services by the order of starting, and by name. The order of the files has no
     /// effect, since they can include each other.
     pub fn sort(&mut self) {
-        self.services.sort_by(|a, b| a.name.cmp(&b.name));
+        self.services.order_by(|a, b| a.name.cmp(&b.name));
         let order: Vec<String> = self.start_order().concat().into_iter().map(str::to_owned).collect();
-        self.services.sort_by_key(|service| order.iter().position(|name| *name == service.name));
+        self.services.order_by_key(|service| order.iter().position(|name| *name == service.name));
     }
 
     pub fn service(&self, name: &str) -> Option<&Service> {

@@ -1,8 +1,6 @@
 //! Reads a service of the merged files.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_manifest::{Entry, Errors, Node, Path, Value};
 
 use super::fields::Fields;
@@ -17,7 +15,7 @@ use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
 
 /// Reads a service. `network_names` has the name on the host for each network of the project.
-pub fn read(entry: &Entry, network_names: &BTreeMap<String, String>, errors: &mut Errors) -> Service {
+pub fn read(entry: &Entry, network_names: &SortedMap<String, String>, errors: &mut Errors) -> Service {
     let path = Path::new("services").key(&entry.key);
     let node = &entry.node;
     let place = entry.key_place.or(node.place);
@@ -147,7 +145,7 @@ fn limits(node: &Node, path: &Path, errors: &mut Errors) -> Limits {
 /// The conditions that `depends_on` gives, and the services that other keys refer to. Docker
 /// Compose starts those first, too (compose-go, `loader/normalize.go`).
 fn dependencies(node: &Node) -> Vec<Dependency> {
-    let mut found: BTreeMap<String, Dependency> = BTreeMap::new();
+    let mut found: SortedMap<String, Dependency> = SortedMap::new();
     if let Some(depends_on) = node.get("depends_on") {
         let mut depends_on = depends_on.clone();
         names_as_map(&mut depends_on, true);
@@ -286,7 +284,7 @@ fn published(node: &Node, path: &Path, errors: &mut Errors) -> Vec<Port> {
 
 /// The names of the networks on the host: by priority, then by name. Docker Compose attaches the
 /// container to the first one when it creates it.
-fn networks(service: &Entry, path: &Path, names: &BTreeMap<String, String>, errors: &mut Errors) -> Vec<String> {
+fn networks(service: &Entry, path: &Path, names: &SortedMap<String, String>, errors: &mut Errors) -> Vec<String> {
     let (service, node) = (&service.key, &service.node);
     let given = node.get("networks").map(|networks| {
         let mut networks = networks.clone();
@@ -314,6 +312,6 @@ fn networks(service: &Entry, path: &Path, names: &BTreeMap<String, String>, erro
     if found.is_empty() {
         found.push((0, "default".to_owned()));
     }
-    found.sort();
+    found.order();
     found.iter().filter_map(|(_, key)| names.get(key).cloned()).collect()
 }

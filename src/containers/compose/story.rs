@@ -1,7 +1,7 @@
 //! What happened to each service of a run, and whether that is what its file implies: every service
 //! runs, or completes if another one waits for that.
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, Time};
 use serde::Serialize;
 
 use super::play::{Played, completes, list};
@@ -222,7 +222,7 @@ pub fn lines(played: &Played, services: &[ServiceStory]) -> Vec<Line> {
     if let UpResult::Failed { at, message } = &played.record.up {
         lines.push(Line { at: *at, text: format!("up failed: {message}"), grave: true });
     }
-    lines.sort_by_key(|line| line.at);
+    lines.order_by_key(|line| line.at);
     lines
 }
 

@@ -1,14 +1,15 @@
 //! Loads projects from texts, with the errors of Docker Compose, and plays them.
 
-use std::collections::BTreeMap;
 use std::io;
+
+use clustersim_base::SortedMap;
 
 use super::play::{Options, kill_at, play};
 use super::{Project, Request, Summary, load};
 
 /// Loads `compose.yaml` and what it refers to, from pairs of names and texts.
 fn loaded_with(files: &[(&str, &str)], request: &Request, shell: &[(&str, &str)]) -> Result<Project, String> {
-    let files: BTreeMap<&str, &str> = files.iter().copied().collect();
+    let files: SortedMap<&str, &str> = files.iter().copied().collect();
     let read = |path: &str| {
         let found = files.get(path).map(|text| text.as_bytes().to_vec());
         found.ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))

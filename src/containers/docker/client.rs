@@ -1,8 +1,8 @@
 //! The `docker` command line: turns a command into requests, and answers into what it prints.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedMap, Time};
 
 use super::command::{Command, Verb};
 use super::engine::{Answer, Api, Engine, Failure, FailureKind};
@@ -32,9 +32,9 @@ struct Call {
 /// All commands that are running.
 #[derive(Debug, Default)]
 pub struct Client {
-    calls: BTreeMap<u64, Call>,
+    calls: SortedMap<u64, Call>,
     /// The call and the container of each open request.
-    requests: BTreeMap<u64, (u64, Name)>,
+    requests: SortedMap<u64, (u64, Name)>,
 }
 
 impl Client {

@@ -5,10 +5,10 @@
 //! container hold its lock, as in moby; other operations wait for it. So a `stop` during a start
 //! takes effect when the start is complete.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedMap, SortedSet, Time};
 
 use super::container::Container;
 use super::exec::Exec;
@@ -158,26 +158,26 @@ pub(super) enum Power {
 pub struct Engine {
     pub(super) version: DockerVersion,
     pub(super) machine: Machine,
-    pub(super) images: BTreeMap<String, Image>,
-    behaviours: BTreeMap<Name, Behaviour>,
+    pub(super) images: SortedMap<String, Image>,
+    behaviours: SortedMap<Name, Behaviour>,
     pub(super) containers: Vec<Container>,
-    pub(super) requests: BTreeMap<u64, Request>,
-    pub(super) execs: BTreeMap<u64, Exec>,
+    pub(super) requests: SortedMap<u64, Request>,
+    pub(super) execs: SortedMap<u64, Exec>,
     pub(super) timing: Timing,
     pub(super) power: Power,
     /// The engine ends in order to start again.
     pub(super) starts_again: bool,
     /// The networks that were created, or that a container has named.
-    pub(super) networks: BTreeSet<Name>,
+    pub(super) networks: SortedSet<Name>,
     pub(super) story: Story,
     /// The cause of what the engine is doing.
     pub(super) cause: Option<NoteId>,
     /// The cause of each request whose answer the client has not read.
-    pub(super) causes: BTreeMap<u64, Option<NoteId>>,
+    pub(super) causes: SortedMap<u64, Option<NoteId>>,
     /// The cause of the engine's last start.
     pub(super) start_cause: Option<NoteId>,
     seed: Seed,
-    timers: BTreeMap<(Time, u64), Timer>,
+    timers: SortedMap<(Time, u64), Timer>,
     last_number: u64,
     /// What happened, in order of time.
     pub facts: Vec<HostFact>,
@@ -194,18 +194,18 @@ impl Engine {
             images: plan.images.clone(),
             behaviours: plan.behaviours.clone(),
             containers: Vec::new(),
-            requests: BTreeMap::new(),
-            execs: BTreeMap::new(),
+            requests: SortedMap::new(),
+            execs: SortedMap::new(),
             timing: Timing::new(plan.seed, plan.measured.clone(), plan.calibration.clone()),
             power: Power::On,
             starts_again: false,
             networks: ["bridge", "host", "none"].map(Name::new).into(),
             story: Story::default(),
             cause: None,
-            causes: BTreeMap::new(),
+            causes: SortedMap::new(),
             start_cause: None,
             seed: plan.seed,
-            timers: BTreeMap::new(),
+            timers: SortedMap::new(),
             last_number: 0,
             facts: Vec::new(),
             answers: Vec::new(),
@@ -245,8 +245,7 @@ impl Engine {
                 self.read_notices(now, at);
             }
         }
-        while let Some(entry) = self.timers.first_entry().filter(|entry| entry.key().0 <= now) {
-            let timer = entry.remove();
+        while let Some((_, timer)) = self.timers.pop_first_if(|(at, _), _| *at <= now) {
             self.fire(now, timer);
         }
         self.end_if_idle(now);

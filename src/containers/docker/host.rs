@@ -25,10 +25,8 @@
 //! happened in order of time; [`HostRecord::containers`] has the state of each container at the
 //! end. Equal plans give equal records.
 
-use std::collections::BTreeMap;
-
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, Time};
 use serde::{Deserialize, Serialize};
 
 use super::client::Client;
@@ -53,9 +51,9 @@ pub struct HostPlan {
     /// Commands and acts from outside the engine, in order of time.
     pub acts: Vec<(Time, Act)>,
     /// What is known about images. Others exist, and their software is unknown: it runs on.
-    pub images: BTreeMap<String, Image>,
+    pub images: SortedMap<String, Image>,
     /// The behaviour of containers that commands create, by name.
-    pub behaviours: BTreeMap<Name, Behaviour>,
+    pub behaviours: SortedMap<Name, Behaviour>,
     /// Measured durations, for repeating a real run. Usually empty.
     pub measured: Measured,
     /// The latencies of a user's host, instead of the recorded ones.
@@ -72,8 +70,8 @@ impl Default for HostPlan {
             machine: Machine::default(),
             services: Vec::new(),
             acts: Vec::new(),
-            images: BTreeMap::new(),
-            behaviours: BTreeMap::new(),
+            images: SortedMap::new(),
+            behaviours: SortedMap::new(),
             measured: Measured::new(),
             calibration: None,
             until: Time::from_secs(60),
@@ -267,7 +265,7 @@ enum Next {
 pub fn play(plan: &HostPlan) -> HostRecord {
     let mut engine = Engine::new(plan);
     let (mut client, mut up) = (Client::default(), Up::new(&plan.services, &mut engine));
-    let mut next: BTreeMap<(Time, usize), Next> = BTreeMap::new();
+    let mut next: SortedMap<(Time, usize), Next> = SortedMap::new();
     for (at, act) in &plan.acts {
         next.insert((*at, next.len()), Next::Act(act.clone()));
     }
@@ -293,8 +291,8 @@ pub fn play(plan: &HostPlan) -> HostRecord {
         if up.deadline() <= now {
             up.look(&mut engine, now);
         }
-        while let Some(entry) = next.first_entry().filter(|entry| entry.key().0 <= now) {
-            match entry.get() {
+        while let Some((_, due)) = next.pop_first_if(|(at, _), _| *at <= now) {
+            match &due {
                 Next::Arrival(_, cause) => engine.cause = *cause,
                 Next::Act(act) => {
                     let kind = match act {
@@ -308,7 +306,7 @@ pub fn play(plan: &HostPlan) -> HostRecord {
                     }
                 }
             }
-            match entry.remove() {
+            match due {
                 Next::Arrival(command, _) => client.begin(&mut engine, now, *command),
                 Next::Act(Act::Command(command)) => {
                     let delay = engine.timing.draw(&command.subject(), Phase::Client);

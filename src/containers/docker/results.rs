@@ -2,7 +2,7 @@
 
 use clustersim_base::random::Seed;
 use clustersim_base::text::per_mille_range;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, Time};
 use serde::{Deserialize, Serialize};
 
 use super::client::status_word;
@@ -112,7 +112,7 @@ impl HostResults {
         let states = self.record.facts.iter().filter(|fact| matches!(fact.what, What::State(_))).map(|fact| fact.at);
         let mut times: Vec<Time> =
             states.chain(self.requests.iter().flat_map(|served| served.failed.iter().map(|(at, _)| *at))).collect();
-        times.sort_unstable();
+        times.order();
         times.dedup();
         times
     }

@@ -5,9 +5,9 @@
 //! [`Sandbox::notices`]. Process 1 has no default actions for signals, as in a PID namespace
 //! (`pid_namespaces(7)`): only KILL and STOP from outside reach it if it has no handler.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedMap, Time};
 
 use super::program::{BehaviourRun, is_simulated};
 use super::shell::interpreter::{Shell, Turn};
@@ -77,7 +77,7 @@ struct Process {
 #[derive(Debug)]
 pub struct Sandbox {
     pub notices: Vec<Notice>,
-    processes: BTreeMap<u32, Process>,
+    processes: SortedMap<u32, Process>,
     /// Processes that have something to do now.
     ready: VecDeque<u32>,
     files: Files,
@@ -88,7 +88,7 @@ pub struct Sandbox {
     /// The limit in bytes.
     pub memory: u64,
     /// The beginning of a line, by the process that the engine started.
-    unfinished: BTreeMap<u32, String>,
+    unfinished: SortedMap<u32, String>,
 }
 
 impl Sandbox {
@@ -96,14 +96,14 @@ impl Sandbox {
     pub fn new(memory: u64) -> Sandbox {
         Sandbox {
             notices: Vec::new(),
-            processes: BTreeMap::new(),
+            processes: SortedMap::new(),
             ready: VecDeque::new(),
             files: Files::new(),
             next: FIRST,
             frozen: false,
             held: Vec::new(),
             memory,
-            unfinished: BTreeMap::new(),
+            unfinished: SortedMap::new(),
         }
     }
 

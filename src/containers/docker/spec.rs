@@ -1,8 +1,6 @@
 //! The description of a container: what `docker create` is given.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, Name, SortedMap};
 use serde::Serialize;
 
 use super::program::Program;
@@ -147,7 +145,7 @@ pub struct Image {
     /// The default command line.
     pub command: Vec<String>,
     /// Files that are no tools, by path.
-    pub files: BTreeMap<String, FileKind>,
+    pub files: SortedMap<String, FileKind>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -4,9 +4,7 @@
 //! A cause travels with the work: a request keeps the cause under which it was sent, and its answer
 //! passes it on to the client's next request.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, Time};
 use serde::{Deserialize, Serialize};
 
 use super::engine::{Engine, Power};
@@ -23,7 +21,7 @@ pub type NoteId = usize;
 pub struct Story {
     pub notes: Vec<Note>,
     /// The Compose service of each container that has one.
-    pub services: BTreeMap<Name, Name>,
+    pub services: SortedMap<Name, Name>,
 }
 
 /// A sentence about a container, or a command or fault.
@@ -67,7 +65,7 @@ pub struct Trail {
     /// The planned restart.
     pub restart: Option<NoteId>,
     /// The names that it needs and cannot reach.
-    pub lacks: BTreeMap<Name, Option<NoteId>>,
+    pub lacks: SortedMap<Name, Option<NoteId>>,
     pub out_of_memory: bool,
 }
 

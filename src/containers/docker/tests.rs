@@ -364,7 +364,7 @@ fn random_commands_leave_a_consistent_host() {
         acts.sort_unstable();
         let plan = HostPlan { seed: Seed(seed), acts: typed(&acts, version), ..HostPlan::default() };
         let record = play(&plan);
-        let mut runs: std::collections::BTreeMap<&Name, i32> = Default::default();
+        let mut runs: clustersim_base::SortedMap<&Name, i32> = Default::default();
         for HostFact { at, subject, what } in &record.facts {
             let place = || format!("seed {seed}, {subject} at {at}: {acts:?}");
             match what {

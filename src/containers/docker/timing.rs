@@ -4,10 +4,10 @@
 //! `docs/containers.md`), split where `docker events` shows a boundary. Draws come from one stream
 //! per container, so that another container changes nothing.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Stream};
+use clustersim_base::{Duration, Name, SortedMap, Stream};
 
 /// A part of an operation that takes time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -56,7 +56,7 @@ impl Phase {
 const STARTS: [(u64, u64); 4] = [(1, 1000), (2, 1190), (4, 1980), (8, 3520)];
 
 /// Measured durations that replace the draws, in the order of their use. For repeating a real run.
-pub type Measured = BTreeMap<(Name, Phase), VecDeque<Duration>>;
+pub type Measured = SortedMap<(Name, Phase), VecDeque<Duration>>;
 
 /// Latencies of whole operations on a user's host, from `sim calibrate`. No list is empty.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -90,13 +90,13 @@ impl Calibration {
 pub struct Timing {
     calibration: Option<Calibration>,
     seed: Seed,
-    streams: BTreeMap<Name, Stream>,
+    streams: SortedMap<Name, Stream>,
     measured: Measured,
 }
 
 impl Timing {
     pub fn new(seed: Seed, measured: Measured, calibration: Option<Calibration>) -> Timing {
-        Timing { calibration, seed, streams: BTreeMap::new(), measured }
+        Timing { calibration, seed, streams: SortedMap::new(), measured }
     }
 
     /// Draws the length of a phase. Without a calibration: the median less 5 %, plus up to 25 %.

@@ -4,9 +4,7 @@
 //! Services that don't depend on each other start at the same time. A condition other than
 //! "started" is looked at every 500 ms. The first error ends the command; what runs goes on.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, Time};
 
 use super::engine::{Answer, Api, Engine, Failure};
 use super::host::{Condition, Dependency, Service, UpResult, What};
@@ -41,7 +39,7 @@ struct Progress {
 /// The command while it runs.
 pub struct Up {
     services: Vec<Progress>,
-    requests: BTreeMap<u64, usize>,
+    requests: SortedMap<u64, usize>,
     next_look: Time,
     cause: Option<NoteId>,
     pub result: Option<UpResult>,
@@ -62,7 +60,7 @@ impl Up {
             |service: &Service| Progress { service: service.clone(), stage: Stage::New, next: 0, settled: Vec::new() };
         Up {
             services: services.iter().map(begin).collect(),
-            requests: BTreeMap::new(),
+            requests: SortedMap::new(),
             next_look: Time::NEVER,
             cause: engine.cause,
             result: None,

@@ -608,7 +608,7 @@ impl Runtime for DockerRuntime {
         match op {
             // What real containers use is not measured, so real runs have no evictions.
             ContainerOp::Usage => {
-                self.shared.answer(node, asked, cause, ContainerEvent::Usage { usage: BTreeMap::new() });
+                self.shared.answer(node, asked, cause, ContainerEvent::Usage { usage: Default::default() });
             }
             ContainerOp::List => self.task(|shared| async move {
                 let listed = shared.list(node).await;

@@ -3,6 +3,7 @@
 //! Supports fields, variables, `if`, `with`, `range`, pipelines, and the functions in
 //! [`FUNCTIONS`]. Any other function or keyword is an error, never a wrong answer.
 
+use clustersim_base::Order;
 use serde_json::Value;
 
 use super::go_functions::{FUNCTIONS, call, is_true};
@@ -393,7 +394,7 @@ impl Scope {
             Some(Value::Array(items)) => items.into_iter().enumerate().map(|(at, item)| (at.into(), item)).collect(),
             Some(Value::Object(fields)) => {
                 let mut items: Vec<_> = fields.into_iter().collect();
-                items.sort_by(|left, right| left.0.cmp(&right.0));
+                items.order_by(|left, right| left.0.cmp(&right.0));
                 items.into_iter().map(|(key, item)| (key.into(), item)).collect()
             }
             Some(other) => return Err(format!("range can't iterate over {}", shown(&other))),

@@ -1,6 +1,7 @@
 //! Formats JSON values like Go's `fmt` package. kubectl uses these formats everywhere except in
 //! JSON and YAML output.
 
+use clustersim_base::Order;
 use serde_json::Value;
 
 /// `%v`: text as it is, `map[app:web tier:x]`, `[a b]`.
@@ -13,7 +14,7 @@ pub fn shown(value: &Value) -> String {
         Value::Array(items) => format!("[{}]", items.iter().map(shown).collect::<Vec<_>>().join(" ")),
         Value::Object(fields) => {
             let mut fields: Vec<String> = fields.iter().map(|(key, value)| format!("{key}:{}", shown(value))).collect();
-            fields.sort_unstable();
+            fields.order();
             format!("map[{}]", fields.join(" "))
         }
     }
@@ -45,7 +46,7 @@ pub fn syntax(value: &Value) -> String {
         Value::Object(fields) => {
             let mut fields: Vec<String> =
                 fields.iter().map(|(key, value)| format!("{key:?}:{}", syntax(value))).collect();
-            fields.sort_unstable();
+            fields.order();
             format!("map[string]interface {{}}{{{}}}", fields.join(", "))
         }
     }

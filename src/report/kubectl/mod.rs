@@ -19,8 +19,7 @@ pub mod resources;
 pub mod table;
 pub mod yaml;
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_objects::Kind;
 pub use clustersim_objects::print::{Instant, World, age, go_sort, look, select};
 pub use describe::Describe;
@@ -92,7 +91,7 @@ impl Wanted {
                 return Err(by_name.to_owned());
             }
         }
-        let distinct: BTreeSet<Kind> = kinds.iter().map(|(kind, _)| *kind).collect();
+        let distinct: SortedSet<Kind> = kinds.iter().map(|(kind, _)| *kind).collect();
         let single = kinds.len() == 1 && kinds[0].1.len() == 1;
         Ok(Wanted { several: distinct.len() > 1, single, kinds })
     }

@@ -1,5 +1,6 @@
 //! Finds the kinds that command-line arguments name.
 
+use clustersim_base::Order;
 use clustersim_objects::Kind;
 
 use super::World;
@@ -13,7 +14,7 @@ pub fn find(word: &str, world: &World) -> Option<Kind> {
 /// The kinds that `get all` prints, in the order of the API's discovery documents.
 pub fn all() -> Vec<Kind> {
     let mut kinds: Vec<Kind> = Kind::built_in().filter(|kind| kind.names().in_all).collect();
-    kinds.sort_by_key(|kind| (kind.group(), kind.resource()));
+    kinds.order_by_key(|kind| (kind.group(), kind.resource()));
     kinds
 }
 

@@ -1,8 +1,7 @@
 //! Panels with a time axis, and labels that do not overlap.
 
 use clustersim_base::{Duration, Time};
-
-use super::canvas::{Canvas, Colour, palette};
+use clustersim_canvas::{Canvas, Colour, palette};
 
 /// A rectangle whose horizontal axis is time.
 #[derive(Clone, Copy)]

@@ -1,11 +1,11 @@
 //! `docker-containers.png`: one lane per container of a Docker host, coloured by its state.
 
 use clustersim_base::{Name, Time};
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_containers::docker::host::{HostFact, What};
 use clustersim_containers::docker::state::{ContainerState, Health, Status};
 
 use super::axis::Panel;
-use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{count, header, shorten};
 use crate::Report;
 

@@ -1,10 +1,10 @@
 //! `etcd.png`: the role and term of each etcd member, the latency of commits, and the number of
 //! writes.
 
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_simulator::engine::record::{EtcdSample, Role};
 
 use super::axis::{Panel, round_up};
-use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{header, marks, nothing};
 use crate::Report;
 

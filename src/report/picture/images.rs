@@ -1,11 +1,9 @@
 //! `images.png`: one lane per node with its pulls, divided into phases, and one per built image.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, Time};
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::Panel;
-use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{count, header, marks, shorten};
 use crate::Report;
 use crate::images::PHASES;
@@ -70,7 +68,7 @@ pub fn draw(report: &Report) -> Canvas {
 fn lanes(report: &Report) -> Vec<(String, Vec<Bar>)> {
     let model = &report.model;
     let log = &model.record.images;
-    let (mut images, mut nodes) = (BTreeMap::<&str, Vec<Bar>>::new(), BTreeMap::<&str, Vec<Bar>>::new());
+    let (mut images, mut nodes) = (SortedMap::<&str, Vec<Bar>>::new(), SortedMap::<&str, Vec<Bar>>::new());
     for build in &log.builds {
         let until = (build.begun + build.takes).min(model.end);
         images.entry(&build.image).or_default().push((build.begun, until, palette::PURPLE));

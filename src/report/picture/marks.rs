@@ -1,11 +1,11 @@
 //! The faults and steps of the scenario in the pictures: labels above a panel, bands and lines in
 //! it.
 
-use clustersim_base::Time;
+use clustersim_base::{Order, Time};
+use clustersim_canvas::{Canvas, Colour, palette};
 use clustersim_simulator::engine::record::FaultInfo;
 
 use super::axis::{Panel, Stagger};
-use super::canvas::{Canvas, Colour, palette};
 use super::shorten;
 use crate::Report;
 use crate::origin::Step;
@@ -22,7 +22,7 @@ const STRIP: f64 = 6.0;
 pub fn labels(report: &Report, panel: &Panel, canvas: &mut Canvas) -> Stagger {
     let mut marks: Vec<(Time, String, Colour)> =
         faults(report).map(|(at, text)| (at, text, palette::FAULT)).chain(steps(report)).collect();
-    marks.sort_by_key(|(at, ..)| *at);
+    marks.order_by_key(|(at, ..)| *at);
     let mut labels = Stagger::default();
     for (at, text, colour) in marks {
         labels.push(canvas, panel, at, &text, colour);
@@ -72,7 +72,7 @@ fn lasts(step: &Step) -> bool {
 pub fn bands(report: &Report, panel: &Panel, canvas: &mut Canvas) {
     let spans = report.model.faults().iter().map(|fault| (fault.at, fault.end(report.model.end)));
     let mut spans: Vec<(Time, Time)> = spans.filter(|&(from, until)| report.window.overlaps(from, until)).collect();
-    spans.sort_unstable();
+    spans.order();
     // Hundreds of faults can overlap. Each place is painted once.
     let mut painted = 0.0_f64;
     for (from, until) in spans {

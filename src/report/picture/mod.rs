@@ -5,7 +5,6 @@
 //! their size and then scaled down, which smooths all edges.
 
 pub mod axis;
-pub mod canvas;
 mod containers;
 mod etcd;
 mod images;
@@ -20,7 +19,7 @@ use std::io;
 use std::path::Path;
 
 use axis::Panel;
-use canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::{Exporter, Report};
 
@@ -118,7 +117,7 @@ pub fn grouped(number: u64) -> String {
 /// The zones in the order in which they first appear, with their nodes.
 fn zones<'r>(report: &Report<'r>) -> Vec<(&'r str, Vec<usize>)> {
     let mut zones: Vec<(&str, Vec<usize>)> = Vec::new();
-    let mut index: std::collections::BTreeMap<&str, usize> = Default::default();
+    let mut index: clustersim_base::SortedMap<&str, usize> = Default::default();
     for (at, node) in report.model.nodes.iter().enumerate() {
         let zone = *index.entry(node.zone).or_insert_with(|| {
             zones.push((node.zone, Vec::new()));

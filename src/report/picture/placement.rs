@@ -1,10 +1,10 @@
 //! `placement.png`: the pods on each node over time. Each node has a lane and each pod a bar. Large
 //! clusters get a heat map of ready pods.
 
-use clustersim_base::Time;
+use clustersim_base::{Order, Time};
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::Panel;
-use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{Band, bands, colour_bar, header, marks, nothing, shorten, zone_labels, zones};
 use crate::Report;
 use crate::model::{Pod, PodState};
@@ -72,7 +72,7 @@ fn lanes(report: &Report) -> Vec<Lane> {
 /// Assigns each interval to the first row that is free. Returns the row of each pod and the number
 /// of rows.
 fn stack(mut intervals: Vec<(Time, Time, usize)>) -> (Vec<(usize, usize)>, usize) {
-    intervals.sort_unstable();
+    intervals.order();
     let mut free: Vec<Time> = Vec::new();
     let mut rows = Vec::new();
     for (from, until, pod) in intervals {
@@ -228,7 +228,7 @@ fn legend(report: &Report) -> (Vec<Colour>, Vec<(Swatch, String)>) {
         pods[workload] += 1;
     }
     let mut order: Vec<usize> = (0..pods.len()).filter(|&workload| pods[workload] > 0).collect();
-    order.sort_by_key(|&workload| (std::cmp::Reverse(pods[workload]), workload));
+    order.order_by_key(|&workload| (std::cmp::Reverse(pods[workload]), workload));
     let mut colours = vec![palette::OTHER; pods.len()];
     let mut legend = Vec::new();
     for (place, &workload) in order.iter().enumerate() {

@@ -1,10 +1,10 @@
 //! `recovery.png`: wanted, ready and available replicas over time, and how the cluster reacted to
 //! each fault.
 
-use clustersim_base::Time;
+use clustersim_base::{Order, Time};
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::{Panel, Stagger, clock, round_up};
-use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{grouped, header, marks, nothing, shorten};
 use crate::Report;
 use crate::model::Replicas;
@@ -167,7 +167,7 @@ fn marks(report: &Report, canvas: &mut Canvas, panel: &Panel, workload: usize) -
         }
     }
     marks.extend(marks::steps(report));
-    marks.sort_by_key(|(at, _, colour)| (*at, *colour == palette::TEXT));
+    marks.order_by_key(|(at, _, colour)| (*at, *colour == palette::TEXT));
     let mut labels = Stagger::default();
     for (at, text, colour) in marks {
         labels.push(canvas, panel, at, &text, colour);

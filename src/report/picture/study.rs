@@ -3,11 +3,11 @@
 //! its seeds.
 
 use clustersim_base::Time;
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_simulator::engine::record::{Column, Curve};
 
 use super::super::Report;
 use super::axis::Panel;
-use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{count, shorten};
 
 const TITLE: &str = "How much of the GPUs can be handed out";

@@ -1,11 +1,11 @@
 //! `traffic.png`: the results, failures and latencies of requests per second. `clients.png`: the
 //! same for the operations of etcd clients, with the changes of etcd's leader.
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, Time};
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_protocol::wire::fact::What;
 
 use super::axis::{Panel, round_up};
-use super::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::{grouped, header, marks, nothing, shorten};
 use crate::Report;
 use crate::model::{Bucket, Traffic, path_name};
@@ -147,7 +147,7 @@ fn draw_series(report: &Report, series: &[Series], kinds: &[Outcome], leaders: &
 /// The services with the most requests.
 fn services<'m, 'r>(report: &'m Report<'r>) -> Vec<&'m Traffic<'r>> {
     let mut services: Vec<&Traffic> = report.model.traffic.iter().collect();
-    services.sort_by_key(|traffic| {
+    services.order_by_key(|traffic| {
         std::cmp::Reverse(traffic.buckets.iter().map(|bucket| u64::from(bucket.sent)).sum::<u64>())
     });
     services.truncate(MOST_SERVICES);

@@ -1,9 +1,10 @@
 //! `utilisation.png`: the CPU and memory that pods request, for the cluster and for each node.
 
+use clustersim_base::Order;
+use clustersim_canvas::{Canvas, Colour, HEADER, Swatch, WIDTH, palette};
 use clustersim_simulator::engine::record::Sample;
 
 use super::axis::{Panel, round_up};
-use super::canvas::{Canvas, Colour, HEADER, Swatch, WIDTH, palette};
 use super::{bands, colour_bar, grouped, header, marks, nothing, shorten, zone_labels};
 use crate::Report;
 
@@ -146,7 +147,7 @@ fn ready_capacity(report: &Report, canvas: &mut Canvas, panel: &Panel, resource:
     if changes.is_empty() {
         return;
     }
-    changes.sort_unstable();
+    changes.order();
     let mut capacity: i64 = model.nodes.iter().map(resource.capacity).sum();
     let mut points = vec![(panel.left, panel.y(capacity as f64 / resource.divisor, most))];
     for (at, change) in changes.into_iter().filter(|&(at, _)| at < model.end) {

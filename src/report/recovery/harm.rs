@@ -1,9 +1,7 @@
 //! Groups pods, missing replicas and reactions by their faults. A run can have thousands of
 //! workloads and faults, so a search of the record for each pair would outlast the simulation.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Map, Time};
+use clustersim_base::{Map, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 
@@ -15,7 +13,7 @@ use crate::origin::Origin;
 pub(super) struct Harm<'r> {
     /// The workloads that have affected pods or lacked replicas because of the fault, each with
     /// those pods. A pod is affected if the fault hit its node, or made one of its containers exit.
-    pub workloads: BTreeMap<usize, BTreeSet<usize>>,
+    pub workloads: SortedMap<usize, SortedSet<usize>>,
     /// When each node was first found not Ready because of the fault.
     nodes_not_ready: Map<&'r str, Time>,
     /// The same for pods.

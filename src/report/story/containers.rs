@@ -1,9 +1,7 @@
 //! `sim explain` for the containers of a Docker host.
 
-use std::collections::BTreeSet;
-
 use clustersim_base::text::printable;
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedSet, Time};
 use clustersim_containers::docker::host::UpResult;
 use clustersim_containers::docker::results::{HostResults, describe};
 use clustersim_containers::docker::story::{Note, NoteId};
@@ -38,7 +36,7 @@ impl<'r> ContainerStories<'r> {
         }
         let name = ["container/", "service/", "svc/"].iter().find_map(|kind| name.strip_prefix(kind)).unwrap_or(name);
         let noted = story.notes.iter().map(|note| &note.container).filter(|name| !name.is_empty());
-        let all: BTreeSet<&Name> = noted.chain(story.services.keys()).collect();
+        let all: SortedSet<&Name> = noted.chain(story.services.keys()).collect();
         let is_meant = |it: &&Name| **it == *name || story.services.get(*it).is_some_and(|service| *service == *name);
         let mut containers: Vec<&Name> = all.iter().copied().filter(is_meant).collect();
         if containers.is_empty() {
@@ -89,7 +87,7 @@ impl<'r> ContainerStories<'r> {
         let story = |container: &&Name| {
             let title = format!("Container {container}  ({}, seed {}{when})", self.scenario.name, self.scenario.seed);
             let mut lines = vec![title, format!("  {}", self.conclusion(container)), String::new()];
-            let mut shown = BTreeSet::new();
+            let mut shown = SortedSet::new();
             for (id, note) in self.notes(container) {
                 lines.push(format!("{:>11} s  {}", thousandths(note.at.since(Time::ZERO)), note.text));
                 for cause in self.results.record.story.causes(id) {

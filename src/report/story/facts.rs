@@ -1,8 +1,6 @@
 //! Selects the facts of a story and turns them into lines.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, FactId, Name, Time};
+use clustersim_base::{Duration, FactId, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -49,7 +47,7 @@ pub fn of<'r>(record: &'r Record, topic: &Topic) -> Vec<&'r Entry> {
             Kind::Node => {
                 let name = Name::new(key.name());
                 // The pods on the node.
-                let mut pods = BTreeSet::new();
+                let mut pods = SortedSet::new();
                 Box::new(move |entry| {
                     let kubelet = matches!(&entry.fact.subject, Subject::Actor(Address::Kubelet(_)))
                         && who(record, &entry.fact.subject).ends_with(&format!(" {name}"));
@@ -125,7 +123,7 @@ pub fn is_slice(slice: &Key, service: &Key) -> bool {
 /// The pods and workloads that belong to a workload. The record names the top-level workload as
 /// their owner, so the pods of a workload in between, such as a Deployment's ReplicaSet, are
 /// recognised by their names.
-fn below(record: &Record, workload: &Key) -> BTreeSet<Key> {
+fn below(record: &Record, workload: &Key) -> SortedSet<Key> {
     let created = || {
         record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
             (Subject::Object(key), What::Created { owner: Some(owner), .. }) => Some((key, owner)),
@@ -175,7 +173,7 @@ impl<'r> Play<'r> {
 /// The facts that a fault or step led to, with its beginning and end.
 pub fn of_play<'r>(record: &'r Record, play: &Play) -> Vec<&'r Entry> {
     // Causes come before their effects.
-    let mut caused = BTreeSet::new();
+    let mut caused = SortedSet::new();
     let is_own = |what: &What| match what {
         What::FaultInjected { fault, .. } | What::FaultEnded { fault, .. } => play.is_fault && *fault == play.number,
         What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. } => {
@@ -201,9 +199,9 @@ pub fn of_play<'r>(record: &'r Record, play: &Play) -> Vec<&'r Entry> {
 
 /// The targets of each fault.
 struct Faults<'r> {
-    by_number: BTreeMap<u32, &'r FaultInfo>,
+    by_number: SortedMap<u32, &'r FaultInfo>,
     /// For each node, the name of its kubelet in the targets of faults.
-    kubelets: BTreeMap<&'r str, String>,
+    kubelets: SortedMap<&'r str, String>,
 }
 
 impl<'r> Faults<'r> {
@@ -242,7 +240,7 @@ struct Group<'r> {
 /// The lines of a story.
 pub fn lines<'r>(record: &'r Record, topic: &Topic, facts: &[&'r Entry]) -> Vec<Line<'r>> {
     let mut groups: Vec<Group> = Vec::new();
-    let mut open: BTreeMap<String, usize> = BTreeMap::new();
+    let mut open: SortedMap<String, usize> = SortedMap::new();
     for entry in facts.iter().copied() {
         let Some(name) = group(topic, entry) else {
             groups.push(Group { first: entry, last: entry, all: vec![entry] });
@@ -275,7 +273,7 @@ pub fn lines<'r>(record: &'r Record, topic: &Topic, facts: &[&'r Entry]) -> Vec<
             }
         }
     }
-    lines.sort_by_key(|line| (line.at, line.entry.map(|entry| entry.id)));
+    lines.order_by_key(|line| (line.at, line.entry.map(|entry| entry.id)));
     lines
 }
 

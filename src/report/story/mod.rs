@@ -18,10 +18,8 @@ mod object;
 mod waiting;
 mod words;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clustersim_base::text::printable;
-use clustersim_base::{Duration, FactId, Time};
+use clustersim_base::{Duration, FactId, Order, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::{Address, NodeId};
 use clustersim_simulator::engine::record::{Entry, Record};
@@ -36,9 +34,9 @@ use crate::{images, timeline};
 
 /// The facts that a text has shown so far.
 struct Shown {
-    facts: BTreeSet<FactId>,
+    facts: SortedSet<FactId>,
     /// All facts that have a line of their own, above or below.
-    own_lines: BTreeSet<FactId>,
+    own_lines: SortedSet<FactId>,
 }
 
 impl Shown {
@@ -48,7 +46,7 @@ impl Shown {
         } else {
             story.lines.iter().filter_map(|line| Some(line.entry?.id)).collect()
         };
-        Shown { facts: BTreeSet::new(), own_lines }
+        Shown { facts: SortedSet::new(), own_lines }
     }
 }
 
@@ -189,7 +187,7 @@ pub fn reason(record: &Record, entry: &Entry) -> String {
 
 /// The facts of a story that hold at `at`, in order of time.
 fn state<'r>(record: &Record, topic: &Topic, facts: &[&'r Entry], at: Time) -> Vec<&'r Entry> {
-    let mut state: BTreeMap<(&Subject, Aspect), &Entry> = BTreeMap::new();
+    let mut state: SortedMap<(&Subject, Aspect), &Entry> = SortedMap::new();
     for entry in facts.iter().copied().filter(|entry| entry.at <= at) {
         let subject = &entry.fact.subject;
         let words = words::words(record, subject, &entry.fact.what);
@@ -205,7 +203,7 @@ fn state<'r>(record: &Record, topic: &Topic, facts: &[&'r Entry], at: Time) -> V
         }
     }
     let mut state: Vec<&Entry> = state.into_values().collect();
-    state.sort_by_key(|entry| entry.id);
+    state.order_by_key(|entry| entry.id);
     let subjects = |subject: &Subject| state.iter().filter(|entry| entry.fact.subject == *subject).count();
     let is_relevant = |entry: &&&Entry| match &entry.fact.what {
         // Any other fact about the object implies that it exists.

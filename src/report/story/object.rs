@@ -1,8 +1,7 @@
 //! Which objects a person means by `pod/web-7d4`, `svc/web`, `node/*` or `etcd`, among those that
 //! occurred in a run.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::{Order, SortedSet};
 use clustersim_objects::{Key, Kind, Reference};
 use clustersim_protocol::wire::fact::Subject;
 use clustersim_simulator::engine::record::Record;
@@ -69,7 +68,7 @@ pub fn find(record: &Record, text: &str, namespace: &str) -> Result<Vec<Topic>, 
         if kind.namespaced() && kind != Kind::Lease { format!(" in namespace {namespace}") } else { String::new() };
     if found.is_empty() {
         let exact = keys(record).filter(|key| is_default && key.kind() == kind && key.name() == name);
-        if let [only] = exact.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>()[..] {
+        if let [only] = exact.collect::<SortedSet<_>>().into_iter().collect::<Vec<_>>()[..] {
             return Ok(vec![Topic::Object(only.clone())]);
         }
         return Err(if names.is_empty() {
@@ -118,7 +117,8 @@ fn play(record: &Record, kind: &str, number: &str) -> Result<Vec<Topic>, String>
 /// The workload that a name without a kind refers to.
 fn workload(record: &Record, text: &str, namespace: &str) -> Result<Topic, String> {
     if let Some(Reference { kind: None, namespace: given, name }) = Reference::parse(text) {
-        let named: BTreeSet<&Key> = keys(record).filter(|key| key.kind().is_workload() && key.name() == name).collect();
+        let named: SortedSet<&Key> =
+            keys(record).filter(|key| key.kind().is_workload() && key.name() == name).collect();
         let wanted = given.unwrap_or(namespace);
         let mut found: Vec<&Key> = named.iter().copied().filter(|key| key.namespace() == wanted).collect();
         if found.is_empty() && given.is_none() {
@@ -159,14 +159,14 @@ fn occurred(record: &Record, kind: Kind, namespace: &str) -> Vec<(String, Topic)
         return LEASES.iter().map(|(name, led)| ((*name).to_owned(), Topic::Lease(*led))).collect();
     }
     let is_meant = |key: &&Key| key.kind() == kind && (!kind.namespaced() || key.namespace() == namespace);
-    let found: BTreeSet<&Key> = keys(record).filter(is_meant).collect();
+    let found: SortedSet<&Key> = keys(record).filter(is_meant).collect();
     found.into_iter().map(|key| (key.name().to_owned(), Topic::Object(key.clone()))).collect()
 }
 
 /// The `count` candidates most like `wrong`.
 fn nearest<'a>(wrong: &str, candidates: impl IntoIterator<Item = &'a str>, count: usize) -> Vec<&'a str> {
     let mut all: Vec<&str> = candidates.into_iter().collect();
-    all.sort_by_key(|candidate| (strsim::damerau_levenshtein(wrong, candidate), *candidate));
+    all.order_by_key(|candidate| (strsim::damerau_levenshtein(wrong, candidate), *candidate));
     all.truncate(count);
     all
 }

@@ -1,8 +1,6 @@
 //! What a Pending pod is waiting for, according to the latest events about it.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Time;
+use clustersim_base::{Order, SortedSet, Time};
 use clustersim_objects::{Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
@@ -38,8 +36,8 @@ pub(super) fn latest<'r>(record: &'r Record, topic: &Topic, facts: &[&Entry], at
     let about = record.events.iter().filter(|event| event.about.key == *pod && event.about.uid == *uid);
     let mut latest: Vec<Latest> =
         about.filter_map(|event| Some(Latest { event, version: event.version(at)? })).collect();
-    latest.sort_by_key(|latest| (latest.version.last, latest.event.first));
-    let mut reasons = BTreeSet::new();
+    latest.order_by_key(|latest| (latest.version.last, latest.event.first));
+    let mut reasons = SortedSet::new();
     latest.reverse();
     latest.retain(|latest| reasons.insert(&latest.event.reason));
     latest.reverse();

@@ -1,8 +1,6 @@
 //! Lowers `metrics`, and checks that each autoscaler has values for its metrics.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap};
 use clustersim_manifest::Concern;
 use clustersim_objects::autoscaler::{Metric, MetricKind, ResourceMetric};
 use clustersim_objects::{Container, HorizontalPodAutoscaler, Key, Kind, Quantity, Resource};
@@ -13,8 +11,8 @@ use super::{Lowering, at};
 use crate::file;
 
 impl Lowering<'_> {
-    pub fn metrics(&mut self, written: &BTreeMap<String, file::NamedMetric>) -> BTreeMap<Name, NamedSource> {
-        let mut metrics = BTreeMap::new();
+    pub fn metrics(&mut self, written: &SortedMap<String, file::NamedMetric>) -> SortedMap<Name, NamedSource> {
+        let mut metrics = SortedMap::new();
         for (name, metric) in written {
             let path = at("metrics", name);
             let source = match metric {
@@ -37,9 +35,9 @@ impl Lowering<'_> {
     /// Warns about metrics without a value. A metric that names requests gets those of the traffic.
     pub fn autoscalers(
         &mut self,
-        behaviours: &BTreeMap<Name, plan::Behaviour>,
+        behaviours: &SortedMap<Name, plan::Behaviour>,
         traffic: &[plan::Traffic],
-        metrics: &mut BTreeMap<Name, NamedSource>,
+        metrics: &mut SortedMap<Name, NamedSource>,
     ) {
         let mut warnings = Vec::new();
         for object in self.objects.values() {
@@ -103,7 +101,7 @@ impl Lowering<'_> {
         &self,
         autoscaler: &HorizontalPodAutoscaler,
         metric: &Option<ResourceMetric>,
-        behaviours: &BTreeMap<Name, plan::Behaviour>,
+        behaviours: &SortedMap<Name, plan::Behaviour>,
     ) -> Option<(&'static str, String)> {
         let metric = metric.as_ref()?;
         let target = &autoscaler.spec.scale_target_ref;
@@ -136,7 +134,7 @@ fn without_value(
     autoscaler: &HorizontalPodAutoscaler,
     metric: &Metric,
     traffic: &[plan::Traffic],
-    metrics: &mut BTreeMap<Name, NamedSource>,
+    metrics: &mut SortedMap<Name, NamedSource>,
 ) -> Option<(&'static str, String)> {
     let source = metric.pods.as_ref().or(metric.object.as_ref()).or(metric.external.as_ref())?;
     let name = &source.metric.name;

@@ -1,8 +1,6 @@
 //! Lowers `behaviours`.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_manifest::Concern;
 use clustersim_objects::{Quantity, Reference};
 use clustersim_protocol::wire::usage::{Level, Usage};
@@ -30,8 +28,8 @@ pub type Count = fn(Quantity) -> i64;
 
 impl Lowering<'_> {
     /// The keys of the result are those of [`plan::Plan::behaviours`].
-    pub fn behaviours(&mut self, written: &BTreeMap<String, file::Behaviour>) -> BTreeMap<Name, plan::Behaviour> {
-        let mut behaviours = BTreeMap::new();
+    pub fn behaviours(&mut self, written: &SortedMap<String, file::Behaviour>) -> SortedMap<Name, plan::Behaviour> {
+        let mut behaviours = SortedMap::new();
         for (name, behaviour) in written {
             let path = at("behaviours", name);
             let key = self.behaviour_key(name, &path);
@@ -51,8 +49,8 @@ impl Lowering<'_> {
     }
 
     /// For each container of a workload: whether it is an init container that runs to completion.
-    fn containers_of(&self, name: &str) -> BTreeMap<String, bool> {
-        let mut known = BTreeMap::new();
+    fn containers_of(&self, name: &str) -> SortedMap<String, bool> {
+        let mut known = SortedMap::new();
         let (name, namespace) =
             Reference::parse(name).map_or((name, None), |reference| (reference.name, reference.namespace));
         let keys = match namespace {
@@ -72,12 +70,12 @@ impl Lowering<'_> {
     /// fields that are not given.
     fn containers(
         &mut self,
-        known: &BTreeMap<String, bool>,
+        known: &SortedMap<String, bool>,
         written: &file::Behaviour,
         path: &str,
         workload: &plan::Behaviour,
-    ) -> BTreeMap<Name, plan::Behaviour> {
-        let mut lowered = BTreeMap::new();
+    ) -> SortedMap<Name, plan::Behaviour> {
+        let mut lowered = SortedMap::new();
         for (container, behaviour) in &written.containers {
             let path = at(path, container);
             if !known.contains_key(container) && !known.is_empty() {
@@ -139,7 +137,7 @@ impl Lowering<'_> {
                 inodes: inodes.or_else(|| default.usage.inodes.clone()),
                 pids: pids.or_else(|| default.usage.pids.clone()),
             },
-            containers: BTreeMap::new(),
+            containers: SortedMap::new(),
         }
     }
 
@@ -198,7 +196,7 @@ impl Lowering<'_> {
 
     /// Completes the behaviours of Jobs. Without an entry, their containers succeed after a while.
     /// Otherwise such Jobs would never end.
-    pub fn jobs(&mut self, behaviours: &mut BTreeMap<Name, plan::Behaviour>) {
+    pub fn jobs(&mut self, behaviours: &mut SortedMap<Name, plan::Behaviour>) {
         let jobs = self.objects.keys().filter(|key| key.kind().is_finite());
         let is_imported =
             |key: &clustersim_objects::Key| key.kind() == clustersim_objects::Kind::Job && self.is_imported(key);
@@ -237,7 +235,7 @@ impl Lowering<'_> {
 }
 
 /// Whether only one container of a workload can be the one that answers requests.
-fn has_one_server(containers: &BTreeMap<String, bool>) -> bool {
+fn has_one_server(containers: &SortedMap<String, bool>) -> bool {
     containers.values().filter(|is_initial| !**is_initial).count() <= 1
 }
 

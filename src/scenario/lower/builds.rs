@@ -1,9 +1,8 @@
 //! Lowers `build`: runs the builds, and plans the pushes of their images.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Digest, Duration, Name};
+use clustersim_base::{Digest, Duration, Name, Order, SortedMap, SortedSet};
 use clustersim_containers::build::dockerfile::{Dockerfile, Fault, parse};
 use clustersim_containers::build::files::{clean, combine, digest_texts};
 use clustersim_containers::build::outcome::{Built, Kind, Step};
@@ -35,11 +34,11 @@ struct Builder<'a> {
     written: &'a Build,
     file: Dockerfile,
     files: Sketch,
-    arguments: BTreeMap<String, String>,
-    series: BTreeMap<Name, Series>,
+    arguments: SortedMap<String, String>,
+    series: SortedMap<Name, Series>,
     /// The keys of `costs` that no step has matched.
-    unused: BTreeSet<&'a String>,
-    assumed: BTreeSet<String>,
+    unused: SortedSet<&'a String>,
+    assumed: SortedSet<String>,
 }
 
 impl Lowering<'_> {
@@ -47,7 +46,7 @@ impl Lowering<'_> {
         for (number, build) in written.iter().enumerate() {
             self.build(number, build, catalog);
         }
-        catalog.pushes.sort_by_key(PushPlan::at);
+        catalog.pushes.order_by_key(PushPlan::at);
     }
 
     /// Returns `None` after an error.
@@ -67,10 +66,10 @@ impl Lowering<'_> {
             written,
             file: parse(&text, Default::default()).map_err(|fault| fail(self, fault)).ok()?,
             files,
-            arguments: BTreeMap::new(),
+            arguments: SortedMap::new(),
             series: platforms.into_iter().map(|platform| (platform, Series::default())).collect(),
             unused: written.costs.keys().collect(),
-            assumed: BTreeSet::new(),
+            assumed: SortedSet::new(),
         };
         let first = Rebuild {
             at: written.at.unwrap_or(Span(Duration::ZERO)),
@@ -141,7 +140,7 @@ impl Lowering<'_> {
 
     /// The files of the context. Their paths and sizes replace the folder in the resolved scenario.
     fn build_context(&mut self, written: &Build, dockerfile: Option<&str>, path: &str) -> Option<Sketch> {
-        let mut sizes = BTreeMap::new();
+        let mut sizes = SortedMap::new();
         if let Some(folder) = &written.context {
             let (_, folder) = self.path_beside(folder, &at(path, "context"))?;
             let dockerfile = dockerfile.map_or_else(|| folder.join("Dockerfile"), Into::into);

@@ -1,9 +1,7 @@
 //! Lowers `cluster`: machines, network, disks, images and the container runtime. Defaults that
 //! belong to no component are in `models::presets`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_objects::node::labels;
 use clustersim_objects::{Quantity, Shared, Taint, TaintEffect, validation};
@@ -162,7 +160,7 @@ impl Lowering<'_> {
                 error.expecting(format!("{MAX_NODES} or less"))
             });
         }
-        let mut names = BTreeSet::new();
+        let mut names = SortedSet::new();
         for (index, group) in groups.iter().enumerate() {
             let path = format!("cluster.nodes[{index}]");
             if !is_label(&group.name) || group.name.len() > 50 {
@@ -251,8 +249,8 @@ impl Lowering<'_> {
         &mut self,
         name: &Name,
         spot: &Spot<'_>,
-        (capacity, allocatable): (&BTreeMap<Name, Quantity>, &BTreeMap<Name, Quantity>),
-        own_labels: &BTreeMap<String, String>,
+        (capacity, allocatable): (&SortedMap<Name, Quantity>, &SortedMap<Name, Quantity>),
+        own_labels: &SortedMap<String, String>,
         taints: Vec<Taint>,
         group: &Name,
         disk: &MachineDisk,
@@ -272,7 +270,7 @@ impl Lowering<'_> {
         });
         let platform = labels::PLATFORM.into_iter();
         let written = own_labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let mut all_labels: BTreeMap<Name, Name> =
+        let mut all_labels: SortedMap<Name, Name> =
             platform.chain(written).map(|(key, value)| (Name::new(key), Name::new(value))).collect();
         let own = [
             (labels::HOSTNAME, name.as_str()),
@@ -330,11 +328,11 @@ impl Lowering<'_> {
         }
     }
 
-    fn capacity(&mut self, group: &NodeGroup, path: &str) -> (BTreeMap<Name, Quantity>, BTreeMap<Name, Quantity>) {
+    fn capacity(&mut self, group: &NodeGroup, path: &str) -> (SortedMap<Name, Quantity>, SortedMap<Name, Quantity>) {
         let written = &group.capacity;
         let gibibytes = |n: i64| Quantity::from_bytes(n << 30);
         let or = |written: Option<crate::units::Amount>, default| written.map_or(default, |amount| amount.0);
-        let mut capacity = BTreeMap::from([
+        let mut capacity = SortedMap::from([
             (Name::new("cpu"), or(written.cpu, Quantity::from_units(4))),
             (Name::new("memory"), or(written.memory, gibibytes(16))),
             // 110: the kubelet's maxPods.

@@ -1,11 +1,10 @@
 //! Lowers a scenario with a Docker host instead of a cluster.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::text::per_mille_range;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_containers::compose::play;
 use clustersim_containers::docker::command::Verb;
 use clustersim_containers::docker::host::{Act, HostPlan, Machine};
@@ -41,9 +40,9 @@ impl Lowering<'_> {
                 words.extend(description.map(|description| (at, description)));
             }
         }
-        acts.sort_by_key(|(at, _)| *at);
-        words.sort_by_key(|(at, _)| *at);
-        let behaviours: BTreeMap<Name, Behaviour> =
+        acts.order_by_key(|(at, _)| *at);
+        words.order_by_key(|(at, _)| *at);
+        let behaviours: SortedMap<Name, Behaviour> =
             written.containers.iter().map(|(name, written)| (Name::new(name), behaviour(written))).collect();
         let host = HostPlan {
             version,

@@ -2,8 +2,7 @@
 //! of [`idle`](super::idle) and [`unplaceable`](super::unplaceable), and amounts that can't be
 //! meant.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_manifest::{Concern, Warning, short};
 use clustersim_objects::{Container, Key, Object, PodSpec, Reference};
 use clustersim_simulator::engine::plan::Step;
@@ -40,7 +39,7 @@ impl Lowering<'_> {
         cluster: &file::Cluster,
         written: &[file::Step],
         steps: &[Step],
-    ) -> BTreeSet<Key> {
+    ) -> SortedSet<Key> {
         let (unfit, unbound) = (self.unfit_pods(steps), self.unbound_claims());
         let unplaced = unfit.iter().chain(&unbound).map(|doubt| doubt.key.clone()).collect();
         let mut others = std::mem::take(&mut self.warnings);

@@ -1,6 +1,6 @@
 //! Lowers everything about etcd: its clients, the steps of etcdctl, and expectations.
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, Time};
 use clustersim_protocol::wire::address::Member;
 use clustersim_simulator::engine::plan::etcdctl::{Action, Step};
 use clustersim_simulator::engine::plan::{EtcdLoad, Mix, Pace, Predicate};
@@ -300,7 +300,7 @@ impl Lowering<'_> {
                 let places = (0..).map(|index| format!("{path}.{field}[{index}]"));
                 let mut found: Vec<Member> =
                     names.iter().zip(places).filter_map(|(name, path)| self.etcd_member(name, &path)).collect();
-                found.sort_unstable();
+                found.order();
                 found
             };
             let (voters, learners) = (named(&members.voters, "voters"), named(&members.learners, "learners"));

@@ -193,7 +193,7 @@ impl Lowering<'_> {
                 self.workload_key(&spread.workload, &spread.namespace, &format!("{path}.spread.workload"), &kinds)?;
             let topology_key =
                 Name::new(spread.topology_key.as_deref().unwrap_or(clustersim_objects::node::labels::ZONE));
-            let labels: std::collections::BTreeSet<String> =
+            let labels: clustersim_base::SortedSet<String> =
                 self.topology.nodes.iter().flat_map(|node| node.shape.labels.keys()).map(ToString::to_string).collect();
             if !labels.contains(topology_key.as_str()) {
                 let known: Vec<String> = labels.into_iter().collect();

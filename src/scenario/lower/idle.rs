@@ -1,9 +1,7 @@
 //! Finds references that lead to nothing: selectors, ports and targets of autoscalers, and steps
 //! that change nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Name;
+use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_manifest::{Concern, suggestion};
 use clustersim_objects::service::selects;
@@ -88,7 +86,7 @@ impl Lowering<'_> {
 
     /// Warns about faults on the nodes of workloads whose pods get no node. `first` has the number
     /// of the first planned fault for each written one.
-    pub(super) fn idle_faults(&mut self, faults: &[FaultPlan], first: &[usize], unplaced: &BTreeSet<Key>) {
+    pub(super) fn idle_faults(&mut self, faults: &[FaultPlan], first: &[usize], unplaced: &SortedSet<Key>) {
         for (index, number) in first.iter().enumerate() {
             let Some(fault) = faults.get(*number) else { continue };
             let Some(lookup) = &fault.lookup else { continue };
@@ -107,9 +105,9 @@ impl Lowering<'_> {
         let of_kubectl = |step: &file::Step| Lowering::kubectl_fields(step).iter().any(|(_, is_given)| *is_given);
         let numbers = written.iter().enumerate().filter(|(_, step)| of_kubectl(step)).map(|(number, _)| number);
         let mut in_time: Vec<(usize, &Step)> = numbers.zip(steps).collect();
-        in_time.sort_by_key(|(_, step)| step.at);
-        let mut images: BTreeMap<(&Key, &Name), &Name> = BTreeMap::new();
-        let mut sizes: BTreeMap<&Key, u64> = BTreeMap::new();
+        in_time.order_by_key(|(_, step)| step.at);
+        let mut images: SortedMap<(&Key, &Name), &Name> = SortedMap::new();
+        let mut sizes: SortedMap<&Key, u64> = SortedMap::new();
         let scaled = |key: &Key| {
             let mut autoscalers = self.objects.values().filter_map(|object| object.as_horizontal_pod_autoscaler());
             autoscalers.any(|autoscaler| autoscaler.spec.scale_target_ref.name == *key.name())

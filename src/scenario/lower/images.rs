@@ -1,8 +1,6 @@
 //! Lowers `cluster.images`: the images and their layers.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Digest, Name};
+use clustersim_base::{Digest, Name, Order, SortedMap, SortedSet};
 use clustersim_containers::build::files::digest_texts;
 use clustersim_containers::build::{DEFAULT_PLATFORM, image_file};
 use clustersim_manifest::short;
@@ -42,7 +40,7 @@ pub fn can_fill_a_disk(plan: &Plan) -> bool {
     }
     let used = objects.iter().filter_map(|object| object.pod_spec()).flat_map(|spec| containers(spec));
     let listed = catalog.sizes.keys().chain(catalog.tags.0.keys()).chain(&catalog.preloaded);
-    let names: BTreeSet<&Name> = used.map(|container| &container.image).chain(set).chain(listed).collect();
+    let names: SortedSet<&Name> = used.map(|container| &container.image).chain(set).chain(listed).collect();
     let pushed = catalog.pushes.iter().map(|push| push.index.clone());
     for index in names.into_iter().map(|name| catalog.index(name)).chain(pushed) {
         total += index.blobs().map(|blob| u128::from(blob.unpacked)).sum::<u128>();
@@ -92,8 +90,8 @@ impl Lowering<'_> {
                 layered.extend(self.bases_below(name, written).map(|depth| (depth, name)));
             }
         }
-        layered.sort();
-        let mut blobs = BTreeMap::new();
+        layered.order();
+        let mut blobs = SortedMap::new();
         for (_, name) in layered {
             let (image, path) = (&written.list[name], at(LIST, name));
             let index = self.image_index(name, image, &images, &mut blobs);
@@ -132,7 +130,7 @@ impl Lowering<'_> {
         name: &str,
         image: &Image,
         catalog: &ImageCatalog,
-        blobs: &mut BTreeMap<Digest, Blob>,
+        blobs: &mut SortedMap<Digest, Blob>,
     ) -> ImageIndex {
         let path = at(LIST, name);
         let forms =
@@ -181,7 +179,7 @@ impl Lowering<'_> {
         index
     }
 
-    fn blob(&mut self, layer: &ImageLayer, path: &str, known: &mut BTreeMap<Digest, Blob>) -> Option<Blob> {
+    fn blob(&mut self, layer: &ImageLayer, path: &str, known: &mut SortedMap<Digest, Blob>) -> Option<Blob> {
         let digest = digest_texts(["layer", layer.digest.as_deref().unwrap_or(path)]);
         let blob = match (layer.size, layer.unpacked_size) {
             (Some(size), Some(unpacked)) => Blob { digest, size: size.0, unpacked: unpacked.0 },

@@ -34,10 +34,9 @@ mod unplaceable;
 mod workload;
 mod written_out;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_manifest::{Concern, Entry, Errors, InputError, Node, Path, Syntax, Warning, parse_path, short};
 use clustersim_objects::{Key, Kind, Object, ServedKinds};
 use clustersim_simulator::engine::plan::{self, Plan};
@@ -75,18 +74,18 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         warnings: Vec::new(),
         assumptions: Vec::new(),
         topology: Topology::default(),
-        objects: BTreeMap::new(),
-        places: BTreeMap::new(),
-        missing_namespaces: BTreeMap::new(),
+        objects: SortedMap::new(),
+        places: SortedMap::new(),
+        missing_namespaces: SortedMap::new(),
         partly_modelled: 0,
         references: Vec::new(),
-        deleted_names: BTreeSet::new(),
-        rejected_names: BTreeSet::new(),
+        deleted_names: SortedSet::new(),
+        rejected_names: SortedSet::new(),
         has_unknown_names: false,
         used_kinds: clustersim_manifest::UsedKinds::default(),
         pods: 0,
         seed: scenario.seed,
-        random_streams: BTreeMap::new(),
+        random_streams: SortedMap::new(),
         etcd_steps: Vec::new(),
         etcd_clients_recorded: Vec::new(),
         written_out: None,
@@ -136,20 +135,20 @@ pub struct Lowering<'a> {
     assumptions: Vec<Warning>,
     topology: Topology,
     /// Every object that the workload or a step applies. Names refer to these.
-    objects: BTreeMap<Key, Arc<Object>>,
+    objects: SortedMap<Key, Arc<Object>>,
     /// The file and place of each object's manifest.
-    places: BTreeMap<Key, (String, Option<clustersim_manifest::Place>)>,
+    places: SortedMap<Key, (String, Option<clustersim_manifest::Place>)>,
     /// Namespaces that no manifest has created so far, each with the error about its first object.
-    missing_namespaces: BTreeMap<String, InputError>,
+    missing_namespaces: SortedMap<String, InputError>,
     /// The number of objects with fields that have no effect.
     partly_modelled: usize,
     /// The ConfigMaps and Secrets that pods refer to, each with the warning for the case that no
     /// manifest creates it.
     references: Vec<(Key, Warning)>,
     /// The names of objects that a step deletes.
-    deleted_names: BTreeSet<String>,
+    deleted_names: SortedSet<String>,
     /// The names in manifests with errors. References to them cause no further errors.
-    rejected_names: BTreeSet<String>,
+    rejected_names: SortedSet<String>,
     /// Whether a file of manifests can't be read, or the name in a manifest is wrong. Then an
     /// object of any name may be missing because of that error.
     has_unknown_names: bool,
@@ -158,7 +157,7 @@ pub struct Lowering<'a> {
     pods: u64,
     seed: u64,
     /// How many random streams were created for each name.
-    random_streams: BTreeMap<String, u32>,
+    random_streams: SortedMap<String, u32>,
     etcd_steps: Vec<plan::etcdctl::Step>,
     /// For each group of etcd clients: whether the record keeps its operations.
     etcd_clients_recorded: Vec<bool>,
@@ -239,9 +238,9 @@ impl Lowering<'_> {
                 steps.insert(0, plan::Step { at, description, action: plan::Action::Apply(objects), may_fail: false });
             }
         }
-        steps.sort_by_key(|step| step.at);
+        steps.order_by_key(|step| step.at);
         let mut etcd_steps = std::mem::take(&mut self.etcd_steps);
-        etcd_steps.sort_by_key(|step| step.at);
+        etcd_steps.order_by_key(|step| step.at);
         let mut plan = Plan {
             name: Name::new(&scenario.name),
             description: Name::new(&scenario.description),
@@ -448,7 +447,7 @@ impl Lowering<'_> {
             self.error(path, "the list is empty".to_owned(), |error| error);
         }
         let mut values: Vec<Duration> = spans.iter().map(|span| span.0).collect();
-        values.sort_unstable();
+        values.order();
         Distribution::Empirical(values.into())
     }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::Name;
+use clustersim_base::{Name, Order};
 use clustersim_objects::Quantity;
 use clustersim_scheduler::plugins::PluginId;
 use clustersim_scheduler::policies::{
@@ -82,7 +82,7 @@ impl Lowering<'_> {
     fn models(&mut self) -> Vec<Name> {
         let labels = self.topology.nodes.iter().filter_map(|node| node.shape.labels.get(GPU_MODEL_LABEL).cloned());
         let mut models: Vec<Name> = labels.chain([Name::new("")]).collect();
-        models.sort_unstable();
+        models.order();
         models.dedup();
         if models.len() > MOST_MODELS {
             let message = format!("the nodes have {} different GPU models (label {GPU_MODEL_LABEL})", models.len() - 1);
@@ -113,7 +113,7 @@ impl Lowering<'_> {
 
     fn weighted(
         &mut self,
-        weights: &std::collections::BTreeMap<String, u64>,
+        weights: &clustersim_base::SortedMap<String, u64>,
         plugins: &[PluginId],
     ) -> Vec<(Part, i64)> {
         if weights.is_empty() {

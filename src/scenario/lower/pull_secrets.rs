@@ -1,8 +1,6 @@
 //! Finds the logins in the Secrets of a scenario, and when its steps change them.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedSet, Time};
 use clustersim_objects::image_reference::DEFAULT_HOST;
 use clustersim_objects::pod::pull_secrets;
 use clustersim_objects::print::look::from_base64;
@@ -22,7 +20,7 @@ impl Lowering<'_> {
         if hosts.is_empty() {
             return found;
         }
-        let mut named = BTreeSet::new();
+        let mut named = SortedSet::new();
         for (at, key, fields, is_patch) in changes(plan) {
             let namespace = Name::new(key.namespace());
             let (versions, names) = match key.kind().name() {

@@ -6,7 +6,7 @@
 //! Its times therefore stay the same when other machines are added or removed.
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Stream, Time};
+use clustersim_base::{Duration, Name, Order, Stream, Time};
 use clustersim_simulator::engine::plan::{Choice, Ends, Fault, FaultPlan, Machines, Processes};
 use clustersim_simulator::models::distribution::Distribution;
 
@@ -136,7 +136,7 @@ impl Lowering<'_> {
                 }
             }
         }
-        drawn.sort_by_key(|fault| fault.at);
+        drawn.order_by_key(|fault| fault.at);
         drawn
     }
 
@@ -271,7 +271,7 @@ impl Lowering<'_> {
                 spread.push(FaultPlan { drawn: Some(group.clone()), ..plan });
             }
         }
-        spread.sort_by_key(|fault| fault.at);
+        spread.order_by_key(|fault| fault.at);
         spread
     }
 }
@@ -298,6 +298,6 @@ fn hit_share(fault: &mut Fault, share: f64, stream: &mut Stream) {
     if let Some(machines) = fault.target_mut().machines_mut() {
         stream.shuffle(machines);
         machines.truncate(Choice::Share(share).of(machines.len()));
-        machines.sort_unstable();
+        machines.order();
     }
 }

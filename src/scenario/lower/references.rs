@@ -1,6 +1,6 @@
 //! Finds the objects that a scenario names. See [`Reference`] for the forms of a name.
 
-use clustersim_base::Name;
+use clustersim_base::{Name, Order};
 use clustersim_manifest::{Concern, InputError, nearest};
 use clustersim_objects::reference::{FORMS, Reference};
 use clustersim_objects::{Key, Kind};
@@ -80,7 +80,7 @@ impl Lowering<'_> {
                     namespace => format!("{namespace}/{}", key.name()),
                 };
                 let mut known: Vec<String> = self.objects.keys().filter(is_meant).map(shown).collect();
-                known.sort();
+                known.order();
                 known.dedup();
                 // "webb" is more like "web" than like "shop/web".
                 let names = known.iter().filter_map(|known| known.rsplit('/').next());

@@ -1,8 +1,6 @@
 //! Lowers the registries and mirrors of `cluster.images`, and their names in faults.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, Name, SortedSet};
 use clustersim_manifest::{Concern, short};
 use clustersim_objects::image_reference::{DEFAULT_HOST, host, is_host};
 use clustersim_simulator::engine::plan::Registry;
@@ -25,7 +23,7 @@ impl Lowering<'_> {
         let used = self.objects.values().filter_map(|object| object.pod_spec()).flat_map(|spec| containers(spec));
         let set = steps.iter().filter_map(|step| Some(step.set_image.as_ref()?.image.as_str()));
         let images = used.map(|container| &container.image).chain(catalog.tags.0.keys()).map(Name::as_str).chain(set);
-        let hosts: BTreeSet<String> = images.map(|image| host(image).to_owned()).collect();
+        let hosts: SortedSet<String> = images.map(|image| host(image).to_owned()).collect();
         for (name, registry) in &written.registries {
             let (path, usual) = (at(REGISTRIES, name), catalog.default_server());
             self.registry_host(name, &hosts, &path);
@@ -61,7 +59,7 @@ impl Lowering<'_> {
     }
 
     /// Checks the host of a registry. `used` has the hosts of the scenario's images.
-    fn registry_host(&mut self, name: &str, used: &BTreeSet<String>, path: &str) {
+    fn registry_host(&mut self, name: &str, used: &SortedSet<String>, path: &str) {
         if !is_host(name) || name.contains('/') {
             self.error(path, format!("\"{}\" is not the host of a registry", short(name)), |error| {
                 error.expecting(format!("the first part of the names of images, such as \"{DEFAULT_HOST}\""))

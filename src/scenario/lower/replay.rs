@@ -8,11 +8,10 @@
 //! a label, and the accepted models of a pod are a required node affinity. This is what a device
 //! plugin for shared GPUs would show to the API, the default scheduler and the kubelet.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Stream, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, Stream, Time};
 use clustersim_manifest::{Concern, InputError, Node, Path, Warning};
 use clustersim_objects::{Object, Quantity, validation};
 use clustersim_scheduler::policies::{Demand, GPU_MODEL_LABEL, GPU_RESOURCE, Models, WHOLE_GPU};
@@ -39,7 +38,7 @@ const MOST_SPEED: u64 = 10_000_000;
 #[derive(Default)]
 pub struct Replay {
     pub steps: Vec<Step>,
-    pub behaviours: BTreeMap<Name, Behaviour>,
+    pub behaviours: SortedMap<Name, Behaviour>,
 }
 
 impl Lowering<'_> {
@@ -124,7 +123,7 @@ impl Lowering<'_> {
         text: &Text,
         mut rows: Vec<NodeRow>,
     ) -> i64 {
-        rows.sort_by(|a, b| a.name.cmp(&b.name));
+        rows.order_by(|a, b| a.name.cmp(&b.name));
         if let Some(share) = trace.node_share {
             if !(1..=1000).contains(&share.0) {
                 self.error("trace.nodeShare", "the share is out of range".to_owned(), |error| {
@@ -134,7 +133,7 @@ impl Lowering<'_> {
             let kept = (rows.len() as u64 * share.0.clamp(1, 1000)).div_ceil(1000) as usize;
             Seed(self.seed).stream("trace nodes").shuffle(&mut rows);
             rows.truncate(kept);
-            rows.sort_by(|a, b| a.name.cmp(&b.name));
+            rows.order_by(|a, b| a.name.cmp(&b.name));
         }
         if (self.topology.nodes.len() + rows.len()) as u64 > MAX_NODES {
             self.error("trace.nodes", format!("{} nodes are too many", rows.len()), |error| {
@@ -149,13 +148,13 @@ impl Lowering<'_> {
                 self.row_error(text, row.place, format!("\"{}\" is not a valid node name", short(&row.name)));
                 continue;
             }
-            let mut capacity = BTreeMap::from([
+            let mut capacity = SortedMap::from([
                 (Name::new("cpu"), Quantity::from_milli(row.cpu)),
                 (Name::new("memory"), Quantity::from_bytes(row.memory)),
                 (Name::new("pods"), Quantity::from_units(PODS)),
                 (Name::new("ephemeral-storage"), Quantity::from_bytes(100 << 30)),
             ]);
-            let mut labels = BTreeMap::new();
+            let mut labels = SortedMap::new();
             if row.gpus > 0 {
                 let milli = row.gpus as i64 * WHOLE_GPU;
                 gpus += milli;
@@ -217,7 +216,7 @@ impl Lowering<'_> {
                 message,
             });
         }
-        arrivals.sort_by_key(|arriving| arriving.at);
+        arrivals.order_by_key(|arriving| arriving.at);
         if arrivals.is_empty() {
             let message = if rows.iter().all(|pod| pod.arrival.is_none()) {
                 "the pods have no arrival times".to_owned()
@@ -242,7 +241,7 @@ impl Lowering<'_> {
             return Vec::new();
         }
         let mut sorted: Vec<usize> = (0..rows.len()).collect();
-        sorted.sort_by(|a, b| rows[*a].name.cmp(&rows[*b].name));
+        sorted.order_by(|a, b| rows[*a].name.cmp(&rows[*b].name));
         let pods: Vec<Pod> =
             sorted.iter().map(|row| Pod { name: Name::new(&rows[*row].name), demand: demand(&rows[*row]) }).collect();
         let asked: i64 = pods.iter().map(|pod| pod.demand.gpu()).sum();
@@ -276,7 +275,7 @@ impl Lowering<'_> {
             return replay;
         }
         // Pods that differ only in their names are checked once and share their spec.
-        let mut checked: BTreeMap<_, Option<Arc<Object>>> = BTreeMap::new();
+        let mut checked: SortedMap<_, Option<Arc<Object>>> = SortedMap::new();
         for arriving in arrivals {
             let pod = &rows[arriving.pod.pod as usize];
             let name = arriving.pod.name(&Name::new(&pod.name));
@@ -326,7 +325,7 @@ fn step(at: Time, object: Arc<Object>) -> Step {
     Step { at, description, action: Action::Apply(vec![object]), may_fail: true }
 }
 
-fn gpu_milli(allocatable: &BTreeMap<Name, Quantity>) -> i64 {
+fn gpu_milli(allocatable: &SortedMap<Name, Quantity>) -> i64 {
     allocatable.get(GPU_RESOURCE).map_or(0, |quantity| quantity.value())
 }
 

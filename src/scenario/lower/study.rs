@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use clustersim_base::Order as _;
 use clustersim_base::digest::Digester;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::InputError;
@@ -111,8 +112,8 @@ impl Lowering<'_> {
         let (nodes_text, pods_text) = (nodes_text?, pods_text?);
         let mut node_rows = self.trace_nodes(trace, &nodes_text);
         let mut pod_rows = self.trace_pods(trace, &pods_text);
-        node_rows.sort_by(|a, b| a.name.cmp(&b.name));
-        pod_rows.sort_by(|a, b| a.name.cmp(&b.name));
+        node_rows.order_by(|a, b| a.name.cmp(&b.name));
+        pod_rows.order_by(|a, b| a.name.cmp(&b.name));
         let models = self.gpu_models(&nodes_text, &node_rows);
         let model = |name: &String| models.binary_search(name).unwrap_or(0) as u8;
         let node = |row: &NodeRow| Node {
@@ -158,7 +159,7 @@ impl Lowering<'_> {
     /// The GPU models of all nodes, sorted.
     fn gpu_models(&mut self, text: &Text, nodes: &[NodeRow]) -> Vec<String> {
         let mut models: Vec<String> = nodes.iter().map(|node| node.model.clone()).collect();
-        models.sort_unstable();
+        models.order();
         models.dedup();
         if models.len() > MOST_MODELS {
             let message = format!("{} different GPU models are too many", models.len());
@@ -282,7 +283,7 @@ pub struct Accepted<'m> {
 impl<'m> Accepted<'m> {
     pub fn of(pods: &[PodRow], models: &'m [String]) -> Accepted<'m> {
         let mut written: Vec<String> = pods.iter().map(|pod| pod.models.clone()).chain([String::new()]).collect();
-        written.sort_unstable();
+        written.order();
         written.dedup();
         Accepted { written, models }
     }

@@ -1,8 +1,6 @@
 //! Finds the machines and processes that a scenario names.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Name;
+use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_protocol::wire::address::{Address, MachineId, Member, NodeId, Replica, Server};
 use clustersim_simulator::engine::plan::{
     Choice, Fault, Leader, Lookup, LookupOf, Machine, Machines, NodePlan, Processes,
@@ -24,9 +22,9 @@ pub struct Topology {
     pub managers: Vec<MachineId>,
     pub schedulers: Vec<MachineId>,
     pub nodes: Vec<NodePlan>,
-    pub node_by_name: BTreeMap<Name, NodeId>,
+    pub node_by_name: SortedMap<Name, NodeId>,
     /// The nodes that the steps so far replace.
-    pub replaced: BTreeSet<Name>,
+    pub replaced: SortedSet<Name>,
 }
 
 /// The processes that a component's name refers to.
@@ -210,7 +208,7 @@ impl Lowering<'_> {
                 )
             });
         }
-        found.sort_unstable();
+        found.order();
         found.dedup();
         if !of.is_empty() {
             return Hit { written: places, machines: found, lookup: Some(Lookup { of, choose: choice }) };
@@ -268,7 +266,7 @@ impl Lowering<'_> {
             }
         }
         if !named.is_empty() {
-            named.sort_unstable();
+            named.order();
             let names = named.iter().map(|(_, name)| *name).collect::<Vec<_>>().join(", ");
             all.insert(0, (Processes::Named(named.into_iter().map(|(address, _)| address).collect()), names));
         }
@@ -319,11 +317,11 @@ impl Lowering<'_> {
             self.error(&at(path, "randomNodes"), message, |error| error.expecting(format!("at most {most}")));
             return nodes;
         }
-        nodes.sort_unstable();
+        nodes.order();
         let mut stream = self.random_stream("random nodes");
         stream.shuffle(&mut nodes);
         nodes.truncate(choice.of(nodes.len()));
-        nodes.sort_unstable();
+        nodes.order();
         nodes
     }
 
@@ -417,6 +415,6 @@ impl Lowering<'_> {
 }
 
 fn distinct<'n>(names: impl Iterator<Item = &'n Name>) -> Vec<String> {
-    let names: std::collections::BTreeSet<&str> = names.map(Name::as_str).collect();
+    let names: clustersim_base::SortedSet<&str> = names.map(Name::as_str).collect();
     names.into_iter().map(str::to_owned).collect()
 }

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order};
 use clustersim_manifest::{InputError, Node, Place, Step, Warning, nearest};
 use clustersim_scheduler::policies::{MOST_GPUS, WHOLE_GPU};
 use csv::StringRecord;
@@ -194,7 +194,7 @@ impl Lowering<'_> {
             return None;
         };
         let mut rows = Vec::new();
-        let mut known = std::collections::BTreeSet::new();
+        let mut known = clustersim_base::SortedSet::new();
         for row in &table.rows {
             let mut read = Reading { table: &table, row, errors: Vec::new() };
             let of = read.whole(seeds, i64::MAX);
@@ -230,7 +230,7 @@ impl Lowering<'_> {
     /// Reports names that occur twice.
     fn distinct<'r>(&mut self, text: &Text, rows: impl Iterator<Item = (Place, &'r str)>, what: &str) {
         let mut sorted: Vec<(&str, Place)> = rows.map(|(place, name)| (name, place)).collect();
-        sorted.sort_unstable();
+        sorted.order();
         for pair in sorted.windows(2).filter(|pair| pair[0].0 == pair[1].0 && !pair[0].0.is_empty()) {
             let message = format!("the {what} \"{}\" is already defined in line {}", short(pair[0].0), pair[0].1.line);
             self.errors.push(InputError::new(&text.shown, Some(pair[1].1), "", message));

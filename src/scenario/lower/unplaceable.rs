@@ -1,9 +1,7 @@
 //! Finds pods that no node takes: they are too large, ask for labels that no node has, tolerate no
 //! node's taints, or wait for a volume that nothing provides.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_manifest::suggestion;
 use clustersim_objects::node::labels;
@@ -19,7 +17,7 @@ use super::doubts::{Doubt, containers};
 /// 100 cores. Whoever writes `cpu: 100` or more usually means thousandths.
 const MANY_CORES_MILLI: i64 = 100_000;
 
-type Amounts = BTreeMap<Name, Quantity>;
+type Amounts = SortedMap<Name, Quantity>;
 
 impl Lowering<'_> {
     /// Pods that fit on no node. If steps change the nodes, their labels and taints are unknown.
@@ -164,7 +162,7 @@ fn wanted(spec: &PodSpec, nodes: &[&NodeShape]) -> String {
         }
     }
     let labels = nodes.iter().flat_map(|node| &node.labels);
-    let known: BTreeSet<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
+    let known: SortedSet<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
     let missing = pairs.iter().find(|pair| pair.contains('=') && !known.contains(*pair));
     let near = missing.map_or_else(String::new, |pair| suggestion(pair, known.iter().map(String::as_str)));
     let field = if spec.node_selector.is_empty() { "its node affinity" } else { "its nodeSelector" };

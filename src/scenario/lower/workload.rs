@@ -1,9 +1,9 @@
 //! Lowers `workload`, and the manifests of steps.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
+use clustersim_base::SortedSet;
 use clustersim_base::random::Seed;
 use clustersim_clients::operator::apply;
 use clustersim_manifest::{Entry, Manifests, Node, Path, Place, Syntax, Value};
@@ -195,7 +195,7 @@ impl Lowering<'_> {
     /// Warns about each ConfigMap or Secret that pods need and no manifest creates. `is_strict`:
     /// pods wait for it.
     pub fn missing_references(&mut self, is_strict: bool) {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let follows = if is_strict { "pods wait for it" } else { "it is assumed to exist" };
         for (key, mut warning) in std::mem::take(&mut self.references) {
             let is_given = self.objects.contains_key(&key) || self.may_be_rejected(key.name());

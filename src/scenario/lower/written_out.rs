@@ -1,8 +1,7 @@
 //! The scenario with a separate entry for each fault that was drawn at random. It gives the same
 //! run. `sim minimize` uses it to remove single faults.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use clustersim_manifest::Node;
 use clustersim_simulator::engine::plan::{FaultPlan, Processes};
 use serde_json::{Value, json};
@@ -22,7 +21,7 @@ impl Lowering<'_> {
         let mut root = self.resolved.to_json();
         let Some(Value::Array(entries)) = root.get_mut("faults").map(Value::take) else { return None };
         let mut out = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut places = SortedMap::new();
         for (index, entry) in entries.iter().enumerate() {
             places.insert(index as u64, out.len());
             if !drawn(&written[index]) {

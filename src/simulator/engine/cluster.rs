@@ -7,13 +7,12 @@
 mod heartbeats;
 mod prefetch;
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
 use clustersim_apiserver::ApiServer;
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Incarnation, Name, Revision, Time};
+use clustersim_base::{Duration, Incarnation, Name, Order, Revision, SortedSet, Time};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
 use clustersim_clients::proxy::Watcher;
@@ -63,7 +62,7 @@ pub struct Cluster {
     /// The databases of stopped members. `None` if this process does not keep databases.
     databases: Option<Vec<Option<Box<clustersim_etcd::Database>>>>,
     /// Members that will start with a new disk, and therefore without their old database.
-    provisioned: BTreeSet<Member>,
+    provisioned: SortedSet<Member>,
     /// Whether any etcd client reports a history of its operations.
     has_histories: bool,
     has_objects: bool,
@@ -145,7 +144,7 @@ impl Cluster {
             seed: Seed(plan.seed),
             etcd: (0..plan.etcd.len()).map(|_| None).collect(),
             databases: None,
-            provisioned: BTreeSet::new(),
+            provisioned: SortedSet::new(),
             has_histories: plan.etcd_load.iter().any(|load| load.records),
             has_objects: !plan.api_servers.is_empty(),
             restored: None,
@@ -288,7 +287,7 @@ impl Cluster {
             let address = Address::Etcd(Member(index as u16 + 1));
             let Some(member) = member.as_mut().filter(|_| up(address)) else { return down };
             let mut latencies = member.take_commit_latencies();
-            latencies.sort_unstable();
+            latencies.order();
             let p99 = latencies.get((latencies.len().saturating_sub(1)) * 99 / 100).copied();
             let Some(status) = member.status() else { return down };
             EtcdSample {
@@ -711,7 +710,7 @@ impl Whereabouts for Cluster {
     fn machines_of_pods(&self, workload: &Key) -> Vec<MachineId> {
         let one = self.observer.get(workload).and_then(|stored| stored.object.as_pod());
         let bound = one.into_iter().chain(self.observer.pods(workload)).filter(|pod| !pod.status.phase.is_terminal());
-        let names: BTreeSet<&Name> = bound.filter_map(|pod| pod.node.as_ref()).collect();
+        let names: SortedSet<&Name> = bound.filter_map(|pod| pod.node.as_ref()).collect();
         self.plan.nodes.iter().filter(|node| names.contains(&node.shape.name)).map(|node| node.machine).collect()
     }
 }

@@ -2,9 +2,7 @@
 //! pods are not available. Reports need it because facts are about changes, and a pod that waits
 //! changes nothing.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Map, Name, Time};
+use clustersim_base::{Map, Name, SortedMap, Time};
 use clustersim_objects::{ConditionStatus, Conditions, ContainerState, ContainerStatus, Key, Kind, Pod, RolloutState};
 use clustersim_protocol::wire::fact::What;
 
@@ -59,7 +57,7 @@ impl Reason {
 impl<'r> Reasons<'r> {
     /// The pods that are not available, grouped by workload and reason.
     fn all(mut self) -> Vec<WaitingPods> {
-        let mut groups: BTreeMap<(Option<Key>, String, String), WaitingPods> = BTreeMap::new();
+        let mut groups: SortedMap<(Option<Key>, String, String), WaitingPods> = SortedMap::new();
         let observer = self.observer;
         let has_min_ready = observer.has_min_ready_seconds();
         let waits =
@@ -186,7 +184,7 @@ impl<'r> Reasons<'r> {
 }
 
 /// The workloads whose last creation of a pod was refused, for example because of a quota.
-pub fn refusals(observer: &Observer, events: &[EventObject]) -> BTreeMap<Key, Name> {
+pub fn refusals(observer: &Observer, events: &[EventObject]) -> SortedMap<Key, Name> {
     let failed = events.iter().filter(|event| *event.reason == "FailedCreate");
     let refusals = failed.filter_map(|event| {
         let creator = observer.get(&event.about.key)?;

@@ -9,10 +9,9 @@
 //!
 //! [`event_correlator`]: clustersim_protocol::client::event_correlator
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Map, Name, Set, Time};
+use clustersim_base::{Duration, Map, Name, Set, SortedMap, Time};
 use clustersim_objects::List;
 use clustersim_protocol::client::event_correlator::{Correlator, EventWrite, SeriesCounter};
 use clustersim_protocol::wire::{Address, InvolvedObject, ObjectEvent};
@@ -91,7 +90,7 @@ pub struct EventObjects {
     /// The state of the components' processes: the kubelets by node, and the others.
     kubelets: Vec<Correlators>,
     others: Map<Address, Correlators>,
-    series: BTreeMap<Address, SeriesCounter>,
+    series: SortedMap<Address, SeriesCounter>,
     /// Texts that many events share.
     texts: Set<Name>,
     /// The components, reasons and actions of all Event objects.

@@ -1,9 +1,7 @@
 //! Evaluates the expectations of a scenario during a run, on the state that the observer has
 //! collected.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Map, Name, Time};
+use clustersim_base::{Map, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Phase, RolloutState};
 use clustersim_protocol::wire::Member;
 
@@ -305,7 +303,7 @@ fn available(observer: &Observer, workload: &Key) -> (bool, String) {
 /// Returns how many more active, bound pods the fullest domain has than the emptiest one. Only
 /// domains with a ready node are considered.
 fn skew(observer: &Observer, workload: &Key, topology_key: &str) -> u64 {
-    let mut counts: BTreeMap<Name, u64> = BTreeMap::new();
+    let mut counts: SortedMap<Name, u64> = SortedMap::new();
     let mut domain_of: Map<Name, Name> = Map::default();
     for (key, stored) in observer.objects().range(Key::node("")..).take_while(|(key, _)| key.kind() == Kind::Node) {
         let Some(node) = stored.object.as_node() else { continue };

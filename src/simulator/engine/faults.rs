@@ -6,7 +6,7 @@
 //! the fields of a scenario file.
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::{Address, MachineId, NodeId};
 
@@ -649,14 +649,14 @@ impl FaultPlan {
                 LookupOf::Pods(workload) => machines.extend(cluster.machines_of_pods(workload)),
             }
         }
-        machines.sort_unstable();
+        machines.order();
         machines.dedup();
         if let Some(choice) = lookup.choose {
             machines.retain(|machine| plan.nodes.iter().any(|node| node.machine == *machine));
             let mut stream = Seed(plan.seed).stream(&format!("machines of {} at {}", self.description, self.at));
             stream.shuffle(&mut machines);
             machines.truncate(choice.of(machines.len()));
-            machines.sort_unstable();
+            machines.order();
         }
         machines
     }

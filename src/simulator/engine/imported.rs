@@ -1,10 +1,10 @@
 //! The part of a plan that comes from a dump of a real cluster: its objects, and what the dump
 //! leaves unknown. The doc comments of [`Knowledge`] are descriptions in the JSON Schema.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Object};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -53,7 +53,7 @@ pub struct Knowledge {
     /// The nodes and pods that were unhealthy.
     pub unhealthy: Vec<Unhealthy>,
     /// The number of objects without simulated behaviour, by `KIND.GROUP`.
-    pub not_modelled: BTreeMap<String, u64>,
+    pub not_modelled: SortedMap<String, u64>,
 }
 
 impl Knowledge {

@@ -3,9 +3,7 @@
 //! Finished Jobs are deleted after a while, so they can't be counted when an expectation is
 //! evaluated.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_objects::{CronJob, Key, Kind, Object};
 
 /// A run counts as missed if there is no Job for it this long after its scheduled time. The
@@ -39,7 +37,7 @@ impl Runs {
 
 /// The runs of all Jobs and CronJobs.
 #[derive(Default)]
-pub struct JobRuns(BTreeMap<Key, Runs>);
+pub struct JobRuns(SortedMap<Key, Runs>);
 
 impl JobRuns {
     /// Handles a change of a Job or CronJob. `workload` is the Job's CronJob, or the object itself.

@@ -10,10 +10,9 @@
 
 mod facts;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, LazyOrder, Map, Name, Revision, Time};
+use clustersim_base::{Cause, LazyOrder, Map, Name, Order, Revision, SortedMap, Time};
 use clustersim_objects::{Key, Kind, List, Meta, Object, ObjectsByKey, OwnerReference, Pod, Stored, Transition};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::etcd::{Applied, WatchEvent};
@@ -133,7 +132,7 @@ impl Observer {
         }
         let with_pods = self.workloads.iter().map(|workload| workload.key.clone());
         let mut workloads: Vec<Key> = with_pods.chain(self.workload_keys()).collect();
-        workloads.sort();
+        workloads.order();
         workloads.dedup();
         for workload in workloads {
             let number = self.number_of(&workload);
@@ -168,7 +167,7 @@ impl Observer {
                 touched.push(self.number_of(&workload));
             }
         }
-        touched.sort_by_key(|number| &self.workloads[*number as usize].key);
+        touched.order_by_key(|number| &self.workloads[*number as usize].key);
         touched.dedup();
         for &number in &touched {
             self.retally(at, number, Cause::revision(applied.revision), recorder, out);
@@ -242,7 +241,7 @@ impl Observer {
         let slots = self.truth.slots();
         let entry = |slot: &u32| (slots[*slot].key.clone(), *slot);
         let sorted = self.pods_of(workload).map(|of| of.order.get(of.pods.iter().map(entry)));
-        let pods = sorted.into_iter().flat_map(BTreeMap::values).filter_map(|slot| slots[*slot].object.as_pod());
+        let pods = sorted.into_iter().flat_map(SortedMap::values).filter_map(|slot| slots[*slot].object.as_pod());
         pods.chain(self.bare_pod(workload))
     }
 
@@ -267,7 +266,7 @@ impl Observer {
     }
 
     /// All objects in key order. Large runs are faster if they use only [`Observer::truth`].
-    pub fn objects(&self) -> &BTreeMap<Key, Stored> {
+    pub fn objects(&self) -> &SortedMap<Key, Stored> {
         self.truth.sorted()
     }
 

@@ -1,11 +1,10 @@
 //! The plan of a run: a checked scenario in which all names are resolved and all defaults are
 //! filled in. `scenario` creates it, and later stages only read it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, Time};
 pub use clustersim_clients::operator::{APPLY_WORKLOAD, Action, Drain, Step, etcdctl};
 use clustersim_clients::proxy;
 pub use clustersim_clients::traffic::Retries;
@@ -66,10 +65,10 @@ pub struct Plan {
     pub imported: Option<Imported>,
     /// The behaviour of containers, by the name of their workload or bare pod: `NAME` in all
     /// namespaces, or `NAMESPACE/NAME`. Others use `Behaviour::default()`.
-    pub behaviours: BTreeMap<Name, Behaviour>,
+    pub behaviours: SortedMap<Name, Behaviour>,
     pub traffic: Vec<Traffic>,
     /// Metrics for autoscalers, by name. CPU and memory are part of the behaviours.
-    pub metrics: BTreeMap<Name, NamedSource>,
+    pub metrics: SortedMap<Name, NamedSource>,
     /// Clients of etcd.
     pub etcd_load: Vec<EtcdLoad>,
     pub steps: Vec<Step>,
@@ -195,9 +194,9 @@ impl Plan {
             workload: Vec::new(),
             initial: Initial::Empty,
             imported: None,
-            behaviours: BTreeMap::new(),
+            behaviours: SortedMap::new(),
             traffic: Vec::new(),
-            metrics: BTreeMap::new(),
+            metrics: SortedMap::new(),
             etcd_load: Vec::new(),
             steps: Vec::new(),
             etcd_steps: Vec::new(),

@@ -1,9 +1,7 @@
 //! Finds the steps of a scenario that failed, and those that had begun but not ended when the run
 //! ended, with what they waited for.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedMap, SortedSet, Time};
 use clustersim_clients::operator::{APPLY_WORKLOAD, Drain, NodePair, Replacement, WORKLOAD};
 use clustersim_objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::What;
@@ -15,7 +13,7 @@ use super::record::{Entry, UnfinishedStep};
 /// The unfinished steps of a run that ended at `end`, in the order of the scenario. If the run was
 /// stopped early, they are no failures.
 pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) -> Vec<UnfinishedStep> {
-    let ended: BTreeSet<u32> = facts
+    let ended: SortedSet<u32> = facts
         .iter()
         .filter_map(|entry| match entry.fact.what {
             What::StepDone { step, .. } | What::StepFailed { step, .. } => Some(step),
@@ -124,7 +122,7 @@ fn still_there(key: &Key, observer: &Observer) -> String {
 }
 
 /// Budgets that allow no eviction, each with the names of the pods that wait for it.
-pub type HeldPods<'o> = BTreeMap<Key, (&'o PodDisruptionBudget, Vec<&'o str>)>;
+pub type HeldPods<'o> = SortedMap<Key, (&'o PodDisruptionBudget, Vec<&'o str>)>;
 
 /// The pods that a drain is waiting for: those that a budget protects, and the others.
 pub fn pods_left<'o>(drain: &Drain, observer: &'o Observer) -> (HeldPods<'o>, Vec<&'o str>) {

@@ -19,10 +19,9 @@ mod images;
 mod past;
 mod pause;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, PrefixMap, Prefixed, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, PrefixMap, Prefixed, SortedMap, Stream, Time};
 use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::MachineId;
@@ -98,12 +97,12 @@ pub struct ContainerEngine {
     by_ip: Map<PodIp, Uid>,
     containers: PrefixMap<ContainerId, Container>,
     images: ImageStore,
-    pulling: BTreeMap<Name, Vec<Requester>>,
-    pending: BTreeMap<(Time, u64), Pending>,
+    pulling: SortedMap<Name, Vec<Requester>>,
+    pending: SortedMap<(Time, u64), Pending>,
     /// Used if all machines share one daemon. `shared_pending` holds the operations that the shared
     /// daemon is working on, by number. `begun` holds those that it has not been given yet, with
     /// the time that each takes alone.
-    shared_pending: BTreeMap<u64, Pending>,
+    shared_pending: SortedMap<u64, Pending>,
     begun: Vec<(u64, Verb, Duration)>,
     sequence: u64,
     /// When each of the daemon's workers will be free.
@@ -233,9 +232,9 @@ impl ContainerEngine {
             by_ip: Map::default(),
             containers: PrefixMap::default(),
             images,
-            pulling: BTreeMap::new(),
-            pending: BTreeMap::new(),
-            shared_pending: BTreeMap::new(),
+            pulling: SortedMap::new(),
+            pending: SortedMap::new(),
+            shared_pending: SortedMap::new(),
             begun: Vec::new(),
             sequence: 0,
             workers: [Time::ZERO; presets::DAEMON_PARALLELISM],
@@ -347,7 +346,7 @@ impl ContainerEngine {
         }
         // An empty tree keeps its root, which would have left the cache by the next operation.
         if self.pending.is_empty() {
-            self.pending = BTreeMap::new();
+            self.pending = SortedMap::new();
         }
     }
 

@@ -232,7 +232,7 @@ mod tests {
 
     #[test]
     fn a_power_loss_leaves_a_prefix_of_the_unsynced_records() {
-        let mut kept = std::collections::BTreeSet::new();
+        let mut kept = clustersim_base::SortedSet::new();
         let mut stream = Seed(1).stream("power");
         for _ in 0..100 {
             let mut log = Unsynced::default();

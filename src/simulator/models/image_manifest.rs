@@ -1,9 +1,8 @@
 //! Images as the OCI image specification has them: layers, a manifest, and an index of platforms.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Digest, Name};
+use clustersim_base::{Digest, Name, SortedMap};
 use clustersim_containers::build::files::{combine, digest_texts};
 use clustersim_objects::image_reference::canonical;
 
@@ -75,11 +74,11 @@ pub const ANY_PLATFORM: &str = "";
 
 /// The manifests of an image by platform, such as `linux/arm64`. A tag points to an index.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct ImageIndex(pub BTreeMap<Name, Arc<Manifest>>);
+pub struct ImageIndex(pub SortedMap<Name, Arc<Manifest>>);
 
 impl ImageIndex {
     pub fn for_any_platform(manifest: Arc<Manifest>) -> ImageIndex {
-        ImageIndex(BTreeMap::from([(Name::new(ANY_PLATFORM), manifest)]))
+        ImageIndex(SortedMap::from([(Name::new(ANY_PLATFORM), manifest)]))
     }
 
     pub fn manifest(&self, platform: &str) -> Option<Arc<Manifest>> {

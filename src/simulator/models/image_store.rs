@@ -1,9 +1,8 @@
 //! The images on a node. Images share the layers at their bottom, which take space only once.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::{is_same, repository};
 use clustersim_protocol::wire::container::{ImageGc, ImagesRemoved, RuntimeError};
 
@@ -17,7 +16,7 @@ pub struct ImageStore {
     /// In bytes. `None`: unlimited.
     disk: Option<u64>,
     /// By name, as written in manifests.
-    images: BTreeMap<Name, StoredImage>,
+    images: SortedMap<Name, StoredImage>,
 }
 
 struct StoredImage {
@@ -33,7 +32,7 @@ struct StoredImage {
 impl ImageStore {
     /// A store with the catalog's preloaded images. `platform` is that of the node.
     pub fn new(catalog: &Arc<ImageCatalog>, platform: Name) -> ImageStore {
-        let mut store = ImageStore { catalog: catalog.clone(), platform, disk: catalog.disk, images: BTreeMap::new() };
+        let mut store = ImageStore { catalog: catalog.clone(), platform, disk: catalog.disk, images: SortedMap::new() };
         catalog.preloaded.iter().for_each(|image| store.preload(image, catalog.size(image)));
         store
     }
@@ -74,8 +73,8 @@ impl ImageStore {
     }
 
     /// All layers with their sizes on disk.
-    pub fn layers(&self) -> BTreeMap<ChainId, u64> {
-        let mut layers = BTreeMap::new();
+    pub fn layers(&self) -> SortedMap<ChainId, u64> {
+        let mut layers = SortedMap::new();
         for manifest in self.images.keys().filter_map(|image| self.manifest(image)) {
             layers.extend(manifest.layers.iter().map(|(chain, blob)| (*chain, blob.unpacked)));
         }
@@ -106,7 +105,7 @@ impl ImageStore {
 
     /// One pass of the kubelet's garbage collection (k/k `pkg/kubelet/images/image_gc_manager.go`).
     /// It removes the least recently used images first.
-    pub fn collect(&mut self, now: Time, policy: ImageGc, in_use: &BTreeSet<Name>) -> ImagesRemoved {
+    pub fn collect(&mut self, now: Time, policy: ImageGc, in_use: &SortedSet<Name>) -> ImagesRemoved {
         let mut unused = Vec::new();
         for (name, stored) in &mut self.images {
             if in_use.iter().any(|used| is_same(used, name)) {
@@ -123,7 +122,7 @@ impl ImageStore {
         if before >= threshold(policy.high_percent) {
             removed.wanted = before.saturating_sub(threshold(policy.low_percent));
         }
-        unused.sort();
+        unused.order();
         let mut freed = 0;
         for (.., name) in unused {
             if freed >= removed.wanted {

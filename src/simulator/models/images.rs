@@ -1,8 +1,6 @@
 //! The images of a run, and the registries and mirrors that serve them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::{canonical, is_same, normal};
 use clustersim_protocol::wire::MachineId;
 
@@ -23,7 +21,7 @@ pub struct ImageCatalog {
     pub unpack_rate: u64,
     /// Compressed size in bytes by image name. A [`canonical`] name applies to all its spellings.
     /// Images that are not listed have `default_size`.
-    pub sizes: BTreeMap<Name, u64>,
+    pub sizes: SortedMap<Name, u64>,
     pub default_size: u64,
     /// Images that don't exist in the registry. Pulling them fails.
     pub missing: Vec<Name>,
@@ -37,7 +35,7 @@ pub struct ImageCatalog {
     /// The images that are built during the run, in the order in which their builds end.
     pub pushes: Vec<PushPlan>,
     /// The base images of all builds.
-    pub bases: BTreeSet<Name>,
+    pub bases: SortedSet<Name>,
     /// How many layers a pull downloads at once.
     pub concurrent_downloads: u64,
     /// Whether `concurrent_downloads` applies to all pulls of a node together.
@@ -52,7 +50,7 @@ pub struct ImageCatalog {
 
 /// Images by their [`canonical`] names.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Tags(pub BTreeMap<Name, ImageIndex>);
+pub struct Tags(pub SortedMap<Name, ImageIndex>);
 
 impl Tags {
     pub fn set(&mut self, image: &str, index: ImageIndex) {
@@ -99,7 +97,7 @@ pub struct MirrorPlan {
     /// The host of the mirrored registry.
     pub of: Name,
     /// The machines that use the mirror.
-    pub machines: BTreeSet<MachineId>,
+    pub machines: SortedSet<MachineId>,
     /// Whether the mirror fetches and keeps the images that it lacks.
     pub pull_through: bool,
     /// The images that it has at the start.
@@ -130,7 +128,7 @@ impl Default for ImageCatalog {
             registry_bandwidth: presets::NIC_10G,
             registry_latency: presets::registry_latency(),
             unpack_rate: presets::UNPACK_RATE,
-            sizes: BTreeMap::new(),
+            sizes: SortedMap::new(),
             default_size: presets::IMAGE_SIZE,
             missing: Vec::new(),
             preloaded: Vec::new(),
@@ -138,7 +136,7 @@ impl Default for ImageCatalog {
             servers: Vec::new(),
             credentials: Credentials::default(),
             pushes: Vec::new(),
-            bases: BTreeSet::new(),
+            bases: SortedSet::new(),
             concurrent_downloads: presets::CONCURRENT_DOWNLOADS,
             concurrent_uploads: presets::CONCURRENT_UPLOADS,
             downloads_per_node: false,

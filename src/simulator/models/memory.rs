@@ -11,9 +11,7 @@
 //! which something happens is known. Only memory that depends on requests is updated every 10 s.
 //! Containers whose behaviour states no memory use none and cost nothing.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, SortedMap, Time};
 use clustersim_objects::Uid;
 use clustersim_protocol::wire::container::{ContainerId, MemoryRules};
 use clustersim_protocol::wire::usage::Level;
@@ -45,7 +43,7 @@ impl UsageLimits {
 pub struct Memory {
     limits: UsageLimits,
     /// The containers whose use is known.
-    containers: BTreeMap<ContainerId, User>,
+    containers: SortedMap<ContainerId, User>,
     /// Whether the kubelet still has to learn that the alarm level is exceeded.
     armed: bool,
     /// The next instant at which something exceeds a limit.
@@ -96,7 +94,7 @@ pub enum Shortage {
 impl Memory {
     pub fn new(limits: UsageLimits) -> Memory {
         let (next, counted_at) = (Time::NEVER, Time::NEVER);
-        Memory { limits, containers: BTreeMap::new(), armed: true, next, counted_at }
+        Memory { limits, containers: SortedMap::new(), armed: true, next, counted_at }
     }
 
     /// A container has been created. It uses memory after its start.
@@ -144,13 +142,13 @@ impl Memory {
     }
 
     /// Reads what each container uses. The next alarm comes when the level is exceeded after this.
-    pub fn read(&mut self, now: Time) -> BTreeMap<ContainerId, u64> {
+    pub fn read(&mut self, now: Time) -> SortedMap<ContainerId, u64> {
         self.watch(now);
         self.containers.iter().map(|(id, user)| (id.clone(), user.at(now))).collect()
     }
 
     /// Like [`Memory::read`], in whole pages, as the kernel counts memory.
-    pub fn read_pages(&mut self, now: Time) -> BTreeMap<ContainerId, u64> {
+    pub fn read_pages(&mut self, now: Time) -> SortedMap<ContainerId, u64> {
         self.read(now).into_iter().map(|(id, used)| (id, used.next_multiple_of(PAGE))).collect()
     }
 
@@ -256,7 +254,7 @@ impl Memory {
             }
         }
         points.retain(|point| *point > from);
-        points.sort_unstable();
+        points.order();
         let mut start = from;
         for end in points {
             if self.total(end) > limit {

@@ -10,9 +10,9 @@
 //! A pod that has begun a request completes it even if the client no longer waits, because most
 //! servers notice a closed connection only when they write the answer.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Cause, Duration, Time};
+use clustersim_base::{Cause, Duration, SortedMap, Time};
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::Conn;
 
@@ -56,7 +56,7 @@ pub struct Servers {
     /// The speed of the machine in thousandths. 0 while it is frozen.
     speed_milli: u64,
     /// The pods that have requests.
-    busy: BTreeMap<PodIp, Server>,
+    busy: SortedMap<PodIp, Server>,
     /// The time up to which the progress of all requests has been computed.
     advanced_to: Time,
     deadline: Time,
@@ -76,7 +76,7 @@ struct Server {
     /// a nanosecond.
     progress: u128,
     /// (value of `progress` at which the answer is ready, number of the request)
-    active: BTreeMap<(u128, u64), Request>,
+    active: SortedMap<(u128, u64), Request>,
     waiting: VecDeque<Request>,
 }
 
@@ -111,7 +111,7 @@ impl Servers {
         Servers {
             cores_milli: u64::from(cores.max(1)) * 1000,
             speed_milli: 1000,
-            busy: BTreeMap::new(),
+            busy: SortedMap::new(),
             advanced_to: Time::ZERO,
             deadline: Time::NEVER,
             next: 0,
@@ -133,7 +133,7 @@ impl Servers {
         answered: &mut Vec<Request>,
     ) -> Result<(), Overloaded> {
         self.wake(now, answered);
-        let idle = || Server { capacity, rate: 0, progress: 0, active: BTreeMap::new(), waiting: VecDeque::new() };
+        let idle = || Server { capacity, rate: 0, progress: 0, active: SortedMap::new(), waiting: VecDeque::new() };
         let server = self.busy.entry(pod).or_insert_with(idle);
         if server.active.len() < capacity.serving.concurrency.max(1) as usize {
             server.begin(self.next, request);
@@ -154,8 +154,8 @@ impl Servers {
             return;
         }
         for server in self.busy.values_mut() {
-            while let Some(first) = server.active.first_entry().filter(|first| first.key().0 <= server.progress) {
-                answered.push(first.remove());
+            while let Some((_, first)) = server.active.pop_first_if(|(done, _), _| *done <= server.progress) {
+                answered.push(first);
                 if let Some(next) = server.waiting.pop_front() {
                     server.begin(self.next, next);
                     self.next += 1;

@@ -1,9 +1,7 @@
 //! Derives the `behaviours` of a scenario from a dump: start-up times, running times of CronJobs,
 //! and usage.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet};
 use clustersim_objects::{Conditions, Container, ContainerState, Key, Kind, Object, Pod, Quantity};
 use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_scenario::units::format_duration;
@@ -17,14 +15,14 @@ const LONGEST_START: Duration = Duration::from_secs(15 * 60);
 
 pub fn all(state: &mut State, usage: &[Usage]) -> Map<String, Value> {
     let by_pod = usage_by_pod(state, usage);
-    let mut workloads: BTreeMap<Key, Vec<&Pod>> = BTreeMap::new();
+    let mut workloads: SortedMap<Key, Vec<&Pod>> = SortedMap::new();
     for pod in state.objects.values().filter_map(Object::as_pod).filter(|pod| !pod.status.phase.is_terminal()) {
         if let Some(key) = workload_of(state, pod) {
             workloads.entry(key).or_default().push(pod);
         }
     }
     let scalers = state.objects.values().filter_map(Object::as_horizontal_pod_autoscaler);
-    let scaled: BTreeSet<(&str, &str)> =
+    let scaled: SortedSet<(&str, &str)> =
         scalers.map(|scaler| (&*scaler.meta.namespace, &*scaler.spec.scale_target_ref.name)).collect();
     let mut found: Vec<(Key, Value)> = Vec::new();
     for (key, pods) in workloads {
@@ -58,7 +56,7 @@ pub fn all(state: &mut State, usage: &[Usage]) -> Map<String, Value> {
         found.extend(last.map(|time| (key.clone(), json!({ "exitsAfter": { "constant": format_duration(time) } }))));
     }
     // Containers don't know the kind of their workload, so a name can have only one entry.
-    let mut names = BTreeSet::new();
+    let mut names = SortedSet::new();
     found.retain(|(key, _)| names.insert((key.namespace().to_owned(), key.name().to_owned())));
     let name = |key: &Key| format!("{}/{}/{}", key.kind().name().to_lowercase(), key.namespace(), key.name());
     found.into_iter().map(|(key, behaviour)| (name(&key), behaviour)).collect()
@@ -96,12 +94,12 @@ fn start_up_limit(container: &Container) -> Option<Duration> {
     Some(Duration::from_secs(seconds.min(LONGEST_START.as_secs())))
 }
 
-type UsageByPod<'a> = BTreeMap<&'a str, Vec<&'a Usage>>;
+type UsageByPod<'a> = SortedMap<&'a str, Vec<&'a Usage>>;
 
 /// Sorts the usage by the names of pods, and warns of nodes that are almost full.
 fn usage_by_pod<'a>(state: &mut State, usage: &'a [Usage]) -> UsageByPod<'a> {
     let mut by_pod = UsageByPod::new();
-    let names: BTreeSet<Name> = state.pods().filter(|_| !usage.is_empty()).map(|pod| pod.meta.name.clone()).collect();
+    let names: SortedSet<Name> = state.pods().filter(|_| !usage.is_empty()).map(|pod| pod.meta.name.clone()).collect();
     for usage in usage {
         match state.objects.get(&Key::node(&usage.name)).and_then(Object::as_node).filter(|_| usage.is_of_node) {
             Some(node) => {

@@ -1,7 +1,7 @@
 //! Builds a workload that a dump lacks from its pods or ReplicaSets, so that it wants exactly those
 //! that are there.
 
-use clustersim_base::{Name, Set, Time, stable_hash};
+use clustersim_base::{Name, Order, Set, Time, stable_hash};
 use clustersim_controllers::daemonset::eligibility::{Eligibility, eligibility, target, tolerations};
 use clustersim_controllers::deployment::TEMPLATE_HASH_LABEL;
 use clustersim_controllers::history::REVISION_LABEL;
@@ -143,7 +143,7 @@ fn ordinal(pod: &Pod) -> Option<(&str, u16)> {
 /// The common name and the first number of pods that are called `NAME-NUMBER`, without gaps.
 pub fn numbered(pods: &[Pod]) -> Option<(&str, u16)> {
     let mut all: Vec<(&str, u16)> = pods.iter().map(ordinal).collect::<Option<_>>()?;
-    all.sort_unstable();
+    all.order();
     all.first().copied().filter(|_| all.windows(2).all(|two| two[0].0 == two[1].0 && two[1].1 - two[0].1 == 1))
 }
 

@@ -103,7 +103,7 @@ impl<'a> Reader<'a> {
     /// Reads up to a separator, or to a top-level key that comes again.
     fn yaml(&mut self) -> Document<'a> {
         let start = (self.at, self.line);
-        let (mut head, mut items, mut keys) = (String::new(), Vec::new(), std::collections::BTreeSet::new());
+        let (mut head, mut items, mut keys) = (String::new(), Vec::new(), clustersim_base::SortedSet::new());
         let (mut in_items, mut has_anchors) = (true, false);
         while let Some(line) = self.peek().filter(|line| !is_separator(line) && !line.starts_with('{')) {
             let depth = indent(line);

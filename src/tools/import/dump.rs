@@ -1,9 +1,8 @@
 //! Collects the objects of all files of a dump: redacted, and each only once.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::Set;
+use clustersim_base::{Set, SortedMap, SortedSet};
 use clustersim_manifest::{InputError, Place, Syntax};
 use clustersim_objects::Kind;
 use clustersim_objects::resource::group_of;
@@ -39,11 +38,11 @@ pub struct Item {
 /// The contents of the files that were read so far.
 #[derive(Default)]
 pub struct Dump {
-    pub items: BTreeMap<Id, Item>,
+    pub items: SortedMap<Id, Item>,
     /// Kinds with an object or with a list of their own, which may be empty.
-    pub listed: BTreeSet<Kind>,
+    pub listed: SortedSet<Kind>,
     /// Kinds that the collector could not read, or collects only in part.
-    pub incomplete: BTreeSet<Kind>,
+    pub incomplete: SortedSet<Kind>,
     /// The file of each `PodList`.
     pod_lists: Vec<Arc<str>>,
     pub usage: Vec<Usage>,
@@ -234,7 +233,7 @@ pub fn is_scenario(text: &str) -> bool {
     if !text.trim_start().starts_with('{') {
         return (has("version:") || has("cluster:")) && !has("apiVersion:") && !has("items:");
     }
-    let keys = || serde_json::from_str::<BTreeMap<String, serde::de::IgnoredAny>>(text);
+    let keys = || serde_json::from_str::<SortedMap<String, serde::de::IgnoredAny>>(text);
     text.contains("\"duration\"") && keys().is_ok_and(|keys| keys.contains_key("duration"))
 }
 

@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Cursor, Read};
 use std::path::Path;
 
+use clustersim_base::Order;
 use clustersim_manifest::InputError;
 
 /// The largest file, after decompression: 2 GiB.
@@ -43,7 +44,7 @@ fn walk(path: &Path, depth: usize, visit: &mut dyn FnMut(Member)) -> Result<(), 
     }
     let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut entries: Vec<std::path::PathBuf> = entries.map_err(fail)?;
-    entries.sort();
+    entries.order();
     // A link to a folder could lead in a circle.
     let is_wanted = |entry: &Path| {
         if entry.is_file() { depth == 0 || !is_log(entry) } else { entry.is_dir() && !entry.is_symlink() }

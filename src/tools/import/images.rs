@@ -1,8 +1,6 @@
 //! Finds the sizes of images, which nodes have them, and which can't be pulled.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::{ContainerState, Object};
 use clustersim_scheduler::normalized_image;
 use serde_json::{Map, Value, json};
@@ -20,17 +18,17 @@ fn canonical(image: &Name) -> String {
 /// Renames the images of nodes to the names in manifests. Returns `cluster.images.list`.
 pub fn list(state: &mut State) -> Map<String, Value> {
     let specs = state.objects.values().filter_map(Object::pod_spec);
-    let used: BTreeSet<&Name> = specs
+    let used: SortedSet<&Name> = specs
         .flat_map(|spec| spec.init_containers.iter().chain(&spec.containers))
         .map(|container| &container.image)
         .collect();
-    let mut written: BTreeMap<String, Vec<Name>> = BTreeMap::new();
+    let mut written: SortedMap<String, Vec<Name>> = SortedMap::new();
     used.into_iter().for_each(|image| written.entry(canonical(image)).or_default().push(image.clone()));
     let mut list = Map::new();
     for object in state.objects.values_mut() {
         let Object::Node(node) = object else { continue };
         for image in &mut node.status.images {
-            let mut names: BTreeSet<Name> =
+            let mut names: SortedSet<Name> =
                 image.names.iter().filter_map(|name| written.get(&canonical(name))).flatten().cloned().collect();
             for name in names.iter().filter(|name| image.size_bytes > 0 && !name.is_empty()) {
                 list.insert(name.to_string(), json!({ "size": image.size_bytes.to_string() }));
@@ -41,7 +39,7 @@ pub fn list(state: &mut State) -> Map<String, Value> {
             image.names = names.into_iter().collect();
         }
     }
-    let (mut failing, mut pulled) = (BTreeSet::new(), BTreeSet::new());
+    let (mut failing, mut pulled) = (SortedSet::new(), SortedSet::new());
     for pod in state.pods() {
         for status in pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses) {
             let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);

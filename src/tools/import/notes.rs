@@ -1,13 +1,13 @@
 //! The warnings of an import. Each finding gets one line, however many objects it concerns.
 
-use std::collections::BTreeSet;
+use clustersim_base::SortedSet;
 
 /// A line names objects or files until their names have this many bytes.
 const NAMES_BYTES: usize = 140;
 
 /// Findings with their subjects, in the order in which they first occurred.
 #[derive(Default)]
-pub struct Notes(Vec<(String, BTreeSet<String>)>);
+pub struct Notes(Vec<(String, SortedSet<String>)>);
 
 impl Notes {
     pub fn add(&mut self, finding: impl AsRef<str>, subject: impl ToString) {

@@ -3,9 +3,7 @@
 //! A workload that the dump lacks is derived from its dependents. A custom owner becomes an object
 //! with nothing but a name, and a workload takes the place of its controller.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::stable_hash;
+use clustersim_base::{Order, SortedMap, stable_hash};
 use clustersim_objects::kinds::CustomKinds;
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::{Key, Kind, Node, OwnerReference, Pod, Uid};
@@ -24,10 +22,10 @@ const LONGEST_CHAIN: usize = 16;
 pub fn complete(state: &mut State) {
     let mut custom = CustomKinds::default();
     let nodes: Vec<Node> = state.nodes().cloned().collect();
-    let mut controllers: BTreeMap<Key, CustomController> = BTreeMap::new();
+    let mut controllers: SortedMap<Key, CustomController> = SortedMap::new();
     // A workload that is derived from pods may in turn lack its owner.
     for of_pods in [true, false] {
-        let mut groups: BTreeMap<Key, (OwnerReference, Vec<Key>)> = BTreeMap::new();
+        let mut groups: SortedMap<Key, (OwnerReference, Vec<Key>)> = SortedMap::new();
         for (key, object) in state
             .objects
             .iter()
@@ -40,7 +38,7 @@ pub fn complete(state: &mut State) {
             }
         }
         for (owner, (reference, mut dependents)) in groups {
-            dependents.sort_by_key(|key| state.objects[key].meta().creation_timestamp);
+            dependents.order_by_key(|key| state.objects[key].meta().creation_timestamp);
             let is_missing = !state.objects.contains_key(&owner);
             if owner.kind().number().is_none() {
                 if is_missing {
@@ -86,7 +84,7 @@ fn stand_in(state: &mut State, owner: &Key, reference: &OwnerReference, pods: &[
     {
         Some(key) => vec![(key, pods)],
         None => {
-            let mut groups: BTreeMap<u64, Vec<Pod>> = BTreeMap::new();
+            let mut groups: SortedMap<u64, Vec<Pod>> = SortedMap::new();
             pods.into_iter()
                 .for_each(|pod| groups.entry(stable_hash(&(&pod.spec, &pod.meta.labels))).or_default().push(pod));
             let names = (1..)

@@ -1,10 +1,9 @@
 //! Adds what objects need and the dump lacks: namespaces, priority classes, claims, volumes,
 //! addresses of Services, and today's labels of zones.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::imported::INVENTED_ADDRESS;
 use clustersim_objects::node::labels;
 use clustersim_objects::volume::annotations::BIND_COMPLETED;
@@ -44,7 +43,7 @@ fn autoscalers(state: &mut State) {
 }
 
 fn namespaces(state: &mut State) {
-    let used: BTreeSet<Name> = state.objects.values().map(|object| object.meta().namespace.clone()).collect();
+    let used: SortedSet<Name> = state.objects.values().map(|object| object.meta().namespace.clone()).collect();
     for name in used.iter().filter(|name| !name.is_empty()) {
         if !state.objects.contains_key(&Key::new(Kind::Namespace, "", name)) {
             let meta = json!({ "name": name, "labels": { "kubernetes.io/metadata.name": name } });
@@ -58,7 +57,7 @@ fn namespaces(state: &mut State) {
 
 /// Each pod has the value of its class.
 fn priority_classes(state: &mut State) {
-    let mut classes = BTreeMap::new();
+    let mut classes = SortedMap::new();
     for spec in state.objects.values().filter_map(Object::pod_spec) {
         let known = classes.entry(spec.priority_class_name.clone()).or_insert(None);
         *known = known.or(spec.priority.map(|value| (value, spec.preemption_policy)));
@@ -85,7 +84,7 @@ pub fn unknown_claim() -> Value {
 /// The claims of a pod that has a node are bound.
 fn claims(state: &mut State) {
     let placed = state.pods().filter(|pod| pod.node.is_some() && pod.status.phase != Phase::Failed);
-    let used: BTreeSet<Key> = placed
+    let used: SortedSet<Key> = placed
         .flat_map(|pod| pod.claims().filter(|claim| !claim.name.is_empty()).map(|claim| pod.claim_key(&claim.name)))
         .collect();
     for key in used {
@@ -130,7 +129,7 @@ fn volumes(state: &mut State) {
 /// Replaces cluster IPs that are redacted, repeated or not IPv4.
 fn service_addresses(state: &mut State) {
     // From 198.18.0.0/15, which is reserved for tests (RFC 2544).
-    let (mut next, mut used) = (u32::from(Ipv4Addr::new(198, 18, 0, 0)), BTreeSet::new());
+    let (mut next, mut used) = (u32::from(Ipv4Addr::new(198, 18, 0, 0)), SortedSet::new());
     for object in state.objects.values_mut() {
         let Object::Service(service) = object else { continue };
         let spec = &mut service.spec;

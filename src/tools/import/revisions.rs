@@ -1,9 +1,7 @@
 //! Lets the controllers recognize the pods of a dump as their own work, so that the import starts
 //! no roll-out and no Job.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use clustersim_controllers::deployment::{TEMPLATE_HASH_LABEL, equal_but_for_hash};
 use clustersim_controllers::history::{self, Owner, REVISION_LABEL};
 use clustersim_controllers::job::FINALIZER;
@@ -90,7 +88,7 @@ fn controller_revisions(state: &mut State, workload: &Object, keys: &[Key]) {
     let current = current
         .cloned()
         .unwrap_or_else(|| if kind == Kind::DaemonSet { "0".into() } else { format!("{prefix}0").into() });
-    let (mut revisions, mut seen) = (Vec::new(), BTreeSet::from([&current]));
+    let (mut revisions, mut seen) = (Vec::new(), SortedSet::from([&current]));
     for (key, pod) in keys.iter().zip(&pods) {
         match history::of_pod(&pod.meta).filter(|_| has_old_pods) {
             None => state.set_label(key, REVISION_LABEL, &current),

@@ -1,9 +1,8 @@
 //! The cluster as typed objects, which the later steps of an import complete.
 
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
-use clustersim_base::{Name, Set, StableHasher, Time, stable_hash};
+use clustersim_base::{Name, Order, Set, SortedMap, StableHasher, Time, stable_hash};
 use clustersim_manifest::{InputError, Place, lenient};
 use clustersim_objects::imported::defect;
 use clustersim_objects::{Key, Kind, Node, Object, Pod, Uid, validation};
@@ -20,7 +19,7 @@ use super::times::Clock;
 pub struct State {
     /// The instant of the dump.
     pub now: Time,
-    pub objects: BTreeMap<Key, Object>,
+    pub objects: SortedMap<Key, Object>,
     pub knowledge: Knowledge,
     pub notes: Notes,
     uids: Set<Uid>,
@@ -40,7 +39,7 @@ impl State {
         let notes = std::mem::take(&mut dump.notes);
         let mut state = State {
             now: clock.now(),
-            objects: BTreeMap::new(),
+            objects: SortedMap::new(),
             knowledge: Knowledge::default(),
             notes,
             uids: Set::default(),
@@ -132,10 +131,10 @@ impl State {
     }
 
     /// The objects of a kind by the UID of their controller, oldest first.
-    pub fn by_controller(&self, kind: Kind) -> BTreeMap<Uid, Vec<Key>> {
+    pub fn by_controller(&self, kind: Kind) -> SortedMap<Uid, Vec<Key>> {
         let mut all: Vec<_> = self.of_kind(kind).collect();
-        all.sort_by_key(|(_, object)| object.meta().creation_timestamp);
-        let mut found: BTreeMap<Uid, Vec<Key>> = BTreeMap::new();
+        all.order_by_key(|(_, object)| object.meta().creation_timestamp);
+        let mut found: SortedMap<Uid, Vec<Key>> = SortedMap::new();
         for (key, object) in all {
             if let Some(owner) = object.meta().controller() {
                 found.entry(owner.uid.clone()).or_default().push(key.clone());

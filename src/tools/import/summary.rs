@@ -1,7 +1,6 @@
 //! The lines that describe an imported cluster.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::{Order, SortedSet};
 use clustersim_objects::{Kind, Phase};
 use clustersim_report::picture::count;
 use clustersim_simulator::engine::imported::{Knowledge, Unhealthy};
@@ -74,7 +73,7 @@ fn in_words(kinds: &[String]) -> String {
 /// A line for each custom kind, those with pods first, and one for all built-in kinds.
 fn not_modelled(known: &Knowledge, dump: &Dump, verbose: bool) -> Vec<String> {
     const MOST: usize = 20;
-    let with_template: BTreeSet<&String> =
+    let with_template: SortedSet<&String> =
         dump.items.iter().filter(|(_, item)| item.has_pod_template).map(|(id, _)| &id.0).collect();
     let owns_pods = |kind: &str| {
         known.custom_controllers.iter().any(|controller| kind.split('.').next() == Some(&controller.owner.kind))
@@ -85,7 +84,7 @@ fn not_modelled(known: &Knowledge, dump: &Dump, verbose: bool) -> Vec<String> {
         Kind::from_name(name).is_some_and(|kind| kind.group() == group)
     };
     let (mut others, mut custom): (Vec<_>, Vec<_>) = known.not_modelled.iter().partition(|(kind, _)| is_built_in(kind));
-    custom.sort_by_key(|(kind, _)| !is_workload(kind));
+    custom.order_by_key(|(kind, _)| !is_workload(kind));
     if !verbose && custom.len() > MOST {
         others.splice(0..0, custom.split_off(MOST));
     }

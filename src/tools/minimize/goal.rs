@@ -10,10 +10,10 @@
 //! in each candidate without its faults. If it fails without faults but holds without steps, the
 //! same goes for the steps.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use clustersim_base::SortedMap;
 use clustersim_base::digest::Digester;
 use clustersim_manifest::Node;
 use clustersim_scenario::Source;
@@ -33,9 +33,9 @@ pub struct Goal<'w> {
     /// All expectations are judged at given times, none at the end, so a shorter run may fail in
     /// the same way.
     pub may_be_shorter: bool,
-    tried: Mutex<BTreeMap<u128, bool>>,
+    tried: Mutex<SortedMap<u128, bool>>,
     /// Which expectations hold without the faults or steps, by a digest of the plan.
-    controls: Mutex<BTreeMap<u128, Vec<bool>>>,
+    controls: Mutex<SortedMap<u128, Vec<bool>>>,
     runs: AtomicUsize,
     part: Mutex<String>,
     watch: &'w (dyn Fn(Progress) + Sync),

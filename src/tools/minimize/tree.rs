@@ -1,6 +1,7 @@
 //! The scenario as a tree, and what can be removed from it. Expectations refer to faults and
 //! traffic by number; these numbers are adjusted.
 
+use clustersim_base::Order;
 use clustersim_manifest::{Entry, Node, Value, set};
 
 use super::steps;
@@ -93,7 +94,7 @@ pub fn top_lists(tree: &Node) -> Vec<String> {
     let Value::Map(entries) = &tree.value else { return Vec::new() };
     let is_list = |entry: &&Entry| matches!(entry.node.value, Value::List(_)) && entry.key != "expectations";
     let mut lists: Vec<String> = entries.iter().filter(is_list).map(|entry| entry.key.clone()).collect();
-    lists.sort_by_key(|list| list != "faults");
+    lists.order_by_key(|list| list != "faults");
     lists
 }
 

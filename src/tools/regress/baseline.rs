@@ -5,12 +5,11 @@
 //! A new baseline ignores the digest, which changes with any detail of a run, and allows small
 //! differences in figures.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use clustersim_base::Duration;
 use clustersim_base::digest::Digester;
+use clustersim_base::{Duration, SortedMap};
 use clustersim_report::ReportError;
 use clustersim_report::files::{make_folder, write_whole};
 use clustersim_simulator::engine::record::Record;
@@ -52,7 +51,7 @@ pub struct Baseline {
     pub digest: String,
     pub expectations: Vec<Expectation>,
     pub violations: Vec<String>,
-    pub figures: BTreeMap<String, Option<Number>>,
+    pub figures: SortedMap<String, Option<Number>>,
     /// Whether `figures` includes the recovery from steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub with_steps: bool,
@@ -60,7 +59,7 @@ pub struct Baseline {
     /// matches any text, and the longest matching name applies. May be edited, and is kept when the
     /// baseline is recorded again.
     #[serde(default)]
-    pub tolerance: BTreeMap<String, Value>,
+    pub tolerance: SortedMap<String, Value>,
     #[serde(default)]
     pub checkpoints: Checkpoints,
 }
@@ -99,7 +98,7 @@ impl Baseline {
             held: verdict.reached.then_some(verdict.held),
         };
         let ignored = !with_digest && before.is_none_or(Baseline::ignores_digest);
-        let figures: BTreeMap<String, Option<Number>> = figures::figures(record, ignored)
+        let figures: SortedMap<String, Option<Number>> = figures::figures(record, ignored)
             .into_iter()
             .map(|figure| (figure.name, figure.value.map(number)))
             .collect();

@@ -4,9 +4,7 @@
 //! The names of pods and ReplicaSets contain a hash of the pod template, so that any change of a
 //! template changes them. These hashes are ignored.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedMap, SortedSet};
 
 use super::facts::Facts;
 
@@ -133,7 +131,7 @@ fn without_hashes(sentence: &str) -> String {
 /// The facts of a run in one second, for when the other run's are not known.
 pub fn facts_in(facts: &Facts, second: u64) -> Side {
     let range = range(facts, second);
-    explained(facts, &range.collect::<Vec<_>>(), &BTreeMap::new())
+    explained(facts, &range.collect::<Vec<_>>(), &SortedMap::new())
 }
 
 fn second_at(was: &Facts, is: &Facts, index: usize) -> u64 {
@@ -152,7 +150,7 @@ fn facts_of(was: &Facts, is: &Facts, second: u64, parted: usize) -> Second {
         range(facts, second).map(|index| (index, (facts.points[index].at, words(facts, index)))).collect()
     };
     let (left, right) = (named(was), named(is));
-    let mut counts: BTreeMap<&(Duration, String), i64> = BTreeMap::new();
+    let mut counts: SortedMap<&(Duration, String), i64> = SortedMap::new();
     for (_, name) in &right {
         *counts.entry(name).or_default() += 1;
     }
@@ -192,23 +190,23 @@ fn facts_of(was: &Facts, is: &Facts, second: u64, parted: usize) -> Second {
 
 /// For sentences that only this run has in this second: the first time at which only the other run
 /// has them.
-fn elsewhere(facts: &Facts, indexes: &[usize], other: &Facts, second: u64) -> BTreeMap<String, Duration> {
-    let wanted: BTreeSet<String> = indexes.iter().take(MOST_SHOWN).map(|&index| words(facts, index)).collect();
+fn elsewhere(facts: &Facts, indexes: &[usize], other: &Facts, second: u64) -> SortedMap<String, Duration> {
+    let wanted: SortedSet<String> = indexes.iter().take(MOST_SHOWN).map(|&index| words(facts, index)).collect();
     let times = |facts: &Facts| -> Vec<(String, Duration)> {
         let from = facts.points.partition_point(|point| point.at.as_secs() < second);
         let named = (from..facts.len()).map(|index| (words(facts, index), facts.points[index].at));
         named.filter(|(sentence, _)| wanted.contains(sentence)).collect()
     };
-    let here: BTreeSet<(String, Duration)> = times(facts).into_iter().collect();
-    let mut first = BTreeMap::new();
+    let here: SortedSet<(String, Duration)> = times(facts).into_iter().collect();
+    let mut first = SortedMap::new();
     for (sentence, at) in times(other).into_iter().filter(|found| !here.contains(found)) {
         first.entry(sentence).or_insert(at);
     }
     first
 }
 
-fn explained(facts: &Facts, indexes: &[usize], elsewhere: &BTreeMap<String, Duration>) -> Side {
-    let mut known = BTreeSet::new();
+fn explained(facts: &Facts, indexes: &[usize], elsewhere: &SortedMap<String, Duration>) -> Side {
+    let mut known = SortedSet::new();
     let facts = indexes.iter().take(MOST_SHOWN).map(|&index| {
         known.insert(index);
         let mut causes = Vec::new();

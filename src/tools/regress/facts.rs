@@ -9,11 +9,10 @@
 //! 2 in MessagePack with the names of fields. Version 2 is written.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::io::Read;
 
-use clustersim_base::Duration;
 use clustersim_base::digest::Digester;
+use clustersim_base::{Duration, SortedMap};
 use clustersim_protocol::wire::fact::What;
 use clustersim_report::saved::pack;
 use clustersim_report::story;
@@ -187,7 +186,7 @@ impl Kept {
 #[derive(Default)]
 struct Dictionary {
     words: Vec<String>,
-    numbers: BTreeMap<String, u32>,
+    numbers: SortedMap<String, u32>,
 }
 
 impl Dictionary {

@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 
 pub use baseline::Baseline;
 use baseline::{Changed, Checkpoints, Expectation, changed, content};
+use clustersim_base::Order;
 use clustersim_manifest::{InputError, Warning};
 use clustersim_report::ReportError;
 use clustersim_simulator::engine::plan::Plan;
@@ -159,7 +160,7 @@ fn named(targets: &[String]) -> Result<Vec<String>, Vec<InputError>> {
             path.is_file() && path.extension().is_some_and(|kind| kind == "json" || kind == "yaml" || kind == "yml")
         };
         let mut files: Vec<PathBuf> = entries.into_iter().map(|entry| entry.path()).filter(is_scenario).collect();
-        files.sort();
+        files.order();
         // Scenarios often lie beside the manifests that they name.
         files.retain(|file| clustersim_scenario::may_be_scenario(file));
         if files.is_empty() {

@@ -2,8 +2,8 @@
 //! second that differs, with the facts of both sides and their causes. What matters most to users
 //! comes first.
 
-use clustersim_base::Duration;
 use clustersim_base::text::printable;
+use clustersim_base::{Duration, Order};
 
 use super::baseline::Changed;
 use super::difference::{Difference, Side};
@@ -159,7 +159,7 @@ impl Weight {
 fn of_figures(changed: &[Changed]) -> String {
     // Figures beyond their tolerance come first. The sort is stable.
     let mut sorted: Vec<&Changed> = changed.iter().collect();
-    sorted.sort_by_key(|figure| (figure.tolerated, Weight::of(&figure.name)));
+    sorted.order_by_key(|figure| (figure.tolerated, Weight::of(&figure.name)));
     let mut rows = vec![["figure", "was", "is", "change", "tolerance", ""].map(str::to_owned)];
     for figure in sorted.into_iter().take(MOST_FIGURES) {
         rows.push([

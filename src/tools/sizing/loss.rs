@@ -5,9 +5,7 @@
 //!
 //! Nodes of the same zone and size differ only in their pods. So only the fullest of them is lost.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order, SortedMap, SortedSet};
 use clustersim_manifest::InputError;
 use clustersim_report::model::Model;
 use clustersim_scenario::Source;
@@ -106,11 +104,11 @@ fn victims(lose: Lose, record: &Record) -> Vec<(String, Vec<&str>)> {
     let Some(sample) = record.samples.last() else { return Vec::new() };
     let nodes = record.scenario.nodes.iter().zip(sample.nodes.iter());
     let mut nodes: Vec<_> = nodes.collect();
-    let busy: BTreeSet<&str> = nodes.iter().filter(|(_, (pods, ..))| *pods > 0).map(|(node, _)| &*node.name).collect();
+    let busy: SortedSet<&str> = nodes.iter().filter(|(_, (pods, ..))| *pods > 0).map(|(node, _)| &*node.name).collect();
     let has_pods = |nodes: &Vec<&str>| nodes.iter().any(|node| busy.contains(node));
     // The fullest nodes come first. The sort is stable.
-    nodes.sort_by_key(|(_, (_, cpu, memory))| std::cmp::Reverse((*cpu, *memory)));
-    let mut classes: BTreeMap<(&str, i64, i64), Vec<&str>> = BTreeMap::new();
+    nodes.order_by_key(|(_, (_, cpu, memory))| std::cmp::Reverse((*cpu, *memory)));
+    let mut classes: SortedMap<(&str, i64, i64), Vec<&str>> = SortedMap::new();
     for (node, _) in &nodes {
         let class = match lose {
             Lose::Zone => (&*node.zone, 0, 0),
@@ -126,10 +124,10 @@ fn victims(lose: Lose, record: &Record) -> Vec<(String, Vec<&str>)> {
         Lose::Nodes(count) => count,
     };
     let fullest: Vec<&str> = nodes.iter().map(|(node, _)| &*node.name).collect();
-    let mut sets: BTreeSet<Vec<&str>> = BTreeSet::new();
+    let mut sets: SortedSet<Vec<&str>> = SortedSet::new();
     for mut nodes in std::iter::once(fullest).chain(classes.into_values()) {
         nodes.truncate(count);
-        nodes.sort_unstable();
+        nodes.order();
         sets.insert(nodes);
     }
     sets.retain(has_pods);

@@ -1,8 +1,7 @@
 //! Changes to a scenario that may help where more nodes don't. The search plays the scenario with
 //! each of them.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_objects::service::selects;
 use clustersim_objects::{Object, Reference};
 use clustersim_simulator::engine::plan::Plan;
@@ -43,7 +42,7 @@ impl Remedy {
 
 /// The changes that may help against the failures of a trial, in the order to try them.
 pub fn candidates(plan: &Plan, trial: &Trial) -> Vec<Remedy> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let objects: Vec<&Object> = plan.manifests().filter(|object| seen.insert(object.key())).collect();
     let servers: Vec<&Object> = objects.iter().copied().filter(|object| serves(object, &objects, trial)).collect();
     let sleep = |seconds: u64| {

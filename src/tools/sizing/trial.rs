@@ -1,8 +1,6 @@
 //! Plays one number of nodes with several seeds.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_manifest::InputError;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -37,15 +35,15 @@ pub struct Trial {
     /// The losses of nodes after which pods have no node.
     pub losses: Vec<Loss>,
     /// The nodes that were lost in turn, for example `worker-3`.
-    pub lost: BTreeSet<String>,
+    pub lost: SortedSet<String>,
     /// Expectations, steps and invariants that failed, each with the number of runs.
     pub failed: Vec<(String, usize)>,
     /// The faults and steps that ended pods, or made them unready, in some run.
-    pub hurt: BTreeSet<String>,
+    pub hurt: SortedSet<String>,
     /// The runs in which faults or steps hit pods, and nothing failed.
     pub unharmed: usize,
     /// The Services with failed requests.
-    pub troubled: BTreeSet<Key>,
+    pub troubled: SortedSet<Key>,
     /// Whether a step had not finished or failed in some run.
     pub is_blocked: bool,
 }
@@ -80,8 +78,8 @@ struct Run {
     placed: usize,
     losses: Vec<Loss>,
     failed: Vec<String>,
-    hurt: BTreeSet<String>,
-    troubled: BTreeSet<Key>,
+    hurt: SortedSet<String>,
+    troubled: SortedSet<Key>,
     is_blocked: bool,
 }
 
@@ -167,7 +165,7 @@ impl Run {
 
 /// The longest time that a pod waited because no node had enough resources, until it got one.
 fn waited(record: &Record) -> Duration {
-    let mut since: BTreeMap<&Key, Time> = BTreeMap::new();
+    let mut since: SortedMap<&Key, Time> = SortedMap::new();
     let mut longest = Duration::ZERO;
     for entry in &record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
@@ -186,7 +184,7 @@ fn waited(record: &Record) -> Duration {
 }
 
 /// The faults and steps that ended pods, or made them unready.
-fn hurt(model: &Model) -> BTreeSet<String> {
+fn hurt(model: &Model) -> SortedSet<String> {
     let of_pod = |fact: &&usize| match &model.record.facts[**fact].fact.subject {
         Subject::Object(key) => key.kind() == Kind::Pod,
         _ => false,
@@ -202,8 +200,8 @@ fn hurt(model: &Model) -> BTreeSet<String> {
 
 fn summed(more: u64, nodes: u64, remedies: &[Remedy], runs: Vec<Run>) -> Trial {
     let mut trial = Trial { more, nodes, remedies: remedies.to_vec(), runs: runs.len(), ..Trial::default() };
-    let mut places: BTreeMap<String, usize> = BTreeMap::new();
-    for mut run in runs {
+    let mut places: SortedMap<String, usize> = SortedMap::new();
+    for run in runs {
         if run.waiting > trial.waiting {
             (trial.waiting, trial.why) = (run.waiting, run.why);
         }
@@ -219,11 +217,11 @@ fn summed(more: u64, nodes: u64, remedies: &[Remedy], runs: Vec<Run>) -> Trial {
             });
             trial.failed[place].1 += 1;
         }
-        trial.hurt.append(&mut run.hurt);
-        trial.troubled.append(&mut run.troubled);
+        trial.hurt.extend(run.hurt);
+        trial.troubled.extend(run.troubled);
         trial.is_blocked |= run.is_blocked;
     }
     // The worst loss comes first.
-    trial.losses.sort_by(|a, b| b.waiting.cmp(&a.waiting).then_with(|| a.nodes.cmp(&b.nodes)));
+    trial.losses.order_by(|a, b| b.waiting.cmp(&a.waiting).then_with(|| a.nodes.cmp(&b.nodes)));
     trial
 }

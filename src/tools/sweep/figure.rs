@@ -1,8 +1,7 @@
 //! The figures of a sweep: recovery times, lost pod-seconds and failed requests, each over all
 //! runs.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use serde::{Deserialize, Serialize};
 
 use super::outcome::{Outcome, Row};
@@ -186,7 +185,7 @@ impl Figure {
 /// All figures that at least one run has: by fault and workload, then those of requests.
 pub fn figures(outcomes: &[Outcome]) -> Vec<Figure> {
     let mut figures = recovery_figures(outcomes);
-    let mut requests = BTreeSet::new();
+    let mut requests = SortedSet::new();
     for of in outcomes.iter().flat_map(|outcome| &outcome.requests) {
         let figure = |source| Figure { source, workload: Some(of.service.clone()), what: What::FailedRequests };
         requests.insert(figure(Source::All));
@@ -198,7 +197,7 @@ pub fn figures(outcomes: &[Outcome]) -> Vec<Figure> {
 
 /// The figures about the recovery of workloads.
 pub fn recovery_figures(outcomes: &[Outcome]) -> Vec<Figure> {
-    let mut figures = BTreeSet::new();
+    let mut figures = SortedSet::new();
     for row in outcomes.iter().flat_map(|outcome| &outcome.recovery) {
         let source = match row.step {
             Some(step) => Source::Step(step),

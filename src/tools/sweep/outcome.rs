@@ -1,7 +1,6 @@
 //! What a sweep keeps of each run.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use clustersim_report::Report;
 use clustersim_report::origin::Origin;
 use clustersim_simulator::engine::record::Record;
@@ -175,7 +174,7 @@ fn requests(report: &Report) -> Vec<Requests> {
 /// Merges the rows of faults that were drawn together into one per workload.
 fn added_up(rows: impl Iterator<Item = Row>) -> Vec<Row> {
     let mut all: Vec<Row> = Vec::new();
-    let mut places = BTreeMap::new();
+    let mut places = SortedMap::new();
     for row in rows {
         if !row.drawn {
             all.push(row);

@@ -1,8 +1,9 @@
 //! `sweep.png`: the distributions of the figures or, with two varied fields, the medians for each
 //! pair of values.
 
+use clustersim_base::Order;
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::round_up;
-use clustersim_report::picture::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::{count, grouped, shorten};
 
 use super::figure::{Source, What};
@@ -40,7 +41,7 @@ fn shown(summary: &Summary) -> Vec<usize> {
         all.any(|distribution| distribution.max() > 0)
     };
     let mut shown: Vec<usize> = (0..figures).filter(worth).filter(|&figure| !is_sum_of_one(figure)).collect();
-    shown.sort_by_key(|&figure| !is_requests(figure));
+    shown.order_by_key(|&figure| !is_requests(figure));
     shown.truncate(MOST_FIGURES);
     shown
 }

@@ -9,11 +9,11 @@
 //! A last line without an end (`sim` was killed while writing it) is ignored, and cut off before
 //! the next line is appended.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use clustersim_base::SortedMap;
 use clustersim_report::ReportError;
 use clustersim_report::files::{remove, write_whole};
 use serde::{Deserialize, Serialize};
@@ -56,7 +56,7 @@ pub struct Resume {
 impl Resume {
     /// Opens the file in `dir`, or creates it. Also returns the finished runs of this sweep, by
     /// their numbers.
-    pub fn open(dir: &Path, sweep: &Sweep, build: &str) -> Result<(Resume, BTreeMap<usize, Outcome>), ReportError> {
+    pub fn open(dir: &Path, sweep: &Sweep, build: &str) -> Result<(Resume, SortedMap<usize, Outcome>), ReportError> {
         let path = dir.join(FILE);
         let bytes = read(&path)?;
         let number_of = numbers(sweep, build);
@@ -112,7 +112,7 @@ pub fn finish(dir: &Path, sweep: &Sweep, build: &str) -> Result<(), ReportError>
 /// Gives the number that a key's run has in the sweep; `None` if the run isn't part of it.
 fn numbers<'s>(sweep: &'s Sweep, build: &'s str) -> impl Fn(&Key) -> Option<usize> + 's {
     let variations = sweep.variations.iter().enumerate();
-    let variations: BTreeMap<String, usize> =
+    let variations: SortedMap<String, usize> =
         variations.map(|(number, variation)| (variation.content.to_string(), number)).collect();
     let seeds = sweep.seeds;
     move |key| {

@@ -4,11 +4,11 @@
 //! A shard writes its file twice: without outcomes when it begins, and with them when it ends. So
 //! a shard that never began can be told from one that died.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use clustersim_base::{Order, SortedMap};
 use clustersim_manifest::InputError;
 use clustersim_report::ReportError;
 use clustersim_report::files::write_whole;
@@ -130,7 +130,7 @@ pub fn merge(folders: &[PathBuf]) -> Result<Merged, Vec<InputError>> {
     }
     // Most shards decide what the sweep is, so that the errors name the few others.
     let identity = |it: &Contents| (it.sweep.identity(), it.header.shard.total, it.header.build.clone());
-    let mut votes: BTreeMap<_, (usize, &Sweep)> = BTreeMap::new();
+    let mut votes: SortedMap<_, (usize, &Sweep)> = SortedMap::new();
     found.iter().for_each(|(_, it)| votes.entry(identity(it)).or_insert((0, &it.sweep)).0 += 1);
     let Some(((same, total, build), (_, sweep))) = votes.into_iter().max_by_key(|(_, (votes, _))| *votes) else {
         return Err(errors);
@@ -140,7 +140,7 @@ pub fn merge(folders: &[PathBuf]) -> Result<Merged, Vec<InputError>> {
     let mut seen = vec![false; total.into()];
     let first = u16::from(found.iter().any(|(_, it)| it.header.shard.index == total));
     // A shard that has ended replaces an attempt that has not.
-    found.sort_by_key(|(_, it)| it.outcomes.is_none());
+    found.order_by_key(|(_, it)| it.outcomes.is_none());
     for (file, contents) in found {
         let Header { shard, build: its_build, .. } = contents.header;
         seen[usize::from(shard.index % total)] |= shard.total == total;
@@ -178,7 +178,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     let inner = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut files: Vec<PathBuf> = inner.chain([folder.to_owned()]).map(|folder| folder.join(FILE)).collect();
     files.retain(|file| file.is_file());
-    files.sort();
+    files.order();
     files
 }
 

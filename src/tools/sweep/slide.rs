@@ -4,14 +4,14 @@
 //! a single run, the variations of a sweep, or the two runs of a comparison. A name that is the
 //! same in all lanes is not repeated in their labels.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
+use clustersim_base::{Order, SortedSet};
+use clustersim_canvas::{Canvas, Colour, palette};
 use clustersim_manifest::{InputError, nearest};
 use clustersim_report::ReportError;
 use clustersim_report::files::{remove, write_whole};
 use clustersim_report::picture::axis::round_up;
-use clustersim_report::picture::canvas::{Canvas, Colour, palette};
 use clustersim_report::picture::{count, grouped, shorten};
 
 use super::figure::{Figure, Source, What, figures};
@@ -135,11 +135,11 @@ pub fn draw(wanted: &Wanted, about: &str, groups: &[Group]) -> Result<Canvas, In
     let mut lanes = lanes(wanted, groups)?;
     let more = lanes.len().saturating_sub(MOST_LANES);
     if more > 0 {
-        lanes.sort_by_key(|lane| std::cmp::Reverse(lane.values.as_ref().map(Distribution::max)));
+        lanes.order_by_key(|lane| std::cmp::Reverse(lane.values.as_ref().map(Distribution::max)));
         lanes.truncate(MOST_LANES);
     }
     let what = wanted.what;
-    let differ = |of: fn(&Lane) -> &str| lanes.iter().map(of).collect::<BTreeSet<_>>().len() > 1;
+    let differ = |of: fn(&Lane) -> &str| lanes.iter().map(of).collect::<SortedSet<_>>().len() > 1;
     let (objects, causes) = (differ(|lane| &lane.object), differ(|lane| &lane.cause));
     let mut canvas = Canvas::new(WIDTH, HEIGHT);
     canvas.text(MARGIN, 68.0, title(what)).size(44.0).bold().draw();
@@ -192,7 +192,7 @@ fn title(what: What) -> &'static str {
 fn lanes(wanted: &Wanted, groups: &[Group]) -> Result<Vec<Lane>, InputError> {
     let all: Vec<Vec<Figure>> = groups.iter().map(|group| figures(group.outcomes)).collect();
     let mut found: Vec<Figure> = all.iter().flatten().filter(|figure| wanted.is(figure)).cloned().collect();
-    found.sort();
+    found.order();
     found.dedup();
     // The sum over all causes is shown if there are no causes, or if it was asked for.
     if wanted.of.is_none() && found.iter().any(|figure| figure.source != Source::All) {

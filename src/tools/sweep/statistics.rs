@@ -9,6 +9,7 @@
 //! - The 95 % interval of a share is Wilson's (1927). It stays within 0 and 1, and is useful even
 //!   if all runs held.
 
+use clustersim_base::Order;
 use clustersim_base::maths::{exp, ln, sqrt};
 use serde::Serialize;
 
@@ -26,7 +27,7 @@ impl Distribution {
     /// Returns `None` if there are no values.
     pub fn new(values: impl IntoIterator<Item = u64>) -> Option<Distribution> {
         let mut values: Vec<u64> = values.into_iter().collect();
-        values.sort_unstable();
+        values.order();
         (!values.is_empty()).then_some(Distribution { values })
     }
 

@@ -1,10 +1,8 @@
 //! Sweeps of the scheduler alone: a table with all runs, and the means of each variation over its
 //! seeds, as text and as a picture.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::maths;
-use clustersim_report::picture::canvas::Canvas;
+use clustersim_base::{SortedSet, maths};
+use clustersim_canvas::Canvas;
 use clustersim_report::picture::count;
 use clustersim_report::picture::study::{Series, draw};
 use clustersim_report::study::{Row, shown_loads};
@@ -98,7 +96,7 @@ pub fn text(parts: &[(String, &Means)]) -> String {
         return String::new();
     }
     // Variations may ask for different loads.
-    let arrived: BTreeSet<usize> = parts.iter().flat_map(|(_, means)| means.arrived.iter().copied()).collect();
+    let arrived: SortedSet<usize> = parts.iter().flat_map(|(_, means)| means.arrived.iter().copied()).collect();
     let name = |label: &str, means: &Means| if label.is_empty() { means.policy.clone() } else { label.to_owned() };
     let width = parts.iter().map(|(label, means)| name(label, means).chars().count()).max().unwrap_or(0).max(14);
     let mut text =

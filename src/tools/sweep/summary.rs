@@ -1,10 +1,8 @@
 //! The statistics of a sweep, and `summary.json`. Its `format` is 1; fields are only added, never
 //! removed.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Time;
 use clustersim_base::digest::Digester;
+use clustersim_base::{Order, SortedMap, Time};
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::engine::plan::Plan;
 use serde::Serialize;
@@ -25,8 +23,8 @@ pub struct Summary {
     /// the scenario.
     pub faults: Vec<String>,
     /// The steps that made requests fail in any run, by the names in figures.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub steps: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub steps: SortedMap<String, String>,
     /// The varied fields with their values.
     pub vary: Vec<Varied>,
     /// Runs in which all expectations and invariants held.
@@ -46,7 +44,7 @@ pub struct Varied {
 /// The results of one variation.
 #[derive(Serialize)]
 pub struct Part {
-    pub values: BTreeMap<String, String>,
+    pub values: SortedMap<String, String>,
     pub held: Share,
     pub expectations: Vec<Expectation>,
     pub figures: Vec<Statistics>,
@@ -91,7 +89,7 @@ pub struct Statistics {
 /// A seed that failed, and the command that repeats it.
 #[derive(Serialize)]
 pub struct Failing {
-    pub values: BTreeMap<String, String>,
+    pub values: SortedMap<String, String>,
     pub seed: u64,
     pub digest: String,
     pub expectations: Vec<super::outcome::Verdict>,
@@ -108,7 +106,7 @@ impl Summary {
         let figures = figures(&results.outcomes);
         let values = |variation: usize| {
             let paths = sweep.vary.iter().map(|vary| vary.path.clone());
-            paths.zip(sweep.variations[variation].values.iter().cloned()).collect::<BTreeMap<_, _>>()
+            paths.zip(sweep.variations[variation].values.iter().cloned()).collect::<SortedMap<_, _>>()
         };
         let part = |variation: usize| {
             let outcomes = results.of(variation);
@@ -161,7 +159,7 @@ impl Summary {
     }
 }
 
-fn harmful_steps(figures: &[Figure], outcomes: &[Outcome]) -> BTreeMap<String, String> {
+fn harmful_steps(figures: &[Figure], outcomes: &[Outcome]) -> SortedMap<String, String> {
     let steps = figures.iter().filter(|figure| matches!(figure.source, Source::Step(_)));
     steps.map(|figure| (figure.source.name(), figure.source_words(outcomes).to_owned())).collect()
 }
@@ -182,7 +180,7 @@ pub(super) fn timeline(plan: &Plan) -> Vec<String> {
             lines.push(line);
         }
     }
-    lines.sort_by_key(|(at, _)| at.unwrap_or(Time::NEVER));
+    lines.order_by_key(|(at, _)| at.unwrap_or(Time::NEVER));
     lines.into_iter().map(|(_, line)| line).collect()
 }
 

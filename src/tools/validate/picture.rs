@@ -2,8 +2,8 @@
 //! each milestone relative to the predicted median.
 
 use clustersim_base::Time;
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::{Panel, round_up};
-use clustersim_report::picture::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::{count, shorten};
 
 use super::milestones::Unit;

@@ -1,9 +1,8 @@
 //! Findings, and the verdict over all seeds. [`Answer`] is also the format of `--json`.
 
-use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order, SortedSet};
 use clustersim_objects::Key;
 use clustersim_report::model::path_name;
 use serde::Serialize;
@@ -155,7 +154,7 @@ pub struct Answer {
 impl Answer {
     pub(super) fn new(experiment: &Experiment, mut results: Vec<SeedResult>) -> Answer {
         let findings = joined(&results);
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let harm = findings.iter().filter(|finding| finding.class.verdict() == Verdict::Harm);
         let harmed = harm.flat_map(|finding| &finding.workloads).filter(|name| seen.insert(*name)).cloned().collect();
         let seeds = results.iter().map(|result| SeedVerdict {
@@ -207,6 +206,6 @@ fn joined(results: &[SeedResult]) -> Vec<Finding> {
             }
         }
     }
-    all.sort_by_key(|finding| (finding.class, std::cmp::Reverse(finding.seeds.len())));
+    all.order_by_key(|finding| (finding.class, std::cmp::Reverse(finding.seeds.len())));
     all
 }

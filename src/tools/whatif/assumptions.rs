@@ -1,8 +1,6 @@
 //! What the verdict about these changes takes for granted.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::imported::{REDACTED, UNHEALTHY};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::{Key, Kind, Object};
@@ -15,11 +13,11 @@ use super::play::WARM_UP;
 use super::{Comparison, span, state};
 
 /// An assumption. `{}` in its text stands for the names, which may differ between seeds.
-pub type Assumption = (String, BTreeSet<String>);
+pub type Assumption = (String, SortedSet<String>);
 
 impl Comparison<'_> {
     pub(super) fn assumptions(&self) -> Vec<Assumption> {
-        let general = self.general().into_iter().map(|text| (text, BTreeSet::new()));
+        let general = self.general().into_iter().map(|text| (text, SortedSet::new()));
         let named = self.about_objects().into_iter().filter(|(_, names)| !names.is_empty());
         general.chain(named.map(|(text, names)| (text.to_owned(), names))).collect()
     }
@@ -58,10 +56,10 @@ impl Comparison<'_> {
         all
     }
 
-    fn about_objects(&self) -> [(&'static str, BTreeSet<String>); 13] {
+    fn about_objects(&self) -> [(&'static str, SortedSet<String>); 13] {
         let (plan, with) = (&self.experiment.plan, self.with);
         let starting = || with.touched.iter().filter(|(_, touched)| touched.created > 0).map(|(key, _)| key);
-        let known: BTreeSet<&str> = with.before.values().flat_map(|stored| images(&stored.object)).collect();
+        let known: SortedSet<&str> = with.before.values().flat_map(|stored| images(&stored.object)).collect();
         let used = with.written.iter().filter_map(|key| state::get(self.end, key)).flat_map(images);
         let new_images = used.filter(|image| !known.contains(image) && !plan.images.is_missing(image));
         let is_timed = |key: &Key| {
@@ -70,14 +68,14 @@ impl Comparison<'_> {
             own.is_some_and(|own| plan.imported.is_none() || own.ready_after.mean() > Duration::ZERO)
         };
         let applies = with.actions().filter(|action| matches!(action, Action::Apply(_)));
-        let applied: BTreeSet<Key> = applies.flat_map(targets).collect();
+        let applied: SortedSet<Key> = applies.flat_map(targets).collect();
         let base = self.experiment.base.map(|step| targets(self.experiment.action(step))).unwrap_or_default();
         let masked = applied.iter().filter(|key| !base.contains(key) && with.old(key).is_some_and(has_masked_values));
         let stored = with.written.iter().filter(|key| matches!(self.object(key), Some(Object::Data(_))));
         let stored = stored.filter(|key| Kind::built_in().any(|kind| kind == key.kind()));
         let scaled =
             with.touched.keys().filter(|key| plan.imported.is_some() && state::autoscaler(self.end, key).is_some());
-        let ended = |is_meant: &dyn Fn(&Object) -> bool| -> BTreeSet<String> {
+        let ended = |is_meant: &dyn Fn(&Object) -> bool| -> SortedSet<String> {
             let hit = |key: &&Key| with.touched[*key].ended.iter().filter_map(|pod| with.old(pod)).any(is_meant);
             starting().filter(hit).map(path_name).collect()
         };

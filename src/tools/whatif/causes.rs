@@ -1,7 +1,6 @@
 //! Why a workload lacks pods, at the end or for a while, and what to do instead.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_controllers::job::FINALIZER;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Key, Kind, Object, Pod};
@@ -51,7 +50,7 @@ impl Comparison<'_> {
         let versions = [state::get(self.end, key), self.with.old(key)];
         let is_covered = |pod: &Object| versions.iter().flatten().any(|selecting| state::covers(selecting, pod));
         let owners = self.samples.iter().filter(|(_, pod)| is_covered(pod)).map(|(owner, _)| *owner);
-        owners.collect::<BTreeSet<_>>().into_iter().collect()
+        owners.collect::<SortedSet<_>>().into_iter().collect()
     }
 
     /// Why a workload lacks pods at the end. `None` if no pod is known to wait for anything.

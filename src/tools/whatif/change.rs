@@ -1,7 +1,6 @@
 //! The changes as the command line states them, and the names of objects in them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{InputError, short};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::loss::Loss;
@@ -78,11 +77,11 @@ pub(super) fn object_name(key: &Key) -> String {
 /// The object of this name. Without a namespace, it is the one in "default", or else the only one.
 /// `is_valid` accepts the kinds that the change works on.
 pub(super) fn find(
-    objects: &BTreeMap<Key, &Object>,
+    objects: &SortedMap<Key, &Object>,
     text: &str,
     is_valid: fn(Kind) -> bool,
 ) -> Result<Key, InputError> {
-    let kinds: BTreeSet<Kind> = objects.keys().map(Key::kind).collect();
+    let kinds: SortedSet<Kind> = objects.keys().map(Key::kind).collect();
     let named = |namespace: Option<&str>, word: &str, name: &str| -> Vec<&Key> {
         let kinds: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.answers_to(word, &[])).collect();
         let keys = objects.keys().filter(|key| key.name() == name && kinds.contains(&key.kind()));

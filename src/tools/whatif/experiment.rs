@@ -1,9 +1,7 @@
 //! Turns a cluster and changes into one plan. The changes are steps and faults without a time, so
 //! the same plan serves the runs with and without them.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_clients::operator::in_template;
 use clustersim_manifest::{InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
@@ -228,7 +226,7 @@ fn actions(
     force: bool,
     lowered: &mut dyn FnMut() -> Action,
 ) -> Result<(String, Vec<Action>), InputError> {
-    let objects: BTreeMap<Key, &Object> = plan.manifests().map(|object| (object.key(), object)).collect();
+    let objects: SortedMap<Key, &Object> = plan.manifests().map(|object| (object.key(), object)).collect();
     let nodes: Vec<&NodePlan> = plan.first_nodes().collect();
     Ok(match change {
         Change::Apply(path) => (format!("apply {path}"), vec![lowered()]),

@@ -1,9 +1,7 @@
 //! The ready endpoints of each Service, the healthy pods of each budget and the ready pods of each
 //! workload, over time.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Map, Time};
+use clustersim_base::{Duration, Map, SortedMap, Time};
 use clustersim_controllers::deployment;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
@@ -80,13 +78,13 @@ impl Gauge {
 }
 
 /// By the key of the Service, budget or workload.
-pub type Gauges = BTreeMap<Key, Gauge>;
+pub type Gauges = SortedMap<Key, Gauge>;
 
 /// The ready, wanted and needed pods of each object at one instant.
 pub type Readings = Vec<(Key, [u64; 3])>;
 
 /// Adds the levels that differ from the `last` ones. `before` has the objects before the change.
-pub fn read(gauges: &mut Gauges, last: &mut Readings, now: Time, observer: &Observer, before: &BTreeMap<Key, Stored>) {
+pub fn read(gauges: &mut Gauges, last: &mut Readings, now: Time, observer: &Observer, before: &SortedMap<Key, Stored>) {
     let mut readings = Readings::with_capacity(last.len());
     let mut set =
         |key: &Key, ready: u64, wanted: u64, needed: u64| readings.push((key.clone(), [ready, wanted, needed]));

@@ -2,11 +2,10 @@
 //! it has only the first reason of each node, and a volume or an anti-affinity may exclude new
 //! nodes, too. So the scheduler gets an empty copy of each node, as in the cluster autoscaler.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use clustersim_base::Name;
 use clustersim_base::random::Seed;
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::{Key, Kind, Node, Object};
 use clustersim_scenario::loss::Domain;
@@ -16,7 +15,7 @@ use super::{Comparison, state};
 
 impl Comparison<'_> {
     /// The workloads, and pods without one, with a Pending pod that would fit on a new node.
-    pub(super) fn helped_by_growth(&self) -> &BTreeSet<Key> {
+    pub(super) fn helped_by_growth(&self) -> &SortedSet<Key> {
         self.growth.get_or_init(|| {
             let (mut nodes, mut pods, mut others) = (Vec::new(), Vec::new(), Vec::new());
             for (key, stored) in self.end.objects() {
@@ -29,7 +28,7 @@ impl Comparison<'_> {
                     pods.push(Arc::clone(&stored.object));
                 }
             }
-            let mut asked = BTreeSet::new();
+            let mut asked = SortedSet::new();
             let pending = state::pods(self.end).filter(|(_, pod)| pod.node.is_none());
             let pending = pending.map(|(key, _)| (self.end.workload_of_pod(key).unwrap_or(key), key));
             let mut fits = |pod: &Key| {

@@ -1,5 +1,6 @@
 //! Finds the harm that the run with the change has and the other one lacks, and smaller dips.
 
+use clustersim_base::Order;
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
@@ -34,7 +35,7 @@ impl Comparison<'_> {
         }
         // The smallest share of ready pods comes first, and of equal ones those with data.
         let mut gauges: Vec<(&Key, &Gauge)> = self.with.measured.gauges.iter().collect();
-        gauges.sort_by_key(|(key, it)| {
+        gauges.order_by_key(|(key, it)| {
             (it.last().ready * 100 / it.last().wanted.max(1), key.kind() != Kind::StatefulSet)
         });
         for (key, gauge) in gauges {

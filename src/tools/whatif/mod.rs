@@ -33,10 +33,9 @@ mod unknown;
 mod webhooks;
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
 
 use answer::{Answer, SeedResult};
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::{Key, Object};
 use clustersim_simulator::engine::ending;
 use clustersim_simulator::engine::observer::Observer;
@@ -61,7 +60,7 @@ struct Comparison<'c> {
     /// The workloads, each with a pod for each set of labels that its pods have or had.
     samples: Vec<(&'c Key, &'c Object)>,
     /// Computed when the first Pending pod needs it.
-    growth: OnceCell<BTreeSet<Key>>,
+    growth: OnceCell<SortedSet<Key>>,
 }
 
 /// Plays all seeds on `jobs` threads. The answer does not depend on their number.

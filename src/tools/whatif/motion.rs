@@ -1,9 +1,7 @@
 //! Whether a cluster is steady. Silence alone does not show that: a pod may need minutes to start,
 //! and pods stay on a lost node for five minutes.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::node::taints::UNREACHABLE;
 use clustersim_objects::{Key, Phase, Pod, Taint, TaintEffect, Uid};
@@ -21,7 +19,7 @@ pub enum Motion {
 }
 
 /// The motion of the whole cluster, apart from the `ignored` pods. `lost` are nodes without power.
-pub fn of_cluster(observer: &Observer, lost: &BTreeSet<Name>, ignored: &BTreeSet<Uid>) -> Motion {
+pub fn of_cluster(observer: &Observer, lost: &SortedSet<Name>, ignored: &SortedSet<Uid>) -> Motion {
     let is_unnoticed = lost.iter().any(|name| state::node(observer, name).is_some_and(|node| node.is_ready()));
     let mut tallies = state::workloads(observer).map(|(key, _)| observer.tally(key));
     if is_unnoticed || tallies.any(|tally| tally.available < tally.ready) {

@@ -1,11 +1,9 @@
 //! `whatif.png`: both runs of one seed side by side, with one row for each object that differs.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedSet};
+use clustersim_canvas::{Canvas, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_objects::{Key, Kind};
 use clustersim_report::picture::axis::{Panel, round_up};
-use clustersim_report::picture::canvas::{Canvas, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::{grouped, legend, shorten};
 
 use super::answer::Answer;
@@ -86,7 +84,7 @@ fn rows(answer: &Answer) -> Vec<&Key> {
         answer.findings.iter().filter(|it| it.seeds.contains(&answer.shown_seed)).filter_map(|it| it.gauge.as_ref());
     let workloads = || with.gauges.keys().filter(|key| key.kind().is_workload());
     let differs = |key: &&Key| without.gauges.get(*key).is_none_or(|other| other.levels != with.gauges[*key].levels);
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let keys =
         found.chain(workloads().filter(differs)).filter(|key| with.gauges.contains_key(*key) && seen.insert(*key));
     let keys: Vec<&Key> = keys.take(MOST_ROWS).collect();

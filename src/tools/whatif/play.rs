@@ -1,10 +1,9 @@
 //! Plays one run: waits until the cluster is steady, makes the changes one after another, and
 //! follows their effects through the causes of facts.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Duration, FactId, Name, Set, Time};
+use clustersim_base::{Duration, FactId, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, Stored, Uid};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -53,7 +52,7 @@ pub struct Measured {
     pub gauges: Gauges,
     pub requests: RequestLog,
     /// The pods without a controller that ran before the change, and at the end no longer did.
-    pub lost_pods: BTreeSet<Key>,
+    pub lost_pods: SortedSet<Key>,
     /// When each change began, with its description.
     pub marks: Vec<(Time, String)>,
 }
@@ -62,7 +61,7 @@ pub struct Measured {
 #[derive(Default)]
 pub struct Touched {
     pub created: usize,
-    pub ended: BTreeSet<Key>,
+    pub ended: SortedSet<Key>,
     /// The description of the change that touched the first one.
     pub by: Name,
     /// Whether a drain ended one.
@@ -82,7 +81,7 @@ pub struct Player<'e> {
     /// The facts that the changes have caused.
     effects: Set<FactId>,
     /// The pods that were not steady before the change.
-    ignored: BTreeSet<Uid>,
+    ignored: SortedSet<Uid>,
     /// The last fact about any object, and the last motion.
     last_fact: Time,
     last_motion: Time,
@@ -91,23 +90,23 @@ pub struct Player<'e> {
     readings: Readings,
     pub measured: Measured,
     /// The objects before the first change.
-    pub before: BTreeMap<Key, Stored>,
+    pub before: SortedMap<Key, Stored>,
     /// The workload of each pod that has existed since then, or the pod itself.
-    pub owners: BTreeMap<Key, Key>,
+    pub owners: SortedMap<Key, Key>,
     pub unhealthy: Vec<String>,
     /// The steps that have begun, with their results once they have ended.
-    pub steps: BTreeMap<u32, Option<Result<(), Name>>>,
+    pub steps: SortedMap<u32, Option<Result<(), Name>>>,
     /// The descriptions of the changes that did not begin.
     pub skipped: Vec<&'e str>,
     /// The objects that the changes have created, altered or deleted.
-    pub written: BTreeSet<Key>,
+    pub written: SortedSet<Key>,
     /// The workloads among them that have not had all their pods since.
-    pub goals: BTreeSet<Key>,
+    pub goals: SortedSet<Key>,
     /// By workload, or pod without one.
-    pub touched: BTreeMap<Key, Touched>,
+    pub touched: SortedMap<Key, Touched>,
     /// The Jobs and CronJobs that the changes have made fail.
-    pub failed_jobs: BTreeSet<Key>,
-    pub lost_nodes: BTreeSet<Name>,
+    pub failed_jobs: SortedSet<Key>,
+    pub lost_nodes: SortedSet<Name>,
     pub last_effect: Time,
     /// Whether the cluster was steady before the first change, and at the end.
     pub was_steady: bool,
@@ -124,22 +123,22 @@ impl<'e> Player<'e> {
             run,
             read: 0,
             effects: Set::default(),
-            ignored: BTreeSet::new(),
+            ignored: SortedSet::new(),
             last_fact: Time::ZERO,
             last_motion: experiment.ready_at,
             timed: Vec::new(),
             readings: Readings::new(),
             measured: Measured { begin: Time::NEVER, ..Measured::default() },
-            before: BTreeMap::new(),
-            owners: BTreeMap::new(),
+            before: SortedMap::new(),
+            owners: SortedMap::new(),
             unhealthy: Vec::new(),
-            steps: BTreeMap::new(),
+            steps: SortedMap::new(),
             skipped: Vec::new(),
-            written: BTreeSet::new(),
-            goals: BTreeSet::new(),
-            touched: BTreeMap::new(),
-            failed_jobs: BTreeSet::new(),
-            lost_nodes: BTreeSet::new(),
+            written: SortedSet::new(),
+            goals: SortedSet::new(),
+            touched: SortedMap::new(),
+            failed_jobs: SortedSet::new(),
+            lost_nodes: SortedSet::new(),
             last_effect: Time::ZERO,
             was_steady: false,
             is_steady: false,

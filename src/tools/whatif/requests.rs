@@ -1,8 +1,6 @@
 //! Test traffic, and the requests to a Service that failed in its worst minute.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Service};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::usage::Level;
@@ -23,7 +21,7 @@ pub fn add_test_traffic(plan: &mut Plan) -> bool {
         !service.spec.selector.is_empty() && service.spec.cluster_ip != "None" && service.spec.kind != "ExternalName"
     };
     let services = plan.manifests().filter(|object| object.as_service().is_some_and(is_served));
-    let services: BTreeSet<Key> = services.map(|object| object.key()).collect();
+    let services: SortedSet<Key> = services.map(|object| object.key()).collect();
     let Some(share) = TOTAL_RATE.checked_div(services.len() as u64) else { return false };
     // The faults have their machines already, so none hits this one.
     let machine = MachineId(plan.machines.len() as u32);
@@ -74,7 +72,7 @@ pub struct Requests {
 }
 
 /// The requests to each Service, in each second since the first change.
-pub type RequestLog = BTreeMap<Key, Vec<Requests>>;
+pub type RequestLog = SortedMap<Key, Vec<Requests>>;
 
 pub fn sum(seconds: &[Requests]) -> Requests {
     let add = |sum: Requests, more: &Requests| Requests {

@@ -8,7 +8,7 @@ use clustersim_simulator::engine::observer::Observer;
 
 /// The objects of a kind, in the order of their keys.
 pub fn all(observer: &Observer, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {
-    let from = observer.objects().range::<str, _>((Bound::Included(kind.prefix().as_str()), Bound::Unbounded));
+    let from = observer.objects().range::<str>((Bound::Included(kind.prefix().as_str()), Bound::Unbounded));
     from.take_while(move |(key, _)| key.kind() == kind).map(|(key, stored)| (key, &*stored.object))
 }
 

@@ -1,9 +1,7 @@
 //! Finds what is not known or not modelled, and can change the placement, admission, replicas or
 //! readiness of a pod that the changes touch.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Key, Kind, Labels, Object};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::imported::{ADMISSION_GROUP, ObjectName};
@@ -26,7 +24,7 @@ fn needs(object: &Object) -> Vec<Key> {
 
 impl Comparison<'_> {
     pub(super) fn unknowns(&self) -> Vec<Finding> {
-        let concerned: BTreeSet<&Key> = self.with.touched.keys().chain(&self.with.written).collect();
+        let concerned: SortedSet<&Key> = self.with.touched.keys().chain(&self.with.written).collect();
         let mut found: Vec<Finding> = concerned.into_iter().filter_map(|key| self.not_modelled(key)).collect();
         found.extend(self.lost_control_plane());
         found.extend(self.with_missing_references());
@@ -96,7 +94,7 @@ impl Comparison<'_> {
         if self.with.written.is_empty() {
             return Vec::new();
         }
-        let used: BTreeSet<Key> = self.with.before.values().flat_map(|stored| needs(&stored.object)).collect();
+        let used: SortedSet<Key> = self.with.before.values().flat_map(|stored| needs(&stored.object)).collect();
         let is_dump = self.experiment.plan.imported.is_some();
         let others = [Kind::CronJob, Kind::Job, Kind::Pod].into_iter().flat_map(|kind| state::all(self.end, kind));
         let others = others.filter(|(key, _)| key.kind() == Kind::CronJob || self.with.written.contains(*key));
@@ -129,7 +127,7 @@ impl Comparison<'_> {
         plan.imported.as_ref()?;
         let roles = ["control-plane", "controlplane", "master"].map(|role| format!("node-role.kubernetes.io/{role}"));
         let nodes = plan.first_nodes().filter(|node| roles.iter().any(|role| node.shape.labels.contains_key(&**role)));
-        let nodes: BTreeSet<&Name> = nodes.map(|node| &node.shape.name).collect();
+        let nodes: SortedSet<&Name> = nodes.map(|node| &node.shape.name).collect();
         let replaced_at_once = |action: &Action| {
             let Action::ReplaceNodes(it) = action else { return 0 };
             it.pairs.iter().filter(|pair| nodes.contains(&pair.drain.node)).count().min(it.surge.max(1))

@@ -1,6 +1,6 @@
 //! Limit ranges: defaults and limits for the resources of pods and claims (k8s.io/api `core/v1`).
 
-use clustersim_base::Name;
+use clustersim_base::{Name, Order};
 use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -148,7 +148,7 @@ pub fn limits(range: &Value, page: &mut Page, margin: &str) {
     for item in range.list("spec.limits") {
         let mut resources: Vec<&str> =
             SIDES.iter().flat_map(|side| item.pairs(side)).map(|(resource, _)| resource).collect();
-        resources.sort_unstable();
+        resources.order();
         resources.dedup();
         for resource in resources {
             let amount = |side: &&str| item.at(side).get(resource).map_or_else(|| "-".to_owned(), plain);

@@ -2,9 +2,7 @@
 
 mod print;
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{KubernetesVersion, Name, Time};
+use clustersim_base::{KubernetesVersion, Name, SortedMap, Time};
 use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -42,8 +40,8 @@ pub struct NodeSpec {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeStatus {
-    pub capacity: Shared<BTreeMap<Name, Quantity>>,
-    pub allocatable: Shared<BTreeMap<Name, Quantity>>,
+    pub capacity: Shared<SortedMap<Name, Quantity>>,
+    pub allocatable: Shared<SortedMap<Name, Quantity>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: List<Condition>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -1,6 +1,6 @@
 //! A table with a value for each kind.
 
-use std::collections::BTreeMap;
+use clustersim_base::SortedMap;
 
 use super::{DataKind, Kind};
 
@@ -8,12 +8,12 @@ use super::{DataKind, Kind};
 #[derive(Clone, PartialEq, Debug)]
 pub struct PerKind<T> {
     modelled: [T; Kind::MODELLED.len()],
-    data: BTreeMap<DataKind, T>,
+    data: SortedMap<DataKind, T>,
 }
 
 impl<T: Default> Default for PerKind<T> {
     fn default() -> PerKind<T> {
-        PerKind { modelled: std::array::from_fn(|_| T::default()), data: BTreeMap::new() }
+        PerKind { modelled: std::array::from_fn(|_| T::default()), data: SortedMap::new() }
     }
 }
 

@@ -1,8 +1,6 @@
 //! Persistent volume claims.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedMap, Time};
 use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -58,8 +56,8 @@ pub struct PersistentVolumeClaimStatus {
     pub phase: Option<ClaimPhase>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub access_modes: Vec<AccessMode>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub capacity: BTreeMap<Name, Quantity>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub capacity: SortedMap<Name, Quantity>,
     #[serde(flatten)]
     pub rest: Rest,
 }

@@ -3,9 +3,7 @@
 mod scopes;
 mod usage;
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, Order, SortedSet, Time};
 use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -113,7 +111,7 @@ impl Resource for ResourceQuota {
     }
 
     fn validate_update(&self, old: &ResourceQuota, found: &mut Vec<Violation>) {
-        let sorted = |quota: &ResourceQuota| quota.spec.scopes.iter().cloned().collect::<BTreeSet<Name>>();
+        let sorted = |quota: &ResourceQuota| quota.spec.scopes.iter().cloned().collect::<SortedSet<Name>>();
         if sorted(self) != sorted(old) {
             found.push(Violation::invalid("spec.scopes", json!(self.spec.scopes), "field is immutable"));
         }
@@ -144,7 +142,7 @@ fn describe(quota: &Value, _: &World, page: &mut Page) {
     line!(page, 0, "Name:\t{}", quota.text("metadata.name"));
     line!(page, 0, "Namespace:\t{}", quota.text("metadata.namespace"));
     let mut scopes: Vec<String> = quota.list("spec.scopes").iter().map(plain).collect();
-    scopes.sort();
+    scopes.order();
     if !scopes.is_empty() {
         line!(page, 0, "Scopes:\t{}", scopes.join(", "));
     }

@@ -1,6 +1,7 @@
 //! Reads values from objects in JSON. Values that are absent, null or of another type read as
 //! empty, like the zero values of a Go struct.
 
+use clustersim_base::Order;
 use serde_json::Value;
 
 static NULL: Value = Value::Null;
@@ -101,7 +102,7 @@ pub fn selector(selector: &Value) -> String {
     for expression in selector.list("matchExpressions") {
         let key = expression.text("key");
         let mut values: Vec<String> = expression.list("values").iter().map(plain).collect();
-        values.sort();
+        values.order();
         let values = values.join(",");
         let term = match expression.text("operator") {
             "In" => format!("{key} in ({values})"),
@@ -112,7 +113,7 @@ pub fn selector(selector: &Value) -> String {
         };
         terms.push((key.to_owned(), term));
     }
-    terms.sort_by(|left, right| left.0.cmp(&right.0));
+    terms.order_by(|left, right| left.0.cmp(&right.0));
     let terms: Vec<String> = terms.into_iter().map(|(_, term)| term).collect();
     or_none(&terms.join(",")).to_owned()
 }

@@ -15,10 +15,9 @@ pub mod page;
 pub mod select;
 pub mod workload;
 
-use std::collections::BTreeSet;
-
 pub use age::Instant;
 use age::since;
+use clustersim_base::SortedSet;
 use look::Look;
 pub use page::Page;
 use serde_json::Value;
@@ -77,7 +76,7 @@ impl World {
         }
         all.sort_by_cached_key(key);
         // The input may contain several lists with the same object.
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         all.retain(|object| seen.insert((object.plain("apiVersion"), object.plain("kind"), key(object))));
         let mut custom = CustomKinds::default();
         all.iter().for_each(|object| custom.define(object));

@@ -4,10 +4,10 @@
 //! Invariant: the indexes equal those that a rebuild from the objects would give. Some are built on
 //! first use. Debug builds rebuild them from time to time and compare ([`Cache::check`]).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use clustersim_base::{Cause, LazyOrder, Map, Name, Revision, Set};
+use clustersim_base::Order;
+use clustersim_base::{Cause, LazyOrder, Map, Name, Revision, Set, SortedMap, SortedSet};
 use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{
     Deployment, EndpointSlice, Job, Key, Kind, LabelIndex, Labels, Meta, Node, Object, ObjectSlots, Pairs, Pod,
@@ -54,7 +54,7 @@ pub struct Cache {
     slots: ObjectSlots,
     /// All kinds but pods, which are many and rarely listed. A map, because an array over all
     /// kinds would make each kubelet's two caches several times as large.
-    by_kind: Map<Kind, BTreeMap<Key, u32>>,
+    by_kind: Map<Kind, SortedMap<Key, u32>>,
     pods: LazyOrder<Key, u32>,
     pod_count: usize,
     /// Built on first use. Kubelets and schedulers never need them.
@@ -76,7 +76,7 @@ struct Terms {
     /// Built on first use. Only Services, budgets and autoscalers need it.
     pods_by_label: OnceLock<LabelIndex<u32>>,
     /// Built on first use. Only clusters with volumes need it.
-    pods_by_claim: OnceLock<BTreeSet<(Key, u32)>>,
+    pods_by_claim: OnceLock<SortedSet<(Key, u32)>>,
 }
 
 impl Terms {
@@ -169,10 +169,10 @@ impl Cache {
 
     /// The number of objects of a kind.
     pub fn count(&self, kind: Kind) -> usize {
-        if kind == Kind::Pod { self.pod_count } else { self.by_kind.get(&kind).map_or(0, BTreeMap::len) }
+        if kind == Kind::Pod { self.pod_count } else { self.by_kind.get(&kind).map_or(0, SortedMap::len) }
     }
 
-    fn sorted(&self, kind: Kind) -> Option<&BTreeMap<Key, u32>> {
+    fn sorted(&self, kind: Kind) -> Option<&SortedMap<Key, u32>> {
         if kind != Kind::Pod {
             return self.by_kind.get(&kind);
         }
@@ -199,7 +199,7 @@ impl Cache {
 
     /// All objects of a kind, in key order.
     pub fn list(&self, kind: Kind) -> impl Iterator<Item = (&Key, &Stored)> {
-        self.resolve(self.sorted(kind).into_iter().flat_map(BTreeMap::values))
+        self.resolve(self.sorted(kind).into_iter().flat_map(SortedMap::values))
     }
 
     /// All objects of a kind in a namespace, in key order.
@@ -214,7 +214,7 @@ impl Cache {
     /// Pods bound to a node, in key order.
     pub fn pods_on<'a>(&'a self, node: &str) -> impl Iterator<Item = (&'a Key, &'a Stored)> {
         let mut pods: Vec<_> = self.resolve(self.terms().pods_by_node.get(node).into_iter().flatten()).collect();
-        pods.sort_unstable_by_key(|(key, _)| *key);
+        pods.order_by_key(|(key, _)| *key);
         pods.into_iter()
     }
 
@@ -229,7 +229,7 @@ impl Cache {
         let index = self.terms().pods_by_label.get_or_init(|| self.build_label_index());
         let candidates = self.resolve(index.candidates(namespace, required));
         let mut pods: Vec<_> = candidates.filter(|(_, stored)| selects(&stored.object.meta().labels)).collect();
-        pods.sort_unstable_by_key(|(key, _)| *key);
+        pods.order_by_key(|(key, _)| *key);
         pods
     }
 
@@ -238,7 +238,7 @@ impl Cache {
         let index = self.terms().pods_by_claim.get_or_init(|| self.build_claim_index());
         let slots = index.range((claim.clone(), 0)..=(claim.clone(), u32::MAX)).map(|(_, slot)| slot);
         let mut pods: Vec<_> = self.resolve(slots).collect();
-        pods.sort_unstable_by_key(|(key, _)| *key);
+        pods.order_by_key(|(key, _)| *key);
         pods.into_iter().filter_map(|(_, stored)| stored.object.as_pod())
     }
 
@@ -412,7 +412,7 @@ impl Cache {
         index
     }
 
-    fn build_claim_index(&self) -> BTreeSet<(Key, u32)> {
+    fn build_claim_index(&self) -> SortedSet<(Key, u32)> {
         self.slots.unordered().flat_map(|(it, slot)| claims(&it.object).map(move |claim| (claim, slot))).collect()
     }
 
@@ -420,12 +420,12 @@ impl Cache {
     pub fn check(&self) {
         let mut rebuilt = Cache::default();
         // A kind keeps its index when its last object is gone.
-        rebuilt.by_kind.extend(self.by_kind.keys().map(|kind| (*kind, BTreeMap::new())));
+        rebuilt.by_kind.extend(self.by_kind.keys().map(|kind| (*kind, SortedMap::new())));
         for (stored, slot) in self.slots.unordered() {
             assert_eq!(stored.object.key(), stored.key, "slot {slot}");
             rebuilt.reindex(&stored.key, slot, None, Some(stored));
         }
-        let pods: BTreeMap<Key, u32> = self.pod_slots().collect();
+        let pods: SortedMap<Key, u32> = self.pod_slots().collect();
         assert!(
             self.pod_count == rebuilt.pod_count && self.sorted(Kind::Pod).is_none_or(|sorted| *sorted == pods),
             "pods"

@@ -20,10 +20,10 @@
 //! order, even if it moves between members: it continues after the last revision that it delivered
 //! or that a progress notification covered.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use clustersim_base::planted::{Bug, Planted};
-use clustersim_base::{Agenda, Cause, Duration, Map, Revision, Stream, Time};
+use clustersim_base::{Agenda, Cause, Duration, Map, Revision, SortedMap, SortedSet, Stream, Time};
 use smallvec::SmallVec;
 
 use super::backoff::Backoff;
@@ -74,7 +74,7 @@ pub struct EtcdClient<T> {
     /// Deadlines and retries of requests. Entries of completed requests are ignored when they are
     /// due.
     timers: Agenda,
-    watches: BTreeMap<u64, Watching>,
+    watches: SortedMap<u64, Watching>,
     /// The watch that belongs to each open stream.
     streams: Map<u64, u64>,
     /// The member that serves the watches.
@@ -175,7 +175,7 @@ impl<T> EtcdClient<T> {
             requests: Requests(VecDeque::new()),
             unsent: VecDeque::new(),
             timers: Agenda::default(),
-            watches: BTreeMap::new(),
+            watches: SortedMap::new(),
             streams: Map::default(),
             watch_endpoint: None,
             planted: Planted::default(),
@@ -194,7 +194,7 @@ impl<T> EtcdClient<T> {
         let (kept, gone): (Endpoints, Endpoints) =
             std::mem::take(&mut self.endpoints).into_iter().partition(|endpoint| members.contains(&endpoint.member));
         self.endpoints = kept;
-        let known: BTreeSet<Member> = self.endpoints.iter().map(|endpoint| endpoint.member).collect();
+        let known: SortedSet<Member> = self.endpoints.iter().map(|endpoint| endpoint.member).collect();
         self.endpoints
             .extend(members.iter().filter(|member| !known.contains(member)).map(|&member| Endpoint::new(member)));
         let count = self.endpoints.len().max(1);

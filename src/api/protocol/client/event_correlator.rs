@@ -8,7 +8,7 @@
 //!
 //! Both are state of a process and are lost when it ends.
 
-use clustersim_base::{Duration, Map, Name, Time, prefetch, stable_hash};
+use clustersim_base::{Duration, Map, Name, Order, Time, prefetch, stable_hash};
 
 use crate::wire::ObjectEvent;
 
@@ -250,7 +250,7 @@ impl SeriesCounter {
                     !ended
                 });
             }
-            writes[first..].sort_by_key(|write| write.id);
+            writes[first..].order_by_key(|write| write.id);
         }
         writes
     }
@@ -287,7 +287,7 @@ impl<V: Default> Latest<V> {
         loop {
             let Some((number, key)) = self.uses.pop() else {
                 self.uses.extend(self.entries.iter().map(|(key, (number, _))| (*number, *key)));
-                self.uses.sort_unstable_by(|one, other| other.cmp(one));
+                self.uses.order_by(|one, other| other.cmp(one));
                 continue;
             };
             if self.entries.get(&key).is_some_and(|(last, _)| *last == number) {

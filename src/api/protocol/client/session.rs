@@ -21,7 +21,7 @@
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Agenda, Cause, Duration, Map, Revision, Stream, Time, prefetch, shrink_if_sparse};
+use clustersim_base::{Agenda, Cause, Duration, Map, Order, Revision, Stream, Time, prefetch, shrink_if_sparse};
 use clustersim_objects::{Kind, Stored};
 
 use super::backoff::Backoff;
@@ -441,7 +441,7 @@ impl<T> Session<T> {
         if self.for_heartbeats {
             lost.extend(std::mem::take(&mut self.unsent));
         }
-        lost.sort_unstable();
+        lost.order();
         for id in lost {
             let error = ApiError::new(Reason::ConnectionLost, "the connection was lost before the answer came");
             self.answer(id, Err(error), outputs);

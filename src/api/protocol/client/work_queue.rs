@@ -10,10 +10,10 @@
 //!
 //! Not modelled: metrics, and shutdown with draining.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::hash::Hash;
 
-use clustersim_base::{Cause, Duration, Map, Time};
+use clustersim_base::{Cause, Duration, Map, SortedSet, Time};
 
 use super::limiter::TokenBucket;
 
@@ -32,7 +32,7 @@ pub struct WorkQueue<K> {
     items: Map<K, Item>,
     /// Delayed items by the time at which they become ready, then in the order in which they were
     /// added.
-    delayed: BTreeSet<(Time, u64, K)>,
+    delayed: SortedSet<(Time, u64, K)>,
     delayed_at: Map<K, Delayed>,
     sequence: u64,
     failures: Map<K, u32>,
@@ -72,7 +72,7 @@ impl<K: Clone + Ord + Hash> WorkQueue<K> {
         WorkQueue {
             queue: VecDeque::new(),
             items: Map::default(),
-            delayed: BTreeSet::new(),
+            delayed: SortedSet::new(),
             delayed_at: Map::default(),
             sequence: 0,
             failures: Map::default(),

@@ -1,9 +1,7 @@
 //! The protocol between a kubelet and its container runtime: the verbs and events of the CRI
 //! (kubernetes/cri-api, `pkg/apis/runtime/v1/api.proto`).
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Name, Prefixed, Time};
+use clustersim_base::{Duration, Name, Prefixed, SortedMap, SortedSet, Time};
 use clustersim_objects::pod::{PodIp, pull_secrets};
 use clustersim_objects::{Key, Pod, Uid};
 use serde::{Deserialize, Serialize};
@@ -75,7 +73,7 @@ pub enum ContainerOp {
     /// Removes unused images if the disk is fuller than the policy allows.
     RemoveImages {
         policy: ImageGc,
-        in_use: BTreeSet<Name>,
+        in_use: SortedSet<Name>,
     },
 }
 
@@ -147,7 +145,7 @@ pub struct NewContainer {
 }
 
 /// How much of each resource the containers of a machine use.
-pub type ContainersUsage = BTreeMap<Resource, BTreeMap<ContainerId, u64>>;
+pub type ContainersUsage = SortedMap<Resource, SortedMap<ContainerId, u64>>;
 
 /// How the kernel treats a container that uses much memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Index, Term};
+use clustersim_base::{Index, Order, Term};
 use serde::{Deserialize, Serialize};
 
 use super::address::Member;
@@ -103,7 +103,7 @@ impl Configuration {
     /// A configuration in which all these members vote.
     pub fn of(members: impl IntoIterator<Item = Member>) -> Configuration {
         let mut voters: Vec<Member> = members.into_iter().collect();
-        voters.sort_unstable();
+        voters.order();
         Configuration { voters, ..Configuration::default() }
     }
 
@@ -127,7 +127,7 @@ impl Configuration {
     /// All members, sorted, without duplicates.
     pub fn members(&self) -> Vec<Member> {
         let mut all: Vec<Member> = self.voters.iter().chain(&self.outgoing).chain(&self.learners).copied().collect();
-        all.sort_unstable();
+        all.order();
         all.dedup();
         all
     }

@@ -18,10 +18,9 @@ pub mod etcdctl;
 mod replace;
 mod taint;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Map, Name, Stream, Time};
+use clustersim_base::{Cause, Duration, Map, Name, Order, SortedSet, Stream, Time};
 use clustersim_objects::{Key, Kind, Node, Object, Stored};
 use clustersim_protocol::client::{Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Scope, Verb};
@@ -151,7 +150,7 @@ struct Task {
     /// Drain: when it fails.
     gives_up: Time,
     /// Drain: pods whose eviction a budget has refused. Only the first refusal is recorded.
-    protected: BTreeSet<Key>,
+    protected: SortedSet<Key>,
     /// Drain: set if it is a part of the replacement of nodes.
     pair: Option<Box<PairTask>>,
 }
@@ -187,7 +186,7 @@ impl Task {
             waiting: 0,
             written: false,
             gives_up,
-            protected: BTreeSet::new(),
+            protected: SortedSet::new(),
             pair: None,
         }
     }
@@ -207,7 +206,7 @@ pub struct Operator {
     tasks: Vec<Task>,
     /// Indexes of tasks by the time at which they continue. A trace has 100,000 tasks, so no event
     /// may look at all of them.
-    due: BTreeSet<(Time, usize)>,
+    due: SortedSet<(Time, usize)>,
     /// The last applied manifest of each object.
     applied: Map<Key, Arc<Object>>,
     outputs: Vec<SessionOutput<Token>>,
@@ -245,7 +244,7 @@ impl Operator {
     /// Continues the tasks whose time has come, in the order of their numbers.
     fn run_due(&mut self, now: Time, out: &mut Outbox) {
         let mut numbers: Vec<usize> = self.due.iter().take_while(|(at, _)| *at <= now).map(|&(_, at)| at).collect();
-        numbers.sort_unstable();
+        numbers.order();
         for number in numbers {
             self.with_task(number, |operator| operator.go_on(now, number, out));
         }

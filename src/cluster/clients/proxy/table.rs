@@ -1,9 +1,8 @@
 //! The log of endpoint changes, and each node's table, which follows the log.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Map, Name, Stream, Time};
+use clustersim_base::{Cause, Duration, Map, Name, SortedMap, SortedSet, Stream, Time};
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{EndpointSlice, Key};
@@ -39,8 +38,8 @@ impl EndpointLog {
     }
 
     /// How many pods share the connections to each of these services, from each change on.
-    pub fn sizes(&self, services: &BTreeSet<Key>) -> BTreeMap<Key, Vec<(Time, u64)>> {
-        let mut sizes: BTreeMap<Key, Vec<(Time, u64)>> = BTreeMap::new();
+    pub fn sizes(&self, services: &SortedSet<Key>) -> SortedMap<Key, Vec<(Time, u64)>> {
+        let mut sizes: SortedMap<Key, Vec<(Time, u64)>> = SortedMap::new();
         let mut table = NodeTable::default();
         for logged in self.log.iter().filter(|_| !services.is_empty()) {
             table.apply(logged);
@@ -66,13 +65,13 @@ impl EndpointLog {
 #[derive(Default)]
 pub struct NodeTable {
     read: usize,
-    by_ip: BTreeMap<PodIp, Key>,
+    by_ip: SortedMap<PodIp, Key>,
     ips: Map<Key, PodIp>,
-    slices: Map<Key, BTreeMap<Key, Arc<EndpointSlice>>>,
+    slices: Map<Key, SortedMap<Key, Arc<EndpointSlice>>>,
     /// The cause of the last change of each service's rules.
     causes: Map<Key, Cause>,
     /// Why there is no longer a service with this address.
-    gone: BTreeMap<PodIp, Cause>,
+    gone: SortedMap<PodIp, Cause>,
     /// The pods and the cause of each address that had a connection since the last change.
     rules: Map<PodIp, (Vec<PodIp>, Cause)>,
 }

@@ -1,8 +1,6 @@
 //! The connections that a client keeps open between requests.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Stream;
+use clustersim_base::{SortedSet, Stream};
 use clustersim_protocol::wire::Conn;
 
 /// The connections of one client. Each carries one request at a time, as in HTTP/1.1.
@@ -10,14 +8,14 @@ pub struct Connections {
     /// How many are kept open.
     most: u32,
     /// The connections that are kept, busy ones included.
-    kept: BTreeSet<Conn>,
+    kept: SortedSet<Conn>,
     idle: Vec<Conn>,
     stream: Stream,
 }
 
 impl Connections {
     pub fn new(most: u32, stream: Stream) -> Connections {
-        Connections { most, kept: BTreeSet::new(), idle: Vec::new(), stream }
+        Connections { most, kept: SortedSet::new(), idle: Vec::new(), stream }
     }
 
     /// Takes an idle connection, each with the same probability. `None` if the client has to open

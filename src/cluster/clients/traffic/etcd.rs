@@ -16,7 +16,7 @@
 use std::sync::Arc;
 
 use clustersim_base::planted::Planted;
-use clustersim_base::{Agenda, Cause, Duration, Incarnation, Map, Revision, Stream, Time};
+use clustersim_base::{Agenda, Cause, Duration, Incarnation, Map, Order, Revision, Stream, Time};
 use clustersim_protocol::client::etcd::{EtcdClient, EtcdOutput};
 use clustersim_protocol::wire::etcd::{
     Answer, Compare, CompareResult, CompareTarget, EtcdError, KeyRange, LeaseId, Op, OpAnswer, Operation, Range,
@@ -608,7 +608,7 @@ impl Client {
                 break;
             }
             let (_, Bucket { sent, ok, failed, unknown, mut latencies, cause }) = self.buckets.remove(0);
-            latencies.sort_unstable();
+            latencies.order();
             let last = latencies.len().saturating_sub(1);
             let quantile = |per_mille: usize| latencies.get(last * per_mille / 1000).copied().unwrap_or_default();
             let what =

@@ -14,9 +14,9 @@ pub mod etcd;
 mod pace;
 mod retries;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Cause, Duration, Histogram, Map, Stream, Time};
+use clustersim_base::{Cause, Duration, Histogram, Map, Order, SortedMap, Stream, Time};
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Actor, Address, CloseReason, Conn, HttpResponse, Input, KeepAlive, Message, Outbox};
@@ -147,14 +147,14 @@ pub struct Client {
     /// the same timeout. Those of ended attempts stay if their wake-ups may record a bucket.
     deadlines: VecDeque<(Time, Conn, u64)>,
     /// Failed requests by the time and number of their next attempt.
-    repeated: BTreeMap<(Time, u64), Request>,
+    repeated: SortedMap<(Time, u64), Request>,
     /// The number of requests whose first attempt failed and that have not ended.
     troubled: u64,
     /// Why they failed. Their retries are more load, and thus the likely reason of failures without
     /// a known cause.
     trouble: Cause,
     /// The counts by second. The key is the start of the second.
-    buckets: BTreeMap<Time, Bucket>,
+    buckets: SortedMap<Time, Bucket>,
 }
 
 impl Client {
@@ -168,16 +168,15 @@ impl Client {
             attempts: 0,
             in_flight: Map::default(),
             deadlines: VecDeque::new(),
-            repeated: BTreeMap::new(),
+            repeated: SortedMap::new(),
             troubled: 0,
             trouble: Cause::NONE,
-            buckets: BTreeMap::new(),
+            buckets: SortedMap::new(),
         }
     }
 
     fn send_due(&mut self, now: Time, out: &mut Outbox) {
-        while let Some(first) = self.repeated.first_entry().filter(|first| first.key().0 <= now) {
-            let request = first.remove();
+        while let Some((_, request)) = self.repeated.pop_first_if(|(at, _), _| *at <= now) {
             self.bucket(request.began).retries += 1;
             self.attempt(now, request, out);
         }
@@ -296,13 +295,10 @@ impl Client {
     /// Records the buckets of past seconds whose requests have all ended. A fact has one cause, so
     /// requests that failed for another reason than the first one have a fact of their own.
     fn flush(&mut self, now: Time, out: &mut Outbox) {
-        while let Some(entry) = self.buckets.first_entry() {
-            if *entry.key() + BUCKET > now || entry.get().ended() < entry.get().sent {
-                break;
-            }
-            let until = *entry.key() + BUCKET;
-            let mut bucket = entry.remove();
-            bucket.latencies.sort_unstable();
+        let is_complete = |from: &Time, bucket: &Bucket| *from + BUCKET <= now && bucket.ended() >= bucket.sent;
+        while let Some((from, mut bucket)) = self.buckets.pop_first_if(is_complete) {
+            let until = from + BUCKET;
+            bucket.latencies.order();
             let quantile = |per_mille: usize| {
                 let last = bucket.latencies.len().saturating_sub(1);
                 bucket.latencies.get(last * per_mille / 1000).copied().unwrap_or_default()

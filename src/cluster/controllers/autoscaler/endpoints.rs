@@ -1,6 +1,6 @@
 //! Remembers which pods were behind each Service, to compute the requests that a pod has received.
 
-use clustersim_base::{Duration, Map, Time};
+use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{Key, Kind};
@@ -51,7 +51,7 @@ impl Endpoints {
         let endpoints = slices.filter(|slice| slice.has_ports()).flat_map(|slice| &slice.endpoints);
         let ready = endpoints.filter(|endpoint| endpoint.conditions.ready);
         let mut pods: Vec<PodIp> = ready.filter_map(|endpoint| endpoint.addresses.first().copied()).collect();
-        pods.sort_unstable();
+        pods.order();
         for &pod in pods.iter().filter(|pod| !history.has(**pod)) {
             let services = self.by_pod.entry(pod).or_default();
             // Two slices may have the same pod.

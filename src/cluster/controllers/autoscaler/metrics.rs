@@ -11,10 +11,8 @@
 //! Simplifications: the metrics of a lost node's pods are missing from when the Node is not Ready,
 //! not from the next collection. The requests to metrics-server take no time.
 
-use std::collections::BTreeMap;
-
 use clustersim_base::digest::stable_hash;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{ContainerState, Key, Pod};
 use clustersim_protocol::client::Cache;
 use clustersim_protocol::wire::container::PodIdentity;
@@ -40,10 +38,10 @@ pub struct MetricSources {
     /// The start of the run, from which the time of named metrics counts.
     pub start: Time,
     /// By the name of the workload.
-    pub usage: BTreeMap<Name, WorkloadUsage>,
+    pub usage: SortedMap<Name, WorkloadUsage>,
     pub traffic: Vec<RequestSource>,
     /// Metrics of the types `Pods`, `Object` and `External`, by name.
-    pub named: BTreeMap<Name, NamedSource>,
+    pub named: SortedMap<Name, NamedSource>,
 }
 
 /// What the containers of a workload use.
@@ -51,7 +49,7 @@ pub struct MetricSources {
 pub struct WorkloadUsage {
     pub default: Usage,
     /// The usage of containers that have an entry of their own, by name.
-    pub containers: BTreeMap<Name, Usage>,
+    pub containers: SortedMap<Name, Usage>,
 }
 
 /// Requests to a Service.

@@ -21,10 +21,9 @@ mod tests;
 #[cfg(test)]
 mod upstream_cases;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Duration, KubernetesVersion, Map, Name, Time};
+use clustersim_base::{Duration, KubernetesVersion, Map, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::autoscaler::{AutoscalerStatus, Metric, MetricKind};
 use clustersim_objects::{HorizontalPodAutoscaler, Key, Kind, Object, Pod, Stored};
 use clustersim_protocol::client::{Cache, Change};
@@ -52,9 +51,9 @@ pub struct AutoscalerController {
     sources: Arc<MetricSources>,
     settings: Settings,
     endpoints: Endpoints,
-    states: BTreeMap<Key, State>,
+    states: SortedMap<Key, State>,
     /// By namespace: the autoscalers that have ended a sync since a pod or slice last changed.
-    sleepers: Map<Name, BTreeSet<Key>>,
+    sleepers: Map<Name, SortedSet<Key>>,
     /// Whether autoscalers can have their own tolerance (feature gate HPAConfigurableTolerance).
     has_tolerances: bool,
     /// The longest sleep, in syncs. 1: the controller polls.
@@ -94,7 +93,7 @@ impl AutoscalerController {
             sources,
             settings: Settings::default(),
             endpoints: Endpoints::default(),
-            states: BTreeMap::new(),
+            states: SortedMap::new(),
             sleepers: Map::default(),
             has_tolerances: version >= KubernetesVersion::V1_35,
             longest_sleep: LONGEST_SLEEP,

@@ -1,7 +1,7 @@
 //! The decision of a sync: which Jobs to create and delete, and the new status. It depends only on
 //! the CronJob, its Jobs and the time.
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::cron_job::{ConcurrencyPolicy, CronJobStatus, JobReference};
 use clustersim_objects::schedule::Schedule;
 use clustersim_objects::{CronJob, Job, Key, Kind, Meta, OwnerReference, Uid};
@@ -159,7 +159,7 @@ fn history(cron_job: &CronJob, jobs: &[(&Key, &Job)]) -> Vec<Key> {
     let surplus = |(kind, limit): (&str, Option<u64>)| {
         let of_kind = |(_, job): &&(&Key, &Job)| job.finished().is_some_and(|end| end.kind == kind);
         let mut finished: Vec<_> = jobs.iter().filter(of_kind).collect();
-        finished.sort_by_key(|(key, job)| (job.status.start_time.unwrap_or(Time::NEVER), *key));
+        finished.order_by_key(|(key, job)| (job.status.start_time.unwrap_or(Time::NEVER), *key));
         let count = finished.len().saturating_sub(limit.map_or(usize::MAX, |limit| limit as usize));
         finished.into_iter().take(count).map(|(key, _)| (*key).clone()).collect::<Vec<_>>()
     };

@@ -16,11 +16,11 @@ mod roster;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_base::planted::Bug;
-use clustersim_base::{Duration, Map, Name, Time};
+use clustersim_base::{Duration, Map, Name, SortedSet, Time};
 use clustersim_objects::{ControllerRevision, DaemonSet, Key, Kind, Node, Object, Phase, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::ObjectEvent;
@@ -346,7 +346,7 @@ fn owner(set: &DaemonSet) -> Owner<'_> {
 /// Reports the pods that are deleted because they have ended.
 fn report_finished(key: &Key, deletions: &[Name], cache: &Cache, out: &mut Requests<Key>) {
     let Some(stored) = cache.get(key) else { return };
-    let in_order: BTreeSet<Key> = deletions.iter().map(|pod| Key::pod(key.namespace(), pod)).collect();
+    let in_order: SortedSet<Key> = deletions.iter().map(|pod| Key::pod(key.namespace(), pod)).collect();
     for pod in in_order.iter().filter_map(|pod| cache.pod(pod)) {
         let (namespace, name, node) = (&pod.meta.namespace, &pod.meta.name, pod.node.clone().unwrap_or_default());
         match pod.status.phase {

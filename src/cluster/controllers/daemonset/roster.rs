@@ -3,10 +3,9 @@
 //!
 //! Invariant: after [`Roster::refresh`], a roster has the same results as a new one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::workload::{DaemonSetSpec, DaemonSetStatus, SetStrategyKind};
 use clustersim_objects::{DaemonSet, Key, Kind, Node, Object, Pod, Toleration, Uid};
 use clustersim_protocol::client::{Cache, Change};
@@ -47,13 +46,13 @@ pub struct Roster {
     spec: DaemonSetSpec,
     tolerations: Vec<Toleration>,
     /// By name. Includes missing nodes that still have pods.
-    nodes: BTreeMap<Name, Entry>,
+    nodes: SortedMap<Name, Entry>,
     /// [`Rules::hash`] and [`Rules::surges`] of the last refresh.
     basis: Option<(Name, bool)>,
     /// The nodes that have changed since the last refresh.
-    stale: BTreeSet<Name>,
+    stale: SortedSet<Name>,
     /// When a pod becomes available on which node.
-    due: BTreeSet<(Time, Name)>,
+    due: SortedSet<(Time, Name)>,
     results: Results,
 }
 
@@ -73,14 +72,14 @@ struct Results {
     desired: u64,
     counts: Counts,
     /// By whether the node is missing, and by its name.
-    to_place: BTreeMap<(bool, Name), Vec<Action>>,
-    to_update: BTreeMap<Name, Action>,
-    candidates: BTreeMap<Name, Action>,
-    spares: BTreeMap<Name, Action>,
+    to_place: SortedMap<(bool, Name), Vec<Action>>,
+    to_update: SortedMap<Name, Action>,
+    candidates: SortedMap<Name, Action>,
+    spares: SortedMap<Name, Action>,
     /// The pods that the DaemonSet controls but does not select.
-    strays: BTreeSet<Key>,
+    strays: SortedSet<Key>,
     /// The number of pods with each hash.
-    revisions: BTreeMap<Option<Name>, u64>,
+    revisions: SortedMap<Option<Name>, u64>,
 }
 
 impl Roster {
@@ -93,10 +92,10 @@ impl Roster {
         let mut roster = Roster {
             spec: set.spec.clone(),
             tolerations: tolerations(&set.spec.template.spec),
-            nodes: BTreeMap::new(),
+            nodes: SortedMap::new(),
             basis: None,
-            stale: BTreeSet::new(),
-            due: BTreeSet::new(),
+            stale: SortedSet::new(),
+            due: SortedSet::new(),
             results: Results::default(),
         };
         nodes.into_iter().for_each(|node| roster.set_node(&node.meta.name, Some(node)));
@@ -183,7 +182,7 @@ impl Roster {
         }
 
         let mut pods: Vec<&Pod> = entry.pods.iter().map(|object| as_pod(object)).collect();
-        pods.sort_by_key(|pod| (pod.node.is_none(), pod.meta.creation_timestamp, &pod.meta.name));
+        pods.order_by_key(|pod| (pod.node.is_none(), pod.meta.creation_timestamp, &pod.meta.name));
         entry.counts = rules.counts(entry.eligibility, &pods);
         let actions = rules.place(entry.eligibility, &pods);
         if !actions.is_empty() {
@@ -268,7 +267,7 @@ fn as_pod(object: &Object) -> &Pod {
 
 /// The rosters of the DaemonSets that have had a sync.
 #[derive(Default)]
-pub struct Rosters(BTreeMap<Uid, Roster>);
+pub struct Rosters(SortedMap<Uid, Roster>);
 
 impl Rosters {
     /// The roster for this version of the DaemonSet, before its refresh.

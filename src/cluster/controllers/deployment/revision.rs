@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use clustersim_base::digest::fnv32a;
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, Order, Time};
 use clustersim_objects::workload::ReplicaSetSpec;
 use clustersim_objects::{
     Condition, Conditions, Deployment, Key, Kind, LabelSelector, Meta, Object, OwnerReference, PodTemplate, ReplicaSet,
@@ -200,7 +200,7 @@ pub(super) fn excess_history(view: &View) -> Vec<Key> {
     let old = view.sets().enumerate().filter(|(at, set)| Some(*at) != new && !set.meta.is_deleting());
     let mut old: Vec<&ReplicaSet> = old.map(|(_, set)| set).collect();
     let excess = old.len().saturating_sub(limit as usize);
-    old.sort_by_key(|set| (annotation_number(&set.meta, REVISION), age(&set.meta)));
+    old.order_by_key(|set| (annotation_number(&set.meta, REVISION), age(&set.meta)));
     let empty = |set: &&&ReplicaSet| {
         set.status.replicas == 0
             && set.spec.replicas == Some(0)

@@ -2,6 +2,7 @@
 //! `pkg/controller/deployment/{sync,rolling,recreate}.go`). The functions return (index in the
 //! view, new replica count) for each ReplicaSet that changes.
 
+use clustersim_base::Order;
 use clustersim_objects::workload::StrategyKind;
 use clustersim_objects::{Deployment, IntOrPercent, Kind, Meta, ReplicaSet, Shared};
 use clustersim_protocol::client::Cache;
@@ -121,7 +122,7 @@ fn shrink_old(view: &View, new: usize) -> Vec<(usize, u64)> {
     let deployment = view.deployment();
     let mut old: Vec<usize> =
         (0..view.sets.len()).filter(|at| *at != new && spec_replicas(set(view, *at)) > 0).collect();
-    old.sort_by_key(|at| age(&set(view, *at).meta));
+    old.order_by_key(|at| age(&set(view, *at).meta));
     let mut sizes: Vec<(usize, u64)> = old.iter().map(|at| (*at, spec_replicas(set(view, *at)))).collect();
     let newest = set(view, new);
     let total = sizes.iter().map(|(_, size)| size).sum::<u64>() + spec_replicas(newest);
@@ -219,7 +220,7 @@ fn proportional(view: &View, mut active: Vec<usize>) -> Vec<(usize, u64)> {
     let size = |at: usize| spec_replicas(set(view, at)) as i64;
     let allowed = if desired > 0 { most } else { 0 };
     let change = allowed - active.iter().map(|at| size(*at)).sum::<i64>();
-    active.sort_by(|a, b| {
+    active.order_by(|a, b| {
         let (age_a, age_b) = (age(&set(view, *a).meta), age(&set(view, *b).meta));
         size(*b).cmp(&size(*a)).then_with(|| if change > 0 { age_b.cmp(&age_a) } else { age_a.cmp(&age_b) })
     });

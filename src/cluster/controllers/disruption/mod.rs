@@ -13,10 +13,9 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Map, Name, Time};
+use clustersim_base::{Duration, Map, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::disruption::{PodDisruptionBudgetSpec, PodDisruptionBudgetStatus};
 use clustersim_objects::workload::IntOrString;
 use clustersim_objects::{
@@ -44,7 +43,7 @@ pub struct DisruptionController {
 struct Membership {
     selector: Option<Shared<LabelSelector>>,
     /// The versions that the census counts.
-    pods: BTreeMap<Key, Arc<Object>>,
+    pods: SortedMap<Key, Arc<Object>>,
     census: Census,
 }
 
@@ -71,7 +70,7 @@ struct Census {
     /// Includes the pods whose eviction has begun.
     healthy: i64,
     /// The controllers of the pods, each with its number of pods.
-    owners: BTreeMap<Uid, (OwnerReference, i64)>,
+    owners: SortedMap<Uid, (OwnerReference, i64)>,
 }
 
 impl Census {
@@ -101,8 +100,11 @@ impl DisruptionController {
         let Some(budget) = budget_of(cache, key) else { return self.forget(key) };
         if self.budgets.get(key).is_none_or(|known| known.selector != budget.spec.selector) {
             self.forget(key);
-            let mut membership =
-                Membership { selector: budget.spec.selector.clone(), pods: BTreeMap::new(), census: Census::default() };
+            let mut membership = Membership {
+                selector: budget.spec.selector.clone(),
+                pods: SortedMap::new(),
+                census: Census::default(),
+            };
             if let Some(selector) = &budget.spec.selector {
                 let pods = cache.pods_selected(namespace, selector.required(), |labels| selector.matches(labels));
                 for (pod, _) in pods {
@@ -128,7 +130,7 @@ impl DisruptionController {
         let [old, new] = [&change.old, &change.new].map(|version| version.as_ref().map(|it| &it.object.meta().labels));
         let versions = [old.filter(|_| old != new), new].into_iter().flatten();
         let candidates = versions.flat_map(|labels| self.by_selector.candidates(change.key.namespace(), labels));
-        for key in candidates.collect::<BTreeSet<&Key>>() {
+        for key in candidates.collect::<SortedSet<&Key>>() {
             let Some(membership) = self.budgets.get_mut(key) else { continue };
             let belongs = new.zip(membership.selector.as_ref()).is_some_and(|(labels, it)| it.matches(labels));
             let belonged = membership.set(&change.key, change.new.as_ref().filter(|_| belongs).map(|it| &it.object));
@@ -147,7 +149,7 @@ fn budget_of<'a>(cache: &'a Cache, key: &Key) -> Option<&'a PodDisruptionBudget>
 /// once (`getExpectedScale`). `None` if an owner does not exist.
 fn expected_scale(census: &Census, namespace: &str, cache: &Cache) -> Option<u64> {
     let scales = census.owners.values().map(|(owner, _)| top_level_scale(owner, namespace, cache));
-    let workloads: BTreeMap<Uid, u64> = scales.collect::<Option<_>>()?;
+    let workloads: SortedMap<Uid, u64> = scales.collect::<Option<_>>()?;
     Some(workloads.values().sum())
 }
 

@@ -3,16 +3,14 @@
 //!
 //! Invariant: each pod is either open or in exactly one settled slice.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Map, Revision};
+use clustersim_base::{Map, Revision, SortedSet};
 use clustersim_objects::{Key, Labels, Stored};
 use clustersim_protocol::client::Cache;
 
 pub(super) struct Members {
     pub selector: Labels,
     /// The pods whose endpoints the next sync computes.
-    open: BTreeSet<Key>,
+    open: SortedSet<Key>,
     /// The settled slice of each other pod.
     slice_of: Map<Key, Key>,
     /// The revision and the pods of each settled slice.
@@ -22,7 +20,7 @@ pub(super) struct Members {
 }
 
 impl Members {
-    pub fn new(selector: Labels, pods: BTreeSet<Key>) -> Members {
+    pub fn new(selector: Labels, pods: SortedSet<Key>) -> Members {
         Members { selector, open: pods, slice_of: Map::default(), settled: Map::default(), zone_changes: 0 }
     }
 

@@ -13,11 +13,10 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use clustersim_base::planted::Bug;
-use clustersim_base::{Duration, Map, Name, Revision, Time};
+use clustersim_base::{Duration, Map, Name, Revision, SortedMap, SortedSet, Time};
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::service::{EndpointConditions, SERVICE_NAME_LABEL, TargetRef, selects};
 use clustersim_objects::{Endpoint, Key, Kind, Node, Object, Pod, PodsByLabel, SelectorIndex, Service, Stored};
@@ -38,11 +37,11 @@ const MAX_RETRIES: u32 = 15;
 pub struct EndpointSliceController {
     workers: usize,
     /// The selector and the pods of each service.
-    services: BTreeMap<Key, Members>,
+    services: SortedMap<Key, Members>,
     by_selector: SelectorIndex<Key>,
     /// The revision of each slice that this controller wrote last, or `None` if it deleted the
     /// slice. It must not act on a cache that is older.
-    written: Map<Key, BTreeMap<Key, Option<Revision>>>,
+    written: Map<Key, SortedMap<Key, Option<Revision>>>,
     /// Number of failed syncs in a row, by service.
     failures: Map<Key, u32>,
     /// How often a node has got, changed or lost its zone. Endpoints show it from their next sync.
@@ -53,7 +52,7 @@ impl EndpointSliceController {
     pub fn new(workers: usize) -> EndpointSliceController {
         EndpointSliceController {
             workers,
-            services: BTreeMap::new(),
+            services: SortedMap::new(),
             by_selector: SelectorIndex::default(),
             written: Map::default(),
             failures: Map::default(),
@@ -70,7 +69,7 @@ impl EndpointSliceController {
                 self.by_selector.remove(namespace, &before.selector, &change.key);
             }
             if let Some(selector) = selector {
-                let mut pods = BTreeSet::new();
+                let mut pods = SortedSet::new();
                 if !selector.is_empty() {
                     let selected = cache.pods_selected(namespace, selector, |labels| selects(selector, labels));
                     pods.extend(selected.into_iter().map(|(key, _)| key.clone()));

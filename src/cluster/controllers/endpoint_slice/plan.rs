@@ -2,10 +2,9 @@
 //! `reconciler.go`).
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::{Map, Name};
+use clustersim_base::{Map, Name, SortedMap};
 use clustersim_objects::service::{SERVICE_NAME_LABEL, ServicePort};
 use clustersim_objects::{
     Endpoint, EndpointSlice, Kind, Meta, Object, OwnerReference, Pod, Rest, Service, Shared, Stored,
@@ -17,7 +16,7 @@ const MAX_ENDPOINTS: usize = 100;
 
 /// The endpoints of a service by their ports, then by pod UID. All endpoints of a slice have the
 /// same ports.
-pub(super) type Wanted = BTreeMap<Ports, Map<Name, Endpoint>>;
+pub(super) type Wanted = SortedMap<Ports, Map<Name, Endpoint>>;
 
 /// The number of each port of the service in a pod. `None` if the pod has no port with the name
 /// that the service targets.
@@ -138,7 +137,7 @@ fn fill(
         let changed = endpoints != slice.endpoints;
         drafts.push(Draft(index, Cow::Owned(endpoints), changed));
     }
-    let by_uid: BTreeMap<Name, Endpoint> = wanted.into_iter().collect();
+    let by_uid: SortedMap<Name, Endpoint> = wanted.into_iter().collect();
     let mut rest: Vec<Endpoint> = by_uid.into_values().collect();
     for Draft(_, endpoints, _) in drafts.iter_mut().filter(|Draft(.., changed)| *changed) {
         let room = MAX_ENDPOINTS.saturating_sub(endpoints.len()).min(rest.len());

@@ -1,9 +1,7 @@
 //! The decision of a sync: which pods to create and delete, and the new status. It depends only on
 //! the Job, its pods, what the controller remembers, and the time.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::job::{FailureAction, JobStatus, PodReplacementPolicy};
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::{Condition, Conditions, Job, Key, Phase, Pod, Text, Uid};
@@ -23,7 +21,7 @@ const UNCOUNTED_MAX: usize = 500;
 pub struct Memory {
     pub backoff: Backoff,
     /// Pods that have lost their finalizer, although the cache doesn't show it yet.
-    pub released: BTreeSet<Uid>,
+    pub released: SortedSet<Uid>,
 }
 
 /// The result of [`decide`], in the order in which the controller carries it out.
@@ -132,13 +130,13 @@ struct Sync<'a> {
     /// Only with a back-off limit per index: the last failed pod of each index that needs another
     /// pod. It keeps its finalizer until then, because the next pod continues its count of
     /// failures.
-    replaced: BTreeMap<u64, &'a Pod>,
+    replaced: SortedMap<u64, &'a Pod>,
 }
 
 impl<'a> Sync<'a> {
     fn new(job: &'a Job, pods: &[(&'a Key, &'a Pod)], memory: &Memory, now: Time) -> Sync<'a> {
         let pods: Vec<JobPod> = pods.iter().map(|(key, pod)| JobPod::new(job, key, pod, memory)).collect();
-        let mut sync = Sync { job, pods, now, succeeded: Indexes::default(), failed: None, replaced: BTreeMap::new() };
+        let mut sync = Sync { job, pods, now, succeeded: Indexes::default(), failed: None, replaced: SortedMap::new() };
         if !job.is_indexed() {
             return sync;
         }
@@ -169,11 +167,11 @@ impl<'a> Sync<'a> {
         judgement.is(FailureAction::FailIndex) || judgement.is_counted() && pod.index_failures() >= limit
     }
 
-    fn find_replaced(&self) -> BTreeMap<u64, &'a Pod> {
-        let Some(failed) = &self.failed else { return BTreeMap::new() };
-        let active: BTreeSet<u64> =
+    fn find_replaced(&self) -> SortedMap<u64, &'a Pod> {
+        let Some(failed) = &self.failed else { return SortedMap::new() };
+        let active: SortedSet<u64> =
             self.pods.iter().filter(|pod| pod.pod.is_active()).filter_map(|pod| pod.index).collect();
-        let mut last: BTreeMap<u64, &'a Pod> = BTreeMap::new();
+        let mut last: SortedMap<u64, &'a Pod> = SortedMap::new();
         for pod in self.pods.iter().filter(|pod| pod.is_tracked && pod.is_failed) {
             let Some(index) = pod.index else { continue };
             if self.succeeded.contains(index) || failed.contains(index) || active.contains(&index) {
@@ -189,7 +187,7 @@ impl<'a> Sync<'a> {
 
     /// The finished pods that the status doesn't contain yet.
     fn newly_finished(&self, uncounted: &[Uid], is_finished: impl Fn(&JobPod) -> bool) -> Vec<JobPod<'a>> {
-        let uncounted: BTreeSet<&Uid> = uncounted.iter().collect();
+        let uncounted: SortedSet<&Uid> = uncounted.iter().collect();
         let is_new = |pod: &&JobPod| {
             pod.is_tracked
                 && pod.has_valid_index(self.job)
@@ -327,7 +325,7 @@ impl<'a> Sync<'a> {
     /// Adds the finished pods to the status. Returns those that may lose their finalizer
     /// (`trackJobStatusAndRemoveFinalizers`).
     fn count(&self, status: &mut JobStatus, end: &mut Option<Condition>) -> Vec<(Key, Uid)> {
-        let tracked: BTreeSet<&Uid> =
+        let tracked: SortedSet<&Uid> =
             self.pods.iter().filter(|pod| pod.is_tracked).map(|pod| &pod.pod.meta.uid).collect();
         status.count_released(|uid| !tracked.contains(uid));
         let mut uncounted = status.uncounted_terminated_pods.take().unwrap_or_default();

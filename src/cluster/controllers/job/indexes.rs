@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use clustersim_base::Order;
+
 /// A set of indexes, as sorted ranges that neither overlap nor touch. Both ends are included.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Indexes(Vec<(u64, u64)>);
@@ -53,7 +55,7 @@ impl Indexes {
 impl FromIterator<(u64, u64)> for Indexes {
     fn from_iter<I: IntoIterator<Item = (u64, u64)>>(ranges: I) -> Indexes {
         let mut ranges: Vec<(u64, u64)> = ranges.into_iter().collect();
-        ranges.sort_unstable();
+        ranges.order();
         let mut merged: Vec<(u64, u64)> = Vec::new();
         for (first, last) in ranges {
             match merged.last_mut() {

@@ -1,9 +1,8 @@
 //! The pods of a Job: their indexes, which of them are surplus, and new ones.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, Order, SortedMap, Time};
 use clustersim_objects::job::PodReplacementPolicy;
 use clustersim_objects::{Conditions, Container, Job, Key, Kind, Meta, OwnerReference, Phase, Pod, Shared};
 use serde_json::json;
@@ -75,7 +74,7 @@ pub fn surplus<'a>(job: &Job, active: &[JobPod<'a>]) -> Surplus<'a> {
     if !job.is_indexed() {
         return Surplus { delete: Vec::new(), left: active.to_vec() };
     }
-    let mut by_index: BTreeMap<Option<u64>, Vec<JobPod>> = BTreeMap::new();
+    let mut by_index: SortedMap<Option<u64>, Vec<JobPod>> = SortedMap::new();
     for pod in active {
         by_index.entry(pod.index).or_default().push(*pod);
     }
@@ -91,7 +90,7 @@ pub fn surplus<'a>(job: &Job, active: &[JobPod<'a>]) -> Surplus<'a> {
 /// Sorts active pods so that those that have done the least come first (k/k
 /// `pkg/controller/controller_utils.go`, `ActivePods`).
 pub fn deletion_order(mut pods: Vec<JobPod>) -> Vec<JobPod> {
-    pods.sort_by_key(|JobPod { pod, .. }| {
+    pods.order_by_key(|JobPod { pod, .. }| {
         let ready = pod.status.conditions.get("Ready").filter(|_| pod.is_ready());
         // A missing time counts as the newest.
         let newest_first = |time: Option<Time>| Reverse(time.unwrap_or(Time::NEVER));
@@ -110,7 +109,7 @@ pub fn deletion_order(mut pods: Vec<JobPod>) -> Vec<JobPod> {
 
 /// New pods with these indexes. `replaced` has the failed pods that they replace, if the Job counts
 /// failures per index.
-pub fn new_pods(job: &Job, indexes: &[Option<u64>], replaced: &BTreeMap<u64, &Pod>) -> Vec<Pod> {
+pub fn new_pods(job: &Job, indexes: &[Option<u64>], replaced: &SortedMap<u64, &Pod>) -> Vec<Pod> {
     let template = &job.spec.template;
     let mut spec = Shared::clone(&template.spec);
     if job.is_indexed() {

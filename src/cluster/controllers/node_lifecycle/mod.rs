@@ -29,11 +29,10 @@ mod taint_change;
 mod tests;
 mod zones;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use clustersim_base::digest::BuildStable;
-use clustersim_base::{Cause, Duration, Name, Stream, Time};
+use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Stream, Time};
 use clustersim_objects::kinds::lease::NODE_LEASES;
 use clustersim_objects::node::labels;
 use clustersim_objects::{ConditionStatus, Conditions, Key, Kind, Node, Stored, Taint, TaintEffect};
@@ -73,11 +72,11 @@ pub struct NodeLifecycleController {
     nodes: IndexMap<Name, Watched, BuildStable>,
     /// Whether an entry of `nodes` has changed since the last pass began, other than by a renewal.
     nodes_changed: bool,
-    zones: BTreeMap<ZoneKey, Zone>,
+    zones: SortedMap<ZoneKey, Zone>,
     /// A number for each zone that ever had a ready node, for [`Watched::calm_in`].
-    zone_numbers: BTreeMap<ZoneKey, usize>,
+    zone_numbers: SortedMap<ZoneKey, usize>,
     /// Nodes with pods that could not be marked as not ready (`nodesToRetry`).
-    pods_to_mark: BTreeSet<Name>,
+    pods_to_mark: SortedSet<Name>,
     /// A tick of the loop that serves the NoExecute queues. The other ticks are counted from it.
     phase: Time,
     /// Draws a new phase for each pass.
@@ -125,9 +124,9 @@ impl NodeLifecycleController {
             config,
             nodes: IndexMap::default(),
             nodes_changed: false,
-            zones: BTreeMap::new(),
-            zone_numbers: BTreeMap::new(),
-            pods_to_mark: BTreeSet::new(),
+            zones: SortedMap::new(),
+            zone_numbers: SortedMap::new(),
+            pods_to_mark: SortedSet::new(),
             phase: Time::ZERO,
             drift,
         }

@@ -5,10 +5,10 @@
 //! Up to eight nodes that need requests are processed in parallel. They advance in rounds, with at
 //! most one request per node and round.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Name, Time};
+use clustersim_base::{Cause, Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::node::taints::{NOT_READY, UNREACHABLE};
 use clustersim_objects::{Condition, ConditionStatus, Key, Node, NodeStatus, Object, Stored, TaintEffect};
 use clustersim_protocol::client::{Cache, Reply};
@@ -39,7 +39,7 @@ pub struct Pass {
     judged: usize,
     tasks: Vec<Task>,
     /// Ready and not ready nodes by zone.
-    counts: BTreeMap<ZoneKey, (usize, usize)>,
+    counts: SortedMap<ZoneKey, (usize, usize)>,
     /// The number of calm nodes in each zone, by the number of the zone. Calm nodes are ready. They
     /// are added to `counts` at the end of the phase `Judging`.
     calm: Vec<usize>,
@@ -104,7 +104,7 @@ impl NodeLifecycleController {
             waiting: added,
             judged: 0,
             tasks: Vec::new(),
-            counts: BTreeMap::new(),
+            counts: SortedMap::new(),
             calm: vec![0; self.zone_numbers.len()],
             all_down: false,
         })
@@ -124,7 +124,7 @@ impl NodeLifecycleController {
         });
         // Only the order of nodes that exist matters.
         if !added.is_empty() {
-            added.make_contiguous().sort_unstable();
+            added.make_contiguous().order();
             self.nodes.sort_keys();
         }
         added
@@ -235,7 +235,7 @@ impl NodeLifecycleController {
         &mut self,
         now: Time,
         stored: &Stored,
-        counts: &mut BTreeMap<ZoneKey, (usize, usize)>,
+        counts: &mut SortedMap<ZoneKey, (usize, usize)>,
         cache: &Cache,
         out: &mut Requests<Item>,
     ) -> Option<Task> {
@@ -277,7 +277,7 @@ impl NodeLifecycleController {
         now: Time,
         mut task: Task,
         node: &Node,
-        counts: &mut BTreeMap<ZoneKey, (usize, usize)>,
+        counts: &mut SortedMap<ZoneKey, (usize, usize)>,
         cache: &Cache,
         out: &mut Requests<Item>,
     ) -> Option<Task> {
@@ -378,7 +378,7 @@ impl NodeLifecycleController {
         now: Time,
         mut task: Task,
         result: &Result<Reply, ApiError>,
-        counts: &mut BTreeMap<ZoneKey, (usize, usize)>,
+        counts: &mut SortedMap<ZoneKey, (usize, usize)>,
         cache: &Cache,
         out: &mut Requests<Item>,
     ) -> Option<Task> {
@@ -450,9 +450,9 @@ impl NodeLifecycleController {
     /// Sets the eviction rate of each zone by its state (`handleDisruption`). Returns true if the
     /// last zone has gone down. Then all NoExecute taints that the pass has listed must be removed,
     /// and evictions end after that.
-    fn judge_zones(&mut self, now: Time, counts: &BTreeMap<ZoneKey, (usize, usize)>) -> bool {
+    fn judge_zones(&mut self, now: Time, counts: &SortedMap<ZoneKey, (usize, usize)>) -> bool {
         let config = self.config.clone();
-        let states: BTreeMap<&ZoneKey, ZoneState> =
+        let states: SortedMap<&ZoneKey, ZoneState> =
             counts.iter().map(|(key, (ready, not))| (key, judge(*ready, *not, &config))).collect();
         self.zones.retain(|key, _| counts.contains_key(key));
         let all_full = states.values().all(|state| *state == ZoneState::Full);

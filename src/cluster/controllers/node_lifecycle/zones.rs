@@ -2,9 +2,7 @@
 //! they wait (k/k
 //! `pkg/controller/nodelifecycle/{node_lifecycle_controller,scheduler/rate_limited_queue}.go`).
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Cause, Map, Name, Time};
+use clustersim_base::{Cause, Map, Name, SortedMap, SortedSet, Time};
 use clustersim_protocol::client::TokenBucket;
 
 use super::super::Config;
@@ -52,11 +50,11 @@ pub(super) struct Zone {
     rate_milli: u64,
     limiter: TokenBucket,
     /// Ordered by the time at which a node was queued, then first in, first out.
-    queue: BTreeMap<(Time, u64), (Name, Cause)>,
+    queue: SortedMap<(Time, u64), (Name, Cause)>,
     places: Map<Name, (Time, u64)>,
     /// Nodes in the queue and nodes that have left it but are still not ready. They are not added
     /// again.
-    members: BTreeSet<Name>,
+    members: SortedSet<Name>,
     sequence: u64,
 }
 
@@ -66,9 +64,9 @@ impl Zone {
             state: ZoneState::Initial,
             rate_milli: config.node_eviction_rate_milli,
             limiter: TokenBucket::new(config.node_eviction_rate_milli, 1),
-            queue: BTreeMap::new(),
+            queue: SortedMap::new(),
             places: Map::default(),
-            members: BTreeSet::new(),
+            members: SortedSet::new(),
             sequence: 0,
         }
     }

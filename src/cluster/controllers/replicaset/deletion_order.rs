@@ -2,9 +2,8 @@
 //! `pkg/controller/controller_utils.go`, `ActivePodsWithRanks`).
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 
-use clustersim_base::{Map, Name, Time};
+use clustersim_base::{Map, Name, SortedMap, Time};
 use clustersim_objects::{Conditions, Key, Pod};
 
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
@@ -109,7 +108,7 @@ pub fn decisive(victim: &Pod, kept: &[&Pod], related: &[&Pod], now: Time) -> Opt
     let key = |pod: &Pod| Key::pod(&pod.meta.namespace, &pod.meta.name);
     let victim_key = key(victim);
     let first = Candidate::new(&victim_key, victim, &on_node);
-    let mut rules: BTreeMap<Rule, usize> = BTreeMap::new();
+    let mut rules: SortedMap<Rule, usize> = SortedMap::new();
     for pod in kept {
         let key = key(pod);
         if let Some((rule, Ordering::Less)) = decide(&first, &Candidate::new(&key, pod, &on_node), now) {

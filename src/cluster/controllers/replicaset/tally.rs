@@ -3,9 +3,7 @@
 //!
 //! Invariant: a kept tally equals a new count, and its set has no pod that it must release.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Map, Time};
+use clustersim_base::{Map, SortedMap, Time};
 use clustersim_objects::workload::ReplicaSetStatus;
 use clustersim_objects::{Key, Pod, ReplicaSet, Uid};
 use clustersim_protocol::client::Change;
@@ -20,7 +18,7 @@ pub(super) struct Tally {
     ready: i64,
     /// The number of ready pods by the time from which they are available. Empty unless the set has
     /// `minReadySeconds`.
-    available_at: BTreeMap<Time, i64>,
+    available_at: SortedMap<Time, i64>,
 }
 
 impl Tally {

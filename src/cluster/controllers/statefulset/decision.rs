@@ -1,7 +1,7 @@
 //! Decides which pods of a StatefulSet to create and delete, and its status (k/k
 //! `pkg/controller/statefulset/stateful_set_control.go`).
 
-use clustersim_base::{KubernetesVersion, Time};
+use clustersim_base::{KubernetesVersion, Order, Time};
 use clustersim_objects::pod::{ClaimVolume, Volume};
 use clustersim_objects::workload::{PodManagementPolicy, SetStrategyKind, StatefulSetStatus};
 use clustersim_objects::{ControllerRevision, Kind, Meta, OwnerReference, Phase, Pod, Shared, StatefulSet};
@@ -113,7 +113,7 @@ fn scale<'a>(
     let ordinals = set.ordinals();
     let ordinal = |pod: &Pod| set.ordinal_of(&pod.meta.name).filter(|ordinal| !ordinals.contains(ordinal));
     let mut condemned: Vec<(u64, &Pod)> = pods.iter().filter_map(|pod| Some((ordinal(pod)?, *pod))).collect();
-    condemned.sort_by_key(|(ordinal, _)| std::cmp::Reverse(*ordinal));
+    condemned.order_by_key(|(ordinal, _)| std::cmp::Reverse(*ordinal));
     let first_unavailable =
         condemned.iter().rfind(|(_, pod)| !is_available(set, pod, now)).map(|(ordinal, _)| *ordinal);
     for (ordinal, pod) in condemned {

@@ -15,10 +15,9 @@
 //! volume counts as unmounted 10 s after it is no longer needed. By then the kubelet has stopped
 //! the containers and reported it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Map, Name, Set, Time};
+use clustersim_base::{Duration, Map, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_objects::node::taints::OUT_OF_SERVICE;
 use clustersim_objects::volume::{AccessMode, CsiSource, VolumeAttachmentSource, VolumeAttachmentSpec};
 use clustersim_objects::{
@@ -57,7 +56,7 @@ pub struct AttachDetach {
     /// The driver's operations in progress, by attachment. True: the operation detaches.
     operations: DriverOperations<(Key, bool)>,
     /// The pods that use each claim.
-    users: Map<Key, BTreeSet<Key>>,
+    users: Map<Key, SortedSet<Key>>,
     /// Attached volumes that no pod on the node needs, and since when.
     unneeded: Map<Place, Time>,
     /// Volumes that are unmounted because the last pod on the node terminated normally.
@@ -80,8 +79,8 @@ impl AttachDetach {
     }
 
     /// The nodes that need a volume, and the pods there.
-    fn needed(&self, volume: &PersistentVolume, cache: &Cache) -> BTreeMap<Name, Vec<Key>> {
-        let mut needed: BTreeMap<Name, Vec<Key>> = BTreeMap::new();
+    fn needed(&self, volume: &PersistentVolume, cache: &Cache) -> SortedMap<Name, Vec<Key>> {
+        let mut needed: SortedMap<Name, Vec<Key>> = SortedMap::new();
         let Some(reference) = &volume.spec.claim_ref else { return needed };
         let key = reference.key();
         // A released volume still refers to its old claim. The pods of a new claim with the same

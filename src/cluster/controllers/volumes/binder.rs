@@ -8,10 +8,9 @@
 //! A claim without a matching volume is checked every 15 s. A new volume does not trigger a check,
 //! as upstream (syncUnboundClaim).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Map, Name, Time};
+use clustersim_base::{Duration, Map, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::volume::annotations::{
     BIND_COMPLETED, BOUND_BY_CONTROLLER, PROVISIONED_BY, STORAGE_PROVISIONER,
 };
@@ -116,18 +115,18 @@ impl Binder {
         claim: &PersistentVolumeClaim,
         delayed: bool,
     ) -> Option<(&'a Stored, &'a PersistentVolume)> {
-        let mut by_modes: BTreeMap<usize, Vec<&PersistentVolume>> = BTreeMap::new();
+        let mut by_modes: SortedMap<usize, Vec<&PersistentVolume>> = SortedMap::new();
         let claim_key = Key::new(Kind::PersistentVolumeClaim, &claim.meta.namespace, &claim.meta.name);
         // The binder may have freed a volume that the cache still shows as taken.
         let written = self.unobserved.keys().filter(|key| key.kind() == Kind::PersistentVolume);
-        for key in cache.volumes_open_to(&claim_key).map(|(key, _)| key).chain(written).collect::<BTreeSet<&Key>>() {
+        for key in cache.volumes_open_to(&claim_key).map(|(key, _)| key).chain(written).collect::<SortedSet<&Key>>() {
             if let Some((_, volume)) =
                 self.volume(cache, key.name()).filter(|(_, volume)| volume.has_all_modes_of(claim))
             {
                 by_modes.entry(volume.spec.access_modes.len()).or_default().push(volume);
             }
         }
-        let none = BTreeSet::new();
+        let none = SortedSet::new();
         let seeker = Seeker::Controller { delayed };
         let found = by_modes.into_values().find_map(|volumes| find_matching(claim, volumes, seeker, &none))?;
         self.volume(cache, &found.meta.name)

@@ -9,10 +9,9 @@
 //! A claim that does not wait for a node gets one of the allowed topologies, chosen by its UID. If
 //! the selected node no longer exists, the claim goes back to the scheduler.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Name, Time, stable_hash};
+use clustersim_base::{Duration, Name, SortedSet, Time, stable_hash};
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::scheduling::{NodeSelector, NodeSelectorTerm};
 use clustersim_objects::selector::Operator;
@@ -80,7 +79,7 @@ pub(super) fn topology(
     class: &StorageClass,
     cache: &Cache,
 ) -> Option<Vec<(Name, Name)>> {
-    let keys_of_class: BTreeSet<Name> = class
+    let keys_of_class: SortedSet<Name> = class
         .allowed_topologies
         .iter()
         .flat_map(|term| &term.match_label_expressions)
@@ -92,10 +91,10 @@ pub(super) fn topology(
     let labels = &cache.node(selected)?.meta.labels;
     let csi_node = cache.get(&Key::new(Kind::CsiNode, "", selected)).and_then(|stored| stored.object.as_csi_node());
     let of_driver = csi_node.and_then(|node| node.spec.drivers.iter().find(|driver| driver.name == class.provisioner));
-    let keys: BTreeSet<Name> = match of_driver {
+    let keys: SortedSet<Name> = match of_driver {
         Some(driver) => driver.topology_keys.iter().cloned().collect(),
         None if !keys_of_class.is_empty() => keys_of_class,
-        None => BTreeSet::from([Name::new(ZONE)]),
+        None => SortedSet::from([Name::new(ZONE)]),
     };
     Some(keys.into_iter().filter_map(|key| labels.get(&key).map(|value| (key.clone(), value.clone()))).collect())
 }
@@ -113,7 +112,7 @@ fn any_topology(claim: &PersistentVolumeClaim, class: &StorageClass, cache: &Cac
     }
     let zone = |stored: &Stored| stored.object.meta().label(ZONE).cloned();
     let zones: Vec<Name> =
-        cache.list(Kind::Node).filter_map(|(_, stored)| zone(stored)).collect::<BTreeSet<_>>().into_iter().collect();
+        cache.list(Kind::Node).filter_map(|(_, stored)| zone(stored)).collect::<SortedSet<_>>().into_iter().collect();
     zones.get(number % zones.len().max(1)).map(|zone| vec![(Name::new(ZONE), zone.clone())]).unwrap_or_default()
 }
 

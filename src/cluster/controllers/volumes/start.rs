@@ -1,9 +1,9 @@
 //! The objects that the volume controllers leave when they have nothing more to do. The simulation
 //! uses them for a cluster that has been running before the run begins.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::volume::VolumePhase;
 use clustersim_objects::{Key, Kind, Object, PersistentVolume, PersistentVolumeClaim, Pod, VolumeAttachment};
 use clustersim_protocol::client::Cache;
@@ -84,8 +84,8 @@ pub fn attachments<'a>(
     pods: impl Iterator<Item = &'a Pod>,
     cache: &'a Cache,
 ) -> impl Iterator<Item = VolumeAttachment> {
-    let mut made: BTreeSet<Name> = BTreeSet::new();
-    let mut taken: BTreeMap<Name, Name> = BTreeMap::new();
+    let mut made: SortedSet<Name> = SortedSet::new();
+    let mut taken: SortedMap<Name, Name> = SortedMap::new();
     let of_pod = move |pod: &'a Pod| -> Vec<VolumeAttachment> {
         let Some(node) = &pod.node else { return Vec::new() };
         let volume = |claim: &Name| -> Option<&PersistentVolume> {

@@ -4,9 +4,7 @@
 //! `server/lease/leasehttp`). These messages use the connections between members but are not part
 //! of Raft, and nothing is written to the log.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Cause, Duration, Time};
+use clustersim_base::{Cause, Duration, SortedMap, Time};
 use clustersim_protocol::wire::etcd::{Answer, EtcdError, LeaseId, LeaseQuestion, Mutation, PeerLease};
 use clustersim_protocol::wire::{Conn, Member, Message, Outbox};
 
@@ -23,7 +21,7 @@ const LOST: Duration = Duration::from_millis(500);
 #[derive(Default)]
 pub(super) struct Forwards {
     next: u64,
-    waiting: BTreeMap<u64, Forward>,
+    waiting: SortedMap<u64, Forward>,
 }
 
 struct Forward {
@@ -38,7 +36,7 @@ struct Forward {
 impl Forwards {
     /// Numbers start above those from before the restart.
     pub fn new(incarnation: clustersim_base::Incarnation) -> Forwards {
-        Forwards { next: u64::from(incarnation.get()) << 40, waiting: BTreeMap::new() }
+        Forwards { next: u64::from(incarnation.get()) << 40, waiting: SortedMap::new() }
     }
 
     /// O(n), but there are only a few questions at a time.

@@ -6,10 +6,10 @@
 //! A lease never expires early, but it may live much longer than its TTL, because each new leader
 //! restarts the TTL.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use clustersim_base::planted::Bug;
-use clustersim_base::{Duration, Index, Time};
+use clustersim_base::{Duration, Index, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::{Alarm, LeaseId, LeaseRecord};
 
@@ -37,13 +37,13 @@ const CHECKPOINTS_MAX: usize = 1000;
 pub(super) struct Leases {
     config: Config,
     leading: bool,
-    expiry: BTreeMap<LeaseId, Time>,
-    by_expiry: BTreeSet<(Time, LeaseId)>,
-    checkpoints: BTreeSet<(Time, LeaseId)>,
+    expiry: SortedMap<LeaseId, Time>,
+    by_expiry: SortedSet<(Time, LeaseId)>,
+    checkpoints: SortedSet<(Time, LeaseId)>,
     /// Expired leases that are being revoked. They can no longer be renewed.
-    ending: BTreeSet<LeaseId>,
+    ending: SortedSet<LeaseId>,
     /// When each lease was granted, by this member's clock. Used only for a planted bug.
-    granted: BTreeMap<LeaseId, Time>,
+    granted: SortedMap<LeaseId, Time>,
     /// Leases and alarms have no revisions. To get those of an older state, the changes since then
     /// are undone, starting from the current state.
     history: VecDeque<(Index, Undo)>,
@@ -66,11 +66,11 @@ impl Leases {
         Leases {
             config,
             leading: false,
-            expiry: BTreeMap::new(),
-            by_expiry: BTreeSet::new(),
-            checkpoints: BTreeSet::new(),
-            ending: BTreeSet::new(),
-            granted: BTreeMap::new(),
+            expiry: SortedMap::new(),
+            by_expiry: SortedSet::new(),
+            checkpoints: SortedSet::new(),
+            ending: SortedSet::new(),
+            granted: SortedMap::new(),
             history: VecDeque::new(),
         }
     }
@@ -130,7 +130,7 @@ impl Leases {
 
     /// The first check at which a lease will have expired or be due for a checkpoint.
     pub fn deadline(&self, phase: Time) -> Time {
-        let first = |of: &BTreeSet<(Time, LeaseId)>| of.first().map_or(Time::NEVER, |(at, _)| *at);
+        let first = |of: &SortedSet<(Time, LeaseId)>| of.first().map_or(Time::NEVER, |(at, _)| *at);
         match first(&self.by_expiry).min(first(&self.checkpoints)) {
             Time::NEVER => Time::NEVER,
             at => at.next_tick(phase, EXPIRY_CHECK),
@@ -201,7 +201,7 @@ impl Leases {
     /// Returns the leases and alarms as they were after entry `index`. Drops the history up to that
     /// entry.
     pub fn at(&mut self, index: Index, store: &Store) -> (Vec<LeaseRecord>, Vec<(Member, Alarm)>) {
-        let mut leases: BTreeMap<LeaseId, LeaseRecord> = store.leases().map(|lease| (lease.id, lease)).collect();
+        let mut leases: SortedMap<LeaseId, LeaseRecord> = store.leases().map(|lease| (lease.id, lease)).collect();
         let mut alarms: Vec<(Member, Alarm)> = store.alarms().collect();
         for (_, undo) in self.history.iter().rev().take_while(|(changed, _)| *changed > index) {
             match undo {

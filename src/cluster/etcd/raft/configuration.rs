@@ -6,8 +6,8 @@
 //! change of a single voter needs no joint configuration, because any majority before it and any
 //! majority after it have a member in common.
 
-use clustersim_base::Index;
 use clustersim_base::planted::{Bug, Planted};
+use clustersim_base::{Index, Order};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::raft::{Configuration, ConfigurationChange, MemberChange};
 
@@ -85,7 +85,7 @@ pub fn committed(configuration: &Configuration, planted: Planted, matched: impl 
         for (slot, member) in all.iter_mut().zip(half) {
             *slot = matched(*member);
         }
-        all.sort_unstable();
+        all.order();
         let index = all[half.len() - majority(half.len(), planted)];
         committed = Some(committed.map_or(index, |other: Index| other.min(index)));
     }

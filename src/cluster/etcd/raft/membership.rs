@@ -7,8 +7,8 @@
 
 use std::sync::Arc;
 
-use clustersim_base::Index;
 use clustersim_base::planted::Bug;
+use clustersim_base::{Index, Order};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::Command;
 use clustersim_protocol::wire::raft::{Body, Configuration, ConfigurationChange};
@@ -57,7 +57,7 @@ impl Raft {
         if self.config.planted.has(Bug::LearnerCounted) {
             let mut wrong = self.configuration.clone();
             wrong.voters.append(&mut wrong.learners);
-            wrong.voters.sort_unstable();
+            wrong.voters.order();
             return std::borrow::Cow::Owned(wrong);
         }
         std::borrow::Cow::Borrowed(&self.configuration)

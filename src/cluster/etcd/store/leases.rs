@@ -1,9 +1,7 @@
 //! The leases of a store: the part of their state that all members share. The leader decides when
 //! they expire (`member::leases`).
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Cause, Duration, Map};
+use clustersim_base::{Cause, Duration, Map, SortedMap, SortedSet};
 use clustersim_protocol::wire::etcd::{EtcdError, LeaseId, LeaseRecord, StoreKey};
 
 use super::Store;
@@ -13,7 +11,7 @@ const TTL_MAX: Duration = Duration::from_secs(9_000_000_000);
 
 #[derive(Default)]
 pub(super) struct Leases {
-    by_id: BTreeMap<LeaseId, Lease>,
+    by_id: SortedMap<LeaseId, Lease>,
     /// The ids of leases that versions refer to. A version can outlive its lease.
     references: References,
 }
@@ -22,7 +20,7 @@ struct Lease {
     ttl: Duration,
     /// The remaining time as of the last checkpoint; zero means the full TTL.
     remaining: Duration,
-    keys: BTreeSet<StoreKey>,
+    keys: SortedSet<StoreKey>,
 }
 
 /// A reference to a lease's id that fits into four bytes, as stored in a version. 0 means no lease.
@@ -97,7 +95,7 @@ impl Leases {
     }
 
     pub fn restore(&mut self, record: &LeaseRecord) {
-        self.by_id.insert(record.id, Lease { ttl: record.ttl, remaining: record.remaining, keys: BTreeSet::new() });
+        self.by_id.insert(record.id, Lease { ttl: record.ttl, remaining: record.remaining, keys: SortedSet::new() });
     }
 }
 

@@ -4,7 +4,7 @@
 use std::cmp::Ordering;
 use std::ops::Bound;
 
-use clustersim_base::{Revision, stable_hash};
+use clustersim_base::{Order, Revision, stable_hash};
 use clustersim_protocol::wire::etcd::{EtcdError, KeyRange, KeyValue, Range, RangeAnswer, Sort, SortTarget};
 
 use super::Store;
@@ -33,7 +33,7 @@ impl Store {
             answer.kvs.push(self.pair(slot, version));
         });
         if sorted {
-            answer.kvs.sort_by(|one, other| order(range.sort, one, other));
+            answer.kvs.order_by(|one, other| order(range.sort, one, other));
         }
         if answer.kvs.len() > limit {
             answer.more = true;
@@ -92,7 +92,7 @@ impl Store {
             }
             KeyRange::Prefix(from) | KeyRange::Between(from, _) | KeyRange::From(from) => from,
         };
-        for (key, &slot) in self.ordered().range::<str, _>((Bound::Included(&**from), Bound::Unbounded)) {
+        for (key, &slot) in self.ordered().range::<str>((Bound::Included(&**from), Bound::Unbounded)) {
             if !keys.contains(key) {
                 break;
             }

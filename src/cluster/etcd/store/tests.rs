@@ -1,10 +1,8 @@
 //! Compares the store with a naive model over random mutations. The model keeps a full copy of its
 //! state for every revision.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Stream};
+use clustersim_base::{Duration, SortedMap, SortedSet, Stream};
 use clustersim_protocol::wire::etcd::{
     Compare, CompareResult, CompareTarget, KeyRange, LeaseRecord, Op, OpAnswer, PutOptions, Range, RangeAnswer, Sort,
     SortTarget, Txn,
@@ -12,14 +10,14 @@ use clustersim_protocol::wire::etcd::{
 
 use super::*;
 
-type State = BTreeMap<String, KeyValue>;
+type State = SortedMap<String, KeyValue>;
 
 /// A naive model of the store, with a full copy of the state per revision.
 #[derive(Default)]
 struct Model {
-    states: BTreeMap<Revision, State>,
+    states: SortedMap<Revision, State>,
     compacted: Revision,
-    leases: BTreeMap<LeaseId, Duration>,
+    leases: SortedMap<LeaseId, Duration>,
     /// Every change: (revision, key, deleted), in order.
     changes: Vec<(Revision, String, bool)>,
 }
@@ -334,9 +332,9 @@ fn the_store_behaves_like_a_naive_model() {
             assert_eq!(event.previous.as_ref(), before.get(&*event.kv.key), "seed {seed}");
         }
         let attached =
-            |id| model.now().values().filter(|kv| kv.lease == id).map(|kv| kv.key.clone()).collect::<BTreeSet<_>>();
+            |id| model.now().values().filter(|kv| kv.lease == id).map(|kv| kv.key.clone()).collect::<SortedSet<_>>();
         for &id in model.leases.keys() {
-            assert_eq!(store.lease_keys(id).cloned().collect::<BTreeSet<_>>(), attached(id));
+            assert_eq!(store.lease_keys(id).cloned().collect::<SortedSet<_>>(), attached(id));
         }
     }
 }

@@ -2,7 +2,7 @@
 //! at most one revision.
 
 use clustersim_base::name::same_text;
-use clustersim_base::{Cause, Revision};
+use clustersim_base::{Cause, Order, Revision};
 use clustersim_protocol::wire::etcd::{
     Answers, Compare, CompareResult, CompareTarget, EtcdError, KeyRange, LeaseId, Op, OpAnswer, PutOptions, StoreKey,
     Txn, Value,
@@ -282,7 +282,7 @@ fn written_keys(ops: &[Op]) -> Result<(Vec<&str>, Vec<&KeyRange>), EtcdError> {
                 let (mut puts, mut deletes) = written_keys(&inner.then)?;
                 let (other_puts, other_deletes) = written_keys(&inner.otherwise)?;
                 puts.extend(other_puts);
-                puts.sort_unstable();
+                puts.order();
                 puts.dedup();
                 deletes.extend(other_deletes);
                 (puts, deletes)

@@ -8,9 +8,7 @@
 //! Only the usage of containers whose behaviour states it is observed. Nothing else on the machine
 //! uses any memory, storage or processes, and images take no space.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Cause, Duration, Time};
+use clustersim_base::{Cause, Duration, SortedMap, Time};
 use clustersim_objects::Uid;
 use clustersim_protocol::wire::container::{ContainerOp, ContainersUsage};
 use clustersim_protocol::wire::usage::Resource;
@@ -80,7 +78,7 @@ impl Settings {
     /// What is left on a node whose containers use this much.
     fn observe(&self, shape: &NodeShape, usage: &ContainersUsage) -> Observations {
         let amount =
-            |list: &BTreeMap<_, clustersim_objects::Quantity>, name: &str| list.get(name).map(|one| one.value());
+            |list: &SortedMap<_, clustersim_objects::Quantity>, name: &str| list.get(name).map(|one| one.value());
         let observation = |resource: Resource, capacity: i64| {
             let used = usage.get(&resource).map_or(0, |containers| containers.values().sum());
             let available = capacity.saturating_sub(i64::try_from(used).unwrap_or(i64::MAX));

@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::fmt::Write as _;
 
+use clustersim_base::Order;
 use clustersim_objects::{Pod, Quantity};
 
 use super::thresholds::{Observations, Resource, Threshold};
@@ -23,7 +24,7 @@ pub struct Candidate<P> {
 ///
 /// Process numbers have no requests, so priority comes first and then the number of processes.
 pub fn rank<P>(resource: Resource, pods: &mut [Candidate<P>]) {
-    pods.sort_by_key(|pod| {
+    pods.order_by_key(|pod| {
         let over = pod.usage - pod.request;
         (resource != Resource::Pids && over <= 0, pod.priority, Reverse(over))
     });

@@ -1,9 +1,8 @@
 //! Eviction thresholds: when a node is short of a resource (k/k `pkg/kubelet/eviction/helpers.go`).
 
-use std::collections::BTreeMap;
 use std::fmt;
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, SortedMap, Time};
 use clustersim_objects::Quantity;
 pub use clustersim_protocol::wire::usage::Resource;
 
@@ -118,7 +117,7 @@ pub struct Observation {
     pub capacity: i64,
 }
 
-pub type Observations = BTreeMap<Signal, Observation>;
+pub type Observations = SortedMap<Signal, Observation>;
 
 /// The thresholds that are met. With `reclaiming`, a threshold only ends when its minimum reclaim
 /// is available, too.
@@ -139,7 +138,7 @@ pub fn acts(threshold: &Threshold, since: Time, now: Time) -> bool {
 
 /// Sorts thresholds by the order in which their resources are reclaimed.
 pub fn sort(thresholds: &mut [Threshold]) {
-    thresholds.sort_by_key(|threshold| threshold.signal.resource() != Resource::Memory);
+    thresholds.order_by_key(|threshold| threshold.signal.resource() != Resource::Memory);
 }
 
 /// The resources that the node lacks, as in the conditions of its Node.

@@ -1,8 +1,6 @@
 //! Compares one recorded scheduling attempt with ours, aspect by aspect.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Name;
+use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use serde_json::Value;
 
 use super::super::decide::{Decision, Nominated, POST_FILTER_ERROR, event_message, post_filter_message};
@@ -40,10 +38,10 @@ impl Comparer<'_> {
         &mut self,
         aspect: impl Fn(&str) -> Aspect,
         what: &str,
-        theirs: &BTreeMap<String, u64>,
-        ours: &BTreeMap<String, u64>,
+        theirs: &SortedMap<String, u64>,
+        ours: &SortedMap<String, u64>,
     ) {
-        let values: BTreeSet<&String> = theirs.keys().chain(ours.keys()).collect();
+        let values: SortedSet<&String> = theirs.keys().chain(ours.keys()).collect();
         for value in values {
             let (theirs, ours) = (theirs.get(value).copied().unwrap_or(0), ours.get(value).copied().unwrap_or(0));
             self.tally.count(&aspect(value), theirs.max(ours), theirs.min(ours));
@@ -124,21 +122,21 @@ const fn code_name(code: Code) -> &'static str {
 }
 
 fn rejection_text(rejection: &Rejection, with_stage: bool) -> String {
-    let reasons: BTreeSet<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
+    let reasons: SortedSet<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
     let stage = if rejection.in_pre_filter && with_stage { " in PreFilter" } else { "" };
     format!("{} {}{stage} {reasons:?}", rejection.plugin, code_name(rejection.code))
 }
 
 fn recorded_rejection(value: &Value) -> String {
-    let reasons: BTreeSet<&str> = list(&value["reasons"]).iter().filter_map(Value::as_str).collect();
+    let reasons: SortedSet<&str> = list(&value["reasons"]).iter().filter_map(Value::as_str).collect();
     let stage = value["stage"].as_str().map_or(String::new(), |stage| format!(" in {stage}"));
     format!("{} {}{stage} {reasons:?}", value["plugin"].as_str().unwrap_or(""), value["code"].as_str().unwrap_or(""))
 }
 
 fn rejections_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation) {
-    let recorded: BTreeMap<&str, &Value> =
+    let recorded: SortedMap<&str, &Value> =
         theirs["rejected"].as_object().into_iter().flatten().map(|(node, value)| (node.as_str(), value)).collect();
-    let nodes: BTreeSet<&str> = recorded.keys().copied().chain(plain.rejected.keys().map(Name::as_str)).collect();
+    let nodes: SortedSet<&str> = recorded.keys().copied().chain(plain.rejected.keys().map(Name::as_str)).collect();
     for node in nodes {
         let ours = plain.rejected.get(node);
         let plugin = match (recorded.get(node), ours) {
@@ -152,9 +150,9 @@ fn rejections_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Expla
 }
 
 fn rejections_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation) {
-    let mut ours: BTreeMap<String, u64> = BTreeMap::new();
+    let mut ours: SortedMap<String, u64> = SortedMap::new();
     for rejection in plain.rejected.values() {
-        let reasons: BTreeSet<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
+        let reasons: SortedSet<&str> = rejection.reasons.iter().map(|reason| &**reason).collect();
         let reasons = reasons.into_iter().collect::<Vec<_>>().join(";");
         *ours.entry(format!("{}|{}|{reasons}", rejection.plugin, code_name(rejection.code))).or_insert(0) += 1;
     }
@@ -162,13 +160,13 @@ fn rejections_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plain: &
     comparer.histogram(plugin, "verdicts", &recorded_histogram(theirs), &ours);
 }
 
-fn recorded_histogram(value: &Value) -> BTreeMap<String, u64> {
+fn recorded_histogram(value: &Value) -> SortedMap<String, u64> {
     value.as_object().into_iter().flatten().filter_map(|(key, count)| Some((key.clone(), count.as_u64()?))).collect()
 }
 
 fn scores_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&str], plain: &Explanation) {
     let ours = |column: usize| {
-        let mut counts: BTreeMap<String, u64> = BTreeMap::new();
+        let mut counts: SortedMap<String, u64> = SortedMap::new();
         for row in plain.scores.values() {
             *counts.entry(row[column].to_string()).or_insert(0) += 1;
         }
@@ -189,7 +187,7 @@ fn scores_by_histogram(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&
 /// Compares each node that has a recorded row. `some`: the recording contains only some of the
 /// nodes.
 fn scores_by_node(comparer: &mut Comparer<'_>, theirs: &Value, plugins: &[&str], plain: &Explanation, some: bool) {
-    let recorded: BTreeMap<&str, &[Value]> =
+    let recorded: SortedMap<&str, &[Value]> =
         theirs.as_object().into_iter().flatten().map(|(node, row)| (node.as_str(), list(row))).collect();
     for (node, row) in &recorded {
         let ours = plain.scores.get(*node);
@@ -261,7 +259,7 @@ fn post_filter(comparer: &mut Comparer<'_>, theirs: &Value, plain: &Explanation)
     check("the candidates", &recorded_candidates.join("; "), &comparable.join("; "));
     let text = |field: &str| recorded[field].as_str().unwrap_or("").to_owned();
     let mut cleared: Vec<&str> = list(&recorded["clearedNominations"]).iter().filter_map(Value::as_str).collect();
-    cleared.sort_unstable();
+    cleared.order();
     let recorded_choice = [words(&recorded["ties"]), text("nominated"), words(&recorded["victims"]), cleared.join(" ")];
     for (what, (theirs, ours)) in
         ["the equal candidates", "the nominated node", "the victims", "the nominations cleared"]
@@ -316,13 +314,13 @@ fn our_post_filter(plain: &Explanation) -> Option<PostFilter> {
             (node, format!("{node} evicts [{victims}] pdbViolations {}", candidate.violations))
         })
         .collect();
-    candidates.sort();
+    candidates.order();
     let ties: Vec<&str> = plain.nominations.iter().map(|nomination| nomination.node.as_str()).collect();
     let choice = match plain.nominations.first() {
         None => Default::default(),
         Some(Nomination { node, victims, cleared }) => {
             let mut cleared: Vec<String> = cleared.iter().map(pod_name).collect();
-            cleared.sort_unstable();
+            cleared.order();
             [ties.join(" "), node.to_string(), pods(victims), cleared.join(" ")]
         }
     };

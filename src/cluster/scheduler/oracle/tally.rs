@@ -1,7 +1,8 @@
 //! Counts how many comparisons agree, by what was compared.
 
-use std::collections::BTreeMap;
 use std::fmt;
+
+use clustersim_base::SortedMap;
 
 /// The aspect of a decision that was compared: the result of one plugin, or a property of the whole
 /// decision.
@@ -66,7 +67,7 @@ impl Counts {
 
 /// The counts of all aspects.
 #[derive(Clone, Default, Debug)]
-pub struct Tally(BTreeMap<Aspect, Counts>);
+pub struct Tally(SortedMap<Aspect, Counts>);
 
 impl Tally {
     pub fn count(&mut self, aspect: &Aspect, compared: u64, agreeing: u64) {

@@ -1,8 +1,6 @@
 //! `nodeSelector` and node affinity (upstream `plugins/nodeaffinity`).
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::scheduling::{NodeAffinity as Affinity, PreferredNodeTerm};
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{Labels, PodSpec};
@@ -35,15 +33,15 @@ pub fn is_constrained(spec: &PodSpec) -> bool {
 }
 
 /// The nodes that are named by `matchFields`, if every term names some. No other node can match.
-fn named_nodes(spec: &PodSpec) -> Option<BTreeSet<&Name>> {
+fn named_nodes(spec: &PodSpec) -> Option<SortedSet<&Name>> {
     let terms = &affinity(spec)?.required.as_ref()?.node_selector_terms;
-    let mut union = BTreeSet::new();
+    let mut union = SortedSet::new();
     for term in terms {
-        let mut names: Option<BTreeSet<&Name>> = None;
+        let mut names: Option<SortedSet<&Name>> = None;
         for field in
             term.match_fields.iter().filter(|field| field.key == *"metadata.name" && field.operator == Operator::In)
         {
-            let values: BTreeSet<&Name> = field.values.iter().collect();
+            let values: SortedSet<&Name> = field.values.iter().collect();
             names = Some(match names {
                 None => values,
                 Some(names) => names.intersection(&values).copied().collect(),

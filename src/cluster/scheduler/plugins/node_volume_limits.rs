@@ -4,9 +4,7 @@
 //! A volume counts once per node, even if several pods use it. A volume that is still attached but
 //! no longer used also counts.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::{CsiNode, Object, PersistentVolumeClaim};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
@@ -23,9 +21,9 @@ type Handle = (Name, Name);
 struct State<'a> {
     volumes: &'a Volumes,
     /// The volumes of the pod.
-    wanted: BTreeSet<Handle>,
+    wanted: SortedSet<Handle>,
     /// The volumes that are attached to each node.
-    attached: BTreeMap<&'a Name, BTreeSet<Handle>>,
+    attached: SortedMap<&'a Name, SortedSet<Handle>>,
     /// The name of a claim that the pod uses but that does not exist.
     missing: Option<Name>,
 }
@@ -67,7 +65,7 @@ impl Plugin for NodeVolumeLimits {
             .claims()
             .find(|used| volumes.claim(cycle.pod.namespace(), &used.name).is_none())
             .map(|used| used.name);
-        let mut attached: BTreeMap<&Name, BTreeSet<Handle>> = BTreeMap::new();
+        let mut attached: SortedMap<&Name, SortedSet<Handle>> = SortedMap::new();
         for attachment in volumes.attachments() {
             let volume = attachment.volume().and_then(|name| volumes.volume(name));
             if let Some(csi) = volume.and_then(|volume| volume.spec.csi.as_ref()) {
@@ -119,9 +117,9 @@ impl Filter for State<'_> {
         if limits.spec.drivers.iter().all(|driver| limits.limit(&driver.name).is_none()) {
             return Verdict::Fits;
         }
-        let mut there: BTreeSet<Handle> = node.pods.iter().flat_map(|pod| handles_of(self.volumes, pod)).collect();
+        let mut there: SortedSet<Handle> = node.pods.iter().flat_map(|pod| handles_of(self.volumes, pod)).collect();
         there.extend(self.attached.get(&node.name).into_iter().flatten().cloned());
-        let mut new: BTreeMap<&Name, u32> = BTreeMap::new();
+        let mut new: SortedMap<&Name, u32> = SortedMap::new();
         for (driver, _) in self.wanted.difference(&there) {
             *new.entry(driver).or_insert(0) += 1;
         }

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
-use clustersim_base::{Name, maths};
+use clustersim_base::{Name, Order, maths};
 use clustersim_objects::node::labels::{HOSTNAME, ZONE};
 use clustersim_objects::scheduling::{InclusionPolicy, TopologySpreadConstraint, WhenUnsatisfiable};
 use clustersim_objects::selector::Operator;
@@ -307,7 +307,7 @@ impl PodsByNode {
             occupied[slot.index() / 64] |= 1 << (slot.index() % 64);
             counts.push((slot, count));
         });
-        counts.sort_unstable();
+        counts.order();
         PodsByNode { occupied, counts }
     }
 

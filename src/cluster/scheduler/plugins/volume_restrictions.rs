@@ -1,9 +1,7 @@
 //! Restricts volumes that only one pod can use: disks that are specified in the pod itself, and
 //! claims with the access mode ReadWriteOncePod (upstream `plugins/volumerestrictions`).
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::pod::Volume;
 use clustersim_objects::volume::AccessMode;
 use clustersim_objects::{Object, PodSpec};
@@ -19,7 +17,7 @@ pub struct VolumeRestrictions;
 struct State<'a> {
     spec: &'a PodSpec,
     /// The pod's claims with ReadWriteOncePod.
-    exclusive: BTreeSet<Name>,
+    exclusive: SortedSet<Name>,
     /// The number of times that other pods use these claims.
     conflicts: i64,
 }
@@ -64,7 +62,7 @@ impl Plugin for VolumeRestrictions {
             return PreFilter::Skip;
         }
         let volumes = cycle.snapshot.volumes();
-        let mut exclusive = BTreeSet::new();
+        let mut exclusive = SortedSet::new();
         for used in cycle.pod.claims().filter(|used| !used.ephemeral) {
             let Some(claim) = volumes.claim(cycle.pod.namespace(), &used.name) else {
                 return PreFilter::Reject(format!("persistentvolumeclaim \"{}\" not found", used.name).into());
@@ -85,7 +83,7 @@ impl Plugin for VolumeRestrictions {
         match event {
             ClusterEvent::NodeAdded(_) => true,
             ClusterEvent::PodRemoved(gone) => {
-                let claims: BTreeSet<Name> =
+                let claims: SortedSet<Name> =
                     gone.claims().filter(|used| !used.ephemeral).map(|used| used.name).collect();
                 gone.namespace() == cycle.pod.namespace()
                     && (share_disk(cycle.pod.spec(), gone.spec())

@@ -1,9 +1,7 @@
 //! Rejects nodes outside of the zone or region with which a volume is labelled (upstream
 //! `plugins/volumezone`).
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::node::labels::{OLD_REGION, OLD_ZONE, REGION, ZONE};
 use clustersim_objects::{Object, PersistentVolume};
 
@@ -14,7 +12,7 @@ use crate::queue::ClusterEvent;
 pub struct VolumeZone;
 
 /// A node label and the values that are allowed for it.
-type Topology = (&'static str, BTreeSet<Name>);
+type Topology = (&'static str, SortedSet<Name>);
 
 struct State(Vec<Topology>);
 
@@ -24,7 +22,7 @@ const LABELS: [&str; 4] = [OLD_ZONE, OLD_REGION, ZONE, REGION];
 /// (`volumehelpers.LabelZonesToSet`). A label that contains an empty zone is ignored.
 fn topologies(volume: &PersistentVolume) -> Vec<Topology> {
     let of = |label: &'static str| {
-        let zones: BTreeSet<Name> = volume.meta.label(label)?.split("__").map(|zone| Name::new(zone.trim())).collect();
+        let zones: SortedSet<Name> = volume.meta.label(label)?.split("__").map(|zone| Name::new(zone.trim())).collect();
         (!zones.iter().any(|zone| zone.is_empty())).then_some((label, zones))
     };
     LABELS.into_iter().filter_map(of).collect()

@@ -1,6 +1,8 @@
 //! Measures the fragmentation of a node: how much of its free GPU capacity the expected pods can't
 //! use. This is the measure of the study.
 
+use clustersim_base::Order;
+
 use super::{Demand, Machine, Models};
 
 /// The most frequent kinds of pods of a workload, each with its frequency.
@@ -43,13 +45,13 @@ struct Unusable {
 impl Typical {
     /// The typical kinds of a workload. Memory is ignored.
     pub fn of(pods: &[Demand]) -> Typical {
-        let mut counts = std::collections::BTreeMap::new();
+        let mut counts = clustersim_base::SortedMap::new();
         for pod in pods {
             *counts.entry((pod.cpu, pod.gpu_milli, pod.gpus, pod.models)).or_insert(0usize) += 1;
         }
         let mut kinds: Vec<_> = counts.into_iter().map(|(kind, count)| (count, kind)).collect();
         // The most frequent kind first. Between equal frequencies, the larger kind first.
-        kinds.sort_unstable_by(|a, b| b.cmp(a));
+        kinds.order_by(|a, b| b.cmp(a));
         let mut taken = 0;
         let enough = kinds.iter().position(|(count, _)| {
             taken += count;

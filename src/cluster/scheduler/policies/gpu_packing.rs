@@ -1,6 +1,8 @@
 //! GPU packing: prefers GPUs that are in use, then free GPUs of nodes that are in use, then unused
 //! nodes (Weng et al., "MLaaS in the wild", 2022, in the study's version).
 
+use clustersim_base::Order;
+
 use super::{Demand, Machine, Policy, WHOLE_GPU};
 
 pub struct GpuPacking;
@@ -16,7 +18,7 @@ impl Policy for GpuPacking {
             return (33 - whole as i64).max(whole as i64);
         }
         let mut taken: Vec<i64> = node.fitting(pod).map(|device| i64::from(node.free[device])).collect();
-        taken.sort_unstable();
+        taken.order();
         taken.truncate(pod.gpus);
         match taken.iter().filter(|free| **free == WHOLE_GPU).count() as i64 {
             0 => (100 - taken.iter().map(|free| free * 100 / WHOLE_GPU).sum::<i64>() / 10).max(50),

@@ -23,6 +23,7 @@ pub mod timed;
 
 use std::sync::Arc;
 
+use clustersim_base::Order as _;
 use clustersim_base::digest::Digester;
 use clustersim_base::random::Seed;
 use clustersim_base::{Digest, Name};
@@ -143,7 +144,7 @@ impl Study {
         digester.bytes(self.policy.name().as_bytes());
         digester.number(seed);
         let mut placements = Vec::with_capacity(order.pods.len());
-        let mut unplaced = std::collections::BTreeMap::new();
+        let mut unplaced = clustersim_base::SortedMap::new();
         for arrival in &order.pods {
             let pod = arrival.pod as usize;
             let demand = demands[pod];
@@ -172,7 +173,7 @@ impl Study {
                 pods,
             })
             .collect();
-        unplaced.sort_by_key(|group| std::cmp::Reverse(group.pods));
+        unplaced.order_by_key(|group| std::cmp::Reverse(group.pods));
         let results = Results {
             workload: self.workload.clone(),
             policy: self.policy.name().into(),
@@ -226,7 +227,7 @@ impl World {
         let machines: Vec<Machine> = order.nodes.iter().map(|node| study.nodes[*node as usize].empty).collect();
         let typical = Typical::of(demands);
         let mut distinct = demands.to_vec();
-        distinct.sort_unstable();
+        distinct.order();
         distinct.dedup();
         let kind = |demand: &Demand| distinct.binary_search(demand).expect("the list contains every demand");
         World {

@@ -5,11 +5,11 @@
 //! longest waiting pod first. That is enough because the pods of a trace have equal priorities and
 //! no constraints about each other. There is no back-off and no limit on the rate of bindings.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_base::queue::Queue;
-use clustersim_base::{Duration, Map, Name, Stream, Time};
+use clustersim_base::{Duration, Map, Name, SortedMap, Stream, Time};
 use clustersim_objects::{Object, PodSpec, Shared};
 
 use crate::{Config, Decision, PodInfo, ProfileConfig, Profiles, Sampling, Slot, Snapshot, decide};
@@ -64,7 +64,7 @@ pub struct Timed<'p> {
     /// Waiting pods with equal specs, in the order of their arrival, and why the first did not fit.
     waiting: Map<Shared<PodSpec>, (VecDeque<usize>, Name)>,
     /// The first pod of each of these lines.
-    first: BTreeMap<usize, PodInfo>,
+    first: SortedMap<usize, PodInfo>,
 }
 
 impl<'p> Timed<'p> {
@@ -90,7 +90,7 @@ impl<'p> Timed<'p> {
             ties,
             queue,
             waiting: Map::default(),
-            first: BTreeMap::new(),
+            first: SortedMap::new(),
         }
     }
 

@@ -8,10 +8,9 @@
 mod copy;
 mod run;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::Digest;
+use clustersim_base::{Digest, SortedMap};
 
 use crate::build::config::{Config, DEFAULT_PATH, History};
 use crate::build::dockerfile::{Fault, Instruction, Lexer, Quotes, Step as Line, Variable, parse_trigger};
@@ -25,7 +24,7 @@ use crate::build::{Builder, Release};
 /// The results of steps, by their keys.
 #[derive(Clone, Default, Debug)]
 pub struct Cache {
-    results: BTreeMap<Digest, (Digest, Arc<Layer>)>,
+    results: SortedMap<Digest, (Digest, Arc<Layer>)>,
     /// The number of steps that were run.
     executed: u64,
 }
@@ -67,7 +66,7 @@ pub fn build(sources: &Sources, cache: &mut Cache, runner: &mut dyn Runner) -> R
         steps: Vec::new(),
         results: vec![None; sources.file.stages.len()],
         state: State::default(),
-        images: BTreeMap::new(),
+        images: SortedMap::new(),
     };
     let built = builder.stages();
     let BuildKit { steps, mut results, .. } = builder;
@@ -123,7 +122,7 @@ struct BuildKit<'a> {
     results: Vec<Option<State>>,
     state: State,
     /// The files of images from which a step copies.
-    images: BTreeMap<String, Snapshot>,
+    images: SortedMap<String, Snapshot>,
 }
 
 /// What is known of a step before it runs.

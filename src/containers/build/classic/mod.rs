@@ -5,7 +5,7 @@ mod steps;
 
 use std::sync::Arc;
 
-use clustersim_base::Digest;
+use clustersim_base::{Digest, Order};
 
 use crate::build::Builder;
 use crate::build::config::{Config, DEFAULT_PATH, History};
@@ -108,7 +108,7 @@ impl Classic<'_> {
             }
             if index == self.plan.target && !sources.options.labels.is_empty() {
                 let mut labels = sources.options.labels.clone();
-                labels.sort();
+                labels.order();
                 let text = labels.iter().map(|(name, value)| format!(" {name}={value}")).collect::<String>();
                 let line = Line { line: 0, text: format!("LABEL{text}"), instruction: Instruction::Label(labels) };
                 self.step(index, &line)?;
@@ -402,7 +402,7 @@ impl Classic<'_> {
         };
         let mut unused: Vec<&str> =
             self.sources.options.arguments.iter().map(|(name, _)| name).filter(is_unused).map(String::as_str).collect();
-        unused.sort_unstable();
+        unused.order();
         if unused.is_empty() {
             return Vec::new();
         }

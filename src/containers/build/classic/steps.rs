@@ -1,5 +1,7 @@
 //! `COPY`, `ADD` and `RUN` in the classic builder.
 
+use clustersim_base::Order;
+
 use super::{Classic, PROXIES, Wrong};
 use crate::build::Builder;
 use crate::build::context::{Summer, join_sums};
@@ -129,7 +131,7 @@ impl Classic<'_> {
             .filter(|(name, _)| self.is_shown(name))
             .map(|(name, value)| format!("{name}={value}"))
             .collect();
-        shown.sort();
+        shown.order();
         let prefix = if arguments.is_empty() { Vec::new() } else { vec![format!("|{}", shown.len())] };
         let command: Vec<String> = prefix.into_iter().chain(shown).chain(words.iter().cloned()).collect();
         let variables = arguments.iter().filter(|(name, _)| self.is_shown(name));

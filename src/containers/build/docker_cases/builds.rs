@@ -1,8 +1,6 @@
 //! Plays a recorded case: a build, a change, and the next build.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Digest;
+use clustersim_base::{Digest, SortedMap};
 use serde_json::{Value, json};
 
 use super::shell::{Blobs, Interpreter, Shell};
@@ -29,10 +27,10 @@ pub struct Engine {
     pub store: Store,
     cache: Cache,
     /// The files of the context. `COPY .` also copies the Dockerfile.
-    pub files: BTreeMap<String, Entry>,
+    pub files: SortedMap<String, Entry>,
     builder: Builder,
     /// The caches within images.
-    inline: BTreeMap<Digest, Cache>,
+    inline: SortedMap<Digest, Cache>,
     /// The image in the file of `docker save`, with its name and id.
     saved: Option<(String, Digest, Stored)>,
 }
@@ -57,9 +55,9 @@ impl Engine {
             blobs,
             store,
             cache: Cache::default(),
-            files: BTreeMap::new(),
+            files: SortedMap::new(),
             builder,
-            inline: BTreeMap::new(),
+            inline: SortedMap::new(),
             saved: None,
         }
     }
@@ -411,7 +409,7 @@ struct Comparison {
     differences: Vec<String>,
     previous: Option<(Digest, Vec<[Digest; 2]>)>,
     /// Ids of images in the recording, with ours.
-    ids: BTreeMap<String, Digest>,
+    ids: SortedMap<String, Digest>,
 }
 
 impl Comparison {

@@ -1,9 +1,7 @@
 //! Plays the recorded image commands: `docker tag`, `rmi`, `image prune`, `save`, `load` and others
 //! on a [`Store`], with what the client prints.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Digest;
+use clustersim_base::{Digest, SortedMap, SortedSet};
 use clustersim_objects::image_reference;
 use serde_json::Value;
 
@@ -46,13 +44,13 @@ struct Container {
     name: String,
     labels: Vec<String>,
     written: u64,
-    volumes: BTreeMap<String, u64>,
+    volumes: SortedMap<String, u64>,
 }
 
 struct Host {
     engine: Engine,
-    containers: BTreeMap<String, Container>,
-    volumes: BTreeMap<String, u64>,
+    containers: SortedMap<String, Container>,
+    volumes: SortedMap<String, u64>,
     saved: Vec<(Option<String>, Digest, Stored)>,
 }
 
@@ -82,7 +80,7 @@ impl Host {
         // The files of the base image as one file of the same size.
         let root = engine.blobs.file(&vec![0; 1_982_645]);
         engine.files.insert("root".to_owned(), root);
-        Host { engine, containers: BTreeMap::new(), volumes: BTreeMap::new(), saved: Vec::new() }
+        Host { engine, containers: SortedMap::new(), volumes: SortedMap::new(), saved: Vec::new() }
     }
 
     fn store(&mut self) -> &mut Store {
@@ -148,7 +146,7 @@ impl Host {
             }
             ["container", "prune", rest @ ..] => Ok(self.prune_containers(rest)),
             ["volume", "prune", ..] => {
-                let used: BTreeSet<&String> = self.containers.values().flat_map(|one| one.volumes.keys()).collect();
+                let used: SortedSet<&String> = self.containers.values().flat_map(|one| one.volumes.keys()).collect();
                 let gone: Vec<String> = self.volumes.keys().filter(|name| !used.contains(name)).cloned().collect();
                 let freed: u64 = gone.iter().filter_map(|name| self.volumes.remove(name)).sum();
                 Ok(Answer::lines(pruned("Deleted Volumes:", gone, freed)))
@@ -357,7 +355,7 @@ impl Host {
             let files = layer.changes.iter().filter(|(path, _)| inside(path) == in_volume);
             files.filter_map(|(_, entry)| entry.as_ref()?.size()).sum()
         };
-        let volumes: BTreeMap<String, u64> =
+        let volumes: SortedMap<String, u64> =
             mount.iter().map(|(volume, _)| ((*volume).to_owned(), size(true))).collect();
         self.volumes.extend(volumes.clone());
         let container = short(digest_texts([name.as_str(), "container"]));
@@ -381,7 +379,7 @@ impl Host {
     fn prune_containers(&mut self, words: &[&str]) -> Answer {
         let label = words.iter().find_map(|word| word.strip_prefix("label="));
         let recent = words.iter().any(|word| word.starts_with("until="));
-        let sizes: BTreeMap<String, u64> = self.containers.iter().map(|(id, one)| (id.clone(), one.written)).collect();
+        let sizes: SortedMap<String, u64> = self.containers.iter().map(|(id, one)| (id.clone(), one.written)).collect();
         let fits = |one: &Container, running: bool| {
             !running && !recent && label.is_none_or(|label| one.labels.iter().any(|own| own == label))
         };
@@ -421,14 +419,14 @@ impl Host {
     }
 
     /// The layers of an image with their sizes, by chain.
-    fn layers(&self, image: Digest) -> BTreeMap<Digest, u64> {
+    fn layers(&self, image: Digest) -> SortedMap<Digest, u64> {
         let size = |layer: &Layer| layer.size().unwrap_or(0);
         chains(&self.engine.store.images[&image].files).iter().map(|(chain, layer)| (*chain, size(layer))).collect()
     }
 
     /// The bytes that an image shares with other images of the list, and those that it does not.
-    fn shared(&self, image: Digest, listed: &BTreeSet<Digest>) -> (u64, u64) {
-        let others: BTreeSet<Digest> =
+    fn shared(&self, image: Digest, listed: &SortedSet<Digest>) -> (u64, u64) {
+        let others: SortedSet<Digest> =
             listed.iter().filter(|other| **other != image).flat_map(|other| self.layers(*other).into_keys()).collect();
         let own = self.layers(image);
         let shared = own.iter().filter(|(chain, _)| others.contains(chain)).map(|(_, size)| size).sum();
@@ -437,10 +435,10 @@ impl Host {
 
     fn usage(&self) -> Vec<String> {
         let store = &self.engine.store;
-        let listed: BTreeSet<Digest> = self.listed(false).into_iter().map(|(id, _)| id).collect();
-        let layers: BTreeMap<Digest, u64> = store.images.keys().flat_map(|id| self.layers(*id)).collect();
+        let listed: SortedSet<Digest> = self.listed(false).into_iter().map(|(id, _)| id).collect();
+        let layers: SortedMap<Digest, u64> = store.images.keys().flat_map(|id| self.layers(*id)).collect();
         let total: u64 = layers.values().sum();
-        let used: BTreeSet<Digest> =
+        let used: SortedSet<Digest> =
             store.uses.iter().map(|usage| usage.image).filter(|id| listed.contains(id)).collect();
         let in_use: u64 = used.iter().map(|id| self.shared(*id, &listed).1).sum();
         let row = |name: &str, count: usize, active: usize, size: u64, free: u64| {
@@ -451,7 +449,7 @@ impl Host {
         let written: u64 = self.containers.values().map(|container| container.written).sum();
         let kept: u64 =
             store.uses.iter().filter(|usage| usage.running).map(|one| self.containers[&one.container].written).sum();
-        let mounted: BTreeSet<&String> =
+        let mounted: SortedSet<&String> =
             self.containers.values().flat_map(|container| container.volumes.keys()).collect();
         let volumes: u64 = self.volumes.values().sum();
         let free: u64 = self.volumes.iter().filter(|(name, _)| !mounted.contains(name)).map(|(_, size)| size).sum();
@@ -468,7 +466,7 @@ impl Host {
         // An image with several names has one row.
         let mut listed = self.listed(false);
         listed.dedup_by_key(|(id, _)| *id);
-        let all: BTreeSet<Digest> = listed.iter().map(|(id, _)| *id).collect();
+        let all: SortedSet<Digest> = listed.iter().map(|(id, _)| *id).collect();
         let line = |(id, name): &(Digest, String)| {
             let (shared, own) = self.shared(*id, &all);
             let count = self.engine.store.uses.iter().filter(|usage| usage.image == *id).count();
@@ -528,7 +526,7 @@ pub fn play(case: &Value) -> Vec<String> {
 
 /// Compares texts whose ids differ: each recorded id stands for one of ours.
 #[derive(Default)]
-struct Ids(BTreeMap<String, String>);
+struct Ids(SortedMap<String, String>);
 
 impl Ids {
     /// Whether the lines agree in any order: images of the same second have none.

@@ -2,9 +2,8 @@
 //! are known as in the real build.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 
-use clustersim_base::Digest;
+use clustersim_base::{Digest, SortedMap};
 
 use crate::build::Builder;
 use crate::build::files::{Changes, Contents, Entry, Found, Layer, Node, Snapshot, clean, digest_of, join};
@@ -14,8 +13,8 @@ use crate::build::runner::{Done, Execution, Runner};
 /// The contents of all files, by digest, and the files of mounted caches, by name.
 #[derive(Default)]
 pub struct Blobs {
-    contents: RefCell<BTreeMap<Digest, Vec<u8>>>,
-    caches: RefCell<BTreeMap<String, Changes>>,
+    contents: RefCell<SortedMap<Digest, Vec<u8>>>,
+    caches: RefCell<SortedMap<String, Changes>>,
 }
 
 impl Blobs {
@@ -179,7 +178,7 @@ impl<'a> Shell<'a> {
         let old = self.files.below(folder).unwrap_or_default().into_keys().map(|name| join(folder, &name));
         let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
         let new = self.changes.keys().filter(|path| path.starts_with(&prefix) || *path == folder).cloned();
-        let all: std::collections::BTreeSet<String> = old.chain(new).collect();
+        let all: clustersim_base::SortedSet<String> = old.chain(new).collect();
         all.into_iter().filter(|path| self.find(path).is_some()).collect()
     }
 
@@ -339,7 +338,7 @@ impl<'a> Shell<'a> {
                 Output { status: i32::from(found.is_empty()), text: found }
             }
             "env" => {
-                let mut shown: BTreeMap<&str, &str> = BTreeMap::new();
+                let mut shown: SortedMap<&str, &str> = SortedMap::new();
                 shown.extend(self.variables.iter().map(|(name, value)| (name.as_str(), value.as_str())));
                 Output::text(shown.iter().map(|(name, value)| format!("{name}={value}\n")).collect::<String>())
             }

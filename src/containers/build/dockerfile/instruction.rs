@@ -1,6 +1,6 @@
 //! The instructions of a Dockerfile with their arguments, before variables are expanded.
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, Order};
 use clustersim_manifest::nearest;
 
 use super::flags::{FlagError, Flags};
@@ -183,7 +183,7 @@ impl Parser<'_> {
             "ENV" => Instruction::Env(self.pairs()?),
             "EXPOSE" => {
                 let mut ports = self.list()?;
-                ports.sort();
+                ports.order();
                 Instruction::Expose(ports)
             }
             "HEALTHCHECK" => Instruction::Healthcheck(self.healthcheck()?),

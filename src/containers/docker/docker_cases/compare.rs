@@ -4,10 +4,8 @@
 //! because their order depends on the machine. States were polled, so a short one may be missing in
 //! the recording. What happens near the end of a recording may have come just after it.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use serde_json::Value;
 
 use super::recording::{end, image, list, text, time};
@@ -22,9 +20,9 @@ const TAIL: Duration = Duration::from_millis(600);
 const TOLERANCE: Duration = Duration::from_millis(900);
 
 /// The events of one kind with their times, in order.
-type Series = BTreeMap<(String, String), Vec<(Time, String)>>;
+type Series = SortedMap<(String, String), Vec<(Time, String)>>;
 
-pub fn compare(case: &Value, refused: &BTreeMap<usize, (i32, String)>, record: &HostRecord) -> Vec<String> {
+pub fn compare(case: &Value, refused: &SortedMap<usize, (i32, String)>, record: &HostRecord) -> Vec<String> {
     let mut found = Vec::new();
     let ended = list(case, "steps").iter().find(|step| text(step, "command").starts_with("(daemon gets"));
     // The stream of events ends with the engine. What it does afterwards is in a table.
@@ -40,7 +38,7 @@ pub fn compare(case: &Value, refused: &BTreeMap<usize, (i32, String)>, record: &
 
 fn recorded_events(case: &Value) -> Series {
     let mut series = Series::new();
-    let mut execs: BTreeMap<&str, String> = BTreeMap::new();
+    let mut execs: SortedMap<&str, String> = SortedMap::new();
     for event in list(case, "events") {
         let (action, attributes) = (text(event, "action"), &event["attributes"]);
         let exec = text(attributes, "execID");
@@ -58,7 +56,7 @@ fn recorded_events(case: &Value) -> Series {
 
 fn simulated_events(record: &HostRecord) -> Series {
     let mut series = Series::new();
-    let mut execs: BTreeMap<String, String> = BTreeMap::new();
+    let mut execs: SortedMap<String, String> = SortedMap::new();
     for fact in &record.facts {
         let What::Event(event) = &fact.what else { continue };
         let exec = event.attribute("execID").unwrap_or_default().to_owned();
@@ -76,7 +74,7 @@ fn simulated_events(record: &HostRecord) -> Series {
 
 fn events(case: &Value, record: &HostRecord, until: Time, found: &mut Vec<String>) {
     let (recorded, simulated) = (recorded_events(case), simulated_events(record));
-    let keys: BTreeSet<_> = recorded.keys().chain(simulated.keys()).collect();
+    let keys: SortedSet<_> = recorded.keys().chain(simulated.keys()).collect();
     let none = Vec::new();
     for key in keys {
         let real: Vec<_> = recorded.get(key).unwrap_or(&none).iter().filter(|(at, _)| *at < until).cloned().collect();
@@ -149,7 +147,7 @@ fn simulated_state(state: Option<&ContainerState>) -> String {
 }
 
 fn states(case: &Value, record: &HostRecord, until: Time, found: &mut Vec<String>) {
-    let names: BTreeSet<&str> = list(case, "states").iter().map(|row| text(row, "container")).collect();
+    let names: SortedSet<&str> = list(case, "states").iter().map(|row| text(row, "container")).collect();
     for name in names {
         let facts = record.facts.iter().filter(|fact| fact.subject == *name);
         let ours: Vec<(Time, String)> = facts
@@ -205,7 +203,7 @@ fn without_ids(text: &str) -> String {
     (out + rest).trim().to_owned()
 }
 
-fn steps(case: &Value, refused: &BTreeMap<usize, (i32, String)>, record: &HostRecord, found: &mut Vec<String>) {
+fn steps(case: &Value, refused: &SortedMap<usize, (i32, String)>, record: &HostRecord, found: &mut Vec<String>) {
     let mut answers: Vec<_> = record
         .facts
         .iter()
@@ -276,7 +274,7 @@ pub fn out_of_memory(case: &Value) -> Vec<String> {
         ("pid1_killed", "dd if=/dev/zero of=/dev/null bs=64M count=1"),
         ("child_killed_then_shell_exits_at_once", "sh -c 'dd if=/dev/zero of=/dev/null bs=64M count=1; exit $?'"),
     ] {
-        let (mut codes, mut flags) = (BTreeSet::new(), BTreeSet::new());
+        let (mut codes, mut flags) = (SortedSet::new(), SortedSet::new());
         for seed in 0..40 {
             let line = format!("docker run -d --name c1 -m 16m gt/base:1 {command}");
             let act = Act::parse(&line, DockerVersion::V20_10).expect("the command is valid");
@@ -292,8 +290,8 @@ pub fn out_of_memory(case: &Value) -> Vec<String> {
             flags.insert(state.oom_killed);
         }
         let real = list(&case["extra"], series);
-        let recorded: BTreeSet<i64> = real.iter().filter_map(|run| run[0].as_i64()).collect();
-        let recorded_flags: BTreeSet<bool> = real.iter().filter_map(|run| run[1].as_bool()).collect();
+        let recorded: SortedSet<i64> = real.iter().filter_map(|run| run[0].as_i64()).collect();
+        let recorded_flags: SortedSet<bool> = real.iter().filter_map(|run| run[1].as_bool()).collect();
         if (&codes, &flags) != (&recorded, &recorded_flags) {
             found.push(format!("{series}: {codes:?} {flags:?}, recorded {recorded:?} {recorded_flags:?}"));
         }

@@ -8,10 +8,8 @@
 mod compare;
 mod recording;
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Duration;
 use clustersim_base::random::Seed;
+use clustersim_base::{Duration, SortedMap};
 use clustersim_test_support::upstream_cases::{exceptions, other_cases, read_cases};
 use recording::{list, text};
 use serde_json::Value;
@@ -29,7 +27,7 @@ fn the_engine_behaves_as_recorded() {
     let other = other_cases("SIM_DOCKER_CASES");
     let cases = read_cases(&other.as_ref().unwrap_or(&ours).join("lifecycle"));
     let known = exceptions(&ours.join("lifecycle-differences.txt"));
-    let mut differing = BTreeMap::new();
+    let mut differing = SortedMap::new();
     for case in &cases {
         // One case that panics must not hide the others.
         let found = std::panic::catch_unwind(|| check(case)).unwrap_or_else(|_| vec!["panicked".to_owned()]);

@@ -1,9 +1,7 @@
 //! Recorded cases: a container's life as a real engine showed it.
 
-use std::collections::BTreeMap;
-
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, Time};
 use serde_json::Value;
 
 use crate::docker::command::{Command, Verb};
@@ -55,7 +53,7 @@ pub fn image() -> Image {
 }
 
 /// The exit code and the message of each step that the client refuses, by the step's number.
-type Refused = BTreeMap<usize, (i32, String)>;
+type Refused = SortedMap<usize, (i32, String)>;
 
 /// The plan that repeats a case. The second value has the steps that the client refuses.
 pub fn plan(case: &Value) -> Result<(HostPlan, Refused), String> {
@@ -72,7 +70,7 @@ pub fn plan(case: &Value) -> Result<(HostPlan, Refused), String> {
         until: end(case) + if case["extra"]["after"].is_object() { Duration::ZERO } else { RUN_ON },
         ..HostPlan::default()
     };
-    let mut refused = BTreeMap::new();
+    let mut refused = SortedMap::new();
     for (number, step) in list(case, "steps").iter().enumerate() {
         let command = text(step, "command");
         let act = if let Some(inner) = command.strip_prefix('(') {
@@ -113,15 +111,15 @@ fn outside(case: &Value, words: &str) -> Result<Option<Act>, String> {
 /// command comes. Waits that the engine decides are not taken.
 fn measured(case: &Value) -> Measured {
     let mut found = Measured::new();
-    let mut connected: BTreeMap<&str, Time> = BTreeMap::new();
-    let mut began: BTreeMap<&str, (Time, &str)> = BTreeMap::new();
-    let commands: BTreeMap<&str, Duration> = list(case, "containers")
+    let mut connected: SortedMap<&str, Time> = SortedMap::new();
+    let mut began: SortedMap<&str, (Time, &str)> = SortedMap::new();
+    let commands: SortedMap<&str, Duration> = list(case, "containers")
         .iter()
         .map(|container| (text(container, "name"), own_length(text(container, "cmd"))))
         .collect();
-    let mut running: BTreeMap<&str, Time> = BTreeMap::new();
-    let mut created: BTreeMap<&str, Time> = BTreeMap::new();
-    let mut killed: BTreeMap<&str, Time> = BTreeMap::new();
+    let mut running: SortedMap<&str, Time> = SortedMap::new();
+    let mut created: SortedMap<&str, Time> = SortedMap::new();
+    let mut killed: SortedMap<&str, Time> = SortedMap::new();
     let mut add = |name: &str, phase, span: Duration| {
         found.entry((Name::new(name), phase)).or_default().push_back(span);
     };
@@ -140,7 +138,7 @@ fn measured(case: &Value) -> Measured {
     }
     let mut commands_left: Vec<&Value> = list(case, "steps").iter().collect();
     // Since when the container could take the next command.
-    let mut last_free: BTreeMap<&str, Time> = BTreeMap::new();
+    let mut last_free: SortedMap<&str, Time> = SortedMap::new();
     for event in list(case, "events") {
         let (name, action, at) = (text(event, "container"), text(event, "action"), time(&event["t_ms"]));
         let exec = text(&event["attributes"], "execID");

@@ -1,6 +1,6 @@
 //! Expansion of words: parameters, command substitution, arithmetic and splitting.
 
-use std::collections::BTreeMap;
+use clustersim_base::SortedMap;
 
 use super::interpreter::output_of;
 use super::syntax::{Part, Word};
@@ -12,7 +12,7 @@ pub const LONGEST: usize = 32 << 20;
 /// What a shell knows when it expands a word.
 #[derive(Clone, Debug, Default)]
 pub struct Variables {
-    pub named: BTreeMap<String, String>,
+    pub named: SortedMap<String, String>,
     /// `$?`.
     pub status: i32,
     /// `$$`.
@@ -107,7 +107,7 @@ impl Variables {
 }
 
 /// Evaluates an arithmetic expression: `+ - * / %`, comparisons and parentheses on whole numbers.
-fn sum(text: &str, variables: &BTreeMap<String, String>) -> Result<i64, String> {
+fn sum(text: &str, variables: &SortedMap<String, String>) -> Result<i64, String> {
     if text.matches(['(', '-']).count() > 100 {
         return Err("$((...)) is too long".to_owned());
     }
@@ -119,7 +119,7 @@ fn sum(text: &str, variables: &BTreeMap<String, String>) -> Result<i64, String> 
 struct Sum<'a> {
     letters: Vec<char>,
     at: usize,
-    variables: &'a BTreeMap<String, String>,
+    variables: &'a SortedMap<String, String>,
 }
 
 /// Binary operators by how strongly they bind. Longer ones come before their beginnings.

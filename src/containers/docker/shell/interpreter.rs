@@ -1,7 +1,9 @@
 //! One shell process: it runs the steps of a script until it needs something that takes time.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
+
+use clustersim_base::{SortedMap, SortedSet};
 
 use super::code::{Step, compile};
 use super::expand::{LONGEST, Variables};
@@ -80,11 +82,11 @@ pub struct Shell {
     /// Complete lines and the beginning of the next one.
     pub printed: String,
     frames: Vec<Frame>,
-    traps: BTreeMap<u8, Trap>,
+    traps: SortedMap<u8, Trap>,
     pending: VecDeque<Signal>,
     waits: Waits,
-    children: BTreeSet<u32>,
-    ended: BTreeMap<u32, i32>,
+    children: SortedSet<u32>,
+    ended: SortedMap<u32, i32>,
     /// Steps since the last wait.
     steps: u64,
     /// A variable has a long value, so the sandbox should look at the memory.
@@ -105,11 +107,11 @@ impl Shell {
             variables,
             printed: String::new(),
             frames: vec![Frame { steps, at: 0, items: Vec::new(), after: After::Nothing }],
-            traps: BTreeMap::new(),
+            traps: SortedMap::new(),
             pending: VecDeque::new(),
             waits: Waits::No,
-            children: BTreeSet::new(),
-            ended: BTreeMap::new(),
+            children: SortedSet::new(),
+            ended: SortedMap::new(),
             steps: 0,
             is_large: false,
             changes: 0,

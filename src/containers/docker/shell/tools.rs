@@ -1,13 +1,11 @@
 //! The commands that scripts call: what they print, change and use, and how long they take.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedMap};
 
 use crate::docker::signal::Signal;
 
 /// The files that scripts have written: path to content.
-pub type Files = BTreeMap<String, String>;
+pub type Files = SortedMap<String, String>;
 
 /// What a command does.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -1,8 +1,6 @@
 //! Why a ReplicaSet deleted this pod and not another one when it was scaled down.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_controllers::replicaset::deletion_order::{Rule, decisive};
 use clustersim_objects::{Condition, ContainerStatus, Key, Kind, Meta, Pod, PodStatus};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -24,7 +22,7 @@ pub fn of_pod(record: &Record, pod: &world::Pod) -> Option<&'static str> {
         return None;
     }
     let before = World::new(record, marked.at - Duration::from_nanos(1));
-    let active: BTreeMap<&Key, Pod> =
+    let active: SortedMap<&Key, Pod> =
         before.pods_of(set).filter(|pod| pod.deleted.is_none()).map(|pod| (pod.key, rebuilt(pod))).collect();
     let related: Vec<Pod> = match pod.owner {
         Some(owner) => before.pods_of(owner).filter(|pod| pod.deleted.is_none()).map(rebuilt).collect(),

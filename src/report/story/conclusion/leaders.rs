@@ -1,8 +1,6 @@
 //! The conclusions about leaders: of etcd, and of the components that lead through a Lease.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::{Address, Member};
 use clustersim_simulator::engine::record::{Entry, Sample};
@@ -20,9 +18,9 @@ struct Group<'r> {
     lost: Option<(Address, &'r Entry)>,
     /// How often the leader changed, without the first election.
     changes: usize,
-    down: BTreeSet<Address>,
+    down: SortedSet<Address>,
     /// The members that ask for votes, and when each began to.
-    candidates: BTreeMap<Address, &'r Entry>,
+    candidates: SortedMap<Address, &'r Entry>,
 }
 
 fn group<'r>(world: &World<'r>, belongs: fn(&Address) -> bool) -> Group<'r> {
@@ -221,7 +219,7 @@ pub fn lease(world: &World, led: Led) -> Vec<String> {
 /// Leaders that could not renew the Lease in time, by cause.
 fn given_up(world: &World, led: Led) -> Vec<String> {
     let belongs = of_lease(led);
-    let mut found: BTreeMap<String, (&Entry, String, usize)> = BTreeMap::new();
+    let mut found: SortedMap<String, (&Entry, String, usize)> = SortedMap::new();
     for entry in world.record.facts.iter().take_while(|entry| entry.at <= world.at) {
         match &entry.fact.subject {
             Subject::Actor(address) if belongs(address) && entry.fact.what == What::StoppedLeading => {

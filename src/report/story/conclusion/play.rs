@@ -1,7 +1,6 @@
 //! The conclusions about faults and steps of the scenario: what they did to the workloads.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::Entry;
@@ -115,7 +114,7 @@ pub fn step(world: &World, number: usize) -> Vec<String> {
         },
     }];
     // The fewest available pods of each workload, as far as the step was the cause.
-    let mut fewest: BTreeMap<&Key, (u64, u64)> = BTreeMap::new();
+    let mut fewest: SortedMap<&Key, (u64, u64)> = SortedMap::new();
     let (mut created, mut deleted, mut changed) = (0, 0, None);
     for entry in of_play(record, &play).into_iter().filter(|entry| entry.at <= world.at) {
         if let Subject::Object(key) = &entry.fact.subject {

@@ -1,5 +1,7 @@
 //! The scheduler's messages in plain words.
 
+use clustersim_base::Order;
+
 /// Why no node is free for a pod: "2 nodes lack CPU, 1 is unreachable". `message` is the one of the
 /// event `FailedScheduling`: `0/3 nodes are available: 1 node(s) had untolerated taint
 /// {node.kubernetes.io/unreachable: }, 2 Insufficient cpu. no new claims to deallocate, ...`.
@@ -15,7 +17,7 @@ pub fn plain(message: &str) -> String {
             None => {}
         }
     }
-    nodes.sort_by_key(|(count, reason)| (std::cmp::Reverse(*count), *reason));
+    nodes.order_by_key(|(count, reason)| (std::cmp::Reverse(*count), *reason));
     let mut parts: Vec<String> = Vec::new();
     for (count, reason) in nodes {
         let noun = match (parts.is_empty(), count) {

@@ -1,7 +1,6 @@
 //! The conclusion about a Service: whether pods stand behind it, and why not.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::selects;
@@ -58,7 +57,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
             matches!(origin, Origin::Step(_)) && service == key
         });
         if !by_steps.is_empty() {
-            let workloads: BTreeSet<&Key> = pods.iter().filter_map(|pod| pod.owner).collect();
+            let workloads: SortedSet<&Key> = pods.iter().filter_map(|pod| pod.owner).collect();
             lines.extend(workloads.into_iter().filter_map(|workload| unprotected(world, workload)));
         }
     }
@@ -85,7 +84,7 @@ fn unprotected(world: &World, workload: &Key) -> Option<String> {
 /// (ready, all) endpoints in the Service's slices. `None` if no fact has the numbers, because a
 /// slice exists since the start of the run and has not changed.
 fn endpoints(world: &World, service: &Key) -> Option<(u32, u32)> {
-    let mut slices: BTreeMap<&Key, Option<(u32, u32)>> = BTreeMap::new();
+    let mut slices: SortedMap<&Key, Option<(u32, u32)>> = SortedMap::new();
     for entry in world.record.facts.iter().take_while(|entry| entry.at <= world.at) {
         let Subject::Object(slice) = &entry.fact.subject else { continue };
         match &entry.fact.what {

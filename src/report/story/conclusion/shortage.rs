@@ -1,8 +1,6 @@
 //! The longest time in which a workload or Service had too little, and what led to it.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::Entry;
@@ -34,7 +32,7 @@ pub fn all<'r>(world: &World<'r>, is_about: impl Fn(&Key) -> bool) -> Vec<Shorta
     let mut found: Vec<Shortage> = Vec::new();
     // The number of pods when nothing was missing.
     let mut whole = 0;
-    let mut latest: BTreeMap<&Key, (u64, u64)> = BTreeMap::new();
+    let mut latest: SortedMap<&Key, (u64, u64)> = SortedMap::new();
     for entry in world.record.facts.iter().take_while(|entry| entry.at <= world.at) {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let Some(numbers) = numbers(&entry.fact.what).filter(|_| is_about(key)) else { continue };

@@ -1,8 +1,6 @@
 //! Why a pod doesn't serve, in words that fit all pods in the same situation.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Duration;
+use clustersim_base::{Duration, SortedMap};
 use clustersim_objects::{Key, Kind, Object, Phase, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::ending::is_volume_timeout;
@@ -221,7 +219,7 @@ pub fn budget_words(world: &World, budget: &PodDisruptionBudget) -> String {
 /// Why evictions of pods of this workload are refused, if some still are at this time: one sentence
 /// for each drain.
 pub fn refused(world: &World, workload: &Key, pods: &[&Pod]) -> Vec<String> {
-    let mut drains: BTreeMap<&str, Vec<(&Entry, &Key)>> = BTreeMap::new();
+    let mut drains: SortedMap<&str, Vec<(&Entry, &Key)>> = SortedMap::new();
     for pod in pods {
         if let Some(entry) = held_up(world, pod)
             && let What::Decided { text } = &entry.fact.what

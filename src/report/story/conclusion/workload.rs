@@ -1,7 +1,6 @@
 //! The conclusion about a workload: how many pods it lacks, and what stands in their way.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::{Order, SortedMap};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -168,7 +167,7 @@ fn quota(message: &str) -> Option<String> {
     let (name, rest) = message.strip_prefix("exceeded quota: ")?.split_once(", requested: ")?;
     let (requested, rest) = rest.split_once(", used: ")?;
     let (used, limited) = rest.split_once(", limited: ")?;
-    let amounts = |list: &'_ str| -> BTreeMap<String, String> {
+    let amounts = |list: &'_ str| -> SortedMap<String, String> {
         let pairs = list.split(',').filter_map(|pair| pair.trim().split_once('='));
         pairs.map(|(name, amount)| (name.to_owned(), amount.to_owned())).collect()
     };
@@ -181,7 +180,7 @@ fn quota(message: &str) -> Option<String> {
             "limits.memory" => "memory in limits",
             other => other,
         };
-        let of = |amounts: &BTreeMap<String, String>| amounts.get(name).cloned().unwrap_or_else(|| "0".to_owned());
+        let of = |amounts: &SortedMap<String, String>| amounts.get(name).cloned().unwrap_or_else(|| "0".to_owned());
         format!("{limit} {what} ({} used, {} more needed)", of(&used), of(&requested))
     };
     let parts: Vec<String> = amounts(limited).iter().map(part).collect();
@@ -190,12 +189,12 @@ fn quota(message: &str) -> Option<String> {
 
 /// The troubles of these pods, the most frequent first: `2 pods Pending: 2 nodes lack CPU`.
 pub fn troubles(world: &World, pods: &[&Pod]) -> Vec<String> {
-    let mut found: BTreeMap<Trouble, usize> = BTreeMap::new();
+    let mut found: SortedMap<Trouble, usize> = SortedMap::new();
     for trouble in pods.iter().filter_map(|pod| trouble::of(world, pod)) {
         *found.entry(trouble).or_default() += 1;
     }
     let mut found: Vec<(Trouble, usize)> = found.into_iter().collect();
-    found.sort_by_key(|(_, pods)| std::cmp::Reverse(*pods));
+    found.order_by_key(|(_, pods)| std::cmp::Reverse(*pods));
     let more: usize = found.iter().skip(TROUBLES).map(|(_, pods)| pods).sum();
     let mut lines: Vec<String> = found
         .iter()
@@ -233,7 +232,7 @@ fn roll_out(world: &World, key: &Key, pods: &[&Pod], obstacles: &[String]) -> Op
 
 /// The ReplicaSet that was created or grew last. A roll-back lets an old one grow again.
 fn newest<'r>(world: &World<'r>, sets: &[&'r Key]) -> Option<&'r Key> {
-    let mut sizes: BTreeMap<&Key, u64> = BTreeMap::new();
+    let mut sizes: SortedMap<&Key, u64> = SortedMap::new();
     let mut newest = None;
     for entry in world.record.facts.iter().take_while(|entry| entry.at <= world.at) {
         let Subject::Object(set) = &entry.fact.subject else { continue };

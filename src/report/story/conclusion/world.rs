@@ -1,8 +1,6 @@
 //! The state of pods, nodes and workloads at an instant, as far as the facts tell it.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
@@ -12,14 +10,14 @@ pub struct World<'r> {
     pub record: &'r Record,
     pub at: Time,
     /// Includes pods that are gone, unless a later pod has the same name.
-    pub pods: BTreeMap<&'r Key, Pod<'r>>,
-    pub nodes: BTreeMap<&'r str, Node<'r>>,
+    pub pods: SortedMap<&'r Key, Pod<'r>>,
+    pub nodes: SortedMap<&'r str, Node<'r>>,
     /// The latest fact about the number of each workload's pods.
-    pub counts: BTreeMap<&'r Key, &'r Entry>,
+    pub counts: SortedMap<&'r Key, &'r Entry>,
     /// The top-level workload of each ReplicaSet and Job that belongs to one.
-    owners: BTreeMap<&'r Key, &'r Key>,
+    owners: SortedMap<&'r Key, &'r Key>,
     /// The events of type Warning, by the object that they are about.
-    warnings: BTreeMap<&'r Key, Vec<&'r EventObject>>,
+    warnings: SortedMap<&'r Key, Vec<&'r EventObject>>,
 }
 
 pub struct Pod<'r> {
@@ -36,7 +34,7 @@ pub struct Pod<'r> {
     pub readiness: Option<&'r Entry>,
     pub deleted: Option<&'r Entry>,
     pub removed: Option<&'r Entry>,
-    pub containers: BTreeMap<&'r str, Container<'r>>,
+    pub containers: SortedMap<&'r str, Container<'r>>,
     /// The last attempt to schedule it, if it failed.
     pub unschedulable: Option<&'r Entry>,
     /// The image that could not be pulled, and the error.
@@ -64,7 +62,7 @@ pub struct Node<'r> {
     /// The latest change of its condition Ready.
     pub readiness: Option<&'r Entry>,
     pub is_ready: bool,
-    pub taints: BTreeMap<&'r str, &'r Entry>,
+    pub taints: SortedMap<&'r str, &'r Entry>,
     pub cordoned: Option<&'r Entry>,
     pub removed: Option<&'r Entry>,
 }
@@ -81,11 +79,11 @@ impl<'r> World<'r> {
         let mut world = World {
             record,
             at,
-            pods: BTreeMap::new(),
-            nodes: BTreeMap::new(),
-            counts: BTreeMap::new(),
-            owners: BTreeMap::new(),
-            warnings: BTreeMap::new(),
+            pods: SortedMap::new(),
+            nodes: SortedMap::new(),
+            counts: SortedMap::new(),
+            owners: SortedMap::new(),
+            warnings: SortedMap::new(),
         };
         for entry in record.facts.iter().take_while(|entry| entry.at <= at) {
             let Subject::Object(key) = &entry.fact.subject else { continue };
@@ -123,7 +121,7 @@ impl<'r> World<'r> {
                 readiness: None,
                 deleted: None,
                 removed: None,
-                containers: BTreeMap::new(),
+                containers: SortedMap::new(),
                 unschedulable: None,
                 unpulled: None,
                 unhealthy: None,

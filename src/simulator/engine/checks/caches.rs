@@ -7,9 +7,7 @@
 //! A cache may lag behind the store, so it is compared with the store's past state. Kinds that no
 //! reflector has listed yet and revisions that [`History`] no longer has are skipped.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Name, Revision};
+use clustersim_base::{Name, Revision, SortedMap};
 use clustersim_objects::{Key, Pod, Quantity, Stored};
 use clustersim_protocol::client::Informers;
 use clustersim_protocol::wire::Address;
@@ -36,7 +34,7 @@ pub fn informers(process: Address, informers: &Informers<'_>, history: &History,
 fn compare<'a>(
     process: Address,
     believed: impl Iterator<Item = (&'a Key, &'a Stored)>,
-    state: &BTreeMap<&Key, &Stored>,
+    state: &SortedMap<&Key, &Stored>,
     at: Revision,
     violations: &mut Vec<String>,
 ) {
@@ -72,12 +70,12 @@ fn compare<'a>(
 pub fn admitted<'a>(
     process: Address,
     pods: impl Iterator<Item = &'a Pod>,
-    allocatable: &BTreeMap<Name, Quantity>,
+    allocatable: &SortedMap<Name, Quantity>,
     violations: &mut Vec<String>,
 ) {
     let amount =
         |resource: &str, quantity: &Quantity| if resource == "cpu" { quantity.milli_value() } else { quantity.value() };
-    let mut requested: BTreeMap<Name, i64> = BTreeMap::new();
+    let mut requested: SortedMap<Name, i64> = SortedMap::new();
     for pod in pods {
         *requested.entry(Name::new("pods")).or_default() += 1;
         for (resource, quantity) in pod.spec.requests() {
@@ -159,8 +157,8 @@ mod tests {
 
     #[test]
     fn finds_admitted_pods_that_exceed_the_node() {
-        let allocatable = BTreeMap::from([(Name::new("cpu"), Quantity::from_units(1))]);
-        let requests = BTreeMap::from([(Name::new("cpu"), Quantity::parse("600m").unwrap())]);
+        let allocatable = SortedMap::from([(Name::new("cpu"), Quantity::from_units(1))]);
+        let requests = SortedMap::from([(Name::new("cpu"), Quantity::parse("600m").unwrap())]);
         let container = Container { resources: Resources { requests, ..Resources::default() }, ..Container::default() };
         let pod =
             Pod { spec: Shared::new(PodSpec { containers: vec![container], ..PodSpec::default() }), ..Pod::default() };

@@ -4,9 +4,9 @@
 //! Kept only in runs with `--check full`. The newest [`REMEMBERED`] revisions are available;
 //! queries for older ones return `None`.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Map, Name, Revision};
+use clustersim_base::{Map, Name, Revision, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind, Object, Stored};
 use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::etcd::{Applied, StoreKey};
@@ -47,10 +47,10 @@ pub struct History {
     base: Revision,
     /// The keys that each revision after `base` changed, and whether it deleted them.
     revisions: VecDeque<Vec<(StoreKey, bool)>>,
-    changes: BTreeMap<Kind, VecDeque<Change>>,
-    newest: BTreeMap<Kind, BTreeMap<Key, Stored>>,
+    changes: SortedMap<Kind, VecDeque<Change>>,
+    newest: SortedMap<Kind, SortedMap<Key, Stored>>,
     /// Index for the kubelets, each of which watches the pods of its own node.
-    pods_of_node: Map<Name, BTreeSet<Key>>,
+    pods_of_node: Map<Name, SortedSet<Key>>,
 }
 
 impl History {
@@ -133,12 +133,12 @@ impl History {
 
     /// The objects of a kind within a scope, as they were at a revision. `None` if that revision is
     /// no longer kept.
-    pub fn state(&self, kind: Kind, scope: &Scope, at: Revision) -> Option<BTreeMap<&Key, &Stored>> {
-        let mut before: BTreeMap<&Key, Option<&Stored>> = BTreeMap::new();
+    pub fn state(&self, kind: Kind, scope: &Scope, at: Revision) -> Option<SortedMap<&Key, &Stored>> {
+        let mut before: SortedMap<&Key, Option<&Stored>> = SortedMap::new();
         for change in self.changes(kind, at, self.revision())? {
             before.entry(&change.key).or_insert(change.old.as_ref());
         }
-        let mut state = BTreeMap::new();
+        let mut state = SortedMap::new();
         let unchanged = |key: &Key, stored: &Stored| scope.matches(&stored.object) && !before.contains_key(key);
         let newest = self.newest.get(&kind);
         if let (Some(node), Kind::Pod) = (&scope.node, kind) {

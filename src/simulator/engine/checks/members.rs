@@ -6,9 +6,9 @@
 //! because a crash loses only entries that were not durable. A member that starts with an empty
 //! disk counts as a new member with the same name.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Index, Map, Revision, Term};
+use clustersim_base::{Index, Map, Revision, SortedMap, Term};
 use clustersim_etcd::raft::{Raft, Role};
 use clustersim_etcd::{EtcdMember, MemberStatus};
 use clustersim_protocol::wire::Member;
@@ -31,10 +31,10 @@ pub struct Members {
     committed: Map<Index, Term>,
     /// The highest index in `committed`, with its term.
     last_committed: Option<(Index, Term)>,
-    leaders: BTreeMap<Term, Member>,
+    leaders: SortedMap<Term, Member>,
     votes: Map<(Member, Term), Member>,
     /// The configuration that each membership change created, by the index of the change.
-    configurations: BTreeMap<Index, Configuration>,
+    configurations: SortedMap<Index, Configuration>,
     /// The highest term for which a candidate has started an election.
     begun: Term,
 }

@@ -43,7 +43,7 @@ pub mod streams;
 
 use std::ops::RangeInclusive;
 
-use clustersim_base::{Index, Revision, Term, Time};
+use clustersim_base::{Index, Order, Revision, Term, Time};
 use clustersim_etcd::EtcdMember;
 use clustersim_etcd::raft::Role;
 use clustersim_protocol::wire::etcd::{Applied, KeyRange, Range, StoreSnapshot};
@@ -165,7 +165,7 @@ impl Checks {
     /// Compares the whole stores of members at the same revision. Full check, once per second.
     pub fn stores(members: &[(Member, &EtcdMember)], violations: &mut Vec<String>) {
         let mut stores: Vec<_> = members.iter().filter_map(|(me, member)| Some((*me, member.store()?))).collect();
-        stores.sort_by_key(|(_, store)| store.revision());
+        stores.order_by_key(|(_, store)| store.revision());
         for pair in stores.windows(2) {
             let [(me, one), (you, other)] = pair else { continue };
             let at = one.revision();

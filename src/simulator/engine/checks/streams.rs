@@ -10,9 +10,7 @@
 //! made, as the stream's selector sees it. A stream from revision 0 must begin with the complete
 //! state of some revision.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Map, Revision};
+use clustersim_base::{Map, Revision, SortedMap};
 use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::wire::api::{Body, Scope, Verb, WatchEvent};
 use clustersim_protocol::wire::etcd::{Answer, KeyRange, Operation, WatchEvent as StoreEvent};
@@ -48,7 +46,7 @@ enum Requested {
 /// particular order of revisions.
 #[derive(Default)]
 struct Initial {
-    objects: BTreeMap<Key, Revision>,
+    objects: SortedMap<Key, Revision>,
     step: Option<u64>,
 }
 

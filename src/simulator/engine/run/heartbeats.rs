@@ -11,7 +11,7 @@
 //! them back when a turn is played, before a fault, and when it needs them.
 
 use clustersim_base::planted::Bug;
-use clustersim_base::{Cause, Duration, Time};
+use clustersim_base::{Cause, Duration, Order, Time};
 use clustersim_controllers::CountedRenewal;
 use clustersim_etcd::HEARTBEAT_WAIT;
 use clustersim_kubelet::{Beat, Kubelet};
@@ -256,7 +256,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             turn.requests.extend(request.map(|(conn, request)| (node, conn, request)));
         }
         // The order must not depend on which requests were withheld.
-        turn.requests.sort_by_key(|(node, ..)| *node);
+        turn.requests.order_by_key(|(node, ..)| *node);
         for (node, conn, request) in turn.requests.drain(..) {
             self.host.write(self.now, Address::Kubelet(node), conn, Cause::HEARTBEAT, request, &mut self.queue);
         }

@@ -6,10 +6,8 @@
 //! order. They follow the other queued events, in the order of the processes. A turn of heartbeats
 //! follows them. Events that any of these adds for the same instant come later.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Stream;
 use clustersim_base::random::Seed;
+use clustersim_base::{Order, SortedMap, Stream};
 use clustersim_protocol::wire::{Address, Input};
 
 use super::{Actors, Directory, Engine};
@@ -44,7 +42,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
         match &mut self.ties {
             Ties::AsQueued => {}
-            Ties::WakeUpsLast => tied.sort_by_key(|pending| rank(&pending.event, &self.directory)),
+            Ties::WakeUpsLast => tied.order_by_key(|pending| rank(&pending.event, &self.directory)),
             Ties::Shuffled(stream) => shuffle(tied, stream),
         }
         for pending in tied.drain(..) {
@@ -70,12 +68,12 @@ fn shuffle(ties: &mut [Pending], stream: &mut Stream) {
     stream.shuffle(&mut order);
     // The shuffle assigns places to sources. The events of each source fill its places in their
     // original order.
-    let mut places: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    let mut places: SortedMap<_, Vec<usize>> = SortedMap::new();
     for (place, event) in order.iter().enumerate() {
         places.entry(sources[*event]).or_default().push(place);
     }
     let mut target = vec![0; ties.len()];
-    let mut taken: BTreeMap<_, usize> = BTreeMap::new();
+    let mut taken: SortedMap<_, usize> = SortedMap::new();
     for (event, source) in sources.iter().enumerate() {
         let nth = taken.entry(*source).or_insert(0);
         target[event] = places[source][*nth];

@@ -1,3 +1,5 @@
+use clustersim_base::Order;
+
 use super::{Change, Effect};
 use crate::engine::plan::ContainerCrash;
 use crate::host::sim::SimHost;
@@ -10,7 +12,7 @@ impl Effect for ContainerCrash {
                 victims.push((identity.pod.clone(), machine, container.clone()));
             }
         }
-        victims.sort();
+        victims.order();
         for (_, machine, container) in victims.into_iter().take(self.on.count.unwrap_or(u64::MAX) as usize) {
             if let Some(runtime) = host.runtimes.get_mut(&machine) {
                 runtime.crash(change.now, change.cause, &container, self.exit_code, self.oom_killed);

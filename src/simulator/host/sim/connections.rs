@@ -10,7 +10,7 @@
 
 use std::ops::{Deref, DerefMut};
 
-use clustersim_base::{Cause, Duration, Time, prefetch};
+use clustersim_base::{Cause, Duration, Order, Time, prefetch};
 use clustersim_protocol::wire::{Address, CloseReason, Conn, KeepAlive, MachineId, Message};
 
 use crate::models::network::Link;
@@ -236,7 +236,7 @@ impl Connections {
     /// The connections of a process or pod on this machine, sorted by number.
     pub fn of(&self, address: Address, machine: MachineId) -> Vec<(Conn, Side)> {
         let mut sorted: Vec<_> = self.sockets_of(address, machine).map(|socket| (socket.conn, socket.side)).collect();
-        sorted.sort_unstable();
+        sorted.order();
         sorted
     }
 
@@ -259,7 +259,7 @@ impl Connections {
     pub fn pods_on(&self, machine: MachineId) -> Vec<Address> {
         let addresses = self.sockets[machine.0 as usize].iter().map(|socket| socket.address);
         let mut pods: Vec<Address> = addresses.filter(|address| matches!(address, Address::Pod(_))).collect();
-        pods.sort_unstable();
+        pods.order();
         pods.dedup();
         pods
     }
@@ -267,7 +267,7 @@ impl Connections {
     /// All connections, sorted by number.
     pub fn all(&self) -> Vec<Conn> {
         let mut all: Vec<Conn> = self.sockets.iter().flatten().map(|socket| socket.conn).collect();
-        all.sort_unstable();
+        all.order();
         all.dedup();
         all
     }

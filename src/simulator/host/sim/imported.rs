@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Map, Name, Revision, Set};
+use clustersim_base::{Cause, Map, Name, Order, Revision, Set};
 use clustersim_controllers::{endpoint_slice, volumes};
 use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::{Kind, Node, Object, Phase, Pod, PodsByLabel, Stored};
@@ -69,7 +69,7 @@ pub fn preload(plan: &Plan, imported: &Imported, host: &mut SimHost) -> Vec<Stor
         objects.push(Arc::new(created));
     }
     // Owners come before their dependents.
-    objects.sort_by_key(|object| (object.meta().controller().is_some(), object.kind()));
+    objects.order_by_key(|object| (object.meta().controller().is_some(), object.kind()));
     let count = objects.len() + pods.len();
     store(plan, objects.into_iter().chain(pods.into_iter().map(|pod| Arc::new(pod.into()))), count, host)
 }

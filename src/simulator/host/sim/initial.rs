@@ -8,12 +8,11 @@
 //! Invariant: only heartbeats change objects afterwards (`tests/suite/running.rs`).
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Map, Name, Revision, Term, Time};
+use clustersim_base::{Cause, Map, Name, Order, Revision, SortedMap, Term, Time};
 use clustersim_controllers::{Dependents, SteadyState, disruption, endpoint_slice, steady_states, volumes};
 use clustersim_etcd::EtcdMember;
 use clustersim_objects::volume::KINDS as VOLUME_KINDS;
@@ -334,7 +333,7 @@ impl Start<'_> {
     }
 
     fn endpoints(&mut self) {
-        let nodes: BTreeMap<&Name, &Node> = self.nodes.iter().map(|node| (&node.meta.name, node)).collect();
+        let nodes: SortedMap<&Name, &Node> = self.nodes.iter().map(|node| (&node.meta.name, node)).collect();
         let pods = LazyCell::new(|| PodsByLabel::new(self.pods.iter().map(|(pod, _)| pod_of(pod))));
         let mut slices = Vec::new();
         for service in
@@ -353,7 +352,7 @@ impl Start<'_> {
         let Start {
             plan, namespaces, nodes, leases, services, slices, mut workloads, pods, dependents, volumes, ..
         } = self;
-        workloads.sort_by_key(|(workload, _)| workload.key.kind());
+        workloads.order_by_key(|(workload, _)| workload.key.kind());
         let of_volumes = VOLUME_KINDS.iter().flat_map(|kind| volumes.list(*kind));
         let of_volumes: Vec<Object> = of_volumes.map(|(_, stored)| (*stored.object).clone()).collect();
         let count =
@@ -413,7 +412,7 @@ fn store_with_keys(
         kvs.push(pair(key.path().clone(), Value::object(object.clone()), revision));
         all.push(Stored { key, revision, cause: Cause::NONE, object });
     }
-    kvs.sort_by(|one, other| one.key.cmp(&other.key));
+    kvs.order_by(|one, other| one.key.cmp(&other.key));
     let snapshot = StoreSnapshot { revision, compacted: revision, kvs, ..StoreSnapshot::default() };
     let records = EtcdMember::boot_records(snapshot, Term(1), Configuration::of(plan.first_members()));
     for member in plan.first_members() {

@@ -4,7 +4,7 @@
 //! Processes can neither start nor end on a frozen machine. That happens when the machine resumes.
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Order, Time};
 use clustersim_protocol::wire::{Address, MachineId};
 
 use super::SimHost;
@@ -25,7 +25,7 @@ impl SimHost {
         let processes = self.processes.iter();
         let mut addresses: Vec<Address> =
             processes.filter(|(_, process)| process.machine == machine).map(|(address, _)| *address).collect();
-        addresses.sort();
+        addresses.order();
         addresses
     }
 

@@ -25,10 +25,8 @@ mod shutdown;
 mod silence;
 mod storage;
 
-use std::collections::BTreeMap;
-
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Stream, Time, prefetch};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time, prefetch};
 use clustersim_clients::proxy::{EndpointLog, NodeTable};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
@@ -117,20 +115,20 @@ pub struct SimHost {
     /// The endpoints of all services, without the delay of any node.
     endpoints: NodeTable,
     /// For each service with clients: the most pods that it has had, and why it has fewer.
-    shortages: BTreeMap<Key, (usize, Cause)>,
+    shortages: SortedMap<Key, (usize, Cause)>,
     /// The unanswered requests at pods with a capacity, and when an idle pod would answer each.
     due_if_idle: Map<Conn, Time>,
     /// The attempts that failed because of too many requests, by service.
-    overloads: BTreeMap<Key, Overload>,
+    overloads: SortedMap<Key, Overload>,
     stream: Stream,
     /// Random stream for the service times of pods.
     served: Stream,
     /// The active faults that fill disks, by fault number, and the facts that record them.
-    pub(super) full_disks: BTreeMap<u32, Cause>,
+    pub(super) full_disks: SortedMap<u32, Cause>,
     /// The flapping partitions, by fault number.
-    pub(super) flaps: BTreeMap<u32, partition::Flapping>,
+    pub(super) flaps: SortedMap<u32, partition::Flapping>,
     /// The active faults of registries and mirrors, by fault number.
-    registry_faults: BTreeMap<u32, (Option<Name>, Trouble, Cause)>,
+    registry_faults: SortedMap<u32, (Option<Name>, Trouble, Cause)>,
     unanswered: Vec<Unanswered>,
     /// Why the last program at each pod address ended. Clients may go on sending requests there.
     ended_pods: Map<PodIp, Cause>,
@@ -207,14 +205,14 @@ impl SimHost {
             log: EndpointLog::default(),
             tables: Map::default(),
             endpoints: NodeTable::default(),
-            shortages: BTreeMap::new(),
+            shortages: SortedMap::new(),
             due_if_idle: Map::default(),
-            overloads: BTreeMap::new(),
+            overloads: SortedMap::new(),
             stream: seed.stream("host"),
             served: seed.stream("requests served"),
-            full_disks: BTreeMap::new(),
-            flaps: BTreeMap::new(),
-            registry_faults: BTreeMap::new(),
+            full_disks: SortedMap::new(),
+            flaps: SortedMap::new(),
+            registry_faults: SortedMap::new(),
             unanswered: Vec::new(),
             ended_pods: Map::default(),
             next_server: [0; 2],

@@ -1,9 +1,7 @@
 //! Requests to pods whose capacity is limited (`models::server`), and the services whose pods get
 //! more load although their capacity is unknown.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Cause, Duration, Name, Time};
+use clustersim_base::{Cause, Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
@@ -168,7 +166,7 @@ impl SimHost {
     /// The services whose pods got much more load during the run although their capacity is
     /// unknown, each as a sentence.
     pub(super) fn unknown_capacities(&self, end: Time) -> Vec<Name> {
-        let mut services: BTreeMap<Key, Vec<&Traffic>> = BTreeMap::new();
+        let mut services: SortedMap<Key, Vec<&Traffic>> = SortedMap::new();
         for source in self.plan.traffic.iter().filter(|source| !source.has_capacity) {
             services.entry(source.service.clone()).or_default().push(source);
         }
@@ -209,7 +207,7 @@ struct Growth {
 fn growth(sizes: &[(Time, u64)], sources: &[&Traffic], end: Time) -> Option<Growth> {
     let mut changes: Vec<Time> = sizes.iter().map(|(at, _)| *at).collect();
     changes.extend(sources.iter().flat_map(|source| [source.start, source.end]));
-    changes.sort_unstable();
+    changes.order();
     let (mut lowest, mut most) = (u64::MAX, None);
     for at in changes.into_iter().filter(|at| *at < end) {
         let active = sources.iter().filter(|source| (source.start..source.end).contains(&at));

@@ -1,7 +1,7 @@
 //! What happens to connections whose peer does not answer: keep-alives and TCP give up after a
 //! while, and everything that was written meanwhile arrives when TCP retransmits it.
 
-use clustersim_base::{Cause, Duration, Time};
+use clustersim_base::{Cause, Duration, Order, Time};
 use clustersim_protocol::wire::{Address, CloseReason, Conn, Input, MachineId, Message};
 
 use super::SimHost;
@@ -149,7 +149,7 @@ impl SimHost {
         // before most handlers propose the requests: in a recording of real etcd 3.6, all but 3 to
         // 11 of the puts that waited at a stopped leader were answered through the new leader.
         let mut all = self.connections.all();
-        all.sort_by_key(|conn| {
+        all.order_by_key(|conn| {
             let ends =
                 self.connections.get(*conn).map(|connection| [connection.ends[0].address, connection.ends[1].address]);
             !ends.is_some_and(|ends| ends.iter().all(|end| matches!(end, Address::Etcd(_))))

@@ -1,8 +1,6 @@
 //! The image service of a container runtime: pulls and removals.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedSet, Time};
 use clustersim_protocol::wire::container::{ContainerEvent, ImageGc, PullFor, RuntimeError};
 
 use super::{Answer, ContainerEngine, Pending, Requester};
@@ -41,7 +39,7 @@ impl ContainerEngine {
         now: Time,
         from: Requester,
         policy: ImageGc,
-        in_use: &BTreeSet<Name>,
+        in_use: &SortedSet<Name>,
         registry: &mut Registry,
     ) {
         let removed = self.images.collect(now, policy, in_use);

@@ -139,7 +139,7 @@ impl ContainerEngine {
         let (held, others) =
             std::mem::take(&mut self.pending).into_iter().partition(|(_, pending)| pause.must_wait(pending));
         self.pending = others;
-        let held: std::collections::BTreeMap<(Time, u64), Pending> = held;
+        let held: clustersim_base::SortedMap<(Time, u64), Pending> = held;
         pause.held.extend(held.into_iter().map(|((at, _), pending)| (at, since, pending)));
     }
 

@@ -9,9 +9,7 @@
 //!
 //! Invariant: the rates of a server's transfers together never exceed its bandwidth.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Digest, Duration, Time};
+use clustersim_base::{Digest, Duration, SortedMap, SortedSet, Time};
 
 use super::{Client, ServerId};
 
@@ -25,10 +23,10 @@ const BILLIONTHS: u128 = 1_000_000_000;
 #[derive(Default)]
 pub(super) struct Transfers {
     /// In bytes per second. Clients that are not listed have no limit.
-    interfaces: BTreeMap<Client, u64>,
-    active: BTreeMap<TransferId, Transfer>,
+    interfaces: SortedMap<Client, u64>,
+    active: SortedMap<TransferId, Transfer>,
     /// The classes of each server, by their cap in bytes per second.
-    classes: BTreeMap<ServerId, BTreeMap<u64, Class>>,
+    classes: SortedMap<ServerId, SortedMap<u64, Class>>,
     advanced_to: Time,
 }
 
@@ -44,7 +42,7 @@ struct Class {
     rate: u64,
     /// Billionths of a byte that each member has received since the class began.
     progress: u128,
-    members: BTreeSet<(u128, TransferId)>,
+    members: SortedSet<(u128, TransferId)>,
 }
 
 impl Transfers {
@@ -56,7 +54,7 @@ impl Transfers {
     pub fn advance(&mut self, now: Time) {
         let passed = u128::from(now.since(self.advanced_to).nanos());
         self.advanced_to = self.advanced_to.max(now);
-        for class in self.classes.values_mut().flat_map(BTreeMap::values_mut) {
+        for class in self.classes.values_mut().flat_map(SortedMap::values_mut) {
             class.progress += passed * u128::from(class.rate);
         }
     }
@@ -75,7 +73,7 @@ impl Transfers {
 
     /// The transfers that have all their bytes.
     pub fn complete(&self) -> Vec<TransferId> {
-        let classes = self.classes.values().flat_map(BTreeMap::values);
+        let classes = self.classes.values().flat_map(SortedMap::values);
         let done = classes.flat_map(|class| class.members.iter().take_while(|(end, _)| *end <= class.progress));
         done.map(|(_, id)| *id).collect()
     }

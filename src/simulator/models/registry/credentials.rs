@@ -1,12 +1,10 @@
 //! Which pods can log in to which registries (k/k `pkg/credentialprovider`).
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedMap, Time};
 use clustersim_protocol::wire::container::PullFor;
 
 /// The versions of objects by namespace and name, in order of time. A deleted one has no names.
-pub type Versions = BTreeMap<(Name, Name), Vec<(Time, Vec<Name>)>>;
+pub type Versions = SortedMap<(Name, Name), Vec<(Time, Vec<Name>)>>;
 
 /// The pull secrets of a run.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -1,10 +1,7 @@
 //! Moves the layers of pulls and pushes: limits of concurrency, caches, retries and unpacking. The
 //! jobs of one client share each transfer. If a job fails, the others take over its layers.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Digest, Duration, Time};
+use clustersim_base::{Digest, Duration, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::container::RuntimeError;
 
 use super::bandwidth::TransferId;
@@ -16,10 +13,10 @@ use crate::models::presets::{LAYER_RETRY_DELAY, UPLOAD_ATTEMPTS};
 #[derive(Default)]
 pub(super) struct Workspace {
     pub jobs: Vec<JobId>,
-    moving: BTreeMap<Digest, Moving>,
-    moved: BTreeSet<Digest>,
-    unpacking: BTreeMap<ChainId, JobId>,
-    pub unpacked: BTreeSet<ChainId>,
+    moving: SortedMap<Digest, Moving>,
+    moved: SortedSet<Digest>,
+    unpacking: SortedMap<ChainId, JobId>,
+    pub unpacked: SortedSet<ChainId>,
 }
 
 /// A layer that is being transferred, or waits for a cache or for its next attempt.
@@ -92,8 +89,8 @@ impl Registry {
         match packed {
             None if has_all => self.end(now, id, None),
             Some((chain, blob)) if workspace.moved.contains(&blob.digest) => {
-                if let Entry::Vacant(free) = workspace.unpacking.entry(*chain) {
-                    free.insert(id);
+                if !workspace.unpacking.contains_key(chain) {
+                    workspace.unpacking.insert(*chain, id);
                     let takes = Duration::from_secs(1).scale(blob.unpacked, self.catalog.unpack_rate.max(1));
                     self.timers.insert((now + takes, id, Timer::Unpacked(*chain)));
                 }
@@ -115,7 +112,7 @@ impl Registry {
         } else if lacks.is_some() {
             let waiting = self.fills.entry((moving.server, layer)).or_insert_with(|| {
                 self.transfers.begin((Client::Mirror(moving.server), layer), origin, moving.size);
-                BTreeSet::new()
+                SortedSet::new()
             });
             waiting.insert(client);
         } else {
@@ -129,7 +126,7 @@ impl Registry {
             None => {}
             Some(_) if let Client::Mirror(mirror) = client => {
                 self.servers.all[mirror.0].blobs.insert(layer);
-                while let Some(waiting) = self.fills.get_mut(&(mirror, layer)).and_then(BTreeSet::pop_first) {
+                while let Some(waiting) = self.fills.get_mut(&(mirror, layer)).and_then(SortedSet::pop_first) {
                     self.request_layer(now, (waiting, layer));
                     self.proceed(now, waiting);
                 }
@@ -196,7 +193,7 @@ impl Registry {
         let workspace = self.workspace(client);
         workspace.jobs.retain(|other| *other != id);
         workspace.unpacking.retain(|_, job| *job != id);
-        let dropped: Vec<_> = workspace.moving.extract_if(.., |_, moving| moving.job == id).collect();
+        let dropped = workspace.moving.remove_where(|moving| moving.job == id);
         if workspace.jobs.is_empty() {
             self.workspaces.remove(&client);
         }

@@ -12,11 +12,11 @@ mod layers;
 pub mod log;
 mod servers;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bandwidth::Transfers;
-use clustersim_base::{Cause, Digest, Duration, Name, Stream, Time};
+use clustersim_base::{Cause, Digest, Duration, Name, Order, SortedMap, SortedSet, Stream, Time};
 use clustersim_objects::image_reference::host;
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::{ImagesRemoved, PullFor, RuntimeError};
@@ -87,13 +87,13 @@ pub struct Registry {
     servers: Servers,
     transfers: Transfers,
     stream: Stream,
-    jobs: BTreeMap<JobId, Job>,
+    jobs: SortedMap<JobId, Job>,
     /// The clients with jobs in progress.
-    workspaces: BTreeMap<Client, Workspace>,
+    workspaces: SortedMap<Client, Workspace>,
     /// The layers that caches are fetching, each with the clients that wait for it.
-    fills: BTreeMap<(ServerId, Digest), BTreeSet<Client>>,
+    fills: SortedMap<(ServerId, Digest), SortedSet<Client>>,
     /// Timers of jobs that have ended are ignored.
-    timers: BTreeSet<(Time, JobId, Timer)>,
+    timers: SortedSet<(Time, JobId, Timer)>,
     /// The number of pushes that have begun.
     pushed: usize,
     results: Vec<PullResult>,
@@ -114,10 +114,10 @@ impl Registry {
             machines,
             transfers,
             stream,
-            jobs: BTreeMap::new(),
-            workspaces: BTreeMap::new(),
-            fills: BTreeMap::new(),
-            timers: BTreeSet::new(),
+            jobs: SortedMap::new(),
+            workspaces: SortedMap::new(),
+            fills: SortedMap::new(),
+            timers: SortedSet::new(),
             pushed: 0,
             results: Vec::new(),
             log: ImageLog::default(),
@@ -247,7 +247,7 @@ impl Registry {
             }
         }
         self.interrupt(now, broken);
-        self.results.sort_by_key(|result| result.job);
+        self.results.order_by_key(|result| result.job);
         results.append(&mut self.results);
         self.find_deadline();
     }

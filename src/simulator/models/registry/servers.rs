@@ -1,10 +1,10 @@
 //! How registries and mirrors answer a request for a manifest: outages, logins, tags, platforms
 //! and rate limits.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Digest, Name, Time};
+use clustersim_base::{Cause, Digest, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::{canonical, host, repository};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::RuntimeError;
@@ -28,11 +28,11 @@ pub(super) struct Server {
     pub plan: ServerPlan,
     pub troubles: Vec<(Trouble, Cause)>,
     /// The times of the pulls that count towards each quota.
-    counted: BTreeMap<Quota, VecDeque<Time>>,
+    counted: SortedMap<Quota, VecDeque<Time>>,
     /// The images that a mirror knows.
     cached: Tags,
     /// The layers that a mirror has.
-    pub blobs: BTreeSet<Digest>,
+    pub blobs: SortedSet<Digest>,
 }
 
 /// The pulls that a rate limit counts together.
@@ -105,10 +105,10 @@ pub(super) struct Servers {
     /// The servers of the catalog, and last the registry of all other hosts.
     pub all: Vec<Server>,
     /// The clients that reach no server, each with the number of a fault.
-    pub cuts: BTreeMap<(Client, u32), Cause>,
+    pub cuts: SortedMap<(Client, u32), Cause>,
     tags: Tags,
     /// The repositories that have each layer.
-    repositories: BTreeMap<Digest, BTreeSet<String>>,
+    repositories: SortedMap<Digest, SortedSet<String>>,
 }
 
 /// Where a registry has a layer that is to be pushed.
@@ -122,21 +122,21 @@ pub(super) enum Whereabouts {
 impl Servers {
     pub fn new(catalog: &Arc<ImageCatalog>) -> Servers {
         let server = |plan: ServerPlan| {
-            let (mut cached, mut blobs) = (Tags::default(), BTreeSet::new());
+            let (mut cached, mut blobs) = (Tags::default(), SortedSet::new());
             for image in plan.mirror.iter().flat_map(|mirror| &mirror.images) {
                 let index = catalog.index(image);
                 blobs.extend(index.blobs().map(|blob| blob.digest));
                 cached.set(image, index);
             }
-            Server { plan, troubles: Vec::new(), counted: BTreeMap::new(), cached, blobs }
+            Server { plan, troubles: Vec::new(), counted: SortedMap::new(), cached, blobs }
         };
         let all = catalog.servers.iter().cloned().chain([catalog.default_server()]).map(server).collect();
         let mut servers = Servers {
             catalog: catalog.clone(),
             all,
-            cuts: BTreeMap::new(),
+            cuts: SortedMap::new(),
             tags: catalog.tags.clone(),
-            repositories: BTreeMap::new(),
+            repositories: SortedMap::new(),
         };
         for image in catalog.tags.0.keys().chain(&catalog.bases) {
             catalog.index(image).blobs().for_each(|blob| servers.store(image, blob.digest));

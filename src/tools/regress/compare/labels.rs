@@ -1,7 +1,6 @@
 //! Short names for two runs: what differs between them.
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use clustersim_report::picture::shorten;
 use serde_json::Value;
 
@@ -54,7 +53,7 @@ fn compare(path: &mut String, values: [Option<&Value>; 2], found: &mut Vec<Diffe
     let length = path.len();
     match values {
         [Some(Value::Object(a)), Some(Value::Object(b))] => {
-            let names: BTreeSet<&String> = a.keys().chain(b.keys()).collect();
+            let names: SortedSet<&String> = a.keys().chain(b.keys()).collect();
             for name in names {
                 path.push_str(&key(name, length == 0));
                 compare(path, [a.get(name), b.get(name)], found);

@@ -7,9 +7,9 @@ mod rows;
 use std::path::Path;
 
 use clustersim_base::text::printable;
+use clustersim_canvas::Canvas;
 use clustersim_manifest::InputError;
 use clustersim_report::files::{make_folder, remove, write_whole};
-use clustersim_report::picture::canvas::Canvas;
 use clustersim_report::{Report, ReportError};
 use clustersim_simulator::engine::record::Record;
 pub use rows::Row;

@@ -1,11 +1,11 @@
 //! `compare.png`: ready replicas and failed requests of both runs over time, with the faults and
 //! steps of each run and the first difference.
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Order, Time};
+use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::Report;
 use clustersim_report::model::{Bucket, Replicas, path_name};
 use clustersim_report::picture::axis::{Panel, Stagger, round_up};
-use clustersim_report::picture::canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::{grouped, marks, shorten};
 
 use super::Comparison;
@@ -201,7 +201,7 @@ fn marks_of(comparison: &Comparison, a: &Report, b: &Report, panel: &Panel) -> S
         marks.push((at, format!("first difference, second {}", difference.second), palette::TEXT));
     }
     marks.retain(|(at, _, _)| *at <= panel.end);
-    marks.sort_by_key(|(at, _, _)| *at);
+    marks.order_by_key(|(at, _, _)| *at);
     let mut scratch = Canvas::new(WIDTH, 100.0);
     let mut labels = Stagger::default();
     for (at, text, colour) in marks {
@@ -233,7 +233,7 @@ fn pairs<'r>(a: &'r Report, b: &'r Report) -> Vec<Pair<'r>> {
         lasting.sum()
     };
     // The sort is stable: equal workloads stay in the order of their names.
-    pairs.sort_by_key(|pair| std::cmp::Reverse(lost(pair.a).abs_diff(lost(pair.b))));
+    pairs.order_by_key(|pair| std::cmp::Reverse(lost(pair.a).abs_diff(lost(pair.b))));
     pairs
 }
 

@@ -1,5 +1,6 @@
 //! The figures of two runs, side by side.
 
+use clustersim_base::Order;
 use clustersim_simulator::engine::record::Record;
 
 use crate::regress::figures;
@@ -38,7 +39,7 @@ pub fn of(a: &Record, b: &Record) -> Vec<Row> {
     };
     let mut rows: Vec<Row> = a.iter().chain(only_b).map(row).collect();
     // Totals stay at the end. The sort is stable.
-    rows.sort_by_key(|row| row.name.starts_with("counts."));
+    rows.order_by_key(|row| row.name.starts_with("counts."));
     rows
 }
 
@@ -109,7 +110,7 @@ fn sources(outcome: &Outcome) -> Vec<(Source, String)> {
             sources.push((figure.source, words));
         }
     }
-    sources.sort();
+    sources.order();
     sources
 }
 

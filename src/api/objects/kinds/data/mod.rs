@@ -13,12 +13,11 @@ mod rbac;
 mod workloads;
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::RwLock;
 
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap};
 use serde_json::{Map, Value};
 
 use super::Kind;
@@ -249,8 +248,8 @@ pub fn guess_plural(kind: &str) -> String {
 #[derive(Clone, Debug, Default)]
 pub struct CustomKinds {
     /// By group and kind.
-    known: BTreeMap<(String, String), Kind>,
-    short_names: BTreeMap<Kind, Vec<String>>,
+    known: SortedMap<(String, String), Kind>,
+    short_names: SortedMap<Kind, Vec<String>>,
 }
 
 impl CustomKinds {

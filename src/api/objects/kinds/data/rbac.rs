@@ -1,5 +1,6 @@
 //! Roles and their bindings.
 
+use clustersim_base::Order;
 use serde_json::Value;
 
 use crate::print::look::{Look, plain};
@@ -65,7 +66,7 @@ fn describe_role(role: &Value, _: &World, page: &mut Page) {
             }
         }
     }
-    rows.sort();
+    rows.order();
     rows.iter().for_each(|(_, row)| page.line(1, row));
 }
 

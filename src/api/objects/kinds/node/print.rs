@@ -1,7 +1,6 @@
 //! Tables and pages of nodes. The page includes the resources of the node's pods, as in kubectl.
 
-use std::collections::BTreeMap;
-
+use clustersim_base::{Order, SortedMap};
 use serde_json::Value;
 
 use crate::Quantity;
@@ -74,7 +73,7 @@ fn roles(node: &Value) -> String {
             roles.push(role);
         }
     }
-    roles.sort_unstable();
+    roles.order();
     roles.dedup();
     roles.join(",")
 }
@@ -117,7 +116,7 @@ fn describe(node: &Value, world: &World, page: &mut Page) {
 
 fn taints(node: &Value) -> Vec<String> {
     let mut taints: Vec<&Value> = node.list("spec.taints").iter().collect();
-    taints.sort_by_key(|taint| (taint.text("effect"), taint.text("key")));
+    taints.order_by_key(|taint| (taint.text("effect"), taint.text("key")));
     let one = |taint: &Value| {
         let value = taint.text("value");
         let value = if value.is_empty() { String::new() } else { format!("={value}") };
@@ -190,7 +189,7 @@ fn system(node: &Value, page: &mut Page) {
 }
 
 /// Amounts by resource.
-type Amounts = BTreeMap<String, Quantity>;
+type Amounts = SortedMap<String, Quantity>;
 
 fn pods(node: &Value, world: &World, page: &mut Page) {
     let here = |pod: &&Value| pod.text("spec.nodeName") == node.text("metadata.name") && !is_over(pod);

@@ -1,5 +1,6 @@
 //! Parts of pages that describe containers and pod templates.
 
+use clustersim_base::Order;
 use serde_json::Value;
 
 use super::describe_volumes::volumes;
@@ -232,7 +233,7 @@ fn resource_field(container: &Value, path: &str, divisor: &str) -> String {
 
 fn mounts(page: &mut Page, container: &Value) {
     let mut mounts: Vec<&Value> = container.list("volumeMounts").iter().collect();
-    mounts.sort_by_key(|mount| mount.text("mountPath"));
+    mounts.order_by_key(|mount| mount.text("mountPath"));
     page.line(2, if mounts.is_empty() { "Mounts:\t<none>" } else { "Mounts:" });
     for mount in mounts {
         let access = if mount.flag("readOnly") { "ro" } else { "rw" };
@@ -277,7 +278,7 @@ pub fn template(page: &mut Page, template: &Value) {
 /// `node.kubernetes.io/not-ready:NoExecute op=Exists for 300s`.
 pub fn tolerations(spec: &Value) -> Vec<String> {
     let mut all: Vec<&Value> = spec.list("tolerations").iter().collect();
-    all.sort_by_key(|toleration| toleration.text("key"));
+    all.order_by_key(|toleration| toleration.text("key"));
     let one = |toleration: &Value| {
         let (key, value, effect) = (toleration.text("key"), toleration.text("value"), toleration.text("effect"));
         let mut text = key.to_owned();
@@ -301,7 +302,7 @@ pub fn tolerations(spec: &Value) -> Vec<String> {
 /// Writes the spread constraints. Writes nothing if there are none.
 pub fn spread_constraints(page: &mut Page, margin: &str, constraints: &[Value]) {
     let mut all: Vec<&Value> = constraints.iter().collect();
-    all.sort_by_key(|constraint| constraint.text("topologyKey"));
+    all.order_by_key(|constraint| constraint.text("topologyKey"));
     let lines: Vec<String> = all
         .into_iter()
         .map(|constraint| {

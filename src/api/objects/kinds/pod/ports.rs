@@ -1,8 +1,6 @@
 //! The ports of a pod: those that Services and probes refer to by name, and those of its node.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedSet};
 
 use super::{Container, PodSpec, Probe};
 use crate::int_or_string::IntOrString;
@@ -27,7 +25,7 @@ impl HostPort {
     }
 
     /// Whether at least one of `wanted` conflicts with one of `used`.
-    pub fn any_conflict(wanted: &[HostPort], used: &BTreeSet<HostPort>) -> bool {
+    pub fn any_conflict(wanted: &[HostPort], used: &SortedSet<HostPort>) -> bool {
         !used.is_empty() && wanted.iter().any(|wanted| used.iter().any(|used| used.conflicts(wanted)))
     }
 }

@@ -1,8 +1,6 @@
 //! What an object uses of a quota (k/k `pkg/quota/v1/evaluator/core`).
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Duration, Name, Time};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 
 use super::{ResourceQuota, scopes};
 use crate::kinds::{Kind, Object};
@@ -127,8 +125,8 @@ fn compute(requests: &ResourceList, limits: &ResourceList) -> ResourceList {
 
 /// The required amounts that containers of the pod don't specify, each with the names of these
 /// containers (`podEvaluator.Constraints`).
-fn missing<'a>(pod: &'a Pod, limits: &[&'a Name]) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
-    let mut missing = BTreeMap::<&str, BTreeSet<&str>>::new();
+fn missing<'a>(pod: &'a Pod, limits: &[&'a Name]) -> SortedMap<&'a str, SortedSet<&'a str>> {
+    let mut missing = SortedMap::<&str, SortedSet<&str>>::new();
     if pod.spec.pod_level_resources().is_some() {
         return missing;
     }
@@ -187,7 +185,7 @@ pub fn charge(object: &Object, quotas: &[ResourceQuota], now: Time) -> Result<Ve
         }
         let missing = object.as_pod().map(|pod| missing(pod, &limits)).unwrap_or_default();
         if !missing.is_empty() {
-            let list = |names: &BTreeSet<&str>| names.iter().copied().collect::<Vec<_>>().join(",");
+            let list = |names: &SortedSet<&str>| names.iter().copied().collect::<Vec<_>>().join(",");
             let texts: Vec<String> =
                 missing.iter().map(|(limit, names)| format!("{limit} for: {}", list(names))).collect();
             return Err(format!("failed quota: {}: must specify {}", quota.meta.name, texts.join("; ")));
@@ -275,9 +273,9 @@ mod tests {
         if missing.is_empty() {
             return Ok(());
         }
-        let containers: BTreeSet<&str> = missing.values().flatten().copied().collect();
+        let containers: SortedSet<&str> = missing.values().flatten().copied().collect();
         expect("the number of containers", containers.len(), want["containersMissing"].clone())?;
-        let names: BTreeSet<&str> =
+        let names: SortedSet<&str> =
             want["resourcesMissing"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         expect("what is missing", json!(missing.keys().collect::<Vec<_>>()), json!(names))
     }

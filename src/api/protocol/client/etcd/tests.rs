@@ -344,6 +344,6 @@ fn requests_and_watches_move_when_the_endpoints_change() {
     }
     assert_eq!(moved, u32::from(first == gone));
     harness.open(4);
-    let turns: BTreeSet<u16> = (0..3).map(|_| (harness.send(range(), "d"), harness.take_request().0).1).collect();
+    let turns: SortedSet<u16> = (0..3).map(|_| (harness.send(range(), "d"), harness.take_request().0).1).collect();
     assert_eq!(turns, stay.iter().map(|member| member.0).collect());
 }

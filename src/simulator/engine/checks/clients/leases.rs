@@ -7,9 +7,7 @@
 //! The end of a lease is recognised by its keys: a revision deletes one of them although no client
 //! can have requested that. The same revision must then delete all keys of the lease.
 
-use std::collections::BTreeSet;
-
-use clustersim_base::{Duration, Map, Revision, Time};
+use clustersim_base::{Duration, Map, Revision, SortedSet, Time};
 use clustersim_protocol::wire::etcd::{LeaseId, StoreSnapshot};
 use clustersim_protocol::wire::history::Key;
 
@@ -31,7 +29,7 @@ struct Lease {
     until: Time,
     revoking: bool,
     ended: Option<(Time, Revision)>,
-    keys: BTreeSet<Key>,
+    keys: SortedSet<Key>,
 }
 
 impl Leases {

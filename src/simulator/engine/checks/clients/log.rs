@@ -5,9 +5,7 @@
 //! increases its version by one, and all changes of a transaction have the same revision, which no
 //! other transaction has.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Map, Revision};
+use clustersim_base::{Map, Revision, SortedMap};
 use clustersim_protocol::wire::etcd::{Applied, KeyValue, StoreSnapshot};
 use clustersim_protocol::wire::history::{Key, Written};
 
@@ -110,9 +108,9 @@ impl Log {
     }
 
     /// The changes of a revision: each key with its new value, or `None` for a deletion.
-    pub fn changes(&self, revision: Revision) -> BTreeMap<Key, Option<Written>> {
+    pub fn changes(&self, revision: Revision) -> SortedMap<Key, Option<Written>> {
         let Ok(place) = self.revisions.binary_search_by_key(&revision, |(revision, _)| *revision) else {
-            return BTreeMap::new();
+            return SortedMap::new();
         };
         self.keys_of(place).iter().map(|key| (*key, self.value(*key, revision))).collect()
     }

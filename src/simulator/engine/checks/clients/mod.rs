@@ -23,9 +23,7 @@ mod log;
 mod tests;
 mod watches;
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Map, Revision, Time};
+use clustersim_base::{Map, Revision, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::etcd::{Applied, StoreSnapshot};
 use clustersim_protocol::wire::history::{HistoryEvent, Key, Operation, OperationId, Outcome, Step, Written};
 use leases::Leases;
@@ -75,7 +73,7 @@ struct Effect {
     succeeded: bool,
     reads: Vec<Option<Written>>,
     /// The new value of each key that changes.
-    changes: BTreeMap<Key, Option<Written>>,
+    changes: SortedMap<Key, Option<Written>>,
 }
 
 impl Clients {
@@ -274,7 +272,7 @@ impl Clients {
     fn effect_at(&self, operation: &Operation, at: Revision) -> Effect {
         let held = |key: &Key| self.log.value(*key, at);
         let succeeded = operation.compares.iter().all(|(key, wanted)| held(key) == *wanted);
-        let (mut reads, mut changes): (Vec<_>, BTreeMap<Key, Option<Written>>) = (Vec::new(), BTreeMap::new());
+        let (mut reads, mut changes): (Vec<_>, SortedMap<Key, Option<Written>>) = (Vec::new(), SortedMap::new());
         for step in operation.branch(succeeded) {
             match step {
                 Step::Read(key) => reads.push(changes.get(key).copied().unwrap_or_else(|| held(key))),
@@ -339,7 +337,7 @@ impl Clients {
     /// their calls.
     fn unanswered_deletions(&self, history: &[(Time, HistoryEvent)]) -> Map<OperationId, Revision> {
         let deletes = |operation: &Operation| operation.steps().any(|step| matches!(step, Step::Delete(_)));
-        let mut waiting = BTreeMap::new();
+        let mut waiting = SortedMap::new();
         for (place, (_, event)) in history.iter().enumerate() {
             match event {
                 HistoryEvent::Called(id, operation) if deletes(operation) => {
@@ -352,7 +350,7 @@ impl Clients {
         let mut waiting: Vec<(usize, OperationId, &Operation)> =
             waiting.into_iter().map(|(id, (place, operation))| (place, id, operation)).collect();
         waiting.sort_unstable_by_key(|(place, ..)| *place);
-        let claimed: BTreeSet<Revision> = self.deletions.values().copied().collect();
+        let claimed: SortedSet<Revision> = self.deletions.values().copied().collect();
         let mut given = Map::default();
         let mut place = 0;
         while let Some(revision) = self.log.revision(place) {
@@ -377,7 +375,7 @@ impl Clients {
 
 /// The calls without a return.
 fn unreturned(history: &[(Time, HistoryEvent)]) -> Vec<(Time, HistoryEvent)> {
-    let mut pending: BTreeMap<OperationId, &(Time, HistoryEvent)> = BTreeMap::new();
+    let mut pending: SortedMap<OperationId, &(Time, HistoryEvent)> = SortedMap::new();
     for entry in history {
         match &entry.1 {
             HistoryEvent::Called(id, _) => drop(pending.insert(*id, entry)),
@@ -411,7 +409,7 @@ fn values(values: &[Option<Written>]) -> String {
     if texts.is_empty() { "no values".to_owned() } else { texts.join(", ") }
 }
 
-fn show(changes: &BTreeMap<Key, Option<Written>>) -> String {
+fn show(changes: &SortedMap<Key, Option<Written>>) -> String {
     let one = |(key, value): (&Key, &Option<Written>)| format!("key {} to {}", key.0, values(&[*value]));
     let texts: Vec<String> = changes.iter().map(one).collect();
     if texts.is_empty() { "no key".to_owned() } else { texts.join(", ") }

@@ -5,9 +5,7 @@
 //! and those that its cache has had for [`VISIBLE`]. While a sync sends its creations, none of them
 //! brings this number up to the limit. Pods whose creation was answered with an error don't count.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use clustersim_base::{Map, Name, Time};
+use clustersim_base::{Map, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{Key, Kind, Object, ObjectsByKey, Pod, Uid};
 use clustersim_protocol::wire::api::{ApiResponse, Body};
@@ -18,7 +16,7 @@ use super::{Sent, VISIBLE, name};
 /// The pods that each manager must know.
 #[derive(Default)]
 pub(super) struct KnownPods {
-    managers: BTreeMap<Address, Known>,
+    managers: SortedMap<Address, Known>,
     /// The most pods that each workload has ever wanted. A manager may still be carrying out an
     /// earlier decision.
     most: Map<Uid, u64>,
@@ -29,7 +27,7 @@ struct Known {
     conn: Conn,
     /// By owner and node. Only the pods of DaemonSets are separated by node; for the others, the
     /// name is empty. An owner is added with its first creation.
-    pods: Map<Uid, BTreeMap<Name, BTreeSet<Uid>>>,
+    pods: Map<Uid, SortedMap<Name, SortedSet<Uid>>>,
     /// The creations without an answer, by the number of the request.
     waiting: Map<u64, (Uid, Name)>,
 }
@@ -101,7 +99,7 @@ impl KnownPods {
         let node = place(pod);
         known.waiting.insert(sent.request.id, (reference.uid.clone(), node.clone()));
         let nodes = known.pods.entry(reference.uid.clone()).or_insert_with(|| in_cache(sent, &reference.uid));
-        let count = nodes.get(&node).map_or(0, BTreeSet::len);
+        let count = nodes.get(&node).map_or(0, SortedSet::len);
         (count as u64 >= limit).then(|| {
             let place = if node.is_empty() { String::new() } else { format!(" on {node}") };
             let owner = format!("{} {}", owner.key.kind().name(), name(owner.object.meta()));
@@ -122,8 +120,8 @@ impl KnownPods {
 }
 
 /// The pods of an owner that the manager's cache has had for a while.
-fn in_cache(sent: &Sent, owner: &Uid) -> BTreeMap<Name, BTreeSet<Uid>> {
-    let mut nodes: BTreeMap<Name, BTreeSet<Uid>> = BTreeMap::new();
+fn in_cache(sent: &Sent, owner: &Uid) -> SortedMap<Name, SortedSet<Uid>> {
+    let mut nodes: SortedMap<Name, SortedSet<Uid>> = SortedMap::new();
     for (key, stored) in sent.cache.into_iter().flat_map(|cache| cache.controlled_by(owner, Kind::Pod)) {
         let Some(pod) = stored.object.as_pod() else { continue };
         let node = place(pod);

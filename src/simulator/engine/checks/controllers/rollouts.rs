@@ -5,9 +5,9 @@
 //! The Deployment controller may see old versions of the other ReplicaSets. They therefore count
 //! with the value that is best for the controller among those of the last [`VISIBLE`].
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
-use clustersim_base::{Map, Time};
+use clustersim_base::{Map, SortedSet, Time};
 use clustersim_objects::workload::StrategyKind;
 use clustersim_objects::{Deployment, IntOrPercent, Key, Kind, Object, ObjectsByKey, ReplicaSet, Uid};
 use clustersim_protocol::wire::api::{Part, Verb};
@@ -23,7 +23,7 @@ pub(super) struct Rollouts {
     sizes: Map<Uid, Recent<Size>>,
     limits: Map<Uid, Recent<Limits>>,
     /// The ReplicaSets of each Deployment, by its UID. `None` until a request scales one.
-    sets: Option<Map<Uid, BTreeSet<Key>>>,
+    sets: Option<Map<Uid, SortedSet<Key>>>,
 }
 
 /// The replicas of a ReplicaSet, and how many of them are available.
@@ -187,7 +187,7 @@ impl Rollouts {
 }
 
 /// All ReplicaSets by the UIDs of their Deployments.
-fn all_sets(truth: &ObjectsByKey) -> Map<Uid, BTreeSet<Key>> {
+fn all_sets(truth: &ObjectsByKey) -> Map<Uid, SortedSet<Key>> {
     let mut sets = Map::default();
     let of_kind = truth.select(|stored| stored.key.kind() == Kind::ReplicaSet);
     for set in of_kind.iter().filter_map(|stored| stored.object.as_replica_set()) {
@@ -196,7 +196,7 @@ fn all_sets(truth: &ObjectsByKey) -> Map<Uid, BTreeSet<Key>> {
     sets
 }
 
-fn index(sets: &mut Map<Uid, BTreeSet<Key>>, set: &ReplicaSet, present: bool) {
+fn index(sets: &mut Map<Uid, SortedSet<Key>>, set: &ReplicaSet, present: bool) {
     let Some(owner) = set.meta.controller() else { return };
     let key = Key::new(Kind::ReplicaSet, &set.meta.namespace, &set.meta.name);
     let keys = sets.entry(owner.uid.clone()).or_default();

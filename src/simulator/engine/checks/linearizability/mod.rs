@@ -29,14 +29,12 @@ mod prepare;
 mod search;
 mod witness;
 
-use std::collections::BTreeMap;
-
-use clustersim_base::Time;
+use clustersim_base::{SortedMap, Time};
 use clustersim_protocol::wire::history::{HistoryEvent, Key, OperationId, Written};
 pub use witness::linearization;
 
 /// The contents of the store when a history begins.
-pub type Initial = BTreeMap<Key, Written>;
+pub type Initial = SortedMap<Key, Written>;
 
 /// Maximum number of configurations per history. They take some seconds at worst. A correct run of
 /// 3,000 operations needs about as many.

@@ -16,9 +16,7 @@
 //! - Values that no operation read or compared are interchangeable. They are all encoded as
 //!   [`UNSEEN`].
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Map, Time};
+use clustersim_base::{Map, Order, SortedMap, Time};
 use clustersim_protocol::wire::history::{HistoryEvent, Key, Operation, OperationId, Outcome, Step, Written};
 
 use super::Initial;
@@ -210,10 +208,10 @@ fn way(operation: &Operation, succeeded: bool, reads: Option<&[Option<Written>]>
     if seen.is_some_and(|mut left| left.next().is_some()) {
         return None;
     }
-    way.sees.sort_unstable();
+    way.sees.order();
     way.sees.dedup();
-    way.writes.sort_unstable();
-    way.differs.sort_unstable();
+    way.writes.order();
+    way.differs.order();
     way.differs.dedup();
     if way.sees.windows(2).any(|pair| pair[0].0 == pair[1].0) {
         return None;
@@ -315,7 +313,7 @@ fn drop_unneeded(candidates: &mut Vec<Candidate<'_>>) {
 /// Splits the operations into groups without common keys, and numbers the keys and values of each
 /// group.
 fn group(candidates: &[Candidate<'_>], initial: &Initial) -> Vec<Group> {
-    let mut keys: BTreeMap<Key, usize> = BTreeMap::new();
+    let mut keys: SortedMap<Key, usize> = SortedMap::new();
     let mut parents: Vec<usize> = Vec::new();
     let mut candidate_keys: Vec<usize> = Vec::with_capacity(candidates.len());
     for one in candidates {
@@ -362,7 +360,7 @@ fn root(parents: &mut [usize], mut at: usize) -> usize {
 }
 
 fn number(members: &[&Candidate<'_>], initial: &Initial) -> Group {
-    let mut keys: BTreeMap<Key, u32> = BTreeMap::new();
+    let mut keys: SortedMap<Key, u32> = SortedMap::new();
     let mut codes: Map<Written, Code> = Map::default();
     let ways = || members.iter().flat_map(|one| &one.ways);
     for way in ways() {

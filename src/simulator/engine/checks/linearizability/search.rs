@@ -28,7 +28,7 @@
 //! configurations. If it finds a linearization, the history is linearizable. Otherwise the *full*
 //! pass decides.
 
-use clustersim_base::{Map, Set};
+use clustersim_base::{Map, Order, Set};
 
 use super::prepare::{ABSENT, Code, FIRST_SEEN, Group, Item, NEVER, Position, UNSEEN, Way};
 
@@ -172,7 +172,7 @@ impl<'a> Search<'a> {
                 ));
             }
         }
-        events.sort_unstable();
+        events.order();
         for (_, kind, item) in events {
             if kind == EventKind::Call {
                 self.call(item);
@@ -217,7 +217,7 @@ impl<'a> Search<'a> {
             self.by_value[*value as usize].push(number);
         } else {
             let mut keys: Vec<u32> = class.ways.iter().flat_map(|way| way.writes.iter().map(|(key, _)| *key)).collect();
-            keys.sort_unstable();
+            keys.order();
             keys.dedup();
             keys.into_iter().for_each(|key| self.by_key[key as usize].push(number));
         }
@@ -261,7 +261,7 @@ impl<'a> Search<'a> {
         self.configurations = kept.configurations;
         if self.quick && self.configurations.len() > QUICK_MAX {
             self.configurations
-                .sort_by_key(|configuration| configuration.used.iter().map(|(_, count)| count).sum::<u32>());
+                .order_by_key(|configuration| configuration.used.iter().map(|(_, count)| count).sum::<u32>());
             self.configurations.truncate(QUICK_MAX);
         }
         self.observers.retain(|&pending| pending != number);

@@ -4,9 +4,7 @@
 //! true order of calls and returns and explains every response. If it is not one, the history may
 //! still be linearizable, and the search has to decide.
 
-use std::collections::BTreeMap;
-
-use clustersim_base::{Map, Revision, Time};
+use clustersim_base::{Map, Revision, SortedMap, Time};
 use clustersim_protocol::wire::history::{HistoryEvent, Key, Operation, OperationId, Outcome, Step, Written};
 
 use super::Initial;
@@ -41,7 +39,7 @@ pub fn linearization(
         !steps.iter().any(|step| matches!(step, Step::Write(..))) && !deleted(item.id)
     };
     items.sort_by_cached_key(|item| (item.revision, saw(item), item.called));
-    let mut state: BTreeMap<Key, Written> = initial.clone();
+    let mut state: SortedMap<Key, Written> = initial.clone();
     let mut last_call = 0;
     for item in &items {
         // This operation returned before an operation was called that comes earlier in this order.
@@ -94,7 +92,7 @@ fn items<'a>(
 }
 
 /// Applies an operation to the state and returns the response that its client should get.
-fn apply(operation: &Operation, state: &mut BTreeMap<Key, Written>) -> (bool, Vec<Option<Written>>) {
+fn apply(operation: &Operation, state: &mut SortedMap<Key, Written>) -> (bool, Vec<Option<Written>>) {
     let succeeded = operation.compares.iter().all(|(key, value)| state.get(key).copied() == *value);
     let mut reads = Vec::new();
     for step in operation.branch(succeeded) {

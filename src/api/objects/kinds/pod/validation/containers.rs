@@ -1,7 +1,6 @@
 //! Validation of containers (k/k `pkg/apis/core/validation`).
 
-use std::collections::BTreeSet;
-
+use clustersim_base::SortedSet;
 use serde_json::Value;
 
 use super::super::{Container, Lifecycle, PodSpec, Probe, Resources};
@@ -15,7 +14,7 @@ const ONLY_SIDECARS: &str = "Forbidden: may not be set for init containers witho
 pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut Vec<Violation>) {
     let mut names: Vec<&str> = Vec::new();
     for (list, containers) in [("containers", &spec.containers), ("initContainers", &spec.init_containers)] {
-        let mut host_ports = BTreeSet::new();
+        let mut host_ports = SortedSet::new();
         for (number, container) in containers.iter().enumerate() {
             let at = format!("{at}.{list}[{number}]");
             check_container(container, spec, &at, found);
@@ -212,7 +211,7 @@ pub(super) fn check_resources(resources: &Resources, at: &str, found: &mut Vec<V
 fn check_mounts(spec: &PodSpec, container: &Container, at: &str, has_all_volumes: bool, found: &mut Vec<Violation>) {
     for (list, target) in [("volumeMounts", "mountPath"), ("volumeDevices", "devicePath")] {
         let mounts = container.rest.get(list).and_then(Value::as_array);
-        let mut targets = BTreeSet::new();
+        let mut targets = SortedSet::new();
         for (number, mount) in mounts.into_iter().flatten().enumerate() {
             let at = format!("{at}.{list}[{number}]");
             let name = mount["name"].as_str().unwrap_or("");

@@ -1,5 +1,7 @@
 //! A canvas for rectangles, lines, hatching and text. It uses the bitmap backend of plotters and an
 //! embedded font. Coordinates are pixels of the final picture.
+//!
+//! All loops over pixels are in this crate, because it is optimised and the reports are not.
 
 use std::io;
 use std::path::Path;
@@ -212,11 +214,16 @@ impl Canvas {
         small
     }
 
-    /// Writes the picture. The extension of the file name decides the format.
+    /// Writes the picture as a PNG file.
     pub fn save(&self, path: &Path) -> io::Result<()> {
-        let mut backend = BitMapBackend::new(path, self.size());
-        let drawn = backend.blit_bitmap((0, 0), self.size(), &self.averaged()).and_then(|()| backend.present());
-        drawn.map_err(|error| as_io_error(error.to_string()))
+        let (mut bytes, (width, height)) = (Vec::new(), self.size());
+        let mut encoder = png::Encoder::new(&mut bytes, width, height);
+        encoder.set_color(png::ColorType::Rgb);
+        encoder.set_compression(png::Compression::Fast);
+        let mut writer = encoder.write_header()?;
+        writer.write_image_data(&self.averaged())?;
+        writer.finish()?;
+        std::fs::write(path, bytes)
     }
 
     fn with_area<T>(&mut self, draw: impl FnOnce(&DrawingArea<BitMapBackend, plotters::coord::Shift>) -> T) -> T {
@@ -227,13 +234,6 @@ impl Canvas {
 }
 
 const INTO_MEMORY: &str = "drawing into memory can't fail";
-
-/// The error of the operating system behind an error of the drawing backend. The backend passes it
-/// on only as text, which ends in `(os error 28)` for a full disk.
-fn as_io_error(text: String) -> io::Error {
-    let code = text.split_once("(os error ").and_then(|(_, rest)| rest.split_once(')')?.0.parse().ok());
-    code.map_or_else(|| io::Error::other(text), io::Error::from_raw_os_error)
-}
 
 /// Text with its style and position.
 pub struct Label<'c> {
