@@ -22,12 +22,21 @@ pub struct Unknown {
     pub known: &'static [&'static str],
 }
 
-/// Reads the tree, or only its field `inside`, as a `T`, and finds all errors: after each error,
+/// Checks a value, and returns its first error.
+pub type Check<'a> = &'a dyn Fn(NodeDeserializer<'_>) -> Result<(), ReadError>;
+
+/// Checks that a value can be read as a `T`.
+pub fn is_a<T: DeserializeOwned>(value: NodeDeserializer<'_>) -> Result<(), ReadError> {
+    T::deserialize(value).map(drop)
+}
+
+/// Checks the tree, or only its field `inside`, and finds all errors: after each error,
 /// the wrong value is removed from the tree and the rest is read again. `path` is the path of the
 /// tree in its file.
 ///
 /// Returns the errors and the unknown fields. Unknown fields stay in the tree.
-pub fn read<T: DeserializeOwned>(
+pub fn read(
+    check: Check<'_>,
     file: &str,
     tree: &mut Pruned,
     inside: Option<&'static str>,
@@ -42,7 +51,7 @@ pub fn read<T: DeserializeOwned>(
             Some(key) => (tree.root.get(key), Path::default().key(key)),
         };
         let Some(node) = node else { break };
-        let result = T::deserialize(NodeDeserializer { node, path: inner.clone(), unknown: &noted });
+        let result = check(NodeDeserializer { node, trail: &Trail::Root(&inner), unknown: &noted });
         for field in noted.into_inner() {
             let field = Unknown { path: path.join(&tree.original(field.path.as_str())), ..field };
             if !unknown.iter().any(|known| known.path == field.path) {
@@ -50,6 +59,7 @@ pub fn read<T: DeserializeOwned>(
             }
         }
         let Err(error) = result else { break };
+        let error = *error.0;
         let (at, place) = error.at.unwrap_or((inner.clone(), node.place));
         let original = tree.original(at.as_str());
         // After a removal, further errors about the same value may only be consequences.
@@ -70,7 +80,10 @@ pub fn read<T: DeserializeOwned>(
 
 /// An error of the deserializer. The innermost value that contains it sets `at`.
 #[derive(Debug)]
-struct ReadError {
+pub struct ReadError(Box<Details>);
+
+#[derive(Debug)]
+struct Details {
     message: String,
     expected: Option<String>,
     suggestion: Option<String>,
@@ -79,13 +92,18 @@ struct ReadError {
 
 impl ReadError {
     fn new(message: String) -> ReadError {
-        ReadError { message, expected: None, suggestion: None, at: None }
+        ReadError(Box::new(Details { message, expected: None, suggestion: None, at: None }))
+    }
+
+    fn expecting(mut self, expected: String) -> ReadError {
+        self.0.expected = Some(expected);
+        self
     }
 }
 
 impl fmt::Display for ReadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
+        f.write_str(&self.0.message)
     }
 }
 
@@ -101,23 +119,19 @@ impl de::Error for ReadError {
             "i8" | "i16" | "i32" | "i64" => "an integer".to_owned(),
             other => plainly(other),
         };
-        ReadError { expected: Some(expected), ..ReadError::new(format!("{} has the wrong type", shown(found))) }
+        ReadError::new(format!("{} has the wrong type", shown(found))).expecting(expected)
     }
 
     fn invalid_value(found: de::Unexpected<'_>, expected: &dyn de::Expected) -> ReadError {
-        ReadError {
-            expected: Some(plainly(&expected.to_string())),
-            ..ReadError::new(format!("{} is not valid here", shown(found)))
-        }
+        ReadError::new(format!("{} is not valid here", shown(found))).expecting(plainly(&expected.to_string()))
     }
 
     fn unknown_variant(variant: &str, expected: &'static [&'static str]) -> ReadError {
         let list = expected.iter().map(|name| format!("\"{name}\"")).collect::<Vec<_>>().join(", ");
-        ReadError {
-            expected: Some(if expected.len() == 1 { list } else { format!("one of {list}") }),
-            suggestion: super::nearest(variant, expected.iter().copied()),
-            ..ReadError::new(format!("\"{variant}\" is not valid here"))
-        }
+        let expected_text = if expected.len() == 1 { list } else { format!("one of {list}") };
+        let mut error = ReadError::new(format!("\"{variant}\" is not valid here")).expecting(expected_text);
+        error.0.suggestion = super::nearest(variant, expected.iter().copied());
+        error
     }
 
     fn missing_field(field: &'static str) -> ReadError {
@@ -155,39 +169,95 @@ fn plainly(expected: &str) -> String {
     }
 }
 
+/// The way from the root to a value. It becomes a [`Path`] only if there is something to report.
+enum Trail<'a> {
+    Root(&'a Path),
+    Key(&'a Trail<'a>, &'a str),
+    Index(&'a Trail<'a>, usize),
+}
+
+impl Trail<'_> {
+    fn path(&self) -> Path {
+        match self {
+            Trail::Root(path) => (*path).clone(),
+            Trail::Key(above, key) => above.path().key(key),
+            Trail::Index(above, index) => above.path().index(*index),
+        }
+    }
+}
+
 /// Deserializes a value of the tree.
-struct NodeDeserializer<'a> {
-    node: &'a Node,
-    path: Path,
+#[derive(Clone, Copy)]
+pub struct NodeDeserializer<'a> {
+    pub node: &'a Node,
+    trail: &'a Trail<'a>,
     unknown: &'a RefCell<Vec<Unknown>>,
 }
 
 impl<'a> NodeDeserializer<'a> {
-    fn inner(&self, node: &'a Node, path: Path) -> NodeDeserializer<'a> {
-        NodeDeserializer { node, path, unknown: self.unknown }
+    /// Reads an entry of this object.
+    pub fn at_entry<T>(self, entry: &Entry, read: impl FnOnce(NodeDeserializer<'_>) -> T) -> T {
+        read(NodeDeserializer { node: &entry.node, trail: &Trail::Key(self.trail, &entry.key), unknown: self.unknown })
     }
 
-    fn located<T>(&self, result: Result<T, ReadError>) -> Result<T, ReadError> {
-        result.map_err(|mut error| {
-            error.at.get_or_insert_with(|| (self.path.clone(), self.node.place));
-            error
-        })
+    /// Reads an item of this list.
+    pub fn at_item<T>(self, items: &[Node], index: usize, read: impl FnOnce(NodeDeserializer<'_>) -> T) -> T {
+        read(NodeDeserializer { node: &items[index], trail: &Trail::Index(self.trail, index), unknown: self.unknown })
+    }
+
+    /// Gives an error the path and position of this value, unless it has those of an inner one.
+    pub fn locate(self, mut error: ReadError) -> ReadError {
+        error.0.at.get_or_insert_with(|| (self.trail.path(), self.node.place));
+        error
+    }
+
+    pub fn wrong_type(self, expected: &str) -> Result<(), ReadError> {
+        Err(self.locate(de::Error::invalid_type(self.unexpected(), &expected)))
+    }
+
+    /// This value as serde's errors describe it.
+    pub fn unexpected(self) -> de::Unexpected<'a> {
+        match &self.node.value {
+            Value::Null => de::Unexpected::Unit,
+            Value::Bool(value) => de::Unexpected::Bool(*value),
+            Value::Number(number) => match (number.as_u64(), number.as_i64()) {
+                (Some(value), _) => de::Unexpected::Unsigned(value),
+                (_, Some(value)) => de::Unexpected::Signed(value),
+                _ => de::Unexpected::Float(number.as_f64().unwrap_or(f64::NAN)),
+            },
+            Value::String(text) => de::Unexpected::Str(text),
+            Value::List(_) => de::Unexpected::Seq,
+            Value::Map(_) => de::Unexpected::Map,
+        }
+    }
+
+    /// Notes the fields of this object that are not `known`.
+    pub fn note_unknown(self, known: &'static [&'static str]) {
+        let Value::Map(entries) = &self.node.value else { return };
+        for entry in entries.iter().filter(|entry| !known.contains(&entry.key.as_str())) {
+            let (path, name) = (self.trail.path().key(&entry.key), entry.key.clone());
+            self.unknown.borrow_mut().push(Unknown { path, place: entry.key_place, name, known });
+        }
+    }
+
+    fn located<T>(self, result: Result<T, ReadError>) -> Result<T, ReadError> {
+        match result {
+            Ok(value) => Ok(value),
+            Err(error) => Err(self.locate(error)),
+        }
     }
 
     fn visit<'de, V: de::Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
-        let result = match &self.node.value {
-            Value::Null => visitor.visit_unit(),
-            Value::Bool(value) => visitor.visit_bool(*value),
-            Value::Number(number) => match (number.as_u64(), number.as_i64()) {
-                (Some(value), _) => visitor.visit_u64(value),
-                (_, Some(value)) => visitor.visit_i64(value),
-                _ => visitor.visit_f64(number.as_f64().unwrap_or(f64::NAN)),
-            },
-            Value::String(text) => visitor.visit_str(text),
-            Value::List(items) => visitor.visit_seq(Items { at: &self, items, next: 0 }),
-            Value::Map(entries) => visitor.visit_map(Fields { at: &self, entries, next: 0 }),
-        };
-        self.located(result)
+        self.located(match (&self.node.value, self.unexpected()) {
+            (Value::Null, _) => visitor.visit_unit(),
+            (Value::Bool(value), _) => visitor.visit_bool(*value),
+            (Value::Number(_), de::Unexpected::Unsigned(value)) => visitor.visit_u64(value),
+            (Value::Number(_), de::Unexpected::Signed(value)) => visitor.visit_i64(value),
+            (Value::Number(number), _) => visitor.visit_f64(number.as_f64().unwrap_or(f64::NAN)),
+            (Value::String(text), _) => visitor.visit_str(text),
+            (Value::List(items), _) => visitor.visit_seq(Items { at: self, items, next: 0 }),
+            (Value::Map(entries), _) => visitor.visit_map(Fields { at: self, entries, next: 0 }),
+        })
     }
 }
 
@@ -249,17 +319,7 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, ReadError> {
-        if let Value::Map(entries) = &self.node.value {
-            for entry in entries.iter().filter(|entry| !fields.contains(&entry.key.as_str())) {
-                let path = self.path.key(&entry.key);
-                self.unknown.borrow_mut().push(Unknown {
-                    path,
-                    place: entry.key_place,
-                    name: entry.key.clone(),
-                    known: fields,
-                });
-            }
-        }
+        self.note_unknown(fields);
         self.visit(visitor)
     }
 
@@ -269,44 +329,44 @@ impl<'de> de::Deserializer<'de> for NodeDeserializer<'_> {
         _variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, ReadError> {
-        let result = match &self.node.value {
-            Value::String(text) => visitor.visit_enum(text.as_str().into_deserializer()),
-            Value::Map(entries) if entries.len() == 1 => {
-                visitor.visit_enum(de::value::MapAccessDeserializer::new(Fields { at: &self, entries, next: 0 }))
-            }
-            _ => Err(ReadError {
-                expected: Some("a name".to_owned()),
-                ..ReadError::new(format!("{} has the wrong type", self.node.type_name()))
-            }),
-        };
+        let result =
+            match &self.node.value {
+                Value::String(text) => visitor.visit_enum(text.as_str().into_deserializer()),
+                Value::Map(entries) if entries.len() == 1 => {
+                    visitor.visit_enum(de::value::MapAccessDeserializer::new(Fields { at: self, entries, next: 0 }))
+                }
+                _ => Err(ReadError::new(format!("{} has the wrong type", self.node.type_name()))
+                    .expecting("a name".to_owned())),
+            };
         self.located(result)
     }
 }
 
-struct Items<'a, 'b> {
-    at: &'b NodeDeserializer<'a>,
+struct Items<'a> {
+    at: NodeDeserializer<'a>,
     items: &'a [Node],
     next: usize,
 }
 
-impl<'de> de::SeqAccess<'de> for Items<'_, '_> {
+impl<'de> de::SeqAccess<'de> for Items<'_> {
     type Error = ReadError;
 
     fn next_element_seed<T: de::DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, ReadError> {
-        let Some(item) = self.items.get(self.next) else { return Ok(None) };
-        let path = self.at.path.index(self.next);
+        if self.next == self.items.len() {
+            return Ok(None);
+        }
         self.next += 1;
-        seed.deserialize(self.at.inner(item, path)).map(Some)
+        self.at.at_item(self.items, self.next - 1, |item| seed.deserialize(item)).map(Some)
     }
 }
 
-struct Fields<'a, 'b> {
-    at: &'b NodeDeserializer<'a>,
+struct Fields<'a> {
+    at: NodeDeserializer<'a>,
     entries: &'a [Entry],
     next: usize,
 }
 
-impl<'de> de::MapAccess<'de> for Fields<'_, '_> {
+impl<'de> de::MapAccess<'de> for Fields<'_> {
     type Error = ReadError;
 
     fn next_key_seed<K: de::DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, ReadError> {
@@ -316,7 +376,6 @@ impl<'de> de::MapAccess<'de> for Fields<'_, '_> {
     }
 
     fn next_value_seed<V: de::DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, ReadError> {
-        let entry = &self.entries[self.next - 1];
-        seed.deserialize(self.at.inner(&entry.node, self.at.path.key(&entry.key)))
+        self.at.at_entry(&self.entries[self.next - 1], |value| seed.deserialize(value))
     }
 }

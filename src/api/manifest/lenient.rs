@@ -5,6 +5,7 @@ use clustersim_objects::resource::ManifestChecker;
 use clustersim_objects::{Kind, Meta};
 use serde::de::DeserializeOwned;
 
+use super::upstream::Type;
 use super::{InputError, Node, Path, Pruned, check};
 
 /// The paths of the fields that Kubernetes' type of the kind doesn't have.
@@ -35,15 +36,17 @@ impl Checker {
 }
 
 impl ManifestChecker for Checker {
-    fn upstream<T: DeserializeOwned>(&mut self) -> bool {
-        let (removed, unknown) = check::read::<T>("", &mut self.tree, None, &Path::default());
+    fn upstream(&mut self, api_version: &str, kind: &str) -> bool {
+        let upstream = Type::named(api_version, kind);
+        let (removed, unknown) =
+            check::read(&|value| upstream.check(value), "", &mut self.tree, None, &Path::default());
         self.removed.extend(removed);
         self.unknown.extend(unknown.into_iter().map(|field| field.path));
         true
     }
 
     fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) -> bool {
-        self.removed.extend(check::read::<T>("", &mut self.tree, part, &Path::default()).0);
+        self.removed.extend(check::read(&check::is_a::<T>, "", &mut self.tree, part, &Path::default()).0);
         true
     }
 

@@ -8,15 +8,15 @@ use clustersim_base::Name;
 use clustersim_objects::resource::ManifestChecker;
 use clustersim_objects::scheduling::NodeAffinity;
 use clustersim_objects::{Kind, Object, validation};
-use k8s_openapi::api::core::v1 as core;
 use serde::de::DeserializeOwned;
 
-use super::check::{self, Unknown};
+use super::check::{self, Check, Unknown};
 use super::error::{Concern, Errors, InputError, NOT_MODELLED, Warning};
 use super::kinds::{self, UsedKinds};
 use super::path::Path;
 use super::prune::Pruned;
 use super::tree::{Entry, Node, Place, Value};
+use super::upstream::Type;
 
 /// The objects of a document, and the warnings about it.
 #[derive(Clone, Debug, Default)]
@@ -48,9 +48,9 @@ pub fn node_affinity(file: &str, node: &Node, path: &Path, errors: &mut Errors) 
     let mut kinds = UsedKinds::default();
     let mut reader = Reader { file, errors, kinds: &mut kinds, read: Manifests::default() };
     let mut tree = Pruned::new(node.clone());
-    let accepted = reader.check_upstream_type::<core::NodeAffinity>(&mut tree, path);
+    let accepted = reader.check_upstream_type(Type::named("v1", "NodeAffinity"), &mut tree, path);
     tree.root = cleaned(&tree.root);
-    let read = reader.check_own_type::<NodeAffinity>(&mut tree, None, path);
+    let read = reader.check_own_type(&check::is_a::<NodeAffinity>, &mut tree, None, path);
     if !(accepted && read) {
         return None;
     }
@@ -255,8 +255,8 @@ impl Reader<'_> {
         }
     }
 
-    fn check_upstream_type<T: DeserializeOwned>(&mut self, tree: &mut Pruned, path: &Path) -> bool {
-        let (errors, mut unknown) = check::read::<T>(self.file, tree, None, path);
+    fn check_upstream_type(&mut self, upstream: &'static Type, tree: &mut Pruned, path: &Path) -> bool {
+        let (errors, mut unknown) = check::read(&|value| upstream.check(value), self.file, tree, None, path);
         // Newer clusters report more, and a new object starts without a status anyway.
         unknown.retain(|field| !is_in_status(path, &field.path));
         let sound = errors.is_empty() && unknown.is_empty();
@@ -277,13 +277,8 @@ impl Reader<'_> {
 
     /// Checks the manifest against the simulator's type. It also checks enumerations and ranges,
     /// which Kubernetes' types leave to validation.
-    fn check_own_type<T: DeserializeOwned>(
-        &mut self,
-        tree: &mut Pruned,
-        inside: Option<&'static str>,
-        base: &Path,
-    ) -> bool {
-        let (errors, unknown) = check::read::<T>(self.file, tree, inside, base);
+    fn check_own_type(&mut self, own: Check<'_>, tree: &mut Pruned, inside: Option<&'static str>, base: &Path) -> bool {
+        let (errors, unknown) = check::read(own, self.file, tree, inside, base);
         for Unknown { path, place, .. } in unknown {
             let is_expected =
                 matches!(path.as_str().rsplit('.').next(), Some("apiVersion" | "kind" | "creationTimestamp"));
@@ -335,14 +330,14 @@ struct Checker<'a, 'b> {
 }
 
 impl ManifestChecker for Checker<'_, '_> {
-    fn upstream<T: DeserializeOwned>(&mut self) -> bool {
-        let accepted = self.reader.check_upstream_type::<T>(&mut self.tree, self.path);
+    fn upstream(&mut self, api_version: &str, kind: &str) -> bool {
+        let accepted = self.reader.check_upstream_type(Type::named(api_version, kind), &mut self.tree, self.path);
         self.tree.root = cleaned(&self.tree.root);
         accepted
     }
 
     fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) -> bool {
-        self.reader.check_own_type::<T>(&mut self.tree, part, self.path)
+        self.reader.check_own_type(&check::is_a::<T>, &mut self.tree, part, self.path)
     }
 
     fn is_of_version(&self, api_version: &str) -> bool {

@@ -23,15 +23,11 @@ use super::without_effect::WithoutEffect;
 
 /// A kind of object.
 ///
-/// Only [`NAMES`](Resource::NAMES) and [`Upstream`](Resource::Upstream) are required; every other
-/// item has a default that suits a kind without behaviour. The API server calls the methods in this
-/// order. For a create: `set_defaults`, `prepare_create`, `validate`. For an update:
-/// `prepare_update`, `set_defaults`, `validate`, `validate_update`.
+/// Only [`NAMES`](Resource::NAMES) is required; every other item has a default that suits a kind
+/// without behaviour. The API server calls the methods in this order. For a create: `set_defaults`,
+/// `prepare_create`, `validate`. For an update: `prepare_update`, `set_defaults`, `validate`,
+/// `validate_update`.
 pub trait Resource: Clone + PartialEq + Eq + Hash + Debug + Default + Serialize + DeserializeOwned {
-    /// The type of the Kubernetes API. A manifest is rejected if it has a field or a value that
-    /// this type doesn't allow. `serde_json::Value` allows everything.
-    type Upstream: DeserializeOwned;
-
     const NAMES: Names;
 
     /// Other API versions in which manifests can be written. Objects always have that of `NAMES`.
@@ -77,7 +73,7 @@ pub trait Resource: Clone + PartialEq + Eq + Hash + Debug + Default + Serialize 
 
     /// Checks a manifest strictly. Returns whether an object can be created from it.
     fn check_manifest(checker: &mut impl ManifestChecker) -> bool {
-        let accepted = checker.upstream::<Self::Upstream>();
+        let accepted = checker.upstream(Self::NAMES.api_version, Self::NAMES.kind);
         checker.ours::<Self>(None) && accepted
     }
 
@@ -234,7 +230,7 @@ pub struct Workload<'a> {
 pub trait ManifestChecker {
     /// Checks the manifest against a type of the Kubernetes API, which has all fields. Returns
     /// false after an error.
-    fn upstream<T: DeserializeOwned>(&mut self) -> bool;
+    fn upstream(&mut self, api_version: &str, kind: &str) -> bool;
 
     /// Checks the manifest, or only its field `part`, against a type of the simulator, which also
     /// checks enumerations and ranges.

@@ -2,7 +2,6 @@
 //! several revisions to run side by side and make rollbacks possible.
 
 use clustersim_base::Name;
-use k8s_openapi::api::apps::v1 as apps;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -47,8 +46,6 @@ pub struct RevisionTemplate {
 }
 
 impl Resource for ControllerRevision {
-    type Upstream = apps::ControllerRevision;
-
     const NAMES: Names = Names {
         kind: "ControllerRevision",
         plural: "controllerrevisions",

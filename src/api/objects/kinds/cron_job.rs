@@ -4,7 +4,6 @@ mod print;
 
 use clustersim_base::time::EPOCH_UNIX_SECONDS;
 use clustersim_base::{Name, Time};
-use k8s_openapi::api::batch::v1 as batch;
 use serde::{Deserialize, Serialize};
 
 use super::Kind;
@@ -111,8 +110,6 @@ impl JobReference {
 }
 
 impl Resource for CronJob {
-    type Upstream = batch::CronJob;
-
     const NAMES: Names = Names {
         kind: "CronJob",
         plural: "cronjobs",

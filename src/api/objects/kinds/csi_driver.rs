@@ -1,6 +1,5 @@
 //! CSIDrivers, which describe storage drivers (k8s.io/api `storage/v1`).
 
-use k8s_openapi::api::storage::v1 as storage;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -34,8 +33,6 @@ pub struct CsiDriverSpec {
 }
 
 impl Resource for CsiDriver {
-    type Upstream = storage::CSIDriver;
-
     const NAMES: Names = Names {
         kind: "CSIDriver",
         plural: "csidrivers",

@@ -2,7 +2,6 @@
 //! `storage/v1`).
 
 use clustersim_base::Name;
-use k8s_openapi::api::storage::v1 as storage;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -47,8 +46,6 @@ pub struct VolumeNodeResources {
 }
 
 impl Resource for CsiNode {
-    type Upstream = storage::CSINode;
-
     const NAMES: Names = Names {
         kind: "CSINode",
         plural: "csinodes",

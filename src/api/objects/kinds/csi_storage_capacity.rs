@@ -2,7 +2,6 @@
 //! group of nodes (k8s.io/api `storage/v1`).
 
 use clustersim_base::Name;
-use k8s_openapi::api::storage::v1 as storage;
 use serde::{Deserialize, Serialize};
 
 use crate::meta::Meta;
@@ -27,8 +26,6 @@ pub struct CsiStorageCapacity {
 }
 
 impl Resource for CsiStorageCapacity {
-    type Upstream = storage::CSIStorageCapacity;
-
     const NAMES: Names = Names {
         kind: "CSIStorageCapacity",
         plural: "csistoragecapacities",

@@ -1,6 +1,5 @@
 //! DaemonSets, which run one pod on each eligible node.
 
-use k8s_openapi::api::apps::v1 as apps;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -87,8 +86,6 @@ pub struct DaemonSetStatus {
 }
 
 impl Resource for DaemonSet {
-    type Upstream = apps::DaemonSet;
-
     const NAMES: Names = Names {
         kind: "DaemonSet",
         plural: "daemonsets",

@@ -1,6 +1,5 @@
 //! Deployments, which replace their pods gradually when the template changes.
 
-use k8s_openapi::api::apps::v1 as apps;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -96,8 +95,6 @@ pub struct DeploymentStatus {
 }
 
 impl Resource for Deployment {
-    type Upstream = apps::Deployment;
-
     const NAMES: Names = Names {
         kind: "Deployment",
         plural: "deployments",

@@ -2,7 +2,6 @@
 //! `discovery/v1`).
 
 use clustersim_base::Name;
-use k8s_openapi::api::discovery::v1 as discovery;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -68,8 +67,6 @@ impl EndpointSlice {
 }
 
 impl Resource for EndpointSlice {
-    type Upstream = discovery::EndpointSlice;
-
     const NAMES: Names = Names {
         kind: "EndpointSlice",
         plural: "endpointslices",

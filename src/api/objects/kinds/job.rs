@@ -5,7 +5,6 @@ mod print;
 mod validation;
 
 use clustersim_base::{Name, Time};
-use k8s_openapi::api::batch::v1 as batch;
 pub use policies::{
     ExitCodeOperator, FailureAction, OnExitCodes, OnPodCondition, PodFailurePolicy, PodFailurePolicyRule,
     SuccessPolicy, SuccessPolicyRule,
@@ -183,8 +182,6 @@ impl JobStatus {
 }
 
 impl Resource for Job {
-    type Upstream = batch::Job;
-
     const NAMES: Names = Names {
         kind: "Job",
         plural: "jobs",

@@ -2,7 +2,6 @@
 //! have nothing to do with etcd's leases.
 
 use clustersim_base::{Name, Time};
-use k8s_openapi::api::coordination::v1 as coordination;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -38,8 +37,6 @@ pub struct LeaseSpec {
 }
 
 impl Resource for Lease {
-    type Upstream = coordination::Lease;
-
     const NAMES: Names = Names {
         kind: "Lease",
         plural: "leases",

@@ -1,7 +1,6 @@
 //! Limit ranges: defaults and limits for the resources of pods and claims (k8s.io/api `core/v1`).
 
 use clustersim_base::{Name, Order};
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -60,8 +59,6 @@ pub const POD: &str = "Pod";
 pub const CLAIM: &str = "PersistentVolumeClaim";
 
 impl Resource for LimitRange {
-    type Upstream = core::LimitRange;
-
     const NAMES: Names = Names {
         kind: "LimitRange",
         plural: "limitranges",

@@ -1,7 +1,6 @@
 //! Namespaces.
 
 use clustersim_base::{Name, Time};
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -53,8 +52,6 @@ pub struct NamespaceStatus {
 }
 
 impl Resource for Namespace {
-    type Upstream = core::Namespace;
-
     const NAMES: Names = Names {
         kind: "Namespace",
         plural: "namespaces",

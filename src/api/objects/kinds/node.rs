@@ -3,7 +3,6 @@
 mod print;
 
 use clustersim_base::{KubernetesVersion, Name, SortedMap, Time};
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -112,8 +111,6 @@ pub mod labels {
 }
 
 impl Resource for Node {
-    type Upstream = core::Node;
-
     const NAMES: Names = Names {
         kind: "Node",
         plural: "nodes",

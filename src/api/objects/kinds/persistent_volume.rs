@@ -4,7 +4,6 @@
 //! `nfs`, ...) have no effect and are kept in `rest`.
 
 use clustersim_base::{Name, SortedMap, Time};
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -112,8 +111,6 @@ pub enum VolumePhase {
 }
 
 impl Resource for PersistentVolume {
-    type Upstream = core::PersistentVolume;
-
     const NAMES: Names = Names {
         kind: "PersistentVolume",
         plural: "persistentvolumes",

@@ -1,7 +1,6 @@
 //! Persistent volume claims.
 
 use clustersim_base::{Name, SortedMap, Time};
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -73,8 +72,6 @@ pub enum ClaimPhase {
 const IMMUTABLE: &str = "Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";
 
 impl Resource for PersistentVolumeClaim {
-    type Upstream = core::PersistentVolumeClaim;
-
     const NAMES: Names = Names {
         kind: "PersistentVolumeClaim",
         plural: "persistentvolumeclaims",

@@ -1,7 +1,6 @@
 //! PodDisruptionBudgets, which limit how many pods may be evicted at once (k8s.io/api `policy/v1`).
 
 use clustersim_base::{Name, SortedMap, Time};
-use k8s_openapi::api::policy::v1 as policy;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -70,8 +69,6 @@ pub struct PodDisruptionBudgetStatus {
 }
 
 impl Resource for PodDisruptionBudget {
-    type Upstream = policy::PodDisruptionBudget;
-
     const NAMES: Names = Names {
         kind: "PodDisruptionBudget",
         plural: "poddisruptionbudgets",

@@ -1,6 +1,5 @@
 //! Priority classes (k8s.io/api `scheduling/v1`).
 
-use k8s_openapi::api::scheduling::v1 as scheduling;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -40,8 +39,6 @@ impl PriorityClass {
 }
 
 impl Resource for PriorityClass {
-    type Upstream = scheduling::PriorityClass;
-
     const NAMES: Names = Names {
         kind: "PriorityClass",
         plural: "priorityclasses",

@@ -1,6 +1,5 @@
 //! ReplicaSets, which keep a number of identical pods running.
 
-use k8s_openapi::api::apps::v1 as apps;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -56,8 +55,6 @@ pub struct ReplicaSetStatus {
 }
 
 impl Resource for ReplicaSet {
-    type Upstream = apps::ReplicaSet;
-
     const NAMES: Names = Names {
         kind: "ReplicaSet",
         plural: "replicasets",

@@ -1,7 +1,6 @@
 //! ReplicationControllers: the predecessors of ReplicaSets. Only the form of their selector
 //! differs.
 
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
@@ -63,8 +62,6 @@ impl ReplicationController {
 }
 
 impl Resource for ReplicationController {
-    type Upstream = core::ReplicationController;
-
     const NAMES: Names = Names {
         kind: "ReplicationController",
         plural: "replicationcontrollers",

@@ -4,7 +4,6 @@ mod scopes;
 mod usage;
 
 use clustersim_base::{Name, Order, SortedSet, Time};
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 pub use usage::{charge, is_charged, tracks, usage};
@@ -71,8 +70,6 @@ pub struct ResourceQuotaStatus {
 }
 
 impl Resource for ResourceQuota {
-    type Upstream = core::ResourceQuota;
-
     const NAMES: Names = Names {
         kind: "ResourceQuota",
         plural: "resourcequotas",

@@ -3,7 +3,6 @@
 pub(super) mod print;
 
 use clustersim_base::Name;
-use k8s_openapi::api::core::v1 as core;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -59,8 +58,6 @@ pub struct ServicePort {
 }
 
 impl Resource for Service {
-    type Upstream = core::Service;
-
     const NAMES: Names = Names {
         kind: "Service",
         plural: "services",

@@ -1,7 +1,6 @@
 //! StatefulSets, whose pods have fixed names and keep their volumes when they are replaced.
 
 use clustersim_base::Name;
-use k8s_openapi::api::apps::v1 as apps;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -145,8 +144,6 @@ pub struct StatefulSetStatus {
 }
 
 impl Resource for StatefulSet {
-    type Upstream = apps::StatefulSet;
-
     const NAMES: Names = Names {
         kind: "StatefulSet",
         plural: "statefulsets",

@@ -1,7 +1,6 @@
 //! Storage classes (k8s.io/api `storage/v1`).
 
 use clustersim_base::Name;
-use k8s_openapi::api::storage::v1 as storage;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -53,8 +52,6 @@ pub struct TopologyRequirement {
 }
 
 impl Resource for StorageClass {
-    type Upstream = storage::StorageClass;
-
     const NAMES: Names = Names {
         kind: "StorageClass",
         plural: "storageclasses",

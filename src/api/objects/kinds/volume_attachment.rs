@@ -2,7 +2,6 @@
 //! (k8s.io/api `storage/v1`).
 
 use clustersim_base::{Name, Time, stable_hash};
-use k8s_openapi::api::storage::v1 as storage;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -50,8 +49,6 @@ pub struct VolumeAttachmentStatus {
 }
 
 impl Resource for VolumeAttachment {
-    type Upstream = storage::VolumeAttachment;
-
     const NAMES: Names = Names {
         kind: "VolumeAttachment",
         plural: "volumeattachments",

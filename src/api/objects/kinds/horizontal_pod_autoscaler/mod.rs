@@ -7,7 +7,6 @@ mod print;
 mod validation;
 
 use clustersim_base::{Name, Time};
-use k8s_openapi::api::autoscaling::{v1, v2};
 use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -278,8 +277,6 @@ impl HorizontalPodAutoscaler {
 }
 
 impl Resource for HorizontalPodAutoscaler {
-    type Upstream = v2::HorizontalPodAutoscaler;
-
     const NAMES: Names = Names {
         kind: "HorizontalPodAutoscaler",
         plural: "horizontalpodautoscalers",
@@ -296,10 +293,8 @@ impl Resource for HorizontalPodAutoscaler {
         Some(|autoscaler, from| autoscaler.status.clone_from(&from.status));
 
     fn check_manifest(checker: &mut impl ManifestChecker) -> bool {
-        let accepted = match checker.is_of_version("autoscaling/v1") {
-            true => checker.upstream::<v1::HorizontalPodAutoscaler>(),
-            false => checker.upstream::<v2::HorizontalPodAutoscaler>(),
-        };
+        let version = if checker.is_of_version("autoscaling/v1") { "autoscaling/v1" } else { Self::NAMES.api_version };
+        let accepted = checker.upstream(version, Self::NAMES.kind);
         checker.ours::<HorizontalPodAutoscaler>(None) && accepted
     }
 

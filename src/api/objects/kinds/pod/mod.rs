@@ -18,7 +18,6 @@ use clustersim_base::{Duration, Name, Time};
 pub(crate) use columns::is_over;
 pub(crate) use describe_template::template;
 pub(crate) use describe_volumes::source;
-use k8s_openapi::api::core::v1 as core;
 pub use ports::HostPort;
 pub use pull_secrets::pull_secrets;
 pub use references::Reference;
@@ -53,8 +52,6 @@ pub struct Pod {
 }
 
 impl Resource for Pod {
-    type Upstream = core::Pod;
-
     const NAMES: Names = Names {
         kind: "Pod",
         plural: "pods",
@@ -72,7 +69,7 @@ impl Resource for Pod {
     /// Checks spec and status separately. `Deserialize` for `Pod` splits the spec, which would lose
     /// the positions of errors.
     fn check_manifest(checker: &mut impl ManifestChecker) -> bool {
-        let accepted = checker.upstream::<core::Pod>();
+        let accepted = checker.upstream(Self::NAMES.api_version, Self::NAMES.kind);
         let spec = checker.ours::<PodSpec>(Some("spec"));
         checker.ours::<PodStatus>(Some("status")) && spec && accepted
     }

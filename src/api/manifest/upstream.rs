@@ -1,0 +1,151 @@
+//! Checks manifests against the types of the Kubernetes API, which `upstream.txt` lists.
+
+use std::sync::LazyLock;
+
+use clustersim_base::SortedMap;
+use serde::Deserialize;
+use serde::de::{Error, Unexpected};
+
+use super::check::{NodeDeserializer, ReadError};
+use super::tree::Value;
+
+/// A struct of the API.
+pub struct Type {
+    /// Without group and version.
+    name: &'static str,
+    fields: Vec<&'static str>,
+    shapes: Vec<Shape>,
+}
+
+/// The values that a field accepts.
+enum Shape {
+    Any,
+    Bool,
+    Int32,
+    Int64,
+    String,
+    Constant(&'static str),
+    IntOrString,
+    Quantity,
+    Time,
+    List(Box<Shape>),
+    Map(Box<Shape>),
+    /// An index in [`TYPES`].
+    Struct(usize),
+}
+
+/// The lines of the table: the full name of a type, and its fields.
+fn lines() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let lines = include_str!("upstream.txt").lines().filter(|line| !line.starts_with('#'));
+    lines.map(|line| line.split_once(' ').expect("a type has fields"))
+}
+
+static NUMBERS: LazyLock<SortedMap<&str, usize>> = LazyLock::new(|| lines().map(|(name, _)| name).zip(0..).collect());
+
+static TYPES: LazyLock<Vec<Type>> = LazyLock::new(|| {
+    let parse = |(name, fields): (&'static str, &'static str)| {
+        let fields = fields.split(' ').map(|field| field.split_once(':').expect("a field has a type"));
+        let (fields, shapes) = fields.map(|(field, shape)| (field, Shape::parse(shape))).unzip();
+        Type { name: name.rsplit('.').next().unwrap_or(name), fields, shapes }
+    };
+    lines().map(parse).collect()
+});
+
+impl Type {
+    /// The type with this name in an API version such as `v1` or `storage.k8s.io/v1`.
+    ///
+    /// # Panics
+    ///
+    /// If the table lacks the type. `tests/upstream-types` adds it.
+    pub fn named(api_version: &str, name: &str) -> &'static Type {
+        let (group, version) = api_version.split_once('/').unwrap_or(("core", api_version));
+        let name = format!("{}.{version}.{name}", group.trim_end_matches(".k8s.io"));
+        &TYPES[*NUMBERS.get(name.as_str()).unwrap_or_else(|| panic!("upstream.txt lacks {name}"))]
+    }
+
+    /// Returns the first wrong value, and notes the unknown fields up to there.
+    pub fn check(&'static self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
+        let Value::Map(entries) = &at.node.value else { return at.wrong_type(self.name) };
+        at.note_unknown(&self.fields);
+        for entry in entries {
+            let Some(number) = self.fields.iter().position(|field| *field == entry.key) else { continue };
+            let shape = &self.shapes[number];
+            if !matches!(entry.node.value, Value::Null) || matches!(shape, Shape::Constant(_)) {
+                at.at_entry(entry, |inner| shape.check(inner))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Shape {
+    fn parse(text: &'static str) -> Shape {
+        let inner = || Box::new(Shape::parse(&text[1..text.len() - 1]));
+        match text {
+            "FieldsV1" | "RawExtension" => Shape::Any,
+            "bool" => Shape::Bool,
+            "int32" => Shape::Int32,
+            "int64" => Shape::Int64,
+            "string" => Shape::String,
+            "IntOrString" => Shape::IntOrString,
+            "Quantity" => Shape::Quantity,
+            "Time" | "MicroTime" => Shape::Time,
+            _ if text.starts_with('=') => Shape::Constant(&text[1..]),
+            _ if text.starts_with('[') => Shape::List(inner()),
+            _ if text.starts_with('{') => Shape::Map(inner()),
+            _ => Shape::Struct(NUMBERS[text]),
+        }
+    }
+
+    fn check(&self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
+        match (self, &at.node.value) {
+            (Shape::Any, _)
+            | (Shape::Bool, Value::Bool(_))
+            | (Shape::String | Shape::IntOrString | Shape::Quantity, Value::String(_))
+            | (Shape::Quantity, Value::Number(_)) => Ok(()),
+            (Shape::Int32, _) => i32::deserialize(at).map(drop),
+            (Shape::Int64, _) => i64::deserialize(at).map(drop),
+            (Shape::Struct(number), _) => TYPES[*number].check(at),
+            (Shape::Constant(constant), Value::String(text)) if text == constant => Ok(()),
+            (Shape::Constant(constant), Value::String(text)) => {
+                Err(at.locate(ReadError::invalid_value(Unexpected::Str(text), constant)))
+            }
+            (Shape::IntOrString, Value::Number(number)) if !number.is_f64() => {
+                if number.as_i64().is_some_and(|number| i32::try_from(number).is_ok()) {
+                    return Ok(());
+                }
+                Err(at.locate(ReadError::invalid_value(at.unexpected(), &"a 32-bit integer")))
+            }
+            (Shape::Time, Value::String(text)) => {
+                text.parse::<jiff::Timestamp>().map(drop).map_err(|error| at.locate(ReadError::custom(error)))
+            }
+            (Shape::List(shape), Value::List(items)) => {
+                (0..items.len()).try_for_each(|index| at.at_item(items, index, |inner| shape.check(inner)))
+            }
+            (Shape::Map(shape), Value::Map(entries)) => {
+                entries.iter().try_for_each(|entry| at.at_entry(entry, |inner| shape.check(inner)))
+            }
+            (Shape::Bool, _) => at.wrong_type("a boolean"),
+            (Shape::String | Shape::Constant(_), _) => at.wrong_type("a string"),
+            (Shape::IntOrString, _) => at.wrong_type("IntOrString"),
+            (Shape::Quantity, _) => at.wrong_type("Quantity"),
+            (Shape::Time, _) => at.wrong_type("a timestamp string"),
+            (Shape::List(_), _) => at.wrong_type("a sequence"),
+            (Shape::Map(_), _) => at.wrong_type("a map"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clustersim_objects::Kind;
+
+    use super::*;
+
+    #[test]
+    fn the_table_has_every_kind_with_behaviour() {
+        for kind in Kind::MODELLED {
+            assert!(Type::named(kind.api_version(), kind.name()).fields.contains(&"metadata"), "{kind}");
+        }
+    }
+}
