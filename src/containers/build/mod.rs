@@ -25,13 +25,13 @@ pub mod files;
 mod glob;
 pub mod ignore;
 pub mod image_file;
-pub mod names;
 pub mod outcome;
 pub mod question;
 pub mod report;
 pub mod runner;
 pub mod series;
 pub mod since;
+pub mod stages;
 pub mod store;
 pub mod times;
 

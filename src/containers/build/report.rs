@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use super::Builder;
 use super::change::{Fate, Reason, below};
 use super::dockerfile::Stage;
-use super::names::title;
 use super::outcome::{Built, Kind, Step};
+use super::stages::title;
 use super::times::Times;
 
 /// What is shown of a build.

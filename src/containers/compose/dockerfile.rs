@@ -9,7 +9,7 @@ use super::service::probe;
 use super::sources::{Sources, join};
 use super::tree::scalar;
 use crate::build::dockerfile::{Dockerfile, Instruction, parse};
-use crate::build::names::find;
+use crate::build::stages::find;
 use crate::build::{Builder, Release};
 use crate::docker::spec::HealthCheck;
 

@@ -8,8 +8,8 @@ use crate::build::copy::{PickError, Picked, Target, file_input, owner, pick, sta
 use crate::build::dockerfile::{Copy, Fault, Heredoc, Quotes, Step as Line};
 use crate::build::files::{Entry, Layer, Snapshot, clean, combine, digest_of, digest_texts};
 use crate::build::ignore::Ignore;
-use crate::build::names::find;
 use crate::build::outcome::{Input, Kind};
+use crate::build::stages::find;
 
 impl BuildKit<'_> {
     /// The files of a stage or an image, what stands for them, and the stage's last step.

@@ -12,9 +12,9 @@ use crate::build::config::{Config, DEFAULT_PATH, History};
 use crate::build::dockerfile::{Fault, Instruction, Lexer, Quotes, Step as Line, Variable, parse_trigger};
 use crate::build::evaluate::Metadata;
 use crate::build::files::{Entry, Layer, Snapshot, digest_texts};
-use crate::build::names::{Base, Plan};
 use crate::build::outcome::{Built, Failure, Image, Input, Kind, Step};
 use crate::build::runner::{Runner, Sources};
+use crate::build::stages::{Base, Plan};
 use crate::build::store::{Store, Stored};
 
 /// Builds with the images of a host as the cache.

@@ -9,9 +9,9 @@ use crate::build::copy::{PickError, Picked, Target, file_input, owner, pick, sta
 use crate::build::dockerfile::{Copy, Fault, Run, Step as Line};
 use crate::build::files::{Entry, Found, Layer, Snapshot, clean, digest_texts};
 use crate::build::ignore::Ignore;
-use crate::build::names::find;
 use crate::build::outcome::{Input, Kind};
 use crate::build::runner::Execution;
+use crate::build::stages::find;
 
 impl Classic<'_> {
     pub(super) fn copy(&mut self, stage: usize, line: &Line, copy: &Copy, name: &str) -> Result<(), Wrong> {

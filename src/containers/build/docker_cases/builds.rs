@@ -12,9 +12,9 @@ use crate::build::dockerfile::{Lexer, Quotes, Variable, parse};
 use crate::build::evaluate::Metadata;
 use crate::build::files::{Contents, Entry, Layer, Node, Snapshot, Tree};
 use crate::build::ignore::Ignore;
-use crate::build::names::title;
 use crate::build::outcome::{Built, Failure, Image, Kind, Step};
 use crate::build::runner::{Bases, Execution, Sources};
+use crate::build::stages::title;
 use crate::build::store::{Store, Stored};
 use crate::build::{Builder, Options, Release, config::History};
 
