@@ -62,8 +62,8 @@ impl Tally {
             fully_labeled_replicas: self.fully_labeled as u64,
             ready_replicas: self.ready as u64,
             available_replicas: available as u64,
-            // Only counted with the feature gate DeploymentReplicaSetTerminatingReplicas, which is
-            // off in v1.34.
+            // Not modelled. Kubernetes counts terminating pods here from v1.35 on (feature gate
+            // DeploymentReplicaSetTerminatingReplicas).
             terminating_replicas: 0,
             observed_generation: set.meta.generation,
             conditions: set.status.conditions.clone(),
