@@ -8,7 +8,7 @@
 //! epoch of the simulator.
 
 use clustersim_base::time::{EPOCH_UNIX_SECONDS, civil_from_days};
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, Time, go_duration};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -246,20 +246,10 @@ fn number(text: &str, min: u64, names: &[&str]) -> Result<u64, String> {
     }
 }
 
-/// Reads a duration of Go, such as `1h30m` or `1.5h`.
+/// Reads a duration of Go, such as `1h30m` or `1.5h`. Even zero needs a unit.
 pub fn duration(text: &str) -> Option<Duration> {
-    const UNITS: [(&str, f64); 8] =
-        [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("μs", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
-    let (mut rest, mut seconds) = (text, 0.0);
-    while !rest.is_empty() {
-        let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-        let value: f64 = rest[..end].parse().ok()?;
-        let after = rest[end..].find(|c: char| c.is_ascii_digit() || c == '.').map_or(rest.len(), |at| end + at);
-        let (_, unit) = UNITS.iter().find(|(unit, _)| *unit == &rest[end..after])?;
-        seconds += value * unit;
-        rest = &rest[after..];
-    }
-    (!text.is_empty()).then(|| Duration::from_secs_f64(seconds))
+    // The Greek letter mu, which looks like the micro sign.
+    go_duration::parse(text, &[("μs", 1e3)]).ok().filter(|_| text != "0")
 }
 
 #[cfg(test)]

@@ -1,48 +1,10 @@
 //! Durations and sizes in Compose files.
 
-use clustersim_base::Duration;
+use clustersim_base::{Duration, go_duration};
 
-/// Reads a duration such as `1m30s`, `1.5s` or `500ms`. The error has the words of Go's
-/// `time.ParseDuration`.
+/// Reads a duration such as `1m30s`, `1.5s` or `500ms`. Compose adds days and weeks to Go's units.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    /// The length of each unit in nanoseconds.
-    const UNITS: [(&str, f64); 9] = [
-        ("ns", 1.0),
-        ("us", 1e3),
-        ("µs", 1e3),
-        ("ms", 1e6),
-        ("s", 1e9),
-        ("m", 60e9),
-        ("h", 3600e9),
-        ("d", 86_400e9),
-        ("w", 604_800e9),
-    ];
-    let invalid = || format!("time: invalid duration \"{text}\"");
-    let mut rest = text;
-    let mut nanos = 0.0;
-    if rest == "0" {
-        return Ok(Duration::ZERO);
-    }
-    if rest.is_empty() {
-        return Err(invalid());
-    }
-    while !rest.is_empty() {
-        let digits = rest.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(rest.len());
-        let number: f64 = rest[..digits].parse().map_err(|_| invalid())?;
-        rest = &rest[digits..];
-        let length = rest.find(|letter: char| letter.is_ascii_digit() || letter == '.').unwrap_or(rest.len());
-        let unit = &rest[..length];
-        if unit.is_empty() {
-            return Err(format!("time: missing unit in duration \"{text}\""));
-        }
-        let (_, size) = UNITS
-            .iter()
-            .find(|(name, _)| *name == unit)
-            .ok_or_else(|| format!("time: unknown unit \"{unit}\" in duration \"{text}\""))?;
-        nanos += number * size;
-        rest = &rest[length..];
-    }
-    Ok(Duration::from_nanos((nanos + 0.5) as u64))
+    go_duration::parse(text, &[("d", 86_400e9), ("w", 604_800e9)])
 }
 
 /// Reads a size such as `512m`, `1.5gb` or `1073741824`. Units are powers of 1024. The error has
@@ -73,6 +35,7 @@ mod tests {
         assert_eq!(millis("1m30s"), Ok(90_000));
         assert_eq!(millis("1.5s"), Ok(1_500));
         assert_eq!(millis("0"), Ok(0));
+        assert_eq!(millis("1w1d"), Ok(8 * 86_400_000));
         assert_eq!(millis("10x"), Err("time: unknown unit \"x\" in duration \"10x\"".to_owned()));
         assert_eq!(millis("10"), Err("time: missing unit in duration \"10\"".to_owned()));
         assert!(millis("").is_err() && millis("s").is_err() && millis("-1s").is_err());
