@@ -18,6 +18,7 @@ pub mod prefetch;
 pub mod prefix_map;
 pub mod queue;
 pub mod random;
+pub mod ranks;
 pub mod slot_index;
 pub mod sorted;
 pub mod text;

@@ -1,6 +1,7 @@
 //! The operations of etcd clients: each with its beginning and end, counts per second, and figures
 //! of the whole run.
 
+use clustersim_base::ranks::lower_quantile;
 use clustersim_base::{Duration, Map, Order, SortedMap, Time};
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::history::{HistoryEvent, Operation, OperationId, Outcome, Step, Written};
@@ -88,7 +89,7 @@ impl<'r> Clients<'r> {
 
 fn quantile(latencies: &mut [Duration], per_mille: usize) -> Duration {
     latencies.order();
-    latencies[(latencies.len() - 1) * per_mille / 1000]
+    lower_quantile(latencies, per_mille)
 }
 
 fn operations(record: &Record) -> Vec<Ended<'_>> {

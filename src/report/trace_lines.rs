@@ -1,5 +1,6 @@
 //! The lines of the summary about the pods of a trace, which belong to no workload.
 
+use clustersim_base::ranks::percentile;
 use clustersim_base::{Duration, Order};
 
 use super::model::Model;
@@ -21,7 +22,7 @@ pub(super) fn text(model: &Model) -> String {
     let [arrived, bound, ended] = [arrived, waits.len(), ended].map(|pods| grouped(pods as u64));
     let mut text = format!("  {arrived} pods without a controller arrived, {bound} got a node, {ended} ended\n");
     if !waits.is_empty() {
-        let [median, p99, most] = [50, 99, 100].map(|rank| waits[(waits.len() * rank).div_ceil(100) - 1].as_secs_f64());
+        let [median, p99, most] = [50, 99, 100].map(|rank| percentile(&waits, rank).as_secs_f64());
         text += &format!("  wait of those with a node: median {median:.2} s, p99 {p99:.2} s, longest {most:.2} s\n");
     }
     text

@@ -8,6 +8,7 @@
 //! 7 to 43 ms (99th percentile). The scenario's interval, network and disk give the same latencies.
 //! Everything else has etcd's defaults.
 
+use clustersim_base::ranks::median;
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::history::Outcome;
 use clustersim_report::Clients;
@@ -15,7 +16,7 @@ use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
-use clustersim_tools::validate::statistics::{compare, median};
+use clustersim_tools::validate::statistics::compare;
 
 use crate::runs::{fault, for_seeds, seeds};
 

@@ -11,6 +11,7 @@
 
 use clustersim_base::Order;
 use clustersim_base::maths::{exp, ln, sqrt};
+use clustersim_base::ranks;
 use serde::Serialize;
 
 /// The 97.5 % quantile of the standard normal distribution.
@@ -46,18 +47,12 @@ impl Distribution {
     }
 
     pub fn median(&self) -> u64 {
-        let middle = self.values.len() / 2;
-        if self.values.len() % 2 == 1 {
-            self.values[middle]
-        } else {
-            self.values[middle - 1].midpoint(self.values[middle])
-        }
+        ranks::median(&self.values)
     }
 
     /// The quantile for a percentage from 1 to 100.
     pub fn percentile(&self, hundredths: usize) -> u64 {
-        let rank = (self.values.len() * hundredths).div_ceil(100);
-        self.values[rank.clamp(1, self.values.len()) - 1]
+        ranks::percentile(&self.values, hundredths)
     }
 
     /// The 95 % confidence interval of the median.

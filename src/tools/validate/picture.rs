@@ -2,12 +2,13 @@
 //! each milestone relative to the predicted median.
 
 use clustersim_base::Time;
+use clustersim_base::ranks::{median, percentile};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::{Panel, round_up};
 use clustersim_report::picture::{count, shorten};
 
 use super::milestones::Unit;
-use super::statistics::{Verdict, median, percentile};
+use super::statistics::Verdict;
 use super::table::number;
 use super::{Row, Validation};
 

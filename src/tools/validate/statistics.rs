@@ -4,6 +4,7 @@
 use clustersim_base::Stream;
 use clustersim_base::maths::{exp, sqrt};
 use clustersim_base::random::Seed;
+use clustersim_base::ranks::median;
 
 /// The verdict on a milestone with tolerance d. It is *refuted* if the 99 % interval of the
 /// difference of medians lies completely outside [-d, d], *inconclusive* if the interval is wider
@@ -40,22 +41,6 @@ pub struct Comparison {
 
 /// Bootstrap resamples: 20 of them lie beyond each end of a 99 % interval.
 const RESAMPLES: usize = 4000;
-
-/// The median of sorted values. For an even number, the mean of the two in the middle.
-pub fn median(sorted: &[u64]) -> u64 {
-    let middle = sorted.len() / 2;
-    match sorted.len() {
-        0 => 0,
-        count if count % 2 == 1 => sorted[middle],
-        _ => sorted[middle - 1].midpoint(sorted[middle]),
-    }
-}
-
-/// The nearest-rank percentile of sorted values.
-pub fn percentile(sorted: &[u64], hundredths: usize) -> u64 {
-    let rank = (sorted.len() * hundredths).div_ceil(100);
-    sorted.get(rank.clamp(1, sorted.len().max(1)) - 1).copied().unwrap_or_default()
-}
 
 /// Compares two sorted samples. `runs` are the numbers of predicted and measured runs: a milestone
 /// that all runs of one kind reach and none of the other is refuted. `least` is the smallest

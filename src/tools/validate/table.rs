@@ -5,11 +5,11 @@ use std::fmt::Write;
 use std::io;
 use std::path::Path;
 
+use clustersim_base::ranks::{median, percentile};
 use clustersim_base::{Duration, text};
 use clustersim_real::control::Lag;
 
 use super::milestones::Unit;
-use super::statistics::{median, percentile};
 use super::{Profile, Row, Validation, picture};
 
 /// Formats microseconds as seconds, and a count as it is.

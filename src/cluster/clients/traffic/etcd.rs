@@ -16,6 +16,7 @@
 use std::sync::Arc;
 
 use clustersim_base::planted::Planted;
+use clustersim_base::ranks::lower_quantile;
 use clustersim_base::{Agenda, Cause, Duration, Incarnation, Map, Order, Revision, Stream, Time};
 use clustersim_protocol::client::etcd::{EtcdClient, EtcdOutput};
 use clustersim_protocol::wire::etcd::{
@@ -609,8 +610,7 @@ impl Client {
             }
             let (_, Bucket { sent, ok, failed, unknown, mut latencies, cause }) = self.buckets.remove(0);
             latencies.order();
-            let last = latencies.len().saturating_sub(1);
-            let quantile = |per_mille: usize| latencies.get(last * per_mille / 1000).copied().unwrap_or_default();
+            let quantile = |per_mille| lower_quantile(&latencies, per_mille);
             let what =
                 What::EtcdOperations { until, sent, ok, failed, unknown, p50: quantile(500), p99: quantile(990) };
             out.because(cause);

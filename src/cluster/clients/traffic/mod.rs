@@ -16,6 +16,7 @@ mod retries;
 
 use std::collections::VecDeque;
 
+use clustersim_base::ranks::lower_quantile;
 use clustersim_base::{Cause, Duration, Histogram, Map, Order, SortedMap, Stream, Time};
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
@@ -299,10 +300,7 @@ impl Client {
         while let Some((from, mut bucket)) = self.buckets.pop_first_if(is_complete) {
             let until = from + BUCKET;
             bucket.latencies.order();
-            let quantile = |per_mille: usize| {
-                let last = bucket.latencies.len().saturating_sub(1);
-                bucket.latencies.get(last * per_mille / 1000).copied().unwrap_or_default()
-            };
+            let quantile = |per_mille| lower_quantile(&bucket.latencies, per_mille);
             let subject = Subject::Actor(Address::Traffic(self.id));
             let mut record = |ok: u32, failures: &Failures, p50: Duration, p99: Duration| {
                 let Failures { cause, refused, reset, timeout } = *failures;
