@@ -24,6 +24,7 @@ pub mod sorted;
 pub mod text;
 pub mod time;
 pub mod version;
+pub mod words;
 
 pub use agenda::Agenda;
 pub use digest::{Digest, StableHasher, stable_hash};

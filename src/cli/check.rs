@@ -1,7 +1,7 @@
 //! `sim check`: checks scenarios without running them.
 
 use clap::Args;
-use clustersim_report::picture::count;
+use clustersim_base::words::count;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 
 use super::compose::ComposeOptions;

@@ -1,7 +1,7 @@
 //! The options of `sim run` and `sim report` that choose the files of a run.
 
 use clap::Args;
-use clustersim_report::picture::grouped;
+use clustersim_base::words::grouped;
 use clustersim_report::{LARGE_TABLES, Report, Selection};
 
 /// With more pods, the largest tables have hundreds of megabytes.

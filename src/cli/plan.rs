@@ -3,6 +3,7 @@
 use clap::Args;
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
+use clustersim_base::words::plain_count;
 use clustersim_scenario::{InputError, Loaded, Source};
 use clustersim_tools::sizing::{Answer, Effect, Found, Lose, Search, Trial};
 use clustersim_tools::sweep::plan::{Seeds, quoted};
@@ -201,8 +202,8 @@ impl Plan {
             }
             Answer::OnlyFits { more, tried, effect, .. } => {
                 let nodes = match more {
-                    0 => format!("the {}", counted(count, "node")),
-                    more => format!("{} ({more} more)", counted(count + more, "node")),
+                    0 => format!("the {}", plain_count(count as usize, "node")),
+                    more => format!("{} ({more} more)", plain_count((count + more) as usize, "node")),
                 };
                 let tried = count + tried;
                 let help = match effect {
@@ -245,7 +246,7 @@ fn helps(found: &Found, best: Option<usize>) -> String {
     };
     let left = match best.failed.is_empty() {
         true => "then all expectations hold".to_owned(),
-        false => format!("then {} left", counted(best.failed.len() as u64, "failure")),
+        false => format!("then {} left", plain_count(best.failed.len(), "failure")),
     };
     let mut text = format!("what helps: {}; {left}\n", changes(best));
     for remedy in &best.remedies {
@@ -259,10 +260,6 @@ fn helps(found: &Found, best: Option<usize>) -> String {
 
 fn changes(trial: &Trial) -> String {
     trial.remedies.iter().map(|remedy| &*remedy.what).collect::<Vec<_>>().join(" and ")
-}
-
-fn counted(number: u64, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
 fn waiting(pods: usize) -> String {

@@ -3,12 +3,12 @@
 
 use std::cmp::Reverse;
 
+use clustersim_base::words::count;
 use clustersim_base::{Order, Time};
 use clustersim_objects::Kind;
 
 use super::Report;
 use super::model::{Replicas, Workload, path_name};
-use super::picture::count;
 use super::text::Line;
 
 /// Up to this many workloads get a line each. More of them share one line.

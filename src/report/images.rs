@@ -3,6 +3,7 @@
 
 use std::io;
 
+use clustersim_base::words::count;
 use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_containers::build::report::bytes;
 use clustersim_objects::Key;
@@ -11,7 +12,6 @@ use clustersim_simulator::engine::record::{Entry, ImageTransfer, Record};
 
 use super::Report;
 use super::model::path_name;
-use super::picture::count;
 use super::tables::{Rows, instant, span};
 use super::text::{Line, listed, tenths};
 

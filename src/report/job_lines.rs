@@ -1,13 +1,13 @@
 //! The lines of the summary about Jobs, and about runs of CronJobs that were missed.
 
 use clustersim_base::Time;
+use clustersim_base::words::{count, grouped};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::record::{MissedRuns, Record};
 
 use super::Report;
 use super::jobs::{Job, JobResult};
 use super::model::path_name;
-use super::picture::{count, grouped};
 use super::text::{Line, listed, tenths};
 
 /// More Jobs than this share one line.

@@ -2,11 +2,11 @@
 //! again.
 
 use clustersim_base::SortedMap;
+use clustersim_base::words::count;
 use clustersim_protocol::wire::fact::What;
 
 use super::Report;
 use super::model::{Pod, PodState, path_name};
-use super::picture::count;
 use super::text::{Line, listed};
 
 /// Whether the step with this description drains nodes.

@@ -1,12 +1,12 @@
 //! The lines of the summary about pods that the scheduler evicted to make room for others.
 
+use clustersim_base::words::count;
 use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 
 use super::Report;
 use super::model::{Pod, path_name};
-use super::picture::count;
 use super::text::Line;
 
 /// Adds

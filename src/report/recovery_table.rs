@@ -1,9 +1,10 @@
 //! The recovery table of the summary: what each fault did, and each step that did harm.
 
 use clustersim_base::text::printable;
+use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Time};
 
-use super::picture::{grouped, shorten};
+use super::picture::shorten;
 use super::recovery::Recovery;
 use super::text::{FAINT, Paint, tenths, tenths_of};
 use super::{Report, origin::Origin};

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Address;
@@ -12,7 +13,6 @@ use super::Report;
 use super::failures::Failures;
 use super::model::Model;
 use super::origin::Origin;
-use super::picture::{count, grouped};
 use super::text::{Line, tenths};
 
 /// Adds all lines about requests.

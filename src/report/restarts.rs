@@ -1,6 +1,7 @@
 //! The lines of the summary about containers that ended without a fault of the scenario, and about
 //! pods that kubelets evicted.
 
+use clustersim_base::words::{count, grouped};
 use clustersim_base::{Map, Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -8,7 +9,6 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::Report;
 use super::model::{Model, path_name};
-use super::picture::{count, grouped};
 use super::text::{Line, listed};
 
 /// Workloads and nodes beyond this number share a line.

@@ -1,11 +1,11 @@
 //! The lines of the summary about workloads that lacked pods when the run ended, with the reason.
 
+use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::record::WaitingPods;
 
 use super::model::{Workload, path_name};
-use super::picture::{count, grouped};
 use super::text::{Line, listed};
 use super::{Report, restarts, rollouts, waiting};
 

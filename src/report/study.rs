@@ -9,11 +9,11 @@
 use std::io;
 use std::path::Path;
 
+use clustersim_base::words::{count, grouped};
 use clustersim_scheduler::policies::Devices;
 use clustersim_simulator::engine::record::{Column, Curve, Results, Unplaced};
 use serde::Serialize;
 
-use super::picture::{count, grouped};
 use super::{Exporter, Report, sheet};
 
 /// The row of a run in a table.

@@ -5,6 +5,7 @@
 //! can't send escape sequences to the terminal.
 
 use clustersim_base::text::printable;
+use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
@@ -13,7 +14,6 @@ use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
 
 use super::model::{Model, path_name};
-use super::picture::{count, grouped};
 use super::{
     Report, autoscalers, completeness, docker, images, job_lines, lost_pods, preemptions, recovery_table, requests,
     restarts, rollouts, shortages, store_lines, study, summary, timeline,

@@ -3,10 +3,10 @@
 
 use clustersim_base::Time;
 use clustersim_base::text::printable;
+use clustersim_base::words::grouped;
 use clustersim_simulator::engine::record::{FaultInfo, Record};
 
 use super::text;
-use crate::picture::grouped;
 
 /// The number of lines. If there are more faults, only the first are shown.
 const MOST: usize = 12;

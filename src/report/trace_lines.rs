@@ -1,10 +1,10 @@
 //! The lines of the summary about the pods of a trace, which belong to no workload.
 
 use clustersim_base::ranks::percentile;
+use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Order};
 
 use super::model::Model;
-use super::picture::grouped;
 
 /// Fewer pods without a workload are no trace, and their percentiles would mean little.
 const FEWEST: usize = 100;

@@ -1,12 +1,12 @@
 //! The pods that were not available at the end of a run, in words: how many, and why.
 
+use clustersim_base::words::count;
 use clustersim_base::{Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::ending::{IS_NOT_READY, NOT_CREATED};
 use clustersim_simulator::engine::record::{Record, WaitingPods};
 
 use super::model::path_name;
-use super::picture::count;
 use super::text::{listed, tenths};
 
 /// More reasons than this are left out.

@@ -1,6 +1,7 @@
 //! Puts the warnings about a scenario into a few lines: what matters most comes first, and similar
 //! ones share a line.
 
+use clustersim_base::words::plain_count;
 use clustersim_base::{Order, SortedMap};
 use clustersim_manifest::{Concern, Warning};
 
@@ -27,15 +28,11 @@ pub fn lines(loaded: &Loaded, verbose: bool) -> Vec<String> {
     if !verbose && lines.len() > LINES && kinds > 0 && fields > 0 {
         lines = by_concern(&warnings[..warnings.len() - kinds - fields], loaded.partly_modelled, false);
         let counts = [(kinds, "built-in kind"), (fields, "field"), (loaded.partly_modelled, "object")];
-        let [kinds, fields, objects] = counts.map(|(count, noun)| counted(count, noun));
+        let [kinds, fields, objects] = counts.map(|(count, noun)| plain_count(count, noun));
         lines.push(format!("{kinds} and {fields} in {objects} have no effect: --verbose lists them"));
     }
     lines.extend(loaded.assumptions.iter().map(ToString::to_string));
     lines
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// The lines for sorted warnings.
@@ -65,7 +62,7 @@ fn together(similar: &[&Warning], objects: usize) -> Vec<String> {
         Concern::Selector(_) => format!("{count} selectors match no pod of the scenario: {}", names(similar)),
         Concern::Mistake | Concern::Other => return without_repeats(similar),
         Concern::Field => {
-            let objects = counted(objects, "object");
+            let objects = plain_count(objects, "object");
             format!("{count} fields in {objects} have no effect: --verbose lists them")
         }
     }]

@@ -2,8 +2,8 @@
 
 use clustersim_base::Order;
 use clustersim_base::maths::{ln, pow};
+use clustersim_base::words::grouped;
 use clustersim_canvas::{Canvas, Colour, MARGIN, Swatch, WIDTH, palette};
-use clustersim_report::picture::grouped;
 
 use super::cluster::{Cluster, Start};
 

@@ -2,6 +2,7 @@
 //! that follow, and what is assumed where the file doesn't say how software behaves.
 
 use clustersim_base::random::Seed;
+use clustersim_base::words::listed;
 use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_manifest::nearest;
 use clustersim_objects::image_reference::is_official;
@@ -277,7 +278,7 @@ pub fn assumptions(project: &Project) -> Vec<String> {
         }
     }
     let sentence = |(kind, names): (&u8, &Vec<&str>)| {
-        let (subject, plural) = (list(names), names.len() > 1);
+        let (subject, plural) = (listed(names), names.len() > 1);
         match (kind, plural) {
             (0, false) => format!("{subject} runs on whatever happens to others, and is ready 2 s after its start"),
             (0, true) => format!("{subject} run on whatever happens to others, and are ready 2 s after their start"),
@@ -294,13 +295,4 @@ pub fn assumptions(project: &Project) -> Vec<String> {
     let mut sentences: Vec<String> = by_kind.iter().map(sentence).collect();
     sentences.push("all images are on the host already".to_owned());
     sentences
-}
-
-/// `a`, `a and b`, or `a, b and c`.
-pub fn list(names: &[&str]) -> String {
-    match names {
-        [] => String::new(),
-        [only] => (*only).to_owned(),
-        [first @ .., last] => format!("{} and {last}", first.join(", ")),
-    }
 }

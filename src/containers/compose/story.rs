@@ -1,10 +1,11 @@
 //! What happened to each service of a run, and whether that is what its file implies: every service
 //! runs, or completes if another one waits for that.
 
+use clustersim_base::words::listed;
 use clustersim_base::{Duration, Name, Order, Time};
 use serde::Serialize;
 
-use super::play::{Played, completes, list};
+use super::play::{Played, completes};
 use super::project::Service;
 use crate::docker::host::{HostFact, UpResult, What};
 use crate::docker::spec::RestartPolicy;
@@ -250,7 +251,7 @@ fn exits(
         let mut text = format!("{} {}", container.name, exit_text(*exit));
         if index == 0 && !users.is_empty() {
             let verb = if users.len() == 1 { "depends" } else { "depend" };
-            text.push_str(&format!("; {} {verb} on it", list(users)));
+            text.push_str(&format!("; {} {verb} on it", listed(users)));
         }
         if index == TOLD {
             text = format!("{} exited {} more times", container.name, container.exits.len() - TOLD);

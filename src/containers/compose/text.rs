@@ -2,6 +2,7 @@
 
 use clustersim_base::digest::{Digest, Digester};
 use clustersim_base::text::printable;
+use clustersim_base::words::plain_count;
 use clustersim_base::{Duration, Time};
 use serde_json::json;
 
@@ -55,12 +56,11 @@ impl<'a> Summary<'a> {
             false => text.to_owned(),
         };
         let project = self.played.project;
-        let count = self.services.len();
         let mut text = format!(
-            "{}  seed {}, {count} service{} on one Docker host, {} of virtual time\n\n",
+            "{}  seed {}, {} on one Docker host, {} of virtual time\n\n",
             paint(BOLD, &printable(&project.name)),
             self.played.seed,
-            if count == 1 { "" } else { "s" },
+            plain_count(self.services.len(), "service"),
             span(self.played.until.since(Time::ZERO)),
         );
         text.push_str(&self.table());

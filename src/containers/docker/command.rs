@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use clustersim_base::words::plain_count;
 use clustersim_base::{Duration, Name};
 use clustersim_manifest::nearest;
 use clustersim_objects::schedule::duration;
@@ -219,8 +220,8 @@ impl Reader<'_> {
         let anywhere = !matches!(self.verb, "run" | "create" | "exec");
         let given = Flags { known, anywhere }.read(words).map_err(|text| self.refuse(text))?;
         if given.1.len() < at_least {
-            let plural = if at_least == 1 { "" } else { "s" };
-            return Err(self.refuse(format!("\"docker {}\" requires at least {at_least} argument{plural}.", self.verb)));
+            let arguments = plain_count(at_least, "argument");
+            return Err(self.refuse(format!("\"docker {}\" requires at least {arguments}.", self.verb)));
         }
         Ok(given)
     }

@@ -1,12 +1,13 @@
 //! `docker-containers.png`: one lane per container of a Docker host, coloured by its state.
 
+use clustersim_base::words::count;
 use clustersim_base::{Name, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_containers::docker::host::{HostFact, What};
 use clustersim_containers::docker::state::{ContainerState, Health, Status};
 
 use super::axis::Panel;
-use super::{count, header, shorten};
+use super::{header, shorten};
 use crate::Report;
 
 const LEGEND: [(Colour, &str); 7] = [

@@ -1,6 +1,7 @@
 //! `etcd.png`: the role and term of each etcd member, the latency of commits, and the number of
 //! writes.
 
+use clustersim_base::words::grouped;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_simulator::engine::record::{EtcdSample, Role};
 
@@ -142,11 +143,7 @@ fn draw_rate(report: &Report, canvas: &mut Canvas, panel: &Panel) {
         .collect();
     let most = round_up(bars.iter().map(|&(_, _, rate)| rate).fold(1.0, f64::max) * 1.1);
     ground(report, canvas, panel, "Writes, revisions per second");
-    panel.value_axis(
-        canvas,
-        most,
-        |value| if value < 10.0 { format!("{value}") } else { super::grouped(value as u64) },
-    );
+    panel.value_axis(canvas, most, |value| if value < 10.0 { format!("{value}") } else { grouped(value as u64) });
     for (from, until, rate) in bars {
         canvas.rect(from, panel.y(rate, most), until, panel.bottom, palette::BLUE);
     }
@@ -164,7 +161,7 @@ fn ground(report: &Report, canvas: &mut Canvas, panel: &Panel, caption: &str) {
 /// The text of a value in milliseconds.
 pub fn milliseconds(value: f64) -> String {
     if value >= 10.0 || value == 0.0 {
-        super::grouped(value.round() as u64)
+        grouped(value.round() as u64)
     } else if value >= 1.0 {
         format!("{value:.1}")
     } else {

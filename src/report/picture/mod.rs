@@ -19,6 +19,7 @@ use std::io;
 use std::path::Path;
 
 use axis::Panel;
+use clustersim_base::words::count;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::{Exporter, Report};
@@ -94,24 +95,6 @@ pub fn legend(canvas: &mut Canvas, entries: &[(Swatch, String)]) {
         canvas.swatch(x, 90.0, swatch);
         x += 28.0 + canvas.text(x + 28.0, 90.0, label).size(14.0).colour(palette::SUBTLE).draw() + 24.0;
     }
-}
-
-/// A number with its noun: `1 pod`, `10 pods`, `150,000 pods`.
-pub fn count(number: usize, what: &str) -> String {
-    format!("{} {what}{}", grouped(number as u64), if number == 1 { "" } else { "s" })
-}
-
-/// A number with separators: `150,000`.
-pub fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
 }
 
 /// The zones in the order in which they first appear, with their nodes.

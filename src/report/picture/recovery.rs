@@ -1,11 +1,12 @@
 //! `recovery.png`: wanted, ready and available replicas over time, and how the cluster reacted to
 //! each fault.
 
+use clustersim_base::words::{count, grouped};
 use clustersim_base::{Order, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::{Panel, Stagger, clock, round_up};
-use super::{grouped, header, marks, nothing, shorten};
+use super::{header, marks, nothing, shorten};
 use crate::Report;
 use crate::model::Replicas;
 use crate::recovery::Recovery;
@@ -177,7 +178,7 @@ fn marks(report: &Report, canvas: &mut Canvas, panel: &Panel, workload: usize) -
 
 /// The reactions to a fault, each with the time since the fault.
 fn reactions(report: &Report, row: &Recovery) -> Vec<(Time, String)> {
-    let pods = super::count(row.lost, "pod");
+    let pods = count(row.lost, "pod");
     let marks = [
         (row.detected, "detected".to_string()),
         (row.evicted, format!("{pods} evicted")),

@@ -1,5 +1,6 @@
 //! Selects the facts of a story and turns them into lines.
 
+use clustersim_base::words::plain_count;
 use clustersim_base::{Duration, FactId, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::Address;
@@ -330,7 +331,7 @@ fn line<'r>(record: &Record, topic: &Topic, group: &Group<'r>) -> Line<'r> {
         Subject::Object(key) if key.kind() != Kind::Pod => key.kind().name().to_owned(),
         _ => "pod".to_owned(),
     };
-    let more = count(all.len() - 1, &format!("more {}", if kind == "Node" { "node" } else { &kind }));
+    let more = plain_count(all.len() - 1, &format!("more {}", if kind == "Node" { "node" } else { &kind }));
     let text = format!("{} and {more} {words}{until}", who(record, &first.fact.subject));
     Line { at: first.at, text, entry: Some(first), stands_for }
 }
@@ -370,15 +371,18 @@ fn traffic<'r>(record: &'r Record, service: &Key, lines: &mut Vec<Line<'r>>) {
                 }
             }
             let until = words::tenths(run.at.since(model.start));
-            let text =
-                format!("until {until} s {} failed ({})", count(run.failed() as usize, "request"), kinds.join(", "));
+            let text = format!(
+                "until {until} s {} failed ({})",
+                plain_count(run.failed() as usize, "request"),
+                kinds.join(", ")
+            );
             lines.push(Line { at: from, text, entry: None, stands_for: Vec::new() });
         }
         let sent = total.ok + total.failed();
         let text = format!(
             "{} had got {}, of which {} failed",
             path_name(service),
-            count(sent as usize, "request"),
+            plain_count(sent as usize, "request"),
             total.failed()
         );
         lines.push(Line { at: total.at, text, entry: None, stands_for: Vec::new() });
@@ -391,9 +395,4 @@ fn add(sum: &mut Bucket, bucket: &Bucket) {
     sum.refused += bucket.refused;
     sum.reset += bucket.reset;
     sum.timeout += bucket.timeout;
-}
-
-/// `1 pod`, `2 pods`
-pub fn count(number: usize, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }

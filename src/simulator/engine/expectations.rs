@@ -1,6 +1,7 @@
 //! Evaluates the expectations of a scenario during a run, on the state that the observer has
 //! collected.
 
+use clustersim_base::words::plain_count;
 use clustersim_base::{Map, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Phase, RolloutState};
 use clustersim_protocol::wire::Member;
@@ -182,7 +183,7 @@ impl Expectations {
             }
             Predicate::Restarts { workload, at_least, at_most } => {
                 let count = observer.restarts(workload);
-                (within(count, at_least, at_most), format!("{count} restart{}", if count == 1 { "" } else { "s" }))
+                (within(count, at_least, at_most), plain_count(count as usize, "restart"))
             }
             Predicate::Jobs { workload, state, at_least, at_most } => {
                 let runs = observer.runs(now, workload);

@@ -1,8 +1,8 @@
 //! The lines that describe an imported cluster.
 
+use clustersim_base::words::count;
 use clustersim_base::{Order, SortedSet};
 use clustersim_objects::{Kind, Phase};
-use clustersim_report::picture::count;
 use clustersim_simulator::engine::imported::{Knowledge, Unhealthy};
 
 use super::dump::Dump;

@@ -3,6 +3,7 @@
 //! comes first.
 
 use clustersim_base::text::printable;
+use clustersim_base::words::{listed, plain_count};
 use clustersim_base::{Duration, Order};
 
 use super::baseline::Changed;
@@ -60,13 +61,13 @@ pub fn headline(check: &Check) -> String {
             let figures = changes.figures.iter().filter(|figure| !figure.tolerated).count();
             let mut parts = Vec::new();
             if !changes.violations.is_empty() {
-                parts.push(counted(changes.violations.len(), "broken invariant"));
+                parts.push(plain_count(changes.violations.len(), "broken invariant"));
             }
             if !changes.expectations.is_empty() {
-                parts.push(counted(changes.expectations.len(), "expectation"));
+                parts.push(plain_count(changes.expectations.len(), "expectation"));
             }
             if figures > 0 {
-                parts.push(counted(figures, "figure"));
+                parts.push(plain_count(figures, "figure"));
             }
             match &changes.divergence {
                 // The facts only explain the other differences.
@@ -238,7 +239,7 @@ pub fn of_difference(difference: &Difference, names: [&str; 2]) -> String {
         return text;
     };
     let others = if worded.same > 0 {
-        format!("; {} of that second {} on both sides", counted(worded.same, "fact"), are(worded.same))
+        format!("; {} of that second {} on both sides", plain_count(worded.same, "fact"), are(worded.same))
     } else {
         String::new()
     };
@@ -284,20 +285,8 @@ pub fn seconds(at: Duration) -> String {
     format!("{}.{:03}", millis / 1000, millis % 1000)
 }
 
-fn counted(number: usize, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
 fn are(number: usize) -> &'static str {
     if number == 1 { "is" } else { "are" }
-}
-
-fn listed(parts: &[String]) -> String {
-    match parts {
-        [] => String::new(),
-        [one] => one.clone(),
-        [most @ .., last] => format!("{} and {last}", most.join(", ")),
-    }
 }
 
 fn indented(text: &str) -> String {

@@ -6,13 +6,14 @@
 
 use std::path::Path;
 
+use clustersim_base::words::{count, grouped};
 use clustersim_base::{Order, SortedSet};
 use clustersim_canvas::{Canvas, Colour, palette};
 use clustersim_manifest::{InputError, nearest};
 use clustersim_report::ReportError;
 use clustersim_report::files::{remove, write_whole};
 use clustersim_report::picture::axis::round_up;
-use clustersim_report::picture::{count, grouped, shorten};
+use clustersim_report::picture::shorten;
 
 use super::figure::{Figure, Source, What, figures};
 use super::statistics::Distribution;

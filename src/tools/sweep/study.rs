@@ -1,9 +1,9 @@
 //! Sweeps of the scheduler alone: a table with all runs, and the means of each variation over its
 //! seeds, as text and as a picture.
 
+use clustersim_base::words::count;
 use clustersim_base::{SortedSet, maths};
 use clustersim_canvas::Canvas;
-use clustersim_report::picture::count;
 use clustersim_report::picture::study::{Series, draw};
 use clustersim_report::study::{Row, shown_loads};
 use clustersim_simulator::engine::record::{self, Column, Curve};

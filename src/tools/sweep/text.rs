@@ -1,7 +1,8 @@
 //! The terminal output of a sweep. Its last line is the digest.
 
 use clustersim_base::text::printable;
-use clustersim_report::picture::{grouped, shorten};
+use clustersim_base::words::grouped;
+use clustersim_report::picture::shorten;
 
 use super::figure::What;
 use super::study;

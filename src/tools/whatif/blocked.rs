@@ -1,8 +1,8 @@
 //! Finds the changes that miss their own goal, and what the others have achieved.
 
+use clustersim_base::words::count;
 use clustersim_objects::{Key, Kind, PodDisruptionBudget};
 use clustersim_report::model::path_name;
-use clustersim_report::picture::count;
 use clustersim_report::text::listed;
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::steps;

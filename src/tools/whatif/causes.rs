@@ -1,12 +1,12 @@
 //! Why a workload lacks pods, at the end or for a while, and what to do instead.
 
 use clustersim_base::SortedSet;
+use clustersim_base::words::count;
 use clustersim_controllers::job::FINALIZER;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::model::path_name;
-use clustersim_report::picture::count;
 use clustersim_report::story::why_unschedulable;
 use clustersim_report::text::listed;
 use clustersim_report::waiting;

@@ -1,10 +1,10 @@
 //! Finds the harm that the run with the change has and the other one lacks, and smaller dips.
 
 use clustersim_base::Order;
+use clustersim_base::words::count;
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
-use clustersim_report::picture::count;
 
 use super::answer::{Class, Finding};
 use super::causes::Explanation;

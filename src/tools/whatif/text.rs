@@ -2,7 +2,7 @@
 
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
-use clustersim_report::picture::count;
+use clustersim_base::words::count;
 
 use super::answer::{Answer, Finding, SeedVerdict, Verdict};
 use super::blocked::MORE_TIME;

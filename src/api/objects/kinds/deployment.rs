@@ -1,5 +1,6 @@
 //! Deployments, which replace their pods gradually when the template changes.
 
+use clustersim_base::words::plain_count;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -250,8 +251,7 @@ fn rollout(deployment: &Deployment) -> Rollout {
     let mut progress = if updated < wanted {
         format!("{updated} of {wanted} pods updated")
     } else if status.replicas > updated {
-        let old = status.replicas - updated;
-        format!("{old} old pod{} left", if old == 1 { "" } else { "s" })
+        format!("{} left", plain_count((status.replicas - updated) as usize, "old pod"))
     } else if available < updated {
         format!("{available} of {updated} updated pods available")
     } else {

@@ -26,7 +26,6 @@ pub use leaders::outages;
 pub use world::World;
 
 use super::causes;
-use super::facts::count;
 use super::object::Topic;
 use super::words::{self, tenths};
 

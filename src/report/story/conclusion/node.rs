@@ -1,13 +1,14 @@
 //! The conclusion about a node: its state, and what becomes of its pods.
 
 use clustersim_base::Duration;
+use clustersim_base::words::plain_count;
 use clustersim_controllers::node_lifecycle::stops_evictions;
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Node, Pod, World};
-use super::{count, reason, since, trouble};
+use super::{reason, since, trouble};
 
 /// The taint that evicts the pods of a lost node follows within one pass of the controller, unless
 /// a rate or the state of the zone delays it.
@@ -30,7 +31,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
             lines.push(format!("Not Ready since {}{}", at(entry), reason(world.record, entry)));
             lines.extend(fate(world, key, node, &pods));
         }
-        Some(entry) => lines.push(format!("Ready since {}, with {}", at(entry), count(pods.len(), "pod"))),
+        Some(entry) => lines.push(format!("Ready since {}, with {}", at(entry), plain_count(pods.len(), "pod"))),
         None => lines.push("Has never reported that it is Ready".to_owned()),
     }
     lines.extend(node.cordoned.map(|entry| format!("Cordoned since {}{}", at(entry), reason(world.record, entry))));
@@ -45,7 +46,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let evicted: Vec<&Pod> = evicted.filter(|pod| pod.reason == "Evicted").collect();
     if let Some(why) = evicted.first().and_then(|pod| pod.reported) {
         let why = why.trim_start_matches("Evicted: ").split(". ").next().unwrap_or(why);
-        lines.push(format!("Its kubelet evicted {}: {why}", count(evicted.len(), "pod")));
+        lines.push(format!("Its kubelet evicted {}: {why}", plain_count(evicted.len(), "pod")));
     }
     lines
 }
@@ -72,7 +73,7 @@ fn fate(world: &World, key: &Key, node: &Node, pods: &[&Pod]) -> Option<String> 
                 if left == 1 { "1 pod stays".to_owned() } else { format!("{left} pods stay") }
             ),
             (gone, 0) => format!("Its {} evicted", were(gone)),
-            (gone, left) => format!("{} evicted, {} still bound to it", were(gone), count(left, "pod")),
+            (gone, left) => format!("{} evicted, {} still bound to it", were(gone), plain_count(left, "pod")),
         });
     }
     let lost = node.readiness.filter(|entry| left > 0 && world.at.since(entry.at) > TAINTED_SOON)?;

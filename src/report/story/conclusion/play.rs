@@ -1,12 +1,13 @@
 //! The conclusions about faults and steps of the scenario: what they did to the workloads.
 
 use clustersim_base::SortedMap;
+use clustersim_base::words::plain_count;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::World;
-use super::{count, since, workload};
+use super::{since, workload};
 use crate::failures::Failures;
 use crate::model::{Model, path_name};
 use crate::origin::Origin;
@@ -88,7 +89,7 @@ pub fn failed_requests(
         let when = if first == last { format!("at {first}") } else { format!("from {first} to {last}") };
         let why =
             cause(origin).filter(|_| names_cause).map_or_else(String::new, |cause| format!(", because of {cause}"));
-        format!("{} to {service} failed {when}{why}", count(failed.requests as usize, "request"))
+        format!("{} to {service} failed {when}{why}", plain_count(failed.requests as usize, "request"))
     };
     rows.map(line).collect()
 }
@@ -144,7 +145,7 @@ pub fn step(world: &World, number: usize) -> Vec<String> {
     let losses = recoveries(&model);
     lines.extend(failed_requests(world, &model, &losses, false, |origin, _| origin == Origin::Step(play.number)));
     if created + deleted > 0 {
-        lines.push(format!("It led to {} and {}", count(created, "new pod"), count(deleted, "deletion")));
+        lines.push(format!("It led to {} and {}", plain_count(created, "new pod"), plain_count(deleted, "deletion")));
     }
     if let Some(key) = changed {
         let state = workload::conclusion(world, key).into_iter().take(2);

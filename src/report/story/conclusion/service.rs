@@ -1,5 +1,6 @@
 //! The conclusion about a Service: whether pods stand behind it, and why not.
 
+use clustersim_base::words::plain_count;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_objects::kinds::deployment::StrategyKind;
@@ -8,7 +9,7 @@ use clustersim_objects::{Key, Object, Service};
 use clustersim_protocol::wire::fact::{Subject, What};
 
 use super::world::{Pod, World};
-use super::{capital, count, play, shortage, workload};
+use super::{capital, play, shortage, workload};
 use crate::model::Model;
 use crate::origin::Origin;
 use crate::recovery::recoveries;
@@ -38,13 +39,13 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let why = if troubles.is_empty() || ready == total && total > 0 { String::new() } else { format!(": {troubles}") };
     let mut lines = vec![match total {
         0 => format!("Has no endpoints{why}"),
-        total => format!("{ready} of {} ready{why}", count(total as usize, "endpoint")),
+        total => format!("{ready} of {} ready{why}", plain_count(total as usize, "endpoint")),
     }];
     lines.extend(service.and_then(|service| missing_port(service, objects())).map(|text| capital(&text)));
     if ready == total && total > 0 {
         let all = shortage::all(world, |subject| is_slice(subject, key));
         lines.extend(shortage::worst(world, &all).map(|worst| {
-            let endpoints = count(worst.most as usize, "endpoint");
+            let endpoints = plain_count(worst.most as usize, "endpoint");
             format!("Up to {endpoints} not ready {}{}", worst.when(world), worst.reason(world))
         }));
     }

@@ -1,5 +1,6 @@
 //! The conclusion about a workload: how many pods it lacks, and what stands in their way.
 
+use clustersim_base::words::plain_count;
 use clustersim_base::{Order, SortedMap};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Key, Kind, Object};
@@ -9,7 +10,7 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
-use super::{capital, count, others, reason, shortage, since};
+use super::{capital, others, reason, shortage, since};
 use crate::{job_lines, rollouts};
 
 /// Reasons of events about a controller that can't create pods.
@@ -40,7 +41,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let missing = wanted.saturating_sub(available);
     if missing > 0 {
         let why = if obstacles.is_empty() { String::new() } else { format!(": {}", obstacles.join("; ")) };
-        lines.push(format!("Short of {} of {wanted}{why}", count(missing as usize, "pod")));
+        lines.push(format!("Short of {} of {wanted}{why}", plain_count(missing as usize, "pod")));
         obstacles.clear();
     } else if wanted > 0 {
         lines.push(format!("{available} of {wanted} wanted pods are available"));
@@ -115,7 +116,7 @@ fn evicted(world: &World, key: &Key) -> Option<String> {
     let pods = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.reason == "Evicted");
     let why = pods().max_by_key(|pod| pod.created.id)?.reported?.strip_prefix("Evicted: ")?;
     let why = why.split(". ").next().unwrap_or(why).trim_end_matches(['.', ' ']);
-    Some(format!("Lost {} to evictions by kubelets: {why}", count(pods().count(), "pod")))
+    Some(format!("Lost {} to evictions by kubelets: {why}", plain_count(pods().count(), "pod")))
 }
 
 /// The results of a CronJob's runs, if some failed.
@@ -133,7 +134,7 @@ fn runs(world: &World, key: &Key) -> Option<String> {
             What::Decided { text } => Some(text),
             _ => None,
         });
-        let complete = format!("{} complete", count(ends.len(), "run"));
+        let complete = format!("{} complete", plain_count(ends.len(), "run"));
         return match reported.last() {
             Some(text) => Some(format!("{complete}; {text}")),
             None => (key.kind() == Kind::CronJob).then_some(complete),
@@ -141,7 +142,11 @@ fn runs(world: &World, key: &Key) -> Option<String> {
     };
     let failed = ends.iter().filter(|(_, succeeded, _)| !succeeded).count();
     let crash = last_crash(world, job).map_or_else(String::new, |text| format!(": {text}"));
-    Some(format!("{failed} of {} failed, the last was {} ({reason}){crash}", count(ends.len(), "run"), job.name()))
+    Some(format!(
+        "{failed} of {} failed, the last was {} ({reason}){crash}",
+        plain_count(ends.len(), "run"),
+        job.name()
+    ))
 }
 
 /// Why the API server accepts no more pods, if the last attempt to create one failed. Otherwise,
@@ -199,10 +204,10 @@ pub fn troubles(world: &World, pods: &[&Pod]) -> Vec<String> {
     let mut lines: Vec<String> = found
         .iter()
         .take(TROUBLES)
-        .map(|(trouble, pods)| format!("{} {}", count(*pods, "pod"), trouble.text()))
+        .map(|(trouble, pods)| format!("{} {}", plain_count(*pods, "pod"), trouble.text()))
         .collect();
     if more > 0 {
-        lines.push(format!("{} in other trouble", count(more, "pod")));
+        lines.push(format!("{} in other trouble", plain_count(more, "pod")));
     }
     lines
 }
@@ -264,7 +269,7 @@ fn past(world: &World, key: &Key, lasts: bool) -> Option<String> {
     // A pod of a Job is not ready for a moment when it has done its work.
     let worst = shortage::worst(world, &all).filter(|_| !key.kind().is_finite())?;
     let more = if all.len() > 1 { format!(", the longest of {} times", all.len()) } else { String::new() };
-    let (missing, when) = (count(worst.most as usize, "pod"), worst.when(world));
+    let (missing, when) = (plain_count(worst.most as usize, "pod"), worst.when(world));
     Some(format!("Was short of up to {missing} {when}{more}{}", worst.reason(world)))
 }
 
