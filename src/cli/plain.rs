@@ -23,8 +23,9 @@ pub struct PlainOptions {
     /// Also read the subfolders of a folder.
     #[arg(long, short = 'R')]
     recursive: bool,
-    /// Let machines lose power for good: node/worker-1@3m, zone/a or rack/a-rack-1. The default
-    /// time is 3m. Can be repeated, and works with scenarios, too.
+    /// Let machines lose power for good: node/worker-1@3m, zone/a or rack/a-rack-1. TIME counts
+    /// from the start of the run. Default: 3m; with --cluster, 150s after the manifests are
+    /// applied. Can be repeated, and works with scenarios, too.
     #[arg(long, value_name = "WHAT[@TIME]", value_parser = Loss::parse)]
     lose: Vec<Loss>,
 }

@@ -4,8 +4,9 @@ use clap::Args;
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
 use clustersim_base::words::plain_count;
+use clustersim_scenario::loss::Lose;
 use clustersim_scenario::{InputError, Loaded, Source};
-use clustersim_tools::sizing::{Answer, Effect, Found, Lose, Search, Trial};
+use clustersim_tools::sizing::{Answer, Effect, Found, Search, Trial};
 use clustersim_tools::sweep::plan::{Seeds, quoted};
 use serde::Serialize;
 
@@ -51,7 +52,8 @@ pub struct Plan {
     #[arg(long, value_parser = whole, conflicts_with = "seeds")]
     seed: Option<u64>,
     /// The pods must also fit on the rest after the loss of any one `node` or `zone`, or of any N
-    /// nodes at once.
+    /// nodes at once. They are lost at the end of the scenario, and the pods then have 3m to find a
+    /// node.
     #[arg(long, value_name = "node|zone|N", value_parser = Lose::parse)]
     lose: Option<Lose>,
     /// Change a field of the scenario: duration=2m. Can be repeated.

@@ -137,7 +137,8 @@ struct Changes {
     /// Upgrade a node pool: for each node, a new one joins, and the old one is drained and removed.
     #[arg(long, value_name = "SELECTOR")]
     replace_nodes: Vec<String>,
-    /// Machines lose power for good. With @TIME: that long after the first change has begun.
+    /// Let machines lose power for good. TIME counts from the start of the first change. Without
+    /// it, the loss waits for its turn like any other change.
     #[arg(long, value_name = "node/X|zone/Y|rack/Z[@TIME]", value_parser = Loss::parse)]
     lose: Vec<Loss>,
 }

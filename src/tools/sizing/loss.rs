@@ -9,6 +9,7 @@ use clustersim_base::{Duration, Order, SortedMap, SortedSet};
 use clustersim_manifest::InputError;
 use clustersim_report::model::Model;
 use clustersim_scenario::Source;
+use clustersim_scenario::loss::Lose;
 use clustersim_scenario::units::format_duration;
 use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};
@@ -20,35 +21,6 @@ use crate::sweep;
 /// 60 s after it (kube-controller-manager `podgc/gc_controller.go`: 40 s of quarantine, and a pass
 /// every 20 s).
 const AFTER: Duration = Duration::from_secs(180);
-
-/// Which nodes are lost at the same time.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Lose {
-    /// Any so many nodes.
-    Nodes(usize),
-    /// Any one zone, with all its nodes.
-    Zone,
-}
-
-impl Lose {
-    pub fn parse(text: &str) -> Result<Lose, String> {
-        match (text, text.parse()) {
-            ("node", _) => Ok(Lose::Nodes(1)),
-            ("zone", _) => Ok(Lose::Zone),
-            (_, Ok(count @ 1..=100_000)) => Ok(Lose::Nodes(count)),
-            _ => Err("expected \"node\", \"zone\", or a number of nodes".to_owned()),
-        }
-    }
-
-    /// `any one node`
-    pub fn words(self) -> String {
-        match self {
-            Lose::Nodes(1) => "any one node".to_owned(),
-            Lose::Nodes(count) => format!("any {count} nodes"),
-            Lose::Zone => "any one zone".to_owned(),
-        }
-    }
-}
 
 /// What happened after the loss of some nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -16,7 +16,7 @@ pub mod trial;
 
 use clustersim_manifest::InputError;
 use clustersim_scenario::Source;
-pub use loss::Lose;
+use clustersim_scenario::loss::Lose;
 pub use remedy::Remedy;
 pub use trial::Trial;
 
