@@ -41,7 +41,7 @@ mod whatif;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 /// The result of a verb, which decides the exit status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -108,39 +108,67 @@ struct Arguments {
     verb: Verb,
 }
 
-/// The verbs. The doc comments of their types are their help.
+/// The verbs. The doc comments of their types are their help. In `sim --help`, a heading applies
+/// to all verbs up to the next heading.
 #[derive(Subcommand)]
 enum Verb {
+    #[command(subcommand_help_heading = "Simulate")]
     Run(run::Run),
-    Import(import::Import),
     Whatif(whatif::Whatif),
+    Plan(plan::Plan),
+    Build(build::Build),
+
+    #[command(subcommand_help_heading = "Write scenarios")]
+    List(list::List),
+    New(new::New),
+    Import(import::Import),
+    Check(check::Check),
+    Schema(schema::Schema),
+
+    #[command(subcommand_help_heading = "Inspect a run")]
+    Explain(explain::Explain),
+    Get(get::Get),
+    Describe(describe::Describe),
+    Report(report::Report),
+
+    #[command(subcommand_help_heading = "Work with many runs")]
     Sweep(sweep::Sweep),
     Merge(merge::Merge),
     Minimize(minimize::Minimize),
     Regress(regress::Regress),
     Compare(compare::Compare),
-    Check(check::Check),
-    List(list::List),
-    New(new::New),
-    Explain(explain::Explain),
-    Get(get::Get),
-    Describe(describe::Describe),
-    Report(report::Report),
-    #[command(hide = true)]
-    Real(real::Real),
+
+    #[command(subcommand_help_heading = "Measure on this machine")]
     Validate(validate::Validate),
     Calibrate(validate::Calibrate),
+    Bench(bench::Bench),
+    #[command(hide = true)]
+    Real(real::Real),
+    #[command(hide = true)]
     Replay(replay::Replay),
     #[command(hide = true)]
     Role(role::Role),
     #[command(hide = true)]
     Payload(role::Payload),
-    Bench(bench::Bench),
-    Plan(plan::Plan),
-    Build(build::Build),
-    Oracle(oracle::Oracle),
-    Schema(schema::Schema),
+
+    #[command(subcommand_help_heading = "Other")]
     Completions(completions::Completions),
+    #[command(hide = true)]
+    Oracle(oracle::Oracle),
+}
+
+/// Puts the headings of [`Verb`] into the help, since clap lists all verbs under one heading.
+fn with_headings(command: Command) -> Command {
+    let (header, literal) = (command.get_styles().get_header(), command.get_styles().get_literal());
+    let mut verbs = format!("\n{}", command.clone().help_template("{subcommands}").render_help().ansi());
+    for verb in command.get_subcommands() {
+        if let Some(heading) = verb.get_subcommand_help_heading() {
+            let line = format!("\n  {literal}{}{literal:#}", verb.get_name());
+            verbs = verbs.replacen(&line, &format!("\n\n{header}{heading}:{header:#}{line}"), 1);
+        }
+    }
+    let options = format!("{header}Options:{header:#}\n{{options}}{{after-help}}");
+    command.help_template(format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}{verbs}\n{options}"))
 }
 
 /// Runs the verb of the command line.
@@ -151,7 +179,7 @@ pub fn main() -> ExitCode {
 
 fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
     let words: Vec<OsString> = arguments.into_iter().collect();
-    let matches = Arguments::command().try_get_matches_from(&words);
+    let matches = with_headings(Arguments::command()).try_get_matches_from(&words);
     let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
         Ok(parsed) => parsed,
         Err(error) => {

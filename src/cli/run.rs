@@ -69,11 +69,11 @@ pub struct Run {
     exact: bool,
     /// For tests of sim: encode and decode every message, as between processes. This must not
     /// change the results.
-    #[arg(long)]
+    #[arg(long, hide = true)]
     codec: bool,
     /// For tests of sim: deliver simultaneous events from different sources in a random order with
     /// this seed. Finds accidental dependence on their order.
-    #[arg(long, value_name = "SEED", allow_negative_numbers = true, value_parser = super::whole)]
+    #[arg(long, hide = true, value_name = "SEED", allow_negative_numbers = true, value_parser = super::whole)]
     shuffle_ties: Option<u64>,
     /// Run even if the scenario needs more memory than the machine has.
     #[arg(long)]

@@ -361,22 +361,52 @@ fn explain_names_causes_and_suggests_objects_for_an_unknown_name() {
     assert_eq!(names(folder.path()), Vec::<String>::new(), "explain writes no files");
 }
 
+/// The headings of `sim --help` with their verbs.
+fn verbs_by_heading() -> Vec<(String, Vec<String>)> {
+    let help = sim(&["--help"]);
+    let sections = printed(&help).split("\n\n").skip_while(|section| !section.starts_with("Usage:")).skip(1);
+    let section = |section: &str| {
+        let (heading, lines) = section.split_once(":\n").expect("a section begins with its heading");
+        // Lines with a deeper indent continue a description.
+        let verbs = lines.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+        (heading.to_owned(), verbs.filter(|verb| !verb.is_empty()).map(str::to_owned).collect())
+    };
+    sections.take_while(|section| !section.starts_with("Options:")).map(section).collect()
+}
+
+#[test]
+fn the_help_lists_verbs_under_headings() {
+    let lines: Vec<String> =
+        verbs_by_heading().iter().map(|(heading, verbs)| format!("{heading}: {}", verbs.join(" "))).collect();
+    let expected = [
+        "Simulate: run whatif plan build",
+        "Write scenarios: list new import check schema",
+        "Inspect a run: explain get describe report",
+        "Work with many runs: sweep merge minimize regress compare",
+        "Measure on this machine: validate calibrate bench",
+        "Other: completions help",
+    ];
+    assert_eq!(lines, expected);
+}
+
+#[test]
+fn verbs_and_flags_for_tests_of_sim_are_hidden_but_accepted() {
+    for verb in ["oracle", "replay"] {
+        assert!(printed(&sim(&[verb, "--help"])).contains(&format!("Usage: sim {verb}")), "{verb}");
+    }
+    let help = sim(&["run", "--codec", "--shuffle-ties=1", "--help"]);
+    assert_eq!(status(&help), 0, "{}", complaints(&help));
+    assert!(!printed(&help).contains("--codec") && !printed(&help).contains("--shuffle-ties"));
+}
+
 #[test]
 fn shell_completions_have_every_command() {
-    let help = sim(&["--help"]);
-    let verbs: Vec<&str> = printed(&help)
-        .lines()
-        .skip_while(|line| *line != "Commands:")
-        .skip(1)
-        .take_while(|line| !line.is_empty())
-        .collect();
-    assert!(verbs.len() > 5, "{}", printed(&help));
+    let verbs: Vec<String> = verbs_by_heading().into_iter().flat_map(|(_, verbs)| verbs).collect();
+    assert!(verbs.len() > 5, "{verbs:?}");
     for shell in ["bash", "zsh", "fish"] {
         let output = sim(&["completions", shell]);
         assert_eq!(status(&output), 0);
-        // Lines with a deeper indent continue a description.
-        let commands = verbs.iter().filter_map(|line| line.strip_prefix("  ").filter(|line| !line.starts_with(' ')));
-        for verb in commands.filter_map(|line| line.split_whitespace().next()) {
+        for verb in &verbs {
             assert!(printed(&output).contains(verb), "{shell}: {verb}");
         }
     }
