@@ -85,7 +85,7 @@ impl Compare {
         if comparison.equal() { Outcome::Held } else { Outcome::Failed }
     }
 
-    /// Reads the record of a folder, or plays a scenario. Prints any error.
+    /// Reads the record of a folder, or simulates a scenario. Prints any error.
     fn read(&self, name: &str) -> Result<Run, Outcome> {
         let path = Path::new(name);
         let label = name.trim_end_matches('/').to_owned();

@@ -1,5 +1,5 @@
-//! `sim run` with a Compose file: finds the files of the project, plays it on one Docker host, and
-//! prints what happened.
+//! `sim run` with a Compose file: finds the files of the project, simulates it on one Docker host,
+//! and prints what happened.
 
 use std::path::Path;
 
@@ -145,7 +145,7 @@ impl Found {
         Err(Outcome::BadInput)
     }
 
-    /// Plays the project for `sim explain`. Errors have been printed.
+    /// Simulates the project for `sim explain`. Errors have been printed.
     pub fn record(&self, seed: Option<u64>) -> Result<Record, Outcome> {
         let project = self.load().map_err(|errors| print_errors(&errors))?;
         let played = play::play(&project, self.play_options(&project, seed, None)?);

@@ -114,9 +114,9 @@ impl Explain {
         Ok(sim::run(plan, Options::default(), &mut |_| {}))
     }
 
-    /// Adds what a saved record lacks, by playing its scenario again: how nodes were judged for
+    /// Adds what a saved record lacks, by simulating its scenario again: how nodes were judged for
     /// pods and, if an earlier version wrote it, the objects. Returns the saved record if this
-    /// version plays the scenario differently.
+    /// version simulates the scenario differently.
     fn completed(&self, saved: Record, folder: &Path) -> Record {
         let explained = self.explained_pods();
         let has_all = !saved.objects.is_empty() || saved.scenario.nodes.is_empty();
@@ -140,9 +140,7 @@ impl Explain {
         if facts(&saved) == facts(&again) {
             return again;
         }
-        eprintln!(
-            "note: another run results when the scenario is played again, so only what this run has saved is shown"
-        );
+        eprintln!("note: simulating the scenario again gives a different run, so only the saved record is shown");
         saved
     }
 

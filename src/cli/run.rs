@@ -1,4 +1,4 @@
-//! `sim run`: plays a scenario and writes its reports.
+//! `sim run`: simulates a scenario and writes its reports.
 
 use std::cell::LazyCell;
 use std::io::IsTerminal;
@@ -63,8 +63,8 @@ pub struct Run {
     /// every step of a member, and compares the caches of all components with etcd.
     #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
     check: String,
-    /// Play every heartbeat of a node. By default, those whose effect is known are only counted.
-    /// The digest and all tables are the same; large clusters take longer.
+    /// Simulate every heartbeat of a node. By default, those whose effect is known are only
+    /// counted. The digest and all tables are the same; large clusters take longer.
     #[arg(long)]
     exact: bool,
     /// For tests of sim: encode and decode every message, as between processes. This must not

@@ -36,7 +36,7 @@ impl RunProgress {
             self.bar.suspend(|| {
                 eprintln!(
                     "note: at {}, the run needed state that is not kept while heartbeats are counted. The run starts \
-                     again and plays every heartbeat. Use --exact to skip the first attempt.",
+                     again and simulates every heartbeat. Use --exact to skip the first attempt.",
                     clock(before)
                 );
             });

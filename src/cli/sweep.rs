@@ -54,8 +54,8 @@ pub struct Sweep {
     /// every step of a member, and compares the caches of all components with etcd.
     #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
     check: String,
-    /// Play only part I of N, in a folder of its own below --out; `sim merge` joins the parts. I is
-    /// 0 to N-1, or 1 to N.
+    /// Simulate only part I of N, in a folder of its own below --out; `sim merge` joins the parts.
+    /// I is 0 to N-1, or 1 to N.
     #[arg(long, value_name = "I/N", value_parser = Shard::parse, conflicts_with_all = ["json", "figure"])]
     shard: Option<Shard>,
     #[command(flatten)]

@@ -50,8 +50,8 @@ const PICTURE: &str = "whatif.png";
 
 /// Find out what a change does to a cluster, before you make it.
 ///
-/// Plays the same seeds with and without the change. Prints a verdict, the gravest harm with its
-/// cause, what to do instead, and what was assumed.
+/// Simulates the same seeds with and without the change. Prints a verdict, the gravest harm with
+/// its cause, what to do instead, and what was assumed.
 #[derive(Args)]
 #[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]")]
 pub struct Whatif {
@@ -250,7 +250,7 @@ impl Whatif {
     }
 }
 
-/// Plays as many seeds at a time as cores and memory allow.
+/// Simulates as many seeds at a time as cores and memory allow.
 fn play((experiment, seeds): (Experiment, Seeds)) -> Result<Answer, Outcome> {
     let needed = engine::memory::estimate(&experiment.plan).max(1).saturating_mul(2);
     let fitting = memory::available().map_or(seeds.count, |available| seeds.count.min(available / needed));

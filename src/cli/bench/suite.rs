@@ -73,7 +73,7 @@ impl Row {
             Row::Huge => [(1_150.0, Some(28.0)), (400.0, Some(16.0)), (300.0, None)],
             Row::Small => [(0.09, None), (0.05, None), (0.02, None)],
             Row::Seeds => [(690.0, None), (560.0, None), (300.0, None)],
-            // The first release could only play the whole cluster.
+            // The first release could only simulate the whole cluster.
             Row::Placement => [(274.0, Some(1.1)), (6.0, None), (6.0, None)],
         };
         figures.map(|(cpu_seconds, gigabytes)| Figure { cpu_seconds, gigabytes })
