@@ -86,7 +86,8 @@ impl ComposeOptions {
         (!files.is_empty()).then(|| Found { files, input, options: self.clone() })
     }
 
-    /// An error if an option is given that a scenario doesn't have.
+    /// An error if an option is given that a scenario doesn't have. Call it once the scenario has
+    /// been found, so that a missing Compose file is reported as missing.
     pub fn unused(&self) -> Result<(), String> {
         let given = [
             ("--file", !self.files.is_empty()),

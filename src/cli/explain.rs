@@ -87,8 +87,9 @@ impl Explain {
             }
             return project.record(self.seed);
         }
-        self.compose.unused().map_err(|message| wrong(&message))?;
+        let refuse_compose_options = || self.compose.unused().map_err(|message| wrong(&message));
         if path.is_dir() {
+            refuse_compose_options()?;
             if self.seed.is_some() || !self.set.is_empty() {
                 return Err(wrong("--seed and --set do not apply to a run's folder (expected a scenario)"));
             }
@@ -105,6 +106,7 @@ impl Explain {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let source = clustersim_scenario::find(&self.scenario).map_err(|error| print_errors(&[error]))?;
+        refuse_compose_options()?;
         let loaded = clustersim_scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
         if loaded.plan.docker.is_none() {
             loaded.needs_cluster("explain").map_err(|error| print_errors(&[error]))?;

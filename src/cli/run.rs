@@ -121,16 +121,16 @@ impl Run {
             }
             return project.run(&self.common());
         }
-        if let Err(error) = self.compose.unused() {
-            eprintln!("error: {error}");
-            return Outcome::BadInput;
-        }
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let loaded = match self.plain.load(self.scenario.as_deref().unwrap_or_default(), &sets) {
             Ok(loaded) => loaded,
             Err(errors) => return print_errors(&errors),
         };
+        if let Err(error) = self.compose.unused() {
+            eprintln!("error: {error}");
+            return Outcome::BadInput;
+        }
         if let (Some(_), Err(error)) = (&self.audit_log, loaded.needs_cluster("audit")) {
             return print_errors(&[error]);
         }

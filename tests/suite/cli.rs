@@ -361,6 +361,19 @@ fn explain_names_causes_and_suggests_objects_for_an_unknown_name() {
     assert_eq!(names(folder.path()), Vec::<String>::new(), "explain writes no files");
 }
 
+#[test]
+fn a_missing_file_is_reported_before_the_options_that_depend_on_its_kind() {
+    let of_compose = ["--kill=db@30s", "--profile=debug", "--env-file=my.env", "--file=more.yaml"];
+    let of_manifests = ["--nodes=5", "--node-size=cpu=8", "--cluster=node-failure", "--recursive", "--lose=zone/a"];
+    let runs = of_compose.iter().chain(&of_manifests).map(|option| vec!["run", "compose.yaml", option]);
+    for arguments in runs.chain(of_compose.map(|option| vec!["explain", "compose.yaml", "db", option])) {
+        let output = sim(&arguments);
+        assert_eq!(status(&output), 2, "{arguments:?}");
+        let error = complaints(&output);
+        assert!(error.starts_with("error: compose.yaml: cannot be read: No such file"), "{arguments:?}: {error}");
+    }
+}
+
 /// The headings of `sim --help` with their verbs.
 fn verbs_by_heading() -> Vec<(String, Vec<String>)> {
     let help = sim(&["--help"]);
