@@ -9,7 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use super::memory;
 use super::run::mebibytes;
-use super::{Outcome, print_errors, print_out};
+use super::{Outcome, lacking, print_errors, print_out};
 
 /// Simulate scenarios and compare the results with recorded baselines.
 ///
@@ -71,9 +71,11 @@ impl Regress {
             Ok(cases) => cases,
             Err(errors) => return print_errors(&errors),
         };
+        let bless = self.bless.then_some(Bless { with_digest: self.digest });
+        let runs = || cases.iter().filter(|case| case.needs_run(bless));
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        let jobs = self.jobs.map_or_else(cores, usize::from).min(cases.len());
-        let needed = cases.iter().map(|case| case.memory).max().unwrap_or(0).saturating_mul(jobs as u64);
+        let jobs = self.jobs.map_or_else(cores, usize::from).min(runs().count().max(1));
+        let needed = runs().map(|case| case.memory).max().unwrap_or(0).saturating_mul(jobs as u64);
         if let Some(available) = memory::available().filter(|available| needed > *available) {
             let (needed, available) = (mebibytes(needed), mebibytes(available));
             eprintln!(
@@ -91,8 +93,7 @@ impl Regress {
                 }
             }
         }
-        let bar = self.bar(cases.len());
-        let bless = self.bless.then_some(Bless { with_digest: self.digest });
+        let bar = self.bar(runs().count());
         let checks = regress::run(&cases, &self.baselines, bless, jobs, &|_| {
             if let Some(bar) = &bar {
                 bar.inc(1);
@@ -101,10 +102,6 @@ impl Regress {
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
-        let lacking = |error: clustersim_report::ReportError| {
-            eprintln!("error: {error}");
-            Outcome::Lacking
-        };
         let checks = match checks {
             Ok(checks) => checks,
             Err(error) => return lacking(error),

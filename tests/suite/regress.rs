@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use clustersim_tools::regress;
 use serde_json::{Value, json};
 
 /// A change that baselines must catch: how long after its last heartbeat a node counts as lost. The
@@ -185,6 +186,24 @@ fn a_missing_baseline_fails_with_the_command_that_records_it() {
         told.contains("there is no baseline") && told.contains("sim regress node-failure --baselines base --bless"),
         "{told}"
     );
+}
+
+#[test]
+fn a_scenario_without_a_baseline_is_not_simulated() {
+    let folder = tempfile::tempdir().unwrap();
+    let cases = regress::cases(&["node-failure".to_owned()], folder.path(), &[]).unwrap();
+    let checks = regress::run(&cases, folder.path(), None, 1, &|case| panic!("{} was simulated", case.name)).unwrap();
+    assert!(matches!(checks[..], [regress::Check::Missing]));
+}
+
+#[test]
+fn outside_a_clone_all_shipped_scenarios_fail_for_lack_of_baselines() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = sim(&["regress", "--junit", "regress.xml"], folder.path());
+    assert_eq!(output.status.code(), Some(1));
+    assert!(text(&output.stderr).starts_with("warning: --baselines: there is no folder tests/baselines"));
+    let xml = fs::read_to_string(folder.path().join("regress.xml")).unwrap();
+    assert_eq!(xml.matches("message=\"there is no baseline\"").count(), clustersim_scenario::shipped().len(), "{xml}");
 }
 
 #[test]

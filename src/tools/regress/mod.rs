@@ -51,6 +51,13 @@ pub struct Case {
     pub memory: u64,
 }
 
+impl Case {
+    /// Whether the case is simulated: its run is either recorded or compared with a baseline.
+    pub fn needs_run(&self, bless: Option<Bless>) -> bool {
+        bless.is_some() || self.baseline.is_some()
+    }
+}
+
 /// The result of comparing a run with its baseline.
 pub enum Check {
     Same,
@@ -195,8 +202,8 @@ fn case(target: &str, baselines: &Path, sets: &[String]) -> Result<Case, Vec<Inp
     })
 }
 
-/// Runs all cases on `jobs` threads. Results are in case order. With `bless`, the runs become the
-/// baselines. `watch` is called after each run.
+/// Runs the cases that need it on `jobs` threads. Results are in case order. With `bless`, the runs
+/// become the baselines. `watch` is called after each run.
 pub fn run(
     cases: &[Case],
     baselines: &Path,
@@ -207,6 +214,9 @@ pub fn run(
     let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).stack_size(sweep::STACK).build();
     let pool = pool.expect("the system gives as many threads as it has cores");
     let check = |case: &Case| {
+        if !case.needs_run(bless) {
+            return Ok(Check::Missing);
+        }
         let check = match sweep::play(case.plan.clone()) {
             Err(words) => Ok(Check::Panicked(words)),
             Ok(record) => match bless {
