@@ -250,25 +250,19 @@ fn killing_the_supervisor_ends_all_processes_even_frozen_ones() {
     assert!(clean.status.success(), "{}", text(&clean.stderr));
 }
 
-/// The Docker Engine at DOCKER_HOST or at the default socket. Without one, prints a note and
-/// returns `None`.
-fn docker() -> Option<Engine> {
+/// The Docker Engine at DOCKER_HOST or at the default socket.
+fn docker() -> Engine {
     #[expect(clippy::disallowed_methods, reason = "DOCKER_HOST names the socket of the Docker Engine")]
     let named = std::env::var("DOCKER_HOST").ok().and_then(|host| host.strip_prefix("unix://").map(str::to_owned));
     let socket = named.unwrap_or_else(|| "/var/run/docker.sock".to_owned());
-    match Engine::connect(Path::new(&socket)) {
-        Ok(engine) => Some(engine),
-        Err(error) => {
-            eprintln!("skipped: no Docker Engine answers at {socket} ({error})");
-            None
-        }
-    }
+    Engine::connect(Path::new(&socket)).unwrap_or_else(|error| panic!("no Docker Engine answers at {socket}: {error}"))
 }
 
 #[test]
+#[ignore = "needs a Docker Engine"]
 fn docker_containers_start_restart_after_a_crash_and_are_removed_at_the_end() {
     let _alone = alone();
-    let Some(engine) = docker() else { return };
+    let engine = docker();
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path().to_str().expect("a path in UTF-8");
     // One container exhausts its memory limit. The kernel kills it, and it is restarted.
@@ -392,9 +386,10 @@ fn clean_removes_everything_of_a_run_killed_at_a_random_time() {
 }
 
 #[test]
+#[ignore = "needs a Docker Engine"]
 fn clean_removes_everything_of_a_docker_run_killed_at_a_random_time() {
     let _alone = alone();
-    let Some(engine) = docker() else { return };
+    let engine = docker();
     let mut stream = Seed(2).stream("instants");
     for _ in 0..kills() {
         kill_at(stream.index(18_000) as u64, "docker", Some(&engine));
@@ -402,9 +397,10 @@ fn clean_removes_everything_of_a_docker_run_killed_at_a_random_time() {
 }
 
 #[test]
+#[ignore = "needs a Docker Engine"]
 fn a_run_removes_what_a_killed_run_with_another_runtime_left() {
     let _alone = alone();
-    let Some(engine) = docker() else { return };
+    let engine = docker();
     for (runtime, other) in [("docker", "process"), ("process", "docker")] {
         // By then containers run. Those of the process runtime are in control groups, if permitted.
         let (block, _) = killed(13_000, runtime);

@@ -1,8 +1,8 @@
 //! The same scenario and seed give the same run, byte for byte, in every process and with or
 //! without the codec between actors.
 //!
-//! `SIM_OTHER=path/to/sim cargo test --test suite determinism` also compares this program with
-//! another build of it, such as the release build.
+//! `SIM_OTHER=path/to/sim cargo test --test suite another_build -- --ignored` compares this program
+//! with another build of it, such as the release build.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -91,10 +91,10 @@ fn each_kind_of_workload_gives_the_same_bytes_in_two_processes_one_with_the_code
 }
 
 #[test]
+#[ignore = "needs another build of the program in SIM_OTHER"]
 fn another_build_of_the_program_gives_the_same_bytes() {
     #[expect(clippy::disallowed_methods, reason = "SIM_OTHER names another build of the program")]
-    let Some(other) = std::env::var_os("SIM_OTHER") else { return };
-    let other = other.to_str().expect("SIM_OTHER is a path in UTF-8");
+    let other = &std::env::var("SIM_OTHER").expect("SIM_OTHER names another build of the program");
     for_each(&lengths(), |(name, length)| {
         let arguments = [name, "--until", length];
         assert_equal(&run(SIM, &arguments), &run(other, &arguments), &format!("{name}: {SIM} and {other}"));
