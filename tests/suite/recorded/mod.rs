@@ -1,9 +1,12 @@
-//! Plays recordings of a real control plane (`tests/real/recorded`) and compares what happened.
+//! Simulates recordings of a real control plane (`tests/real/recorded`) and compares what happened.
 //!
-//! `SIM_RECORDED=DIR cargo test recorded -- --nocapture` plays the recordings of another folder and
-//! prints the table. `UPDATE_GOLDENS=1` writes the table of our own into `docs/fidelity.md`.
+//! `SIM_RECORDED=DIR cargo test recorded -- --nocapture` simulates the recordings of another folder
+//! and prints the tables. `UPDATE_GOLDENS=1` writes all rows into `comparison.md` beside the
+//! recordings, and their counts into `docs/fidelity.md`.
 
 mod measures;
+mod pages;
+mod reasons;
 mod recording;
 mod script;
 mod simulated;
@@ -66,7 +69,7 @@ impl Measured {
     fn compare(mut self, scenario: &str, missing: BTreeSet<String>) -> Comparison {
         let mut rows = Vec::new();
         if self.simulated.runs == 0 {
-            // The scenario can't be played, and `missing` says why.
+            // The scenario can't be simulated, and `missing` says why.
             self.names.clear();
         }
         for name in &self.names {
@@ -88,7 +91,7 @@ fn measure(run: &Run, timeline: &timeline::Timeline, times: &[i64]) -> Vec<((Str
     measures::actions(run, times).into_iter().flat_map(of_action).collect()
 }
 
-/// Compares recorded runs with simulated ones. Each seed plays the steps of one run.
+/// Compares recorded runs with simulated ones. Each seed repeats the steps of one run.
 fn play(recordings: &[Recording]) -> Vec<Comparison> {
     let jobs: Vec<(usize, u64)> =
         (0..recordings.len()).flat_map(|number| (1..=SEEDS).map(move |seed| (number, seed))).collect();
@@ -132,7 +135,7 @@ fn play_trials(trials: &Trials) -> Comparison {
     measured.compare(&trials.name, BTreeSet::new())
 }
 
-/// Plays all recordings of a folder, or the one that the folder is.
+/// Simulates all recordings of a folder, or the one that the folder is.
 fn compare(folder: &Path) -> Vec<Comparison> {
     let entries = std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let mut folders: Vec<PathBuf> = entries.map(|entry| entry.expect("a folder can be read").path()).collect();
@@ -148,16 +151,19 @@ fn compare(folder: &Path) -> Vec<Comparison> {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a developer names the folder")]
-fn recorded_runs_are_played_as_they_were() {
+fn simulated_runs_differ_from_recordings_only_as_documented() {
     if let Some(folder) = std::env::var_os("SIM_RECORDED") {
-        println!("{}", table::text(&compare(Path::new(&folder)), &BTreeMap::new()));
+        let compared = compare(Path::new(&folder));
+        println!("{}{}", pages::counts(&compared), pages::tables(&compared, &BTreeMap::new()));
         return;
     }
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/real/recorded");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let (folder, page) = (root.join("tests/real/recorded"), root.join("docs/fidelity.md"));
     let file = folder.join("differences.txt");
-    let reasons = table::reasons(&file);
+    let reasons = reasons::load(&file);
     let compared = compare(&folder);
-    let text = table::text(&compared, &reasons);
-    table::check_page(&Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/fidelity.md"), &text);
-    table::check_reasons(&compared, &reasons, &file);
+    pages::check_generated(&folder.join("comparison.md"), &pages::tables(&compared, &reasons));
+    pages::check_generated(&page, &pages::counts(&compared));
+    reasons::check(&compared, &reasons, &file);
+    pages::check_examples(&page, &compared);
 }

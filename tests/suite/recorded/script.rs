@@ -18,8 +18,8 @@ const START_OF_KUBELET: &str = "300ms";
 /// Stands in manifests for a uid that only exists in the run.
 const UID_OF_OWNER: &str = "<uid of the owner>";
 
-/// Values that only a run shows. The same run is played again with them: until the step that needs
-/// a value, nothing changes.
+/// Values that only a run shows. The same run is simulated again with them: until the step that
+/// needs a value, nothing changes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Known {
     /// By kind and name: `ConfigMap/root`.
@@ -39,7 +39,7 @@ pub struct Script {
     pub origin: i64,
     /// The time of each recorded step, and of the end, in the simulated run.
     pub times: Vec<i64>,
-    /// Actions of the driver that are not played.
+    /// Actions of the driver that are not simulated.
     pub missing: BTreeSet<String>,
 }
 

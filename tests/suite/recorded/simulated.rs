@@ -1,4 +1,4 @@
-//! Plays a recorded run in the simulator.
+//! Repeats a recorded run in the simulator.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ const RESOLUTION: Duration = Duration::from_millis(5);
 /// How much longer than recorded something may take, in milliseconds.
 const LONGEST_WAIT: i64 = 60_000;
 
-/// The most times that a run is played to learn the values that its later steps need.
+/// The most times that a run is simulated to learn the values that its later steps need.
 const MOST_ROUNDS: usize = 8;
 
 /// A simulated run.
@@ -28,11 +28,11 @@ pub struct Played {
     pub timeline: Timeline,
     /// The time of each recorded step, and of the end.
     pub times: Vec<i64>,
-    /// The actions that are not played.
+    /// The actions that are not simulated.
     pub missing: BTreeSet<String>,
 }
 
-/// Plays a run. The error says why that is not possible.
+/// Simulates a run. The error says why that is not possible.
 pub fn play(recording: &Recording, run: &Run, seed: u64) -> Result<Played, String> {
     let mut known = Known::default();
     for _ in 0..MOST_ROUNDS {

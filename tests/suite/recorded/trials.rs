@@ -1,5 +1,5 @@
-//! Plays recorded failures of etcd's leader: `trials.csv` has one row for each, and `members.yaml`
-//! the load.
+//! Simulates recorded failures of etcd's leader: `trials.csv` has one row for each, and
+//! `members.yaml` has the load.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -69,7 +69,7 @@ impl Trials {
         values.collect()
     }
 
-    /// Plays one failure.
+    /// Simulates one failure.
     pub fn simulated(&self, mode: &str, seed: u64) -> Vec<(&'static str, Value)> {
         let (writer, trials) = (&self.settings["writer"], &self.settings["trials"]);
         let millis = |value: &Json| format!("{value}ms");
