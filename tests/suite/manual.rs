@@ -70,6 +70,23 @@ fn links_lead_to_files() {
 }
 
 #[test]
+fn links_lead_to_headings() {
+    let anchor = |heading: &str| {
+        let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        words.replace(|letter: char| !letter.is_alphanumeric() && !"-_".contains(letter), "")
+    };
+    for (path, text) in pages() {
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        for (file, wanted) in links.filter(|link| !link.starts_with("http")).filter_map(|link| link.split_once('#')) {
+            let target = if file.is_empty() { path.clone() } else { path.with_file_name(file) };
+            let target = page(&target.to_string_lossy());
+            let found = target.lines().any(|line| line.starts_with('#') && anchor(line) == wanted);
+            assert!(found, "{} links to {file}#{wanted}", path.display());
+        }
+    }
+}
+
+#[test]
 fn files_that_are_named_exist() {
     for (path, text) in pages() {
         for word in text.split(['`', '(', ')', ' ', '\n']) {
