@@ -15,7 +15,7 @@ mod every_value;
 mod program;
 
 fn released(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(path)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/0.1.0").join(path)
 }
 
 /// The lines of a list in `interface/`.

@@ -112,7 +112,7 @@ fn write(record: &Record, resolved: &str, folder: &Path) -> Result<(), ReportErr
 
 #[test]
 fn a_program_finds_what_it_found() {
-    let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/scenarios");
+    let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/0.1.0/scenarios");
     let (shop, resolved) = play(&scenarios.join("shop.yaml"), &[]);
     assert_eq!(shop.digest.to_string().len(), 32);
     cluster(&shop);
