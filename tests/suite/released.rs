@@ -12,6 +12,7 @@ use clustersim::report;
 use serde_json::Value;
 
 mod every_value;
+mod library;
 mod program;
 
 fn released(path: &str) -> PathBuf {
