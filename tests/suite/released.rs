@@ -1,4 +1,4 @@
-//! Files that the released program wrote can still be read, and everything that it offered still
+//! Files that the released programs wrote can still be read, and everything that they offered still
 //! exists (`tests/released/README.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,47 +6,56 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use clustersim::base::digest::Digester;
-use clustersim::engine::digest;
-use clustersim::report;
 use serde_json::Value;
 
 mod every_value;
 mod library;
 mod program;
+mod stored;
 
-fn released(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/0.1.0").join(path)
-}
+/// A released version. Its files are in the folder of this name.
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct Release(&'static str);
 
-/// The lines of a list in `interface/`.
-fn listed(name: &str) -> Vec<String> {
-    let text = fs::read_to_string(released("interface").join(name)).unwrap();
-    text.lines().map(str::to_owned).collect()
-}
+const FIRST: Release = Release("0.1.0");
+const SECOND: Release = Release("0.2.0");
+const RELEASES: [Release; 2] = [FIRST, SECOND];
 
-/// Runs `sim` in the folder of the released scenarios.
-fn sim<'a>(arguments: impl IntoIterator<Item = &'a str>) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(released("scenarios")).output().unwrap()
+impl Release {
+    fn path(self, path: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(self.0).join(path)
+    }
+
+    /// The lines of a list in `interface/`.
+    fn listed(self, name: &str) -> Vec<String> {
+        let text = fs::read_to_string(self.path("interface").join(name)).unwrap();
+        text.lines().map(str::to_owned).collect()
+    }
+
+    /// Runs `sim` in the folder of the released scenarios. It gets neither the user's cache nor the
+    /// user's Docker.
+    fn sim<'a>(self, arguments: impl IntoIterator<Item = &'a str>) -> Output {
+        let private = tempfile::tempdir().unwrap();
+        Command::new(env!("CARGO_BIN_EXE_sim"))
+            .args(arguments)
+            .current_dir(self.path("scenarios"))
+            .env("XDG_CACHE_HOME", private.path())
+            .env("DOCKER_HOST", format!("unix://{}/absent", path(private.path())))
+            .output()
+            .unwrap()
+    }
+
+    /// Runs `sim`, checks its exit status, and returns its standard output.
+    fn expect(self, status: i32, arguments: &[&str]) -> String {
+        let output = self.sim(arguments.iter().copied());
+        let command = arguments.join(" ");
+        assert_eq!(output.status.code(), Some(status), "{self:?}: sim {command}: {}", text(&output.stderr));
+        text(&output.stdout).to_owned()
+    }
 }
 
 fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap()
-}
-
-/// Runs `sim`, checks its exit status, and returns its standard output.
-fn expect(status: i32, arguments: &[&str]) -> String {
-    let output = sim(arguments.iter().copied());
-    assert_eq!(output.status.code(), Some(status), "sim {}: {}", arguments.join(" "), text(&output.stderr));
-    text(&output.stdout).to_owned()
-}
-
-fn copied(folder: &str) -> tempfile::TempDir {
-    let copy = tempfile::tempdir().unwrap();
-    for file in fs::read_dir(released(folder)).unwrap().map(Result::unwrap) {
-        fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
-    }
-    copy
 }
 
 fn path(path: &Path) -> &str {
@@ -55,95 +64,143 @@ fn path(path: &Path) -> &str {
 
 #[test]
 fn every_verb_and_flag_is_accepted() {
-    let refused = ["run", "SCENARIO", "--nonsense", "--help"];
-    assert_eq!(sim(refused).status.code(), Some(2), "what stands before --help is checked");
-    for line in listed("verbs.txt") {
-        let output = sim(line.split(' ').chain(["--help"]));
-        assert!(output.status.success(), "sim {line}: {}", text(&output.stderr));
+    for refused in ["run SCENARIO --nonsense --help", "run SCENARIO --lose nonsense --quiet --help"] {
+        assert_eq!(FIRST.sim(refused.split(' ')).status.code(), Some(2), "what stands before --help is checked");
+    }
+    for release in RELEASES {
+        for line in release.listed("verbs.txt") {
+            release.expect(0, &line.split(' ').chain(["--help"]).collect::<Vec<_>>());
+        }
     }
 }
 
-/// Corrections of the model have changed the results of clusters since the release. Commands that
-/// compare a new run with a released one therefore get a baseline and a run of today.
+/// Corrections of the model change the results of clusters. Commands that compare a new run with a
+/// released one therefore get a baseline and a run of today. A command may read what the commands
+/// before it wrote into `OUT`.
 #[test]
 fn exit_statuses_mean_the_same() {
-    let out = tempfile::tempdir().unwrap();
-    let (baselines, run) = (out.path().join("baselines"), out.path().join("store"));
-    expect(0, &["regress", "store.json", "--baselines", path(&baselines), "--bless"]);
-    expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
-    for line in listed("exit-statuses.txt") {
-        let (status, command) = line.split_once(' ').unwrap();
-        let command = command.replace("../baselines", path(&baselines)).replace("../runs/store", path(&run));
-        let command = command.replace("OUT", path(out.path()));
-        expect(status.parse().unwrap(), &command.split(' ').collect::<Vec<_>>());
-    }
-}
-
-/// The folder that a command of the lists writes, and its standard output.
-struct Written {
-    folder: tempfile::TempDir,
-    printed: String,
-}
-
-/// Runs each command that some lines begin with (`run shop.yaml: ...`).
-fn written(lines: &[String]) -> BTreeMap<&str, Written> {
-    let commands: BTreeSet<&str> = lines.iter().map(|line| line.split(": ").next().unwrap()).collect();
-    let write = |command: &&str| {
-        let folder = tempfile::tempdir().unwrap();
-        let mut arguments: Vec<&str> = command.split(' ').collect();
-        match arguments[0] {
-            "run" => arguments.extend(["--json", "--no-plots", "--out", path(folder.path())]),
-            "compare" => arguments.extend(["--no-plots", "--out", path(folder.path())]),
-            "sweep" => {
-                arguments.extend(["--seeds", "1..=2", "--json", "--no-plots", "--out", path(folder.path())]);
-            }
-            _ => arguments.push("--json"),
+    for release in RELEASES {
+        let out = tempfile::tempdir().unwrap();
+        let (baselines, run) = (out.path().join("baselines"), out.path().join("store"));
+        release.expect(0, &["regress", "store.json", "--baselines", path(&baselines), "--bless"]);
+        release.expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
+        for line in release.listed("exit-statuses.txt") {
+            let (status, command) = line.split_once(' ').unwrap();
+            let command = command.replace("OUT", path(out.path()));
+            let command = command.replace("../baselines", path(&baselines)).replace("../runs/store", path(&run));
+            release.expect(status.parse().unwrap(), &command.split(' ').collect::<Vec<_>>());
         }
-        let output = sim(arguments);
-        assert!(matches!(output.status.code(), Some(0 | 1)), "sim {command}: {}", text(&output.stderr));
-        Written { printed: text(&output.stdout).to_owned(), folder }
-    };
-    commands.iter().map(|command| (*command, write(command))).collect()
-}
-
-/// Released columns keep their positions. New columns may only follow them.
-#[test]
-fn every_csv_column_keeps_its_position() {
-    // `tests/real.rs` writes a validation, which takes real time.
-    let lines: Vec<String> = listed("columns.txt").into_iter().filter(|line| !line.starts_with("validate")).collect();
-    let written = written(&lines);
-    for line in &lines {
-        let [command, file, columns] = line.split(": ").collect::<Vec<_>>()[..] else { panic!("{line}") };
-        let now = fs::read_to_string(written[command].folder.path().join(file)).unwrap();
-        let now = now.lines().next().unwrap();
-        // A sweep has columns for each workload that a fault interrupted. Corrections of the model
-        // have changed which ones these are.
-        let is_kept = |column: &&str| !column.contains('/') || now.split(',').any(|now| now == *column);
-        let columns: Vec<&str> = columns.split(',').filter(is_kept).collect();
-        assert!(format!("{now},").starts_with(&format!("{},", columns.join(","))), "{command}: {file}: {now}");
     }
 }
 
+/// What the lists of a release say about the outputs of its commands. Each line begins with the
+/// label of a command.
+struct Outputs {
+    release: Release,
+    files: Vec<String>,
+    columns: Vec<String>,
+    keys: Vec<String>,
+}
+
+impl Outputs {
+    fn of(release: Release) -> Outputs {
+        let files = if release == FIRST { Vec::new() } else { release.listed("files.txt") };
+        Outputs { release, files, columns: release.listed("columns.txt"), keys: release.listed("json.txt") }
+    }
+
+    fn labels(&self) -> BTreeSet<&str> {
+        let lines = self.files.iter().chain(&self.columns).chain(&self.keys);
+        lines.map(|line| line.split_once(": ").unwrap().0).collect()
+    }
+
+    /// Runs commands (`label: command && command`), and checks that they still have their outputs.
+    fn check(&self, commands: &[String]) {
+        let mut wrong = Vec::new();
+        for line in commands {
+            let (label, commands) = line.split_once(": ").unwrap();
+            let (out, mut printed) = (tempfile::tempdir().unwrap(), String::new());
+            for command in commands.split(" && ") {
+                let output = self.release.sim(command.replace("OUT", path(out.path())).split(' '));
+                assert!(matches!(output.status.code(), Some(0 | 1 | 4)), "sim {command}: {}", text(&output.stderr));
+                printed = text(&output.stdout).to_owned();
+            }
+            let files = lines_of(label, &self.files).filter(|file| !out.path().join(file).is_file());
+            let columns = lines_of(label, &self.columns).filter(|line| !has_columns(out.path(), line));
+            let keys = missing_keys(lines_of(label, &self.keys), out.path(), &printed);
+            wrong.extend(files.chain(columns).chain(keys).map(|missing| format!("{label}: {missing}")));
+        }
+        assert!(wrong.is_empty(), "{:?}: these outputs are gone or have changed: {wrong:#?}", self.release);
+    }
+}
+
+/// The rest of the lines that begin with a label.
+fn lines_of<'l>(label: &str, lines: &'l [String]) -> impl Iterator<Item = &'l str> {
+    lines.iter().filter_map(move |line| line.strip_prefix(label)?.strip_prefix(": "))
+}
+
+/// Whether a file begins with its released columns (`file: columns`). New ones may only follow.
+fn has_columns(folder: &Path, line: &str) -> bool {
+    let (file, columns) = line.split_once(": ").unwrap();
+    let now = fs::read_to_string(folder.join(file)).unwrap_or_default();
+    let now = now.lines().next().unwrap_or_default();
+    // A sweep has columns for each workload that a fault interrupted. Corrections of the model
+    // change which ones these are.
+    let is_kept = |column: &&str| !column.contains('/') || now.split(',').any(|now| now == *column);
+    let columns: Vec<&str> = columns.split(',').filter(is_kept).collect();
+    format!("{now},").starts_with(&format!("{},", columns.join(",")))
+}
+
+/// The lines whose key is gone. A line is `file: key`, or only a key of the standard output.
+fn missing_keys<'l>(lines: impl Iterator<Item = &'l str>, folder: &Path, printed: &str) -> Vec<&'l str> {
+    let keys_of = |file: &str| {
+        let json = if file.is_empty() { printed.to_owned() } else { fs::read_to_string(folder.join(file)).unwrap() };
+        let mut keys = BTreeSet::new();
+        // An audit log has one value per line.
+        for value in serde_json::Deserializer::from_str(&json).into_iter() {
+            collect_keys(&value.unwrap(), "", &mut keys);
+        }
+        keys
+    };
+    let mut keys = BTreeMap::new();
+    let is_missing = |line: &&'l str| {
+        let (file, key) = line.split_once(": ").unwrap_or(("", line));
+        !keys.entry(file).or_insert_with(|| keys_of(file)).contains(key)
+    };
+    lines.filter(is_missing).collect()
+}
+
+/// The labels in the lists of the first release are commands without their flags for outputs.
 #[test]
-fn every_json_key_still_exists() {
-    let lines = listed("json.txt");
-    let written = written(&lines);
-    let keys: BTreeMap<&str, BTreeSet<String>> = written
-        .iter()
-        .map(|(command, written)| {
-            let mut keys = BTreeSet::new();
-            collect_keys(&serde_json::from_str(&written.printed).unwrap(), "", &mut keys);
-            (*command, keys)
-        })
-        .collect();
-    let missing: Vec<&String> = lines
-        .iter()
-        .filter(|line| {
-            let (command, key) = line.split_once(": ").unwrap();
-            !keys[command].contains(key)
-        })
-        .collect();
-    assert!(missing.is_empty(), "{missing:#?}");
+fn every_column_and_json_key_of_the_first_release_still_exists() {
+    let outputs = Outputs::of(FIRST);
+    let command = |label: &str| {
+        let flags = match label.split(' ').next().unwrap() {
+            // It takes real time. The slow commands of the second release have the same columns.
+            "validate" => return None,
+            "run" => "--json --no-plots --out OUT",
+            "compare" => "--no-plots --out OUT",
+            "sweep" => "--seeds 1..=2 --json --no-plots --out OUT",
+            _ => "--json",
+        };
+        Some(format!("{label}: {label} {flags}"))
+    };
+    outputs.check(&outputs.labels().into_iter().filter_map(command).collect::<Vec<_>>());
+}
+
+#[test]
+fn every_file_column_and_json_key_of_the_second_release_still_exists() {
+    let outputs = Outputs::of(SECOND);
+    let (quick, slow) = (SECOND.listed("commands.txt"), SECOND.listed("slow-commands.txt"));
+    let labels = quick.iter().chain(&slow).map(|line| line.split_once(": ").unwrap().0);
+    assert_eq!(outputs.labels(), labels.collect(), "each label has a command and an output");
+    outputs.check(&quick);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "runs benchmarks and a real cluster, for half a minute"]
+fn every_output_of_the_slow_commands_still_exists() {
+    Outputs::of(SECOND).check(&SECOND.listed("slow-commands.txt"));
 }
 
 /// Every path in a value: `recovery`, `recovery[]`, `recovery[].fault`.
@@ -221,10 +278,16 @@ fn collect_fields<'s>(
 
 #[test]
 fn every_scenario_field_accepts_its_released_values() {
-    let now = fields(&serde_json::from_str(&expect(0, &["schema"])).unwrap());
+    let now = fields(&serde_json::from_str(&FIRST.expect(0, &["schema"])).unwrap());
+    for release in RELEASES {
+        check_fields(release, &now);
+    }
+}
+
+fn check_fields(release: Release, now: &BTreeMap<String, Field>) {
     let mut wrong = Vec::new();
     let (mut known, mut objects) = (BTreeMap::new(), BTreeSet::new());
-    for line in listed("schema.txt") {
+    for line in release.listed("schema.txt") {
         let (path, takes) = line.split_once(':').unwrap();
         let (takes, required) = takes.strip_suffix(" required").map_or((takes, false), |takes| (takes, true));
         known.insert(path.to_owned(), required);
@@ -238,7 +301,7 @@ fn every_scenario_field_accepts_its_released_values() {
         let lost = takes.split_whitespace().filter(|kind| !field.takes.contains(*kind) && !field.takes.contains("any"));
         wrong.extend(lost.map(|kind| format!("{path} does not take {kind} any more")));
     }
-    for (path, field) in &now {
+    for (path, field) in now {
         // A new field may be required only within a new object.
         let object = path.rsplit_once('.').map_or("", |(object, _)| object);
         let known_object = object.is_empty() || objects.contains(object);
@@ -246,124 +309,5 @@ fn every_scenario_field_accepts_its_released_values() {
             wrong.push(format!("{path} is required now"));
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
-}
-
-#[test]
-fn a_study_of_the_scheduler_gives_the_same_digest() {
-    let summary: Value =
-        serde_json::from_slice(&fs::read(released("runs/gpus").join("summary.json")).unwrap()).unwrap();
-    let output = sim(["run", "gpus.json", "--no-output", "--quiet"]);
-    assert_eq!(text(&output.stdout), format!("digest {}\n", summary["digest"].as_str().unwrap()));
-}
-
-#[test]
-fn report_writes_the_tables_of_an_old_run_again() {
-    for run in ["shop", "store", "gpus"] {
-        let folder = format!("runs/{run}");
-        let copy = copied(&folder);
-        let tables: Vec<PathBuf> = fs::read_dir(released(&folder))
-            .unwrap()
-            .map(|file| file.unwrap().path())
-            .filter(|file| file.extension().is_some_and(|kind| kind == "csv"))
-            .collect();
-        for table in &tables {
-            fs::remove_file(copy.path().join(table.file_name().unwrap())).unwrap();
-        }
-        expect(0, &["report", path(copy.path()), "--no-plots"]);
-        for table in tables {
-            let now = fs::read_to_string(copy.path().join(table.file_name().unwrap())).unwrap();
-            let then = fs::read_to_string(&table).unwrap();
-            assert_eq!(now.lines().count(), then.lines().count(), "{}", table.display());
-            let is = |name: &str| table.file_name().is_some_and(|file| file == name);
-            let (is_events, is_recovery) = (is("events.csv"), is("recovery.csv"));
-            for (now, then) in now.lines().zip(then.lines()) {
-                // The words for people in the fourth column of the events may improve. The fifth
-                // column of recovery.csv, `detected`, was wrong where another connection broke
-                // first.
-                let (mut now, mut then): (Vec<&str>, Vec<&str>) = (now.split(',').collect(), then.split(',').collect());
-                if is_events {
-                    then.truncate(3);
-                } else if is_recovery {
-                    then.remove(4);
-                    now.remove(4);
-                }
-                assert!(now.starts_with(&then), "{}: {now:?}", table.display());
-            }
-        }
-    }
-}
-
-#[test]
-fn explain_tells_the_story_of_an_old_run() {
-    let story = expect(0, &["explain", "../runs/shop", "node/worker-2"]);
-    assert!(story.contains("power loss of worker-2"), "{story}");
-    expect(0, &["explain", "../runs/store", "etcd"]);
-}
-
-#[test]
-fn old_runs_can_be_compared_with_each_other_and_with_new_ones() {
-    let told = expect(0, &["compare", "../runs/shop", "../runs/shop-3", "--no-output"]);
-    assert!(told.contains("the outcomes are the same, fact by fact"), "{told}");
-    for (run, scenario) in [("../runs/shop", "shop.yaml"), ("../runs/store", "store.json")] {
-        let told = expect(1, &["compare", run, scenario, "--no-output"]);
-        assert!(told.contains("first difference in second"), "{told}");
-    }
-}
-
-#[test]
-fn old_baselines_hold_and_show_what_changed() {
-    let against = ["--baselines", "../baselines"];
-    expect(0, &[&["regress", "gpus.json"][..], &against].concat());
-    let later = [&["regress", "shop.yaml", "--set", "faults[1].at=190s"][..], &against].concat();
-    let told = expect(1, &later);
-    assert!(told.contains("first difference in second"), "{told}");
-    assert!(told.contains("fault2.detected_after "), "the baseline's figures are shown: {told}");
-}
-
-#[test]
-fn an_old_profile_is_read() {
-    let profile = format!("profile={}", path(&released("profile.json")));
-    expect(0, &["run", "store.json", "--no-output", "--set", &profile]);
-}
-
-#[test]
-fn an_unfinished_sweep_of_another_build_is_kept_and_not_continued() {
-    let folder = copied("sweep");
-    let file = folder.path().join("finished-runs.jsonl");
-    let before = fs::read(&file).unwrap();
-    let arguments = ["sweep", "shop.yaml", "--seeds", "1..=3", "--no-plots", "--quiet", "--out", path(folder.path())];
-    let output = sim(arguments);
-    assert_eq!(output.status.code(), Some(1));
-    let warning = text(&output.stderr);
-    assert!(warning.contains("4 finished runs are from another build of sim"), "{warning}");
-    assert!(fs::read(&file).unwrap() == before, "the file is kept");
-    let table = fs::read_to_string(folder.path().join("sweep.csv")).unwrap();
-    assert_eq!(table.lines().count(), 4);
-}
-
-/// Digests of recorded runs depend on these bytes.
-#[test]
-fn the_digest_of_a_fact_never_changes() {
-    let mut digester = Digester::default();
-    for entry in every_value::every_fact() {
-        let mut bytes = Vec::new();
-        digest::write(&entry, &mut bytes);
-        digester.bytes(&bytes);
-    }
-    assert_eq!(digester.digest().to_string(), "586fddd1cc42f256221a57d1dd98b56d");
-}
-
-#[test]
-fn a_record_of_format_2_keeps_every_value() {
-    let read = report::read(&released("runs/every-value/record.bin.zst")).unwrap();
-    assert_eq!(read, every_value::every_value());
-}
-
-#[test]
-fn a_record_that_is_saved_today_keeps_every_value() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("record.bin.zst");
-    report::save(&every_value::every_value(), &file).unwrap();
-    assert_eq!(report::read(&file).unwrap(), every_value::every_value());
+    assert!(wrong.is_empty(), "{release:?}: {wrong:#?}");
 }

@@ -1,4 +1,4 @@
-//! A record with every kind of value that the released program could write.
+//! A record with every kind of value that 0.1.0 could write.
 
 use clustersim::base::{Cause, Digest, Duration, FactId, Index, Name, Revision, Term, Time};
 use clustersim::engine::record::{
