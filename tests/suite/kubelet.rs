@@ -1,6 +1,7 @@
 //! One kubelet with a fake API server, which stores objects and notifies watchers, and the
 //! simulated container runtime.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
@@ -51,7 +52,7 @@ const DELAY: Duration = Duration::from_millis(1);
 
 fn shape() -> NodeShape {
     let resources =
-        || SortedMap::from([("cpu".into(), Quantity::from_units(4)), ("pods".into(), Quantity::from_units(110))]);
+        || BTreeMap::from([("cpu".into(), Quantity::from_units(4)), ("pods".into(), Quantity::from_units(110))]);
     NodeShape {
         name: "worker-1".into(),
         capacity: Shared::new(resources()),
@@ -82,7 +83,7 @@ impl World {
             preloaded: vec!["web:1".into()],
             ..ImageCatalog::default()
         };
-        let behaviours = SortedMap::from([(Name::new("web"), behaviour)]);
+        let behaviours = BTreeMap::from([(Name::new("web"), behaviour)]);
         let mut engine =
             Containers::new(Seed(1), vec![MachineId(0)], vec![u64::MAX], &fixed_times(), catalog, behaviours);
         engine.limit(&Resource::ALL.map(|resource| {

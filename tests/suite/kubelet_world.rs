@@ -1,8 +1,10 @@
 //! The container runtimes of a few nodes with an image registry and workloads, for tests that run
 //! kubelets without the simulated host. In a run, `host/sim` does this.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, SortedSet, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedSet, Time};
 use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::usage::Resource;
 use clustersim_protocol::wire::{MachineId, NodeId};
@@ -38,7 +40,7 @@ impl Containers {
         interfaces: Vec<u64>,
         times: &RuntimeTimes,
         catalog: ImageCatalog,
-        behaviours: SortedMap<Name, Behaviour>,
+        behaviours: BTreeMap<Name, Behaviour>,
     ) -> Containers {
         let catalog = std::sync::Arc::new(catalog);
         let interfaces = interfaces.into_iter().map(|rate| (Name::default(), rate)).collect();

@@ -1,6 +1,8 @@
 //! The metadata of all objects (apimachinery `pkg/apis/meta/v1/types.go`).
 
-use clustersim_base::{Name, SortedMap, Time};
+use std::collections::BTreeMap;
+
+use clustersim_base::{Name, Time};
 use serde::{Deserialize, Serialize};
 
 use super::key::Key;
@@ -8,7 +10,7 @@ use super::kinds::Kind;
 use super::shared::{List, Rest, Shared};
 
 /// Labels or annotations, sorted by key.
-pub type Labels = SortedMap<Name, Name>;
+pub type Labels = BTreeMap<Name, Name>;
 
 /// The unique id of an object, assigned by the API server that creates it.
 pub type Uid = Name;

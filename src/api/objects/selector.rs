@@ -1,6 +1,6 @@
 //! Label selectors (apimachinery `pkg/apis/meta/v1/helpers.go`, `pkg/labels/selector.go`).
 
-use clustersim_base::{Name, SortedMap};
+use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 
 use super::meta::Labels;
@@ -10,7 +10,7 @@ use super::meta::Labels;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LabelSelector {
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    #[serde(skip_serializing_if = "Labels::is_empty")]
     pub match_labels: Labels,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub match_expressions: Vec<Requirement>,

@@ -13,6 +13,8 @@
 //!
 //! Not modelled: the topology manager.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::node::taints::MEMORY_PRESSURE;
 use clustersim_objects::pod::HostPort;
@@ -179,7 +181,7 @@ impl Admitted {
         Ok(())
     }
 
-    fn check_requests(&self, requests: &SortedMap<Name, Quantity>, shape: &NodeShape) -> Result<(), PodFailure> {
+    fn check_requests(&self, requests: &BTreeMap<Name, Quantity>, shape: &NodeShape) -> Result<(), PodFailure> {
         let room = |resource: &str| shape.allocatable.get(resource).map(|quantity| amount(resource, quantity));
         if let Some(most) = room("pods").filter(|most| self.pods + 1 > *most) {
             return Err(out_of("pods", 1, self.pods, most));
@@ -243,10 +245,8 @@ mod tests {
     }
 
     fn shape() -> NodeShape {
-        let allocatable = SortedMap::from([
-            (Name::new("cpu"), Quantity::from_units(1)),
-            (Name::new("pods"), Quantity::from_units(3)),
-        ]);
+        let allocatable =
+            BTreeMap::from([(Name::new("cpu"), Quantity::from_units(1)), (Name::new("pods"), Quantity::from_units(3))]);
         NodeShape { allocatable: clustersim_objects::Shared::new(allocatable), ..NodeShape::default() }
     }
 

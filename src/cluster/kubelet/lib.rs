@@ -59,6 +59,7 @@ pub mod shutdown;
 mod static_pods;
 mod volumes;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
@@ -178,8 +179,8 @@ impl Default for Config {
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct NodeShape {
     pub name: Name,
-    pub capacity: Shared<SortedMap<Name, Quantity>>,
-    pub allocatable: Shared<SortedMap<Name, Quantity>>,
+    pub capacity: Shared<BTreeMap<Name, Quantity>>,
+    pub allocatable: Shared<BTreeMap<Name, Quantity>>,
     pub labels: Labels,
     pub taints: Vec<Taint>,
     /// The manifests of the pods that the kubelet starts itself.

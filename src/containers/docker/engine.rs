@@ -5,6 +5,7 @@
 //! container hold its lock, as in moby; other operations wait for it. So a `stop` during a start
 //! takes effect when the start is complete.
 
+use std::collections::BTreeMap;
 use std::collections::VecDeque;
 
 use clustersim_base::random::Seed;
@@ -159,7 +160,7 @@ pub struct Engine {
     pub(super) version: DockerVersion,
     pub(super) machine: Machine,
     pub(super) images: SortedMap<String, Image>,
-    behaviours: SortedMap<Name, Behaviour>,
+    behaviours: BTreeMap<Name, Behaviour>,
     pub(super) containers: Vec<Container>,
     pub(super) requests: SortedMap<u64, Request>,
     pub(super) execs: SortedMap<u64, Exec>,

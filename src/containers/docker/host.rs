@@ -25,6 +25,8 @@
 //! happened in order of time; [`HostRecord::containers`] has the state of each container at the
 //! end. Equal plans give equal records.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use serde::{Deserialize, Serialize};
@@ -53,7 +55,7 @@ pub struct HostPlan {
     /// What is known about images. Others exist, and their software is unknown: it runs on.
     pub images: SortedMap<String, Image>,
     /// The behaviour of containers that commands create, by name.
-    pub behaviours: SortedMap<Name, Behaviour>,
+    pub behaviours: BTreeMap<Name, Behaviour>,
     /// Measured durations, for repeating a real run. Usually empty.
     pub measured: Measured,
     /// The latencies of a user's host, instead of the recorded ones.
@@ -71,7 +73,7 @@ impl Default for HostPlan {
             services: Vec::new(),
             acts: Vec::new(),
             images: SortedMap::new(),
-            behaviours: SortedMap::new(),
+            behaviours: BTreeMap::new(),
             measured: Measured::new(),
             calibration: None,
             until: Time::from_secs(60),

@@ -4,6 +4,8 @@
 //! A cause travels with the work: a request keeps the cause under which it was sent, and its answer
 //! passes it on to the client's next request.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +23,7 @@ pub type NoteId = usize;
 pub struct Story {
     pub notes: Vec<Note>,
     /// The Compose service of each container that has one.
-    pub services: SortedMap<Name, Name>,
+    pub services: BTreeMap<Name, Name>,
 }
 
 /// A sentence about a container, or a command or fault.

@@ -1,5 +1,7 @@
 //! Lowers `metrics`, and checks that each autoscaler has values for its metrics.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::{Name, SortedMap};
 use clustersim_manifest::Concern;
 use clustersim_objects::autoscaler::{Metric, MetricKind, ResourceMetric};
@@ -11,8 +13,8 @@ use super::{Lowering, at};
 use crate::file;
 
 impl Lowering<'_> {
-    pub fn metrics(&mut self, written: &SortedMap<String, file::NamedMetric>) -> SortedMap<Name, NamedSource> {
-        let mut metrics = SortedMap::new();
+    pub fn metrics(&mut self, written: &SortedMap<String, file::NamedMetric>) -> BTreeMap<Name, NamedSource> {
+        let mut metrics = BTreeMap::new();
         for (name, metric) in written {
             let path = at("metrics", name);
             let source = match metric {
@@ -37,7 +39,7 @@ impl Lowering<'_> {
         &mut self,
         behaviours: &SortedMap<Name, plan::Behaviour>,
         traffic: &[plan::Traffic],
-        metrics: &mut SortedMap<Name, NamedSource>,
+        metrics: &mut BTreeMap<Name, NamedSource>,
     ) {
         let mut warnings = Vec::new();
         for object in self.objects.values() {
@@ -134,7 +136,7 @@ fn without_value(
     autoscaler: &HorizontalPodAutoscaler,
     metric: &Metric,
     traffic: &[plan::Traffic],
-    metrics: &mut SortedMap<Name, NamedSource>,
+    metrics: &mut BTreeMap<Name, NamedSource>,
 ) -> Option<(&'static str, String)> {
     let source = metric.pods.as_ref().or(metric.object.as_ref()).or(metric.external.as_ref())?;
     let name = &source.metric.name;

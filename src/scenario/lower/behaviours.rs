@@ -1,5 +1,7 @@
 //! Lowers `behaviours`.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_manifest::Concern;
 use clustersim_objects::{Quantity, Reference};
@@ -28,8 +30,8 @@ pub type Count = fn(Quantity) -> i64;
 
 impl Lowering<'_> {
     /// The keys of the result are those of [`plan::Plan::behaviours`].
-    pub fn behaviours(&mut self, written: &SortedMap<String, file::Behaviour>) -> SortedMap<Name, plan::Behaviour> {
-        let mut behaviours = SortedMap::new();
+    pub fn behaviours(&mut self, written: &SortedMap<String, file::Behaviour>) -> BTreeMap<Name, plan::Behaviour> {
+        let mut behaviours = BTreeMap::new();
         for (name, behaviour) in written {
             let path = at("behaviours", name);
             let key = self.behaviour_key(name, &path);
@@ -74,8 +76,8 @@ impl Lowering<'_> {
         written: &file::Behaviour,
         path: &str,
         workload: &plan::Behaviour,
-    ) -> SortedMap<Name, plan::Behaviour> {
-        let mut lowered = SortedMap::new();
+    ) -> BTreeMap<Name, plan::Behaviour> {
+        let mut lowered = BTreeMap::new();
         for (container, behaviour) in &written.containers {
             let path = at(path, container);
             if !known.contains_key(container) && !known.is_empty() {
@@ -137,7 +139,7 @@ impl Lowering<'_> {
                 inodes: inodes.or_else(|| default.usage.inodes.clone()),
                 pids: pids.or_else(|| default.usage.pids.clone()),
             },
-            containers: SortedMap::new(),
+            containers: BTreeMap::new(),
         }
     }
 
@@ -196,7 +198,7 @@ impl Lowering<'_> {
 
     /// Completes the behaviours of Jobs. Without an entry, their containers succeed after a while.
     /// Otherwise such Jobs would never end.
-    pub fn jobs(&mut self, behaviours: &mut SortedMap<Name, plan::Behaviour>) {
+    pub fn jobs(&mut self, behaviours: &mut BTreeMap<Name, plan::Behaviour>) {
         let jobs = self.objects.keys().filter(|key| key.kind().is_finite());
         let is_imported =
             |key: &clustersim_objects::Key| key.kind() == clustersim_objects::Kind::Job && self.is_imported(key);

@@ -1,6 +1,8 @@
 //! Lowers `cluster`: machines, network, disks, images and the container runtime. Defaults that
 //! belong to no component are in `models::presets`.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::{Duration, Name, SortedMap, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_objects::node::labels;
@@ -249,7 +251,7 @@ impl Lowering<'_> {
         &mut self,
         name: &Name,
         spot: &Spot<'_>,
-        (capacity, allocatable): (&SortedMap<Name, Quantity>, &SortedMap<Name, Quantity>),
+        (capacity, allocatable): (&BTreeMap<Name, Quantity>, &BTreeMap<Name, Quantity>),
         own_labels: &SortedMap<String, String>,
         taints: Vec<Taint>,
         group: &Name,
@@ -270,7 +272,7 @@ impl Lowering<'_> {
         });
         let platform = labels::PLATFORM.into_iter();
         let written = own_labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let mut all_labels: SortedMap<Name, Name> =
+        let mut all_labels: BTreeMap<Name, Name> =
             platform.chain(written).map(|(key, value)| (Name::new(key), Name::new(value))).collect();
         let own = [
             (labels::HOSTNAME, name.as_str()),
@@ -328,11 +330,11 @@ impl Lowering<'_> {
         }
     }
 
-    fn capacity(&mut self, group: &NodeGroup, path: &str) -> (SortedMap<Name, Quantity>, SortedMap<Name, Quantity>) {
+    fn capacity(&mut self, group: &NodeGroup, path: &str) -> (BTreeMap<Name, Quantity>, BTreeMap<Name, Quantity>) {
         let written = &group.capacity;
         let gibibytes = |n: i64| Quantity::from_bytes(n << 30);
         let or = |written: Option<crate::units::Amount>, default| written.map_or(default, |amount| amount.0);
-        let mut capacity = SortedMap::from([
+        let mut capacity = BTreeMap::from([
             (Name::new("cpu"), or(written.cpu, Quantity::from_units(4))),
             (Name::new("memory"), or(written.memory, gibibytes(16))),
             // 110: the kubelet's maxPods.

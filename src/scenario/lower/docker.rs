@@ -1,10 +1,11 @@
 //! Lowers a scenario with a Docker host instead of a cluster.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::text::per_mille_range;
-use clustersim_base::{Duration, Name, Order, SortedMap, Time};
+use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_containers::compose::play;
 use clustersim_containers::docker::command::Verb;
 use clustersim_containers::docker::host::{Act, HostPlan, Machine};
@@ -42,7 +43,7 @@ impl Lowering<'_> {
         }
         acts.order_by_key(|(at, _)| *at);
         words.order_by_key(|(at, _)| *at);
-        let behaviours: SortedMap<Name, Behaviour> =
+        let behaviours: BTreeMap<Name, Behaviour> =
             written.containers.iter().map(|(name, written)| (Name::new(name), behaviour(written))).collect();
         let host = HostPlan {
             version,

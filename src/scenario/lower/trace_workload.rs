@@ -8,6 +8,7 @@
 //! a label, and the accepted models of a pod are a required node affinity. This is what a device
 //! plugin for shared GPUs would show to the API, the default scheduler and the kubelet.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
@@ -38,7 +39,7 @@ const MOST_SPEED: u64 = 10_000_000;
 #[derive(Default)]
 pub struct Replay {
     pub steps: Vec<Step>,
-    pub behaviours: SortedMap<Name, Behaviour>,
+    pub behaviours: BTreeMap<Name, Behaviour>,
 }
 
 impl Lowering<'_> {
@@ -148,13 +149,13 @@ impl Lowering<'_> {
                 self.row_error(text, row.place, format!("\"{}\" is not a valid node name", short(&row.name)));
                 continue;
             }
-            let mut capacity = SortedMap::from([
+            let mut capacity = BTreeMap::from([
                 (Name::new("cpu"), Quantity::from_milli(row.cpu)),
                 (Name::new("memory"), Quantity::from_bytes(row.memory)),
                 (Name::new("pods"), Quantity::from_units(PODS)),
                 (Name::new("ephemeral-storage"), Quantity::from_bytes(100 << 30)),
             ]);
-            let mut labels = SortedMap::new();
+            let mut labels = BTreeMap::new();
             if row.gpus > 0 {
                 let milli = row.gpus as i64 * WHOLE_GPU;
                 gpus += milli;
@@ -325,7 +326,7 @@ fn step(at: Time, object: Arc<Object>) -> Step {
     Step { at, description, action: Action::Apply(vec![object]), may_fail: true }
 }
 
-fn gpu_milli(allocatable: &SortedMap<Name, Quantity>) -> i64 {
+fn gpu_milli(allocatable: &BTreeMap<Name, Quantity>) -> i64 {
     allocatable.get(GPU_RESOURCE).map_or(0, |quantity| quantity.value())
 }
 

@@ -1,6 +1,8 @@
 //! Lowers `traffic`: the clients of Services.
 
-use clustersim_base::{Duration, Name, SortedMap, Time};
+use std::collections::BTreeMap;
+
+use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::plan::{
@@ -20,11 +22,7 @@ const BACKOFF: Duration = Duration::from_millis(25);
 const MAX_BACKOFF: u64 = 10;
 
 impl Lowering<'_> {
-    pub fn traffic(
-        &mut self,
-        written: &[file::Traffic],
-        behaviours: &SortedMap<Name, Behaviour>,
-    ) -> Vec<plan::Traffic> {
+    pub fn traffic(&mut self, written: &[file::Traffic], behaviours: &BTreeMap<Name, Behaviour>) -> Vec<plan::Traffic> {
         let mut lowered = Vec::new();
         for (index, traffic) in written.iter().enumerate() {
             let path = format!("traffic[{index}]");
@@ -160,7 +158,7 @@ impl Lowering<'_> {
     }
 
     /// The behaviours of the workloads whose pods a service selects.
-    fn servers(&self, service: &Key, behaviours: &SortedMap<Name, Behaviour>) -> Vec<Behaviour> {
+    fn servers(&self, service: &Key, behaviours: &BTreeMap<Name, Behaviour>) -> Vec<Behaviour> {
         let Some(Object::Service(found)) = self.objects.get(service).map(|object| &**object) else { return Vec::new() };
         let selector = &found.spec.selector;
         let is_selected = |key: &Key, object: &Object| {

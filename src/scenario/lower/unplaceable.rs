@@ -1,7 +1,9 @@
 //! Finds pods that no node takes: they are too large, ask for labels that no node has, tolerate no
 //! node's taints, or wait for a volume that nothing provides.
 
-use clustersim_base::{Name, SortedMap, SortedSet};
+use std::collections::BTreeMap;
+
+use clustersim_base::{Name, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_manifest::suggestion;
 use clustersim_objects::node::labels;
@@ -17,7 +19,7 @@ use super::doubts::{Doubt, containers};
 /// 100 cores. Whoever writes `cpu: 100` or more usually means thousandths.
 const MANY_CORES_MILLI: i64 = 100_000;
 
-type Amounts = SortedMap<Name, Quantity>;
+type Amounts = BTreeMap<Name, Quantity>;
 
 impl Lowering<'_> {
     /// Pods that fit on no node. If steps change the nodes, their labels and taints are unknown.

@@ -1,10 +1,11 @@
 //! The plan of a run: a checked scenario in which all names are resolved and all defaults are
 //! filled in. `scenario` creates it, and later stages only read it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, SortedMap, Time};
+use clustersim_base::{Duration, Name, Time};
 pub use clustersim_clients::operator::{APPLY_WORKLOAD, Action, Drain, Step, etcdctl};
 use clustersim_clients::proxy;
 pub use clustersim_clients::traffic::Retries;
@@ -65,10 +66,10 @@ pub struct Plan {
     pub imported: Option<Imported>,
     /// The behaviour of containers, by the name of their workload or bare pod: `NAME` in all
     /// namespaces, or `NAMESPACE/NAME`. Others use `Behaviour::default()`.
-    pub behaviours: SortedMap<Name, Behaviour>,
+    pub behaviours: BTreeMap<Name, Behaviour>,
     pub traffic: Vec<Traffic>,
     /// Metrics for autoscalers, by name. CPU and memory are part of the behaviours.
-    pub metrics: SortedMap<Name, NamedSource>,
+    pub metrics: BTreeMap<Name, NamedSource>,
     /// Clients of etcd.
     pub etcd_load: Vec<EtcdLoad>,
     pub steps: Vec<Step>,
@@ -194,9 +195,9 @@ impl Plan {
             workload: Vec::new(),
             initial: Initial::Empty,
             imported: None,
-            behaviours: SortedMap::new(),
+            behaviours: BTreeMap::new(),
             traffic: Vec::new(),
-            metrics: SortedMap::new(),
+            metrics: BTreeMap::new(),
             etcd_load: Vec::new(),
             steps: Vec::new(),
             etcd_steps: Vec::new(),

@@ -5,6 +5,8 @@
 //! and attempt. They never depend on a generated pod name, so two runs with different policies or
 //! settings get the *same* pods.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Map, Name, SortedMap, Stream};
 use clustersim_protocol::wire::container::PodIdentity;
@@ -39,7 +41,7 @@ pub struct Behaviour {
     /// What each container uses.
     pub usage: Usage,
     /// The behaviour of single containers, by name. The others behave as described above.
-    pub containers: SortedMap<Name, Behaviour>,
+    pub containers: BTreeMap<Name, Behaviour>,
 }
 
 impl Behaviour {
@@ -80,7 +82,7 @@ impl Default for Behaviour {
             service_time: presets::service_time(),
             serving: None,
             usage: Usage::default(),
-            containers: SortedMap::new(),
+            containers: BTreeMap::new(),
         }
     }
 }
@@ -122,9 +124,9 @@ pub fn names(workload: &str) -> impl Iterator<Item = &str> {
 pub struct Workloads {
     seed: Seed,
     /// By the name of the workload, in all namespaces.
-    behaviours: SortedMap<Name, Behaviour>,
+    behaviours: BTreeMap<Name, Behaviour>,
     /// By namespace and name. These take precedence.
-    in_namespace: SortedMap<Name, SortedMap<Name, Behaviour>>,
+    in_namespace: SortedMap<Name, BTreeMap<Name, Behaviour>>,
     default: Behaviour,
     numbers: Map<(Name, Name), Numbers>,
     /// Whether the capacity of any container is limited.
@@ -141,9 +143,9 @@ struct Numbers {
 impl Workloads {
     /// `behaviours` is keyed by `NAME` or `NAMESPACE/NAME`. Workloads that are not listed use
     /// `Behaviour::default()`.
-    pub fn new(seed: Seed, mut behaviours: SortedMap<Name, Behaviour>) -> Workloads {
+    pub fn new(seed: Seed, mut behaviours: BTreeMap<Name, Behaviour>) -> Workloads {
         let has_limits = behaviours.values().any(Behaviour::has_limits);
-        let mut in_namespace: SortedMap<Name, SortedMap<Name, Behaviour>> = SortedMap::new();
+        let mut in_namespace: SortedMap<Name, BTreeMap<Name, Behaviour>> = SortedMap::new();
         behaviours.retain(|key, behaviour| match key.split_once('/') {
             None => true,
             Some((namespace, name)) => {
@@ -252,7 +254,7 @@ mod tests {
     #[test]
     fn the_jobs_of_a_cron_job_behave_like_it_unless_they_have_an_entry() {
         let exits_with = |exit_code: i32| Behaviour { exit_code, ..Behaviour::default() };
-        let behaviours = SortedMap::from([("report".into(), exits_with(1)), ("report-26297340".into(), exits_with(2))]);
+        let behaviours = BTreeMap::from([("report".into(), exits_with(1)), ("report-26297340".into(), exits_with(2))]);
         let workloads = Workloads::new(Seed(1), behaviours);
         let exit_code = |workload: &str| workloads.behaviour("default", workload).exit_code;
         assert_eq!(["report-26297340", "report-26297400", "report-1"].map(exit_code), [2, 1, 0]);
@@ -261,7 +263,7 @@ mod tests {
     #[test]
     fn a_behaviour_may_belong_to_one_namespace() {
         let exits_with = |exit_code: i32| Behaviour { exit_code, ..Behaviour::default() };
-        let behaviours = SortedMap::from([("web".into(), exits_with(1)), ("shop/web".into(), exits_with(2))]);
+        let behaviours = BTreeMap::from([("web".into(), exits_with(1)), ("shop/web".into(), exits_with(2))]);
         let workloads = Workloads::new(Seed(1), behaviours);
         assert_eq!(["default", "shop"].map(|namespace| workloads.behaviour(namespace, "web").exit_code), [1, 2]);
     }
@@ -273,7 +275,7 @@ mod tests {
     #[test]
     fn pods_behave_the_same_in_two_runs_whatever_their_names() {
         let behaviours = || {
-            SortedMap::from([(Name::new("web"), Behaviour { ready_after: presets::sandbox(), ..Behaviour::default() })])
+            BTreeMap::from([(Name::new("web"), Behaviour { ready_after: presets::sandbox(), ..Behaviour::default() })])
         };
         let (mut one, mut other) = (Workloads::new(Seed(1), behaviours()), Workloads::new(Seed(1), behaviours()));
         let main = Role { index: 0, name: "main", init: false };
@@ -299,9 +301,9 @@ mod tests {
             failures: Some(Failures { mtbf: Duration::from_secs(60), exit_code: 2 }),
             ..Behaviour::default()
         };
-        let containers = SortedMap::from([("setup".into(), setup), ("main".into(), main)]);
+        let containers = BTreeMap::from([("setup".into(), setup), ("main".into(), main)]);
         let web = Behaviour { exits_after: ends(30), exit_code: 1, containers, ..Behaviour::default() };
-        let mut workloads = Workloads::new(Seed(1), SortedMap::from([("web".into(), web)]));
+        let mut workloads = Workloads::new(Seed(1), BTreeMap::from([("web".into(), web)]));
         let mut end = |name: &str, init: bool| {
             let role = Role { index: 0, name, init };
             workloads.life(&identity("web", "web-x"), role, 0).exits_after.expect("it ends")

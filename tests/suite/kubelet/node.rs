@@ -1,5 +1,7 @@
 //! What happens to the pods of a node because of the node itself.
 
+use std::collections::BTreeMap;
+
 use clustersim_protocol::wire::usage::{Level, Usage};
 
 use super::*;
@@ -50,7 +52,7 @@ fn a_leaking_pod_is_evicted_and_the_node_is_under_pressure_for_five_minutes() {
 fn a_pod_that_fills_the_disk_is_evicted_at_its_limit_or_when_a_tenth_is_left() {
     let storage = Some(Level::Leak { from: 0, growth: 1 << 30, per: Duration::from_secs(1) });
     let writes = || Behaviour { usage: Usage { storage: storage.clone(), ..Usage::default() }, ..Behaviour::default() };
-    let disk = |list: &mut SortedMap<Name, Quantity>, gigabytes: i64| {
+    let disk = |list: &mut BTreeMap<Name, Quantity>, gigabytes: i64| {
         list.insert("ephemeral-storage".into(), Quantity::from_bytes(gigabytes << 30));
     };
     let mut shape = shape();
@@ -77,7 +79,7 @@ fn a_pod_that_fills_the_disk_is_evicted_at_its_limit_or_when_a_tenth_is_left() {
 fn a_container_above_its_memory_limit_is_killed_and_restarted() {
     let mut world = World::with(leaks(), Config::default(), small_node());
     world.put(web(|spec| {
-        let limits = SortedMap::from([("memory".into(), Quantity::from_bytes(400 << 20))]);
+        let limits = BTreeMap::from([("memory".into(), Quantity::from_bytes(400 << 20))]);
         spec.containers[0].resources.limits = limits;
     }));
     world.run(Time::from_secs(55));
@@ -134,7 +136,7 @@ fn a_graceful_shutdown_ends_the_pods_and_rejects_new_ones() {
 #[test]
 fn a_critical_pod_preempts_another_one_if_its_requests_do_not_fit() {
     let mut world = World::new(Behaviour::default());
-    let requests = |cpu: i64| SortedMap::from([("cpu".into(), Quantity::from_units(cpu))]);
+    let requests = |cpu: i64| BTreeMap::from([("cpu".into(), Quantity::from_units(cpu))]);
     world.put(web(|spec| spec.containers[0].resources.requests = requests(3)));
     world.run(Time::from_secs(10));
     let Object::Pod(mut critical) = web(|spec| {

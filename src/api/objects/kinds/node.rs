@@ -2,7 +2,9 @@
 
 mod print;
 
-use clustersim_base::{KubernetesVersion, Name, SortedMap, Time};
+use std::collections::BTreeMap;
+
+use clustersim_base::{KubernetesVersion, Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -39,8 +41,8 @@ pub struct NodeSpec {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeStatus {
-    pub capacity: Shared<SortedMap<Name, Quantity>>,
-    pub allocatable: Shared<SortedMap<Name, Quantity>>,
+    pub capacity: Shared<BTreeMap<Name, Quantity>>,
+    pub allocatable: Shared<BTreeMap<Name, Quantity>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: List<Condition>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

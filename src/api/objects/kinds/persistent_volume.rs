@@ -3,7 +3,9 @@
 //! Only volumes of CSI drivers (`csi`) are attached to nodes and counted. Other sources (`local`,
 //! `nfs`, ...) have no effect and are kept in `rest`.
 
-use clustersim_base::{Name, SortedMap, Time};
+use std::collections::BTreeMap;
+
+use clustersim_base::{Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -41,8 +43,8 @@ pub struct PersistentVolume {
 pub struct PersistentVolumeSpec {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub access_modes: Vec<AccessMode>,
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
-    pub capacity: SortedMap<Name, Quantity>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub capacity: BTreeMap<Name, Quantity>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim_ref: Option<Box<ClaimReference>>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,8 @@
 //! Persistent volume claims.
 
-use clustersim_base::{Name, SortedMap, Time};
+use std::collections::BTreeMap;
+
+use clustersim_base::{Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -55,8 +57,8 @@ pub struct PersistentVolumeClaimStatus {
     pub phase: Option<ClaimPhase>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub access_modes: Vec<AccessMode>,
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
-    pub capacity: SortedMap<Name, Quantity>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub capacity: BTreeMap<Name, Quantity>,
     #[serde(flatten)]
     pub rest: Rest,
 }

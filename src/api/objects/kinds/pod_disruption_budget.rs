@@ -1,6 +1,8 @@
 //! PodDisruptionBudgets, which limit how many pods may be evicted at once (k8s.io/api `policy/v1`).
 
-use clustersim_base::{Name, SortedMap, Time};
+use std::collections::BTreeMap;
+
+use clustersim_base::{Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -58,8 +60,8 @@ pub struct PodDisruptionBudgetStatus {
     pub observed_generation: u64,
     /// Pods whose eviction was allowed, with the time. The controller removes a pod from the map
     /// when it has seen the pod's deletion.
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
-    pub disrupted_pods: SortedMap<Name, Time>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub disrupted_pods: BTreeMap<Name, Time>,
     pub disruptions_allowed: u64,
     pub current_healthy: u64,
     pub desired_healthy: u64,

@@ -11,6 +11,8 @@
 //! Simplifications: the metrics of a lost node's pods are missing from when the Node is not Ready,
 //! not from the next collection. The requests to metrics-server take no time.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::digest::stable_hash;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{ContainerState, Key, Pod};
@@ -41,7 +43,7 @@ pub struct MetricSources {
     pub usage: SortedMap<Name, WorkloadUsage>,
     pub traffic: Vec<RequestSource>,
     /// Metrics of the types `Pods`, `Object` and `External`, by name.
-    pub named: SortedMap<Name, NamedSource>,
+    pub named: BTreeMap<Name, NamedSource>,
 }
 
 /// What the containers of a workload use.

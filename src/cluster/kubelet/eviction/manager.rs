@@ -8,7 +8,9 @@
 //! Only the usage of containers whose behaviour states it is observed. Nothing else on the machine
 //! uses any memory, storage or processes, and images take no space.
 
-use clustersim_base::{Cause, Duration, SortedMap, Time};
+use std::collections::BTreeMap;
+
+use clustersim_base::{Cause, Duration, Time};
 use clustersim_objects::Uid;
 use clustersim_protocol::wire::container::{ContainerOp, ContainersUsage};
 use clustersim_protocol::wire::usage::Resource;
@@ -78,7 +80,7 @@ impl Settings {
     /// What is left on a node whose containers use this much.
     fn observe(&self, shape: &NodeShape, usage: &ContainersUsage) -> Observations {
         let amount =
-            |list: &SortedMap<_, clustersim_objects::Quantity>, name: &str| list.get(name).map(|one| one.value());
+            |list: &BTreeMap<_, clustersim_objects::Quantity>, name: &str| list.get(name).map(|one| one.value());
         let observation = |resource: Resource, capacity: i64| {
             let used = usage.get(&resource).map_or(0, |containers| containers.values().sum());
             let available = capacity.saturating_sub(i64::try_from(used).unwrap_or(i64::MAX));

@@ -7,6 +7,8 @@
 //! A cache may lag behind the store, so it is compared with the store's past state. Kinds that no
 //! reflector has listed yet and revisions that [`History`] no longer has are skipped.
 
+use std::collections::BTreeMap;
+
 use clustersim_base::{Name, Revision, SortedMap};
 use clustersim_objects::{Key, Pod, Quantity, Stored};
 use clustersim_protocol::client::Informers;
@@ -70,7 +72,7 @@ fn compare<'a>(
 pub fn admitted<'a>(
     process: Address,
     pods: impl Iterator<Item = &'a Pod>,
-    allocatable: &SortedMap<Name, Quantity>,
+    allocatable: &BTreeMap<Name, Quantity>,
     violations: &mut Vec<String>,
 ) {
     let amount =

@@ -1,6 +1,8 @@
 //! Defaults of pod specs (k/k `pkg/apis/core/v1/defaults.go`).
 
-use clustersim_base::{Name, SortedMap};
+use std::collections::BTreeMap;
+
+use clustersim_base::Name;
 use serde_json::json;
 
 use super::{Container, ContainerPort, PodSpec, Probe, PullPolicy, Resources, RestartPolicy};
@@ -81,7 +83,7 @@ fn resources(resources: &mut Resources, whole_pod: bool) {
     }
 }
 
-fn round_up(list: &mut SortedMap<Name, Quantity>) {
+fn round_up(list: &mut BTreeMap<Name, Quantity>) {
     for amount in list.values_mut() {
         *amount = amount.round_up_to_milli();
     }

@@ -1,8 +1,9 @@
 //! The part of a pod that comes from a template: containers, requests and constraints on its node.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
-use clustersim_base::{Name, SortedMap};
+use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 
 use crate::meta::{Labels, is_false};
@@ -44,7 +45,7 @@ pub struct PodSpec {
     pub termination_grace_period_seconds: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_deadline_seconds: Option<u64>,
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub node_selector: Labels,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
@@ -63,8 +64,8 @@ pub struct PodSpec {
     pub scheduler_name: Name,
     #[serde(skip_serializing_if = "is_false")]
     pub host_network: bool,
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
-    pub overhead: SortedMap<Name, Quantity>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub overhead: BTreeMap<Name, Quantity>,
     /// Pod-level resources.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
@@ -167,10 +168,10 @@ pub struct Container {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Resources {
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
-    pub requests: SortedMap<Name, Quantity>,
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
-    pub limits: SortedMap<Name, Quantity>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub requests: BTreeMap<Name, Quantity>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub limits: BTreeMap<Name, Quantity>,
     #[serde(flatten)]
     pub rest: Rest,
 }
@@ -266,7 +267,7 @@ impl Container {
 }
 
 /// Amounts by resource name.
-pub type ResourceList = SortedMap<Name, Quantity>;
+pub type ResourceList = BTreeMap<Name, Quantity>;
 
 fn add(total: &mut ResourceList, more: &ResourceList) {
     for (name, amount) in more {
