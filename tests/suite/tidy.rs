@@ -1,5 +1,5 @@
-//! Rules for the source that neither rustc, clippy nor rustfmt checks: layers of modules, unused
-//! files and dependencies, the format of comments, and a README that agrees with the program.
+//! Rules for the source that neither rustc, clippy nor rustfmt checks: unused files and
+//! dependencies, the format of comments, and the list of crates in the manual.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -12,11 +12,8 @@ const CODE_LINES_MAX: usize = 650;
 /// The maximum width of a comment in columns. Code may have 120, which rustfmt checks.
 const COMMENT_WIDTH: usize = 100;
 
-/// The root modules. `mod` lines must lead from them to every other file.
-const ROOTS: [&str; 4] = ["src/lib.rs", "src/main.rs", "tests/suite/main.rs", "tests/real/main.rs"];
-
 /// The allowed entries of the top level, besides those that begin with a dot.
-const TOP_LEVEL: [&str; 12] = [
+const TOP_LEVEL: [&str; 13] = [
     "deploy",
     "Cargo.toml",
     "Cargo.lock",
@@ -27,6 +24,7 @@ const TOP_LEVEL: [&str; 12] = [
     "output",
     "README.md",
     "CHANGELOG.md",
+    "CONTRIBUTING.md",
     "LICENSE",
     "target",
 ];
@@ -35,38 +33,10 @@ const TOP_LEVEL: [&str; 12] = [
 const GIVEN: [&str; 8] = ["rand", "rand_chacha", "serde", "serde_json", "clap", "indicatif", "plotters", "csv"];
 
 #[test]
-fn a_module_uses_only_modules_in_lower_layers() {
-    let layers = layers();
-    let mut wrong = Vec::new();
-    for file in source_files() {
-        let Some(module) = module_of(&file).filter(|module| module != "lib") else { continue };
-        let code = code_without_tests(&file);
-        for used in modules_used(&code) {
-            let from = layers[&module];
-            let to = *layers.get(&used).unwrap_or_else(|| panic!("{}: there is no module {used}", file.display()));
-            if used != module && to >= from {
-                wrong.push(format!("{}: {module} (layer {from}) uses {used} (layer {to})", file.display()));
-            }
-        }
-    }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-}
-
-#[test]
-fn the_table_of_layers_in_lib_rs_has_every_module() {
-    let code = read("src/lib.rs");
-    let declared: BTreeSet<String> = modules(&code).into_iter().collect();
-    let mut mapped: BTreeSet<String> = layers().into_keys().collect();
-    for module in modules(&read("src/main.rs")).iter().map(String::as_str).chain(["main"]) {
-        assert!(mapped.remove(module), "{module}.rs has no layer");
-    }
-    assert_eq!(declared, mapped);
-}
-
-#[test]
 fn every_source_file_belongs_to_a_module() {
     let mut reached = BTreeSet::new();
-    let mut next: Vec<PathBuf> = ROOTS.into_iter().map(PathBuf::from).collect();
+    let is_root = |file: &PathBuf| file.ends_with("lib.rs") || file.ends_with("main.rs");
+    let mut next: Vec<PathBuf> = source_files().into_iter().chain(test_files()).filter(is_root).collect();
     while let Some(file) = next.pop() {
         let folder = match file.file_stem().and_then(|stem| stem.to_str()) {
             Some("mod" | "lib" | "main") => file.parent().expect("a file is in a folder").to_owned(),
@@ -127,21 +97,37 @@ fn a_blank_line_stands_before_each_function() {
 
 #[test]
 fn each_dependency_is_used_and_has_a_comment() {
-    let manifest = read("Cargo.toml");
-    let source: String = source_files().iter().map(|file| code_without_tests(file)).collect();
-    let tests: String =
-        files_below(Path::new("tests")).iter().filter_map(|file| fs::read_to_string(file).ok()).collect();
-    let dependencies = dependencies(&manifest, "[dependencies]");
-    for (name, explained) in &dependencies {
-        assert!(explained, "{name} has no comment that says what it is for");
-        assert!(uses(&source, name), "{name} is not used in src");
+    let mut used = BTreeSet::new();
+    for folder in crates().into_iter().chain([PathBuf::new()]) {
+        let files = match folder.as_os_str().is_empty() {
+            true => test_files().into_iter().chain(["src/lib.rs".into(), "src/main.rs".into()]).collect(),
+            false => rust_files(&folder),
+        };
+        let (code, manifest): (String, _) = (files.iter().map(read).collect(), folder.join("Cargo.toml"));
+        for name in dependencies(&read(&manifest), |section| !section.contains("workspace")).into_keys() {
+            assert!(uses(&code, &name), "{}: {name} is not used", manifest.display());
+            used.insert(name);
+        }
     }
-    for (name, explained) in self::dependencies(&manifest, "[dev-dependencies]") {
+    for (name, explained) in dependencies(&read("Cargo.toml"), |section| section.contains("workspace")) {
         assert!(explained, "{name} has no comment that says what it is for");
-        assert!(uses(&tests, &name), "{name} is not used in tests");
+        assert!(used.contains(&name), "no crate depends on {name}");
     }
     for given in GIVEN {
-        assert!(dependencies.contains_key(given), "{given} is not a direct dependency");
+        assert!(used.contains(given), "{given} is not a direct dependency");
+    }
+}
+
+#[test]
+fn every_crate_is_tested_and_described() {
+    let (workspace, architecture) = (read("Cargo.toml"), read("docs/architecture.md"));
+    let tested = workspace.split_once("default-members").and_then(|(_, rest)| rest.split_once(']')).unwrap().0;
+    for folder in crates() {
+        let names = [folder.clone(), folder.with_file_name("*")].map(|name| format!("\"{}\"", name.display()));
+        assert!(names.iter().any(|name| tested.contains(name)), "default-members lacks {}", names[0]);
+        assert!(architecture.contains(&format!("| `{}` |", folder.display())), "the manual lacks {}", names[0]);
+        let has_tests = rust_files(&folder).iter().any(|file| read(file).contains("#[test]"));
+        assert!(!has_tests || !read(folder.join("Cargo.toml")).contains("\ntest = false"), "{}", names[0]);
     }
 }
 
@@ -195,9 +181,8 @@ fn no_file_has_absolute_paths_or_marks_of_unfinished_work() {
 fn only_base_cli_and_the_real_host_may_use_what_clippy_toml_bans() {
     let exception = concat!("clippy::", "disallowed");
     for file in source_files() {
-        let may = file.starts_with("src/base")
-            || file.starts_with("src/cli")
-            || file == Path::new("src/host/real/threads.rs");
+        let may =
+            file.starts_with("src/base") || file.starts_with("src/cli") || file == Path::new("src/real/threads.rs");
         assert!(may || !read(&file).contains(exception), "{} allows a banned type or method", file.display());
     }
 }
@@ -227,8 +212,8 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for name in entries(folder.to_str().expect("a name in UTF-8")) {
         let path = folder.join(name);
-        // Output of the fuzzer.
-        if path.starts_with("tests/fuzz") && ["target", "corpus", "artifacts"].iter().any(|made| path.ends_with(made)) {
+        // Output of builds and of the fuzzer.
+        if ["target", "corpus", "artifacts"].iter().any(|made| path.ends_with(made)) {
             continue;
         }
         if path.is_dir() { files.extend(files_below(&path)) } else { files.push(path) }
@@ -236,15 +221,24 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
+fn rust_files(folder: impl AsRef<Path>) -> Vec<PathBuf> {
+    files_below(folder.as_ref()).into_iter().filter(|file| file.extension().is_some_and(|kind| kind == "rs")).collect()
+}
+
 /// The source files of the library and the program.
 fn source_files() -> Vec<PathBuf> {
-    files_below(Path::new("src")).into_iter().filter(|file| file.extension().is_some_and(|kind| kind == "rs")).collect()
+    rust_files("src")
 }
 
 /// The source files of the test programs.
 fn test_files() -> Vec<PathBuf> {
-    let files = ["tests/suite", "tests/real"].into_iter().flat_map(|folder| files_below(Path::new(folder)));
-    files.filter(|file| file.extension().is_some_and(|kind| kind == "rs")).collect()
+    ["tests/suite", "tests/real", "tests/support"].into_iter().flat_map(rust_files).collect()
+}
+
+/// The folders of the crates below `src/`.
+fn crates() -> Vec<PathBuf> {
+    let manifests = files_below(Path::new("src")).into_iter().filter(|file| file.ends_with("Cargo.toml"));
+    manifests.map(|file| file.parent().expect("a file is in a folder").to_owned()).collect()
 }
 
 /// Whether a line, without its indentation, is the first one of a function's signature.
@@ -286,91 +280,6 @@ fn tracked() -> Vec<PathBuf> {
     files.into_iter().filter(|file| file.exists()).collect()
 }
 
-/// The layer of each module, from the table in `src/lib.rs`.
-fn layers() -> BTreeMap<String, u32> {
-    let mut layers = BTreeMap::new();
-    for line in read("src/lib.rs").lines() {
-        let cells: Vec<&str> = line.trim_start_matches("//!").split('|').map(str::trim).collect();
-        let Some(layer) = cells.get(1).and_then(|cell| cell.parse().ok()) else { continue };
-        for module in cells[2].split(", ") {
-            layers.insert(module.trim_matches(['[', ']', '`']).trim_end_matches(".rs").to_owned(), layer);
-        }
-    }
-    assert!(layers.len() > 10, "{layers:?}");
-    layers
-}
-
-/// The top-level module that a file belongs to.
-fn module_of(file: &Path) -> Option<String> {
-    let part = file.components().nth(1)?.as_os_str().to_str()?;
-    Some(part.trim_end_matches(".rs").to_owned())
-}
-
-/// The code of a file without comments and test modules. Empty if the file itself is a test module.
-fn code_without_tests(file: &Path) -> String {
-    let declared_for_tests = |parent: PathBuf, name: &str| {
-        fs::read_to_string(parent).is_ok_and(|code| {
-            let lines: Vec<&str> = code.lines().map(str::trim).collect();
-            lines.windows(2).any(|two| two[0] == "#[cfg(test)]" && two[1].ends_with(&format!("mod {name};")))
-        })
-    };
-    let folder = file.parent().expect("a file is in a folder");
-    let name = file.file_stem().and_then(|stem| stem.to_str()).expect("a name in UTF-8");
-    if [folder.join("mod.rs"), folder.with_extension("rs")].into_iter().any(|parent| declared_for_tests(parent, name)) {
-        return String::new();
-    }
-    let (mut kept, mut in_tests, mut next_is_test) = (String::new(), false, false);
-    for line in read(file).lines() {
-        if in_tests {
-            in_tests = line != "}";
-        } else if next_is_test && line.starts_with("mod ") && line.ends_with('{') {
-            in_tests = true;
-        } else if !line.trim_start().starts_with("//") {
-            kept.push_str(line);
-            kept.push('\n');
-        }
-        next_is_test = line == "#[cfg(test)]";
-    }
-    kept
-}
-
-/// The top-level modules that code names, as in `crate::module::...` and
-/// `use crate::{module, other::Type}`.
-fn modules_used(code: &str) -> BTreeSet<String> {
-    let mut modules = BTreeSet::new();
-    for (at, _) in code.match_indices("crate::") {
-        let rest = &code[at + "crate::".len()..];
-        if code[..at].ends_with(|before: char| before.is_alphanumeric() || before == '_') {
-            continue;
-        }
-        let Some(group) = rest.strip_prefix('{') else {
-            modules.insert(first_name(rest));
-            continue;
-        };
-        let (mut depth, mut start) = (0, 0);
-        for (place, letter) in group.char_indices() {
-            match letter {
-                '{' => depth += 1,
-                '}' | ',' if depth == 0 => {
-                    modules.insert(first_name(group[start..place].trim()));
-                    start = place + 1;
-                    if letter == '}' {
-                        break;
-                    }
-                }
-                '}' => depth -= 1,
-                _ => {}
-            }
-        }
-    }
-    modules.remove("");
-    modules
-}
-
-fn first_name(path: &str) -> String {
-    path.chars().take_while(|letter| letter.is_alphanumeric() || *letter == '_').collect()
-}
-
 /// The names in `mod name;` lines.
 fn modules(code: &str) -> Vec<String> {
     let name = |line: &str| {
@@ -382,13 +291,15 @@ fn modules(code: &str) -> Vec<String> {
     code.lines().map(str::trim).filter_map(name).collect()
 }
 
-/// The dependencies in a section of Cargo.toml, and whether each has a comment above it or above
-/// its group.
-fn dependencies(manifest: &str, section: &str) -> BTreeMap<String, bool> {
+/// The dependencies in some sections of a Cargo.toml, and whether each has a comment above it or
+/// above its group.
+fn dependencies(manifest: &str, is_wanted: fn(&str) -> bool) -> BTreeMap<String, bool> {
     let (mut found, mut inside, mut explained) = (BTreeMap::new(), false, false);
     for line in manifest.lines() {
         match line {
-            _ if line.starts_with('[') => (inside, explained) = (line == section, false),
+            _ if line.starts_with('[') => {
+                (inside, explained) = (line.ends_with("dependencies]") && is_wanted(line), false)
+            }
             "" => explained = false,
             _ if line.starts_with('#') => explained = true,
             _ if inside => {
@@ -407,6 +318,6 @@ fn uses(code: &str, dependency: &str) -> bool {
     code.match_indices(&name).any(|(at, _)| {
         let before = code[..at].chars().next_back().unwrap_or(' ');
         let after = &code[at + name.len()..];
-        !before.is_alphanumeric() && before != '_' && (after.starts_with("::") || after.starts_with(';'))
+        !before.is_alphanumeric() && before != '_' && ["::", ";", " as "].iter().any(|next| after.starts_with(next))
     })
 }
