@@ -102,7 +102,7 @@ pub fn measure(
     if let Kind::Docker(socket) = kind {
         let engine = Engine::connect(socket)?;
         profile.unpack = sorted(measure_unpacking(&engine, program, &folder)?);
-        engine_version = Some(engine.version);
+        engine_version = Some(engine.version.clone());
     }
     let mut bench = Bench::new(program, kind, plan, &folder)?;
     for (rounds, workload) in [(rounds, WILLING), (kills, STUBBORN)] {
@@ -345,7 +345,7 @@ fn measure_unpacking(engine: &Engine, program: &Path, folder: &Folder) -> io::Re
     let mut samples = Vec::new();
     for nth in 0..UNPACKS {
         let began = monotonic();
-        engine.load("clustersim-unpack", &format!("{}-{nth}", labels.run), rootfs.clone(), &labels)?;
+        engine.load("clustersim-unpack", &format!("{}-{nth}", labels.run), &rootfs, &labels)?;
         samples.push(monotonic() - began);
         let found = engine.ours(Some(&labels.run))?;
         engine.remove(&found, |_| true)?;

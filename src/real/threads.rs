@@ -22,3 +22,12 @@ pub fn pause(span: Duration) {
 pub fn in_temporary_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(work).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
+
+/// Runs `work` for all items at once, each in a thread. The results are in the order of the items.
+#[expect(clippy::disallowed_methods, reason = "the caller waits for all threads, and the order is fixed")]
+pub fn for_all<I: Sync, T: Send>(items: &[I], work: impl Fn(&I) -> T + Sync) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
+        threads.into_iter().map(|one| one.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    })
+}

@@ -1,25 +1,20 @@
-//! A client for Docker Engine (API version 1.41 and later).
+//! A connection to Docker Engine (API version 1.41 and later), and the objects that runs create
+//! there.
 //!
 //! Every container, network and image that a run creates has labels: the user's folder for runs on
 //! this machine, the run's block and the run's name. By these labels, later runs find and remove
 //! what a killed run has left behind. Objects of live runs and of other programs are never removed.
 
-use std::future::Future;
 use std::io;
 use std::path::Path;
 use std::time::Duration as Span;
 
-use bollard::models::{ImageSummary, NetworkCreateRequest};
-use bollard::query_parameters::{
-    CreateImageOptionsBuilder, ListContainersOptionsBuilder, ListImagesOptionsBuilder, ListNetworksOptionsBuilder,
-    RemoveContainerOptionsBuilder, RemoveImageOptionsBuilder,
-};
-use bollard::{API_DEFAULT_VERSION, ClientVersion, Docker};
 use clustersim_base::digest::stable_hash;
-use futures_util::{StreamExt, future::join_all};
-use tokio::runtime::{Builder, Runtime};
+use serde_json::{Value, json};
 
+use super::client::{Body, Client, Error};
 use crate::folder::{self, Folder};
+use crate::threads;
 
 /// Label for the user's folder for runs. Its value is a digest of the machine's name and the path.
 const HOME: &str = "clustersim.home";
@@ -28,22 +23,16 @@ const BLOCK: &str = "clustersim.block";
 /// Label for the run's name.
 pub(super) const RUN: &str = "clustersim.run";
 
-/// How error messages name a container.
-const CONTAINER: &str = "a container";
+/// The path that lists containers.
+pub(super) const CONTAINERS: &str = "/containers/json";
 
-/// The oldest supported API version: that of the Docker Engine in Debian 12.
-const OLDEST: &ClientVersion = &ClientVersion { major_version: 1, minor_version: 41 };
-/// Timeout of a request in seconds (our choice). On a machine with ten times too much load,
-/// starting a container takes some seconds.
-const TIMEOUT_SECS: u64 = 60;
 /// Timeout for connecting and agreeing on an API version (our choice).
 const ANSWER_TIMEOUT: Span = Span::from_secs(5);
 
-/// A connection to Docker Engine, with the threads that handle its requests.
+/// A connection to Docker Engine. Dropping it ends all requests and streams that are still open.
 pub struct Engine {
-    pub docker: Docker,
+    pub(super) docker: Client,
     pub version: String,
-    runtime: Runtime,
 }
 
 /// The labels of everything that a run creates.
@@ -62,10 +51,8 @@ impl Labels {
         Labels { home: home(), block: folder.block(), run }
     }
 
-    pub fn all(&self) -> Vec<(String, String)> {
+    pub fn all(&self) -> [(&'static str, String); 3] {
         [(HOME, self.home.clone()), (BLOCK, self.block.to_string()), (RUN, self.run.clone())]
-            .map(|(key, value)| (key.to_owned(), value))
-            .into()
     }
 }
 
@@ -96,32 +83,40 @@ impl Found {
     }
 }
 
-fn failed(what: &str, error: bollard::errors::Error) -> io::Error {
+fn failed(what: &str, error: Error) -> io::Error {
     io::Error::other(format!("{what}: {error}"))
+}
+
+/// The elements of a JSON array. Docker sends null for some empty arrays.
+pub(super) fn elements(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
+
+/// Lists the objects at `path` that have a label (`KEY=VALUE`), including stopped containers.
+pub(super) fn list(docker: &Client, path: &str, label: &str) -> Result<Value, Error> {
+    let all = if path == CONTAINERS { "true" } else { "false" };
+    docker.get(path, &[("all", all), ("filters", &json!({ "label": [label] }).to_string())])
+}
+
+/// Removes a container with its volumes. Docker resumes a paused container to kill it.
+pub(super) fn remove_container(docker: &Client, name: &str) -> Result<Value, Error> {
+    docker.call("DELETE", &format!("/containers/{name}"), &[("force", "true"), ("v", "true")], Body::Empty)
 }
 
 impl Engine {
     /// Connects to the Docker Engine at this socket. Fails if it does not answer within 5 s.
     pub fn connect(socket: &Path) -> io::Result<Engine> {
-        let runtime = Builder::new_multi_thread().worker_threads(2).thread_name("docker").enable_all().build()?;
-        let (docker, version) = runtime.block_on(async {
-            let negotiated = tokio::time::timeout(ANSWER_TIMEOUT, negotiated(socket)).await;
-            negotiated.unwrap_or_else(|_| {
-                Err(io::Error::new(
-                    io::ErrorKind::TimedOut,
-                    format!("Docker Engine does not answer at {}", socket.display()),
-                ))
-            })
-        })?;
-        Ok(Engine { docker, version, runtime })
-    }
-
-    pub fn wait<T>(&self, work: impl Future<Output = T>) -> T {
-        self.runtime.block_on(work)
-    }
-
-    pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
-        self.runtime.spawn(work);
+        let (mut docker, shown) = (Client::new(socket), socket.display());
+        match docker.negotiate(ANSWER_TIMEOUT) {
+            Ok(version) => Ok(Engine { docker, version }),
+            Err(Error::TimedOut) => {
+                Err(io::Error::new(io::ErrorKind::TimedOut, format!("Docker Engine does not answer at {shown}")))
+            }
+            Err(_) if !socket.exists() => {
+                Err(io::Error::other(format!("cannot connect to Docker Engine: Socket not found: {shown}")))
+            }
+            Err(error) => Err(failed(&shown.to_string(), error)),
+        }
     }
 
     /// Returns everything that runs of this user on this machine have created. With `run`, returns
@@ -131,40 +126,23 @@ impl Engine {
             Some(run) => format!("{RUN}={run}"),
             None => format!("{HOME}={}", home()),
         };
-        let filters = [("label".to_owned(), vec![label])].into_iter().collect();
-        let block = |labels: Option<&String>| labels.and_then(|block| block.parse().ok()).unwrap_or_default();
-        self.wait(async {
-            let options = ListContainersOptionsBuilder::new().all(true).filters(&filters).build();
-            let containers = self
-                .docker
-                .list_containers(Some(options))
-                .await
-                .map_err(|error| failed("cannot list containers", error))?;
-            let options = ListNetworksOptionsBuilder::new().filters(&filters).build();
-            let networks = self
-                .docker
-                .list_networks(Some(options))
-                .await
-                .map_err(|error| failed("cannot list networks", error))?;
-            let options = ListImagesOptionsBuilder::new().filters(&filters).build();
-            let images =
-                self.docker.list_images(Some(options)).await.map_err(|error| failed("cannot list images", error))?;
-            let of_image = |image: ImageSummary| {
-                let block = block(image.labels.get(BLOCK));
-                let names = if image.repo_tags.is_empty() { vec![image.id] } else { image.repo_tags };
-                names.into_iter().map(move |name| (name, block))
-            };
-            Ok(Found {
-                containers: containers
-                    .into_iter()
-                    .filter_map(|one| Some((one.id?, block(one.labels.as_ref().and_then(|labels| labels.get(BLOCK))))))
-                    .collect(),
-                networks: networks
-                    .into_iter()
-                    .filter_map(|one| Some((one.id?, block(one.labels.as_ref().and_then(|labels| labels.get(BLOCK))))))
-                    .collect(),
-                images: images.into_iter().flat_map(of_image).collect(),
-            })
+        let find = |what: &str, path: &str| -> io::Result<Vec<(String, u8)>> {
+            let listed =
+                list(&self.docker, path, &label).map_err(|error| failed(&format!("cannot list {what}"), error))?;
+            let mut found = Vec::new();
+            for one in elements(&listed) {
+                let block = one["Labels"][BLOCK].as_str().and_then(|block| block.parse().ok()).unwrap_or_default();
+                // Only images have tags.
+                let tags: Vec<&Value> = elements(&one["RepoTags"]).collect();
+                let names = if tags.is_empty() { vec![&one["Id"]] } else { tags };
+                found.extend(names.into_iter().filter_map(|name| Some((name.as_str()?.to_owned(), block))));
+            }
+            Ok(found)
+        };
+        Ok(Found {
+            containers: find("containers", CONTAINERS)?,
+            networks: find("networks", "/networks")?,
+            images: find("images", "/images/json")?,
         })
     }
 
@@ -175,39 +153,25 @@ impl Engine {
         let ids = |list: &[(String, u8)]| {
             list.iter().filter(|(_, block)| which(*block)).map(|(id, _)| id.clone()).collect::<Vec<_>>()
         };
-        let (containers, networks, images) = (ids(&found.containers), ids(&found.networks), ids(&found.images));
-        self.wait(async {
-            let mut outcome = Ok(());
-            let mut note = |what: &str, result: Result<(), bollard::errors::Error>| {
-                let Err(error) = result else { return };
-                let gone = match &error {
-                    bollard::errors::Error::DockerResponseServerError { status_code: 404, .. } => true,
-                    // For a container, 409 means that its removal is in progress. For an image, it
-                    // means that the image is in use.
-                    bollard::errors::Error::DockerResponseServerError { status_code: 409, .. } => what == CONTAINER,
-                    _ => false,
-                };
-                if !gone && outcome.is_ok() {
-                    outcome = Err(failed(&format!("cannot remove {what}"), error));
-                }
-            };
-            let removed = containers.iter().map(|id| async move {
-                // This works for paused containers, too: Docker resumes them to kill them.
-                let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
-                self.docker.remove_container(id, Some(options)).await
-            });
-            for result in join_all(removed).await {
-                note(CONTAINER, result);
-            }
-            for id in &networks {
-                note("a network", self.docker.remove_network(id).await);
-            }
-            for id in &images {
-                let options = RemoveImageOptionsBuilder::new().force(true).build();
-                note("an image", self.docker.remove_image(id, Some(options), None).await.map(drop));
-            }
-            outcome
-        })
+        let mut errors = Vec::new();
+        let mut note = |what: &str, harmless: &[u16], result: Result<Value, Error>| match result {
+            Err(Error::Status(status, _)) if harmless.contains(&status) => {}
+            Err(error) => errors.push(failed(&format!("cannot remove {what}"), error)),
+            Ok(_) => {}
+        };
+        for result in threads::for_all(&ids(&found.containers), |id| remove_container(&self.docker, id)) {
+            // For a container, 409 means that its removal is in progress. For an image, it means
+            // that the image is in use.
+            note("a container", &[404, 409], result);
+        }
+        for id in ids(&found.networks) {
+            note("a network", &[404], self.docker.call("DELETE", &format!("/networks/{id}"), &[], Body::Empty));
+        }
+        for id in ids(&found.images) {
+            let path = format!("/images/{id}");
+            note("an image", &[404], self.docker.call("DELETE", &path, &[("force", "true")], Body::Empty));
+        }
+        errors.into_iter().next().map_or(Ok(()), Err)
     }
 
     /// Removes what runs have left behind if `dead` returns true for their block. Returns these
@@ -221,60 +185,31 @@ impl Engine {
 
     /// Creates a bridge network for the run.
     pub fn make_network(&self, name: &str, labels: &Labels) -> io::Result<()> {
-        let request = NetworkCreateRequest {
-            name: name.to_owned(),
-            driver: Some("bridge".to_owned()),
-            labels: Some(labels.all().into_iter().collect()),
+        let request = json!({
+            "Name": name,
+            "Driver": "bridge",
+            "Labels": Value::from_iter(labels.all()),
             // Containers of the run must not reach other machines.
-            options: Some(
-                [("com.docker.network.bridge.enable_ip_masquerade".to_owned(), "false".to_owned())]
-                    .into_iter()
-                    .collect(),
-            ),
-            ..NetworkCreateRequest::default()
-        };
-        self.wait(self.docker.create_network(request))
-            .map(drop)
-            .map_err(|error| failed("cannot create the run's network", error))
+            "Options": { "com.docker.network.bridge.enable_ip_masquerade": "false" },
+        });
+        let made = self.docker.call("POST", "/networks/create", &[], Body::Json(request));
+        made.map(drop).map_err(|error| failed("cannot create the run's network", error))
     }
 
     /// Creates the payload's image from a tar of its root folder.
-    pub fn load(&self, name: &str, tag: &str, rootfs: Vec<u8>, labels: &Labels) -> io::Result<()> {
-        let mut changes: Vec<String> =
-            labels.all().into_iter().map(|(key, value)| format!("LABEL {key}={value}")).collect();
+    pub fn load(&self, name: &str, tag: &str, rootfs: &[u8], labels: &Labels) -> io::Result<()> {
+        let mut changes = labels.all().map(|(key, value)| format!("LABEL {key}={value}")).to_vec();
         changes.push(format!("ENV LD_LIBRARY_PATH={}", super::image::LIBRARIES));
         changes.push(format!("ENTRYPOINT [\"{}\",\"payload\"]", super::image::PROGRAM));
-        let options = CreateImageOptionsBuilder::new().from_src("-").repo(name).tag(tag).changes(changes).build();
-        self.wait(async {
-            let mut progress =
-                std::pin::pin!(self.docker.create_image(Some(options), Some(bollard::body_full(rootfs.into())), None));
-            while let Some(line) = progress.next().await {
-                line.map_err(|error| failed("cannot create the payload's image", error))?;
-            }
-            Ok(())
-        })
+        let mut query = vec![("fromSrc", "-"), ("repo", name), ("tag", tag)];
+        query.extend(changes.iter().map(|change| ("changes", change.as_str())));
+        let loaded = self.docker.stream("POST", "/images/create", &query, Body::Tar(rootfs), &mut drop);
+        loaded.map_err(|error| failed("cannot create the payload's image", error))
     }
 }
 
-/// Connects with the newest API version that both sides support. Docker Engine rejects a client
-/// that is newer than itself or much older, so this tries our newest and our oldest version.
-async fn negotiated(socket: &Path) -> io::Result<(Docker, String)> {
-    let mut refusal = None;
-    for version in [API_DEFAULT_VERSION, OLDEST] {
-        let docker = Docker::connect_with_unix(&socket.to_string_lossy(), TIMEOUT_SECS, version);
-        let docker = docker.map_err(|error| failed("cannot connect to Docker Engine", error))?;
-        match docker.negotiate_version().await {
-            Ok(docker) => {
-                let about = docker
-                    .version()
-                    .await
-                    .map_err(|error| failed("cannot read the version of Docker Engine", error))?;
-                let spoken = docker.client_version();
-                let name = about.version.unwrap_or_default();
-                return Ok((docker, format!("{name}, API {}.{}", spoken.major_version, spoken.minor_version)));
-            }
-            Err(error) => refusal = Some(failed(&socket.display().to_string(), error)),
-        }
+impl Drop for Engine {
+    fn drop(&mut self) {
+        self.docker.close();
     }
-    Err(refusal.unwrap_or_else(|| io::Error::other("no API version was tried")))
 }

@@ -1,6 +1,6 @@
-//! The `docker` runtime, which uses the Docker Engine API (`bollard`). A pod consists of a sandbox
-//! container and the pod's own containers. The sandbox has a network namespace on the run's bridge.
-//! It publishes the pod's ports on the pod's address in 127.0.0.0/8. The other containers join its
+//! The `docker` runtime, which uses the Docker Engine API. A pod consists of a sandbox container
+//! and the pod's own containers. The sandbox has a network namespace on the run's bridge. It
+//! publishes the pod's ports on the pod's address in 127.0.0.0/8. The other containers join its
 //! namespace.
 //!
 //! A container with the image `payload` runs the payload from an [`image`] that contains this
@@ -15,34 +15,26 @@
 //! --clean` find leftover containers by their labels ([`engine`]). Pulled images are not removed,
 //! because other programs may use them by now.
 //!
-//! Requests run as concurrent tasks, as in a kubelet. Exits are reported by Docker's `wait`
-//! request, and out-of-memory kills by its events.
+//! Requests run concurrently, as in a kubelet, each in a thread. Exits are reported by Docker's
+//! `wait` request, and out-of-memory kills by its events.
 //!
 //! Not supported: volumes, environment and commands in the manifest (the image's own are used), and
 //! private registries.
 //!
 //! Invariant: each started container has exactly one exit, unless its node loses power.
 
+mod client;
 pub mod engine;
 pub mod image;
 mod probe;
 mod stats;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::io::{self, Write};
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use bollard::Docker;
-use bollard::errors::Error;
-use bollard::models::{
-    ContainerCreateBody, HostConfig, HostConfigLogConfig, PortBinding, RestartPolicy, RestartPolicyNameEnum,
-};
-use bollard::query_parameters::{
-    AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, CreateImageOptionsBuilder, EventsOptionsBuilder,
-    KillContainerOptionsBuilder, ListContainersOptionsBuilder, RemoveContainerOptionsBuilder,
-    StopContainerOptionsBuilder,
-};
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Incarnation, Name, Stream, Time};
 use clustersim_objects::Uid;
@@ -54,17 +46,17 @@ use clustersim_protocol::wire::container::{
 use clustersim_simulator::engine::plan::{Images, Plan};
 use clustersim_simulator::models::container_engine::KILLED;
 use clustersim_simulator::models::workload::Workloads;
-use futures_util::StreamExt;
-use tokio::io::AsyncWriteExt;
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use serde_json::{Map, Value, json};
 
-use self::engine::{Engine, Labels, RUN};
+use self::client::{Body, Client, Error};
+use self::engine::{CONTAINERS, Engine, Labels, RUN, elements};
 use self::probe::network_probe;
 use super::addresses::{Addresses, HEALTH_PORT, SERVICE_PORT};
 use super::cgroup::PERIOD_MICROS;
 use super::clock::Clock;
 use super::payload::{PAYLOAD, SANDBOX};
 use super::runtime::{self, Answer, ContainerStats, Notice, Notices, Runtime, Specs};
+use super::threads;
 
 /// The repository for the payload's images. The tag is the run's name.
 const REPOSITORY: &str = "clustersim-payload";
@@ -77,6 +69,8 @@ struct Sandbox {
     info: SandboxInfo,
     /// The container's name in Docker.
     name: String,
+    /// The standard input of a running sandbox, which exits when this is dropped.
+    input: Option<Arc<UnixStream>>,
 }
 
 struct Container {
@@ -88,8 +82,8 @@ struct Container {
     cause: Cause,
     started_at: Option<Time>,
     exit: Option<Exit>,
-    /// Sends lines to the standard input of a running payload. `None` for other images.
-    orders: Option<UnboundedSender<String>>,
+    /// The standard input of a running payload. `None` for other images.
+    orders: Option<Arc<UnixStream>>,
 }
 
 impl Container {
@@ -114,7 +108,7 @@ struct State {
 
 /// State that all tasks share.
 struct Shared {
-    docker: Docker,
+    docker: Client,
     labels: Labels,
     addresses: Addresses,
     images: Images,
@@ -177,15 +171,15 @@ impl DockerRuntime {
         });
         let runtime = DockerRuntime { engine, shared };
         let maps = std::fs::read_to_string("/proc/self/maps")?;
-        runtime.engine.load(REPOSITORY, &labels.run, image::rootfs(program, &maps)?, &labels)?;
+        runtime.engine.load(REPOSITORY, &labels.run, &image::rootfs(program, &maps)?, &labels)?;
         runtime.engine.make_network(&runtime.shared.network(), &labels)?;
-        let watching = Arc::clone(&runtime.shared);
-        runtime.engine.spawn(async move { watching.watch_memory().await });
+        runtime.task(|shared| shared.watch_memory());
         Ok(runtime)
     }
 
-    fn task<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Arc<Shared>) -> F) {
-        self.engine.spawn(work(Arc::clone(&self.shared)));
+    fn task(&self, work: impl FnOnce(Arc<Shared>) + Send + 'static) {
+        let shared = Arc::clone(&self.shared);
+        threads::spawn(move || work(shared));
     }
 }
 
@@ -215,32 +209,28 @@ impl Shared {
 
     /// Records the containers in which the kernel kills a process because of the memory limit.
     /// Docker's `inspect` does not always report this.
-    async fn watch_memory(&self) {
-        let labels = self.labels.all().into_iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let filters =
-            [("label".to_owned(), labels), ("event".to_owned(), vec!["oom".to_owned()])].into_iter().collect();
-        let options = EventsOptionsBuilder::new().filters(&filters).build();
-        let mut events = std::pin::pin!(self.docker.events(Some(options)));
-        while let Some(Ok(event)) = events.next().await {
-            let name = event.actor.and_then(|actor| actor.attributes?.get("name").cloned());
-            self.lock().out_of_memory.extend(name);
-        }
+    fn watch_memory(&self) {
+        let labels = self.labels.all().map(|(key, value)| format!("{key}={value}"));
+        let filters = json!({ "label": labels, "event": ["oom"] }).to_string();
+        // If the stream fails, `inspect` still reports most kills.
+        let _ = self.docker.stream("GET", "/events", &[("filters", &filters)], Body::Empty, &mut |event| {
+            self.lock().out_of_memory.extend(event["Actor"]["Attributes"]["name"].as_str().map(str::to_owned));
+        });
     }
 
-    async fn list(&self, node: NodeId) -> ContainerEvent {
+    fn list(&self, node: NodeId) -> ContainerEvent {
         // Containers may have been removed from Docker by others, so ask Docker which ones exist.
         // The kubelet does the same.
-        let filters = [("label".to_owned(), vec![format!("{RUN}={}", self.labels.run)])].into_iter().collect();
-        let options = ListContainersOptionsBuilder::new().all(true).filters(&filters).build();
-        let present: Option<BTreeSet<String>> = self.docker.list_containers(Some(options)).await.ok().map(|list| {
-            let names = list.into_iter().flat_map(|one| one.names.unwrap_or_default());
-            names.map(|name| name.trim_start_matches('/').to_owned()).collect()
+        let listed = engine::list(&self.docker, CONTAINERS, &format!("{RUN}={}", self.labels.run));
+        let present: Option<BTreeSet<&str>> = listed.as_ref().ok().map(|list| {
+            let names = elements(list).flat_map(|one| elements(&one["Names"]));
+            names.filter_map(|name| Some(name.as_str()?.trim_start_matches('/'))).collect()
         });
         let mut images = Vec::new();
         for image in &self.images.preloaded {
             // The payload's image exists under a name of the run's own, so there is no need to look
             // for it.
-            if is_payload(image) || self.docker.inspect_image(image).await.is_ok() {
+            if is_payload(image) || self.image_size(image).is_some() {
                 images.push((image.clone(), self.images.size(image)));
             }
         }
@@ -268,97 +258,82 @@ impl Shared {
         }
     }
 
-    async fn pull(&self, image: &Name) -> Result<u64, RuntimeError> {
+    /// Returns the size of an image in bytes, or `None` if Docker doesn't have it.
+    fn image_size(&self, image: &str) -> Option<u64> {
+        Some(self.docker.get(&format!("/images/{image}/json"), &[]).ok()?["Size"].as_u64().unwrap_or_default())
+    }
+
+    fn pull(&self, image: &Name) -> Result<u64, RuntimeError> {
         if is_payload(image) {
             return Ok(self.images.size(image));
         }
-        if let Ok(present) = self.docker.inspect_image(image).await {
-            return Ok(present.size.unwrap_or_default().unsigned_abs());
+        if let Some(size) = self.image_size(image) {
+            return Ok(size);
         }
         let (name, tag) = name_and_tag(image);
-        let options = CreateImageOptionsBuilder::new().from_image(name).tag(tag).build();
-        let mut progress = std::pin::pin!(self.docker.create_image(Some(options), None, None));
-        while let Some(line) = progress.next().await {
-            match line {
-                Ok(_) => {}
-                Err(Error::DockerResponseServerError { status_code: 404, .. }) => {
-                    return Err(RuntimeError::ImageNotFound);
-                }
-                Err(error) => {
-                    let unknown = ["not found", "does not exist"].iter().any(|words| error.to_string().contains(words));
-                    return Err(if unknown { RuntimeError::ImageNotFound } else { RuntimeError::RegistryUnavailable });
-                }
+        match self.docker.stream("POST", "/images/create", &[("fromImage", name), ("tag", tag)], Body::Empty, &mut drop)
+        {
+            Ok(()) => self.image_size(image).ok_or(RuntimeError::ImageNotFound),
+            Err(Error::Status(404, _)) => Err(RuntimeError::ImageNotFound),
+            Err(error) => {
+                let unknown = ["not found", "does not exist"].iter().any(|words| error.to_string().contains(words));
+                Err(if unknown { RuntimeError::ImageNotFound } else { RuntimeError::RegistryUnavailable })
             }
         }
-        let present = self.docker.inspect_image(image).await.map_err(|_| RuntimeError::ImageNotFound)?;
-        Ok(present.size.unwrap_or_default().unsigned_abs())
     }
 
-    fn body(&self, image: String, cmd: Option<Vec<String>>, host: HostConfig) -> ContainerCreateBody {
+    /// Creates a container. `host` is a part of its HostConfig. Bound ports are exposed.
+    fn make(&self, name: &str, image: &str, mut host: Value) -> Result<(), RuntimeError> {
         let ours = image == self.image();
-        ContainerCreateBody {
-            image: Some(image),
-            cmd,
-            labels: Some(self.labels.all().into_iter().collect()),
+        host["RestartPolicy"] = json!({ "Name": "no" });
+        host["LogConfig"] = json!({ "Type": "none" });
+        host["PidsLimit"] = json!(ours.then_some(PIDS_MAX));
+        let exposed = |ports: &Map<String, Value>| Value::from_iter(ports.keys().map(|port| (port, json!({}))));
+        let body = json!({
+            "Image": image,
+            "Labels": Value::from_iter(self.labels.all()),
+            "ExposedPorts": host["PortBindings"].as_object().map(exposed),
             // Docker closes the input when the supervisor ends. The payload then exits.
-            open_stdin: Some(ours),
-            stdin_once: Some(ours),
-            attach_stdin: Some(ours),
-            host_config: Some(HostConfig {
-                restart_policy: Some(RestartPolicy {
-                    name: Some(RestartPolicyNameEnum::NO),
-                    maximum_retry_count: None,
-                }),
-                log_config: Some(HostConfigLogConfig { typ: Some("none".to_owned()), config: None }),
-                pids_limit: ours.then_some(PIDS_MAX),
-                ..host
-            }),
-            ..ContainerCreateBody::default()
-        }
-    }
-
-    async fn make(&self, name: &str, body: ContainerCreateBody) -> Result<(), RuntimeError> {
-        let options = CreateContainerOptionsBuilder::new().name(name).build();
-        self.docker.create_container(Some(options), body).await.map(drop).map_err(|_| RuntimeError::Engine)
-    }
-
-    async fn remove(&self, name: &str) {
-        let options = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
-        // An error usually means that the container no longer exists.
-        let _ = self.docker.remove_container(name, Some(options)).await;
-    }
-
-    async fn kill(&self, name: &str, signal: &str) {
-        let options = KillContainerOptionsBuilder::new().signal(signal).build();
-        // An error usually means that the container has already exited.
-        let _ = self.docker.kill_container(name, Some(options)).await;
-    }
-
-    /// Starts a container with its standard input attached and writes `first` to it. Lines that are
-    /// sent to the returned channel are written to it, too.
-    async fn start_attached(&self, name: &str, first: String) -> Result<UnboundedSender<String>, RuntimeError> {
-        let options = AttachContainerOptionsBuilder::new().stdin(true).stream(true).build();
-        let mut attached = self.docker.attach_container(name, Some(options)).await.map_err(|_| RuntimeError::Engine)?;
-        self.docker.start_container(name, None).await.map_err(|_| RuntimeError::Engine)?;
-        let (orders, mut ordered) = unbounded_channel::<String>();
-        let _ = orders.send(first);
-        tokio::spawn(async move {
-            while let Some(line) = ordered.recv().await {
-                let written = attached.input.write_all(line.as_bytes()).await;
-                if written.is_err() || attached.input.flush().await.is_err() {
-                    return;
-                }
-            }
+            "OpenStdin": ours,
+            "StdinOnce": ours,
+            "AttachStdin": ours,
+            "HostConfig": host,
         });
-        Ok(orders)
+        let made = self.docker.call("POST", "/containers/create", &[("name", name)], Body::Json(body));
+        made.map(drop).map_err(|_| RuntimeError::Engine)
+    }
+
+    /// Asks Docker to `start`, `stop`, `kill`, `pause` or `unpause` a container.
+    fn act(&self, name: &str, action: &str, query: &[(&str, &str)]) -> Result<(), RuntimeError> {
+        let done = self.docker.call("POST", &format!("/containers/{name}/{action}"), query, Body::Empty);
+        done.map(drop).map_err(|_| RuntimeError::Engine)
+    }
+
+    fn remove(&self, name: &str) {
+        // An error usually means that the container no longer exists.
+        let _ = engine::remove_container(&self.docker, name);
+    }
+
+    fn kill(&self, name: &str) {
+        // An error usually means that the container has already exited.
+        let _ = self.act(name, "kill", &[("signal", "KILL")]);
+    }
+
+    /// Starts a container and writes `first` to its standard input, which is returned.
+    fn start_attached(&self, name: &str, first: &str) -> Result<Arc<UnixStream>, RuntimeError> {
+        let input = self.docker.attach(name).map_err(|_| RuntimeError::Engine)?;
+        self.act(name, "start", &[])?;
+        // If this fails, the container has already exited.
+        let _ = (&*input).write_all(first.as_bytes());
+        Ok(input)
     }
 
     /// Returns the ports that a pod publishes: the health port of each container, and the service
     /// port of the first container that has one. Init containers don't serve requests.
-    fn ports(&self, spec: Option<&PodSpec>, ip: PodIp) -> BTreeMap<String, Vec<PortBinding>> {
-        let mut ports: BTreeMap<String, Vec<PortBinding>> = BTreeMap::new();
+    fn ports(&self, spec: Option<&PodSpec>, ip: PodIp) -> BTreeMap<String, Vec<Value>> {
+        let mut ports: BTreeMap<String, Vec<Value>> = BTreeMap::new();
         let mut publish = |inside: u16, outside: u16| {
-            let binding = PortBinding { host_ip: Some(ip.to_string()), host_port: Some(outside.to_string()) };
+            let binding = json!({ "HostIp": ip.to_string(), "HostPort": outside.to_string() });
             ports.entry(format!("{inside}/tcp")).or_default().push(binding);
         };
         let initial = spec.map_or(0, |spec| spec.init_containers.len());
@@ -383,7 +358,7 @@ impl Shared {
         ports
     }
 
-    async fn run_sandbox(&self, node: NodeId, pod: &Uid, identity: PodIdentity) -> Result<PodIp, RuntimeError> {
+    fn run_sandbox(&self, node: NodeId, pod: &Uid, identity: PodIdentity) -> Result<PodIp, RuntimeError> {
         let spec = self.specs.get(&identity);
         let name = self.name("pod");
         let ip = {
@@ -396,45 +371,26 @@ impl Shared {
             let ip =
                 self.addresses.free(node, next_address.entry(node).or_default(), used).ok_or(RuntimeError::Engine)?;
             let info = SandboxInfo { pod: pod.clone(), identity, ip };
-            state.sandboxes.insert(pod.clone(), Sandbox { node, info, name: name.clone() });
+            state.sandboxes.insert(pod.clone(), Sandbox { node, info, name: name.clone(), input: None });
             ip
         };
-        let ports = self.ports(spec.as_deref(), ip);
-        let host = HostConfig {
-            network_mode: Some(self.network()),
-            port_bindings: Some(ports.iter().map(|(port, bindings)| (port.clone(), Some(bindings.clone()))).collect()),
-            ..HostConfig::default()
-        };
-        let body = ContainerCreateBody {
-            exposed_ports: Some(ports.into_keys().collect()),
-            ..self.body(self.image(), None, host)
-        };
-        let made = async {
-            self.make(&name, body).await?;
-            let orders = self.start_attached(&name, SANDBOX.to_owned()).await?;
-            // This keeps the sandbox's standard input open until the run ends.
-            tokio::spawn(async move { orders.closed().await });
-            Ok(ip)
-        };
-        let result = made.await;
-        if !self.has_sandbox(pod, &name) {
-            // The pod was stopped in the meantime, or its node has lost power.
-            self.remove(&name).await;
-            return Err(RuntimeError::Engine);
+        let host = json!({ "NetworkMode": self.network(), "PortBindings": self.ports(spec.as_deref(), ip) });
+        let started = self.make(&name, &self.image(), host).and_then(|()| self.start_attached(&name, SANDBOX));
+        let mut state = self.lock();
+        // The pod may have been stopped in the meantime, or its node may have lost power.
+        if let Some(sandbox) = state.sandboxes.get_mut(pod).filter(|sandbox| sandbox.name == name) {
+            if let Ok(input) = started {
+                sandbox.input = Some(input);
+                return Ok(ip);
+            }
+            state.sandboxes.remove(pod);
         }
-        if result.is_err() {
-            self.lock().sandboxes.remove(pod);
-            self.remove(&name).await;
-        }
-        result
+        drop(state);
+        self.remove(&name);
+        Err(RuntimeError::Engine)
     }
 
-    /// Whether `name` is still the sandbox of this pod.
-    fn has_sandbox(&self, pod: &Uid, name: &str) -> bool {
-        self.lock().sandboxes.get(pod).is_some_and(|sandbox| sandbox.name == name)
-    }
-
-    async fn stop_sandbox(self: &Arc<Shared>, pod: &Uid) {
+    fn stop_sandbox(&self, pod: &Uid) {
         let (running, dead, sandbox) = {
             let mut state = self.lock();
             let of = |state: &State, runs: bool| -> Vec<(ContainerId, String)> {
@@ -444,18 +400,18 @@ impl Shared {
             (of(&state, true), of(&state, false), state.sandboxes.remove(pod))
         };
         for (id, name) in &running {
-            self.kill(name, "KILL").await;
-            self.report_exit(id, name).await;
+            self.kill(name);
+            self.report_exit(id, name);
         }
         for (_, name) in running.iter().chain(&dead) {
-            self.remove(name).await;
+            self.remove(name);
         }
         if let Some(sandbox) = sandbox {
-            self.remove(&sandbox.name).await;
+            self.remove(&sandbox.name);
         }
     }
 
-    async fn create(
+    fn create(
         &self,
         node: NodeId,
         cause: Cause,
@@ -477,22 +433,21 @@ impl Shared {
             (holder, limits, older)
         };
         for name in older {
-            self.remove(&name).await;
+            self.remove(&name);
         }
-        let host = HostConfig {
-            network_mode: Some(format!("container:{holder}")),
+        let host = json!({
+            "NetworkMode": format!("container:{holder}"),
             // The kubelet sets the same fields. The alternative, NanoCpus, is rejected by Docker if
             // it exceeds the machine's number of CPUs.
-            cpu_period: limits.cpu_milli.map(|_| PERIOD_MICROS.cast_signed()),
-            cpu_quota: limits.quota_micros().map(u64::cast_signed),
-            memory: limits.memory_bytes.map(u64::cast_signed),
+            "CpuPeriod": limits.cpu_milli.map(|_| PERIOD_MICROS),
+            "CpuQuota": limits.quota_micros(),
+            "Memory": limits.memory_bytes,
             // The limit for memory and swap together. Docker's default is twice the memory limit.
-            memory_swap: limits.memory_bytes.map(u64::cast_signed),
-            ..HostConfig::default()
-        };
+            "MemorySwap": limits.memory_bytes,
+        });
         let payload = is_payload(image);
         let image = if payload { self.image() } else { image.to_string() };
-        self.make(&name, self.body(image, None, host)).await?;
+        self.make(&name, &image, host)?;
         {
             let mut state = self.lock();
             if state.sandboxes.get(&id.pod).is_some_and(|sandbox| sandbox.name == holder) {
@@ -503,11 +458,11 @@ impl Shared {
             }
         }
         // The pod was stopped in the meantime, or its node has lost power.
-        self.remove(&name).await;
+        self.remove(&name);
         Err(RuntimeError::Engine)
     }
 
-    async fn start(self: &Arc<Shared>, cause: Cause, id: &ContainerId) -> Result<(), RuntimeError> {
+    fn start(self: &Arc<Shared>, cause: Cause, id: &ContainerId) -> Result<(), RuntimeError> {
         let (name, behaviour, payload) = {
             let mut state = self.lock();
             let State { workloads, service_times, sandboxes, containers, .. } = &mut *state;
@@ -526,9 +481,9 @@ impl Shared {
         };
         let orders = if payload {
             let line = serde_json::to_string(&behaviour).expect("a behaviour can be encoded");
-            Some(self.start_attached(&name, format!("{line}\n")).await?)
+            Some(self.start_attached(&name, &format!("{line}\n"))?)
         } else {
-            self.docker.start_container(&name, None).await.map_err(|_| RuntimeError::Engine)?;
+            self.act(&name, "start", &[])?;
             None
         };
         let known = {
@@ -539,25 +494,24 @@ impl Shared {
         };
         if !known {
             // The node has lost power in the meantime.
-            self.remove(&name).await;
+            self.remove(&name);
             return Err(RuntimeError::Engine);
         }
         let (shared, id) = (Arc::clone(self), id.clone());
-        tokio::spawn(async move { shared.report_exit(&id, &name).await });
+        threads::spawn(move || shared.report_exit(&id, &name));
         Ok(())
     }
 
     /// Waits until a container has ended and reports its exit, unless that has already been done.
-    async fn report_exit(&self, id: &ContainerId, name: &str) {
-        let mut waited = std::pin::pin!(self.docker.wait_container(name, None));
-        let code = match waited.next().await {
-            Some(Ok(answer)) => answer.status_code,
-            Some(Err(Error::DockerContainerWaitError { code, .. })) => code,
-            // Docker does not know the container any more, or does not answer.
-            _ => i64::from(KILLED),
-        };
-        let inspected = self.docker.inspect_container(name, None).await.ok();
-        let flagged = inspected.and_then(|container| container.state?.oom_killed).unwrap_or(false);
+    fn report_exit(&self, id: &ContainerId, name: &str) {
+        let mut code = None;
+        let _ = self.docker.stream("POST", &format!("/containers/{name}/wait"), &[], Body::Empty, &mut |answer| {
+            code = answer["StatusCode"].as_i64();
+        });
+        // There is no code if Docker does not know the container any more, or does not answer.
+        let code = code.unwrap_or(i64::from(KILLED));
+        let inspected = self.docker.get(&format!("/containers/{name}/json"), &[]);
+        let flagged = inspected.is_ok_and(|container| container["State"]["OOMKilled"] == true);
         let mut state = self.lock();
         let at = state.clock.now();
         let killed = (flagged || state.out_of_memory.contains(name)) && code == i64::from(KILLED);
@@ -575,7 +529,7 @@ impl Shared {
 
     /// Stops a container. If it is not running, this returns its exit. Otherwise the exit is
     /// reported when the container has ended.
-    async fn stop(&self, cause: Cause, id: &ContainerId, grace: clustersim_base::Duration) -> Option<Exit> {
+    fn stop(&self, cause: Cause, id: &ContainerId, grace: clustersim_base::Duration) -> Option<Exit> {
         let name = {
             let mut state = self.lock();
             let now = state.clock.now();
@@ -588,8 +542,7 @@ impl Shared {
         };
         // Docker accepts only whole seconds.
         let seconds = i32::try_from(grace.nanos().div_ceil(1_000_000_000)).unwrap_or(i32::MAX);
-        let options = StopContainerOptionsBuilder::new().t(seconds).build();
-        let _ = self.docker.stop_container(&name, Some(options)).await;
+        let _ = self.act(&name, "stop", &[("t", &seconds.to_string())]);
         None
     }
 }
@@ -610,49 +563,49 @@ impl Runtime for DockerRuntime {
             ContainerOp::Usage => {
                 self.shared.answer(node, asked, cause, ContainerEvent::Usage { usage: Default::default() });
             }
-            ContainerOp::List => self.task(|shared| async move {
-                let listed = shared.list(node).await;
+            ContainerOp::List => self.task(move |shared| {
+                let listed = shared.list(node);
                 shared.answer(node, asked, cause, listed);
             }),
             // All nodes share the images of one engine, so none is removed.
-            ContainerOp::RemoveImages { .. } => self.task(|shared| async move {
+            ContainerOp::RemoveImages { .. } => self.task(move |shared| {
                 shared.answer(node, asked, cause, ContainerEvent::ImagesRemoved(Default::default()));
             }),
-            ContainerOp::Pull { image, .. } => self.task(|shared| async move {
-                let result = shared.pull(&image).await;
+            ContainerOp::Pull { image, .. } => self.task(move |shared| {
+                let result = shared.pull(&image);
                 shared.answer(node, asked, cause, ContainerEvent::Pulled { image, result });
             }),
-            ContainerOp::RunSandbox { pod, identity } => self.task(|shared| async move {
-                let result = shared.run_sandbox(node, &pod, identity).await;
+            ContainerOp::RunSandbox { pod, identity } => self.task(move |shared| {
+                let result = shared.run_sandbox(node, &pod, identity);
                 shared.answer(node, asked, cause, ContainerEvent::SandboxRunning { pod, result });
             }),
-            ContainerOp::Create { container, from } => self.task(|shared| async move {
+            ContainerOp::Create { container, from } => self.task(move |shared| {
                 let NewContainer { image, init, .. } = from;
-                let result = shared.create(node, cause, &container, &image, init).await;
+                let result = shared.create(node, cause, &container, &image, init);
                 shared.answer(node, asked, cause, ContainerEvent::Created { container, result });
             }),
-            ContainerOp::Start { container } => self.task(|shared| async move {
-                let result = shared.start(cause, &container).await;
+            ContainerOp::Start { container } => self.task(move |shared| {
+                let result = shared.start(cause, &container);
                 shared.answer(node, asked, cause, ContainerEvent::Started { container, result });
             }),
-            ContainerOp::Stop { container, grace } => self.task(|shared| async move {
-                if let Some(exit) = shared.stop(cause, &container, grace).await {
+            ContainerOp::Stop { container, grace } => self.task(move |shared| {
+                if let Some(exit) = shared.stop(cause, &container, grace) {
                     shared.answer(node, asked, cause, ContainerEvent::Exited { container, exit });
                 }
             }),
-            ContainerOp::Remove { container } => self.task(|shared| async move {
+            ContainerOp::Remove { container } => self.task(move |shared| {
                 let name = {
                     let mut state = shared.lock();
                     let dead = state.containers.get(&container).is_some_and(|one| !one.runs());
                     dead.then(|| state.containers.remove(&container)).flatten().map(|one| one.name)
                 };
                 if let Some(name) = name {
-                    shared.remove(&name).await;
+                    shared.remove(&name);
                 }
                 shared.answer(node, asked, cause, ContainerEvent::Removed { container });
             }),
-            ContainerOp::StopSandbox { pod } => self.task(|shared| async move {
-                shared.stop_sandbox(&pod).await;
+            ContainerOp::StopSandbox { pod } => self.task(move |shared| {
+                shared.stop_sandbox(&pod);
                 shared.answer(node, asked, cause, ContainerEvent::SandboxStopped { pod });
             }),
             ContainerOp::Probe { container, probe, timeout } => {
@@ -679,7 +632,7 @@ impl Runtime for DockerRuntime {
             containers.into_iter().map(|one| one.name).chain(sandboxes.into_iter().map(|one| one.name)).collect()
         };
         for name in names {
-            self.task(|shared| async move { shared.remove(&name).await });
+            self.task(move |shared| shared.remove(&name));
         }
     }
 
@@ -689,13 +642,9 @@ impl Runtime for DockerRuntime {
             state.containers.values().filter(|one| one.node == node && one.runs()).map(|one| one.name.clone()).collect()
         };
         for name in names {
-            self.task(|shared| async move {
+            self.task(move |shared| {
                 // This fails if the container has exited in the meantime, which is harmless.
-                let _ = if frozen {
-                    shared.docker.pause_container(&name).await
-                } else {
-                    shared.docker.unpause_container(&name).await
-                };
+                let _ = shared.act(&name, if frozen { "pause" } else { "unpause" }, &[]);
             });
         }
     }
@@ -717,13 +666,13 @@ impl Runtime for DockerRuntime {
             container.cause = cause;
             match &container.orders {
                 // This fails if the container has exited in the meantime, which is harmless.
-                Some(orders) => drop(orders.send(format!("{order}\n"))),
+                Some(orders) => drop((&**orders).write_all(format!("{order}\n").as_bytes())),
                 None => killed.push(container.name.clone()),
             }
         }
         drop(state);
         for name in killed {
-            self.task(|shared| async move { shared.kill(&name, "KILL").await });
+            self.task(move |shared| shared.kill(&name));
         }
     }
 

@@ -4,14 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration as Span;
 
-use bollard::exec::{CreateExecOptions, StartExecOptions};
 use clustersim_base::{Cause, Incarnation, Time};
 use clustersim_objects::pod::Container as Spec;
 use clustersim_protocol::wire::NodeId;
 use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ProbeKind};
-use futures_util::StreamExt;
+use serde_json::json;
 
-use super::{DockerRuntime, Shared};
+use super::DockerRuntime;
+use super::client::{Body, Client, Error};
 use crate::addresses::HEALTH_PORT;
 use crate::runtime::{Answer, Notice};
 use crate::{http, threads};
@@ -40,8 +40,8 @@ impl DockerRuntime {
         if let (false, Some(command), Some((name, _))) =
             (own, container.as_ref().and_then(|one| command(one, kind)), made)
         {
-            return self.task(|shared| async move {
-                let success = tokio::time::timeout(limit, shared.exec(&name, command)).await.unwrap_or(false);
+            return self.task(move |shared| {
+                let success = exec(&shared.docker.within(limit), &name, &command).unwrap_or(false);
                 shared.answer(node, asked, cause, event(success));
             });
         }
@@ -60,25 +60,18 @@ impl DockerRuntime {
     }
 }
 
-impl Shared {
-    /// Runs the command of an exec probe. Returns whether it has exited with status 0.
-    async fn exec(&self, name: &str, command: Vec<String>) -> bool {
-        let options = CreateExecOptions { cmd: Some(command), ..CreateExecOptions::default() };
-        let Ok(made) = self.docker.create_exec(name, options).await else { return false };
-        let attached = self.docker.start_exec(&made.id, None::<StartExecOptions>).await;
-        if let Ok(bollard::exec::StartExecResults::Attached { mut output, .. }) = attached {
-            // The output ends when the command does.
-            while output.next().await.is_some() {}
+/// Runs the command of an exec probe. Returns whether it has exited with status 0.
+fn exec(docker: &Client, name: &str, command: &[String]) -> Result<bool, Error> {
+    let made = docker.call("POST", &format!("/containers/{name}/exec"), &[], Body::Json(json!({ "Cmd": command })))?;
+    let path = format!("/exec/{}", made["Id"].as_str().unwrap_or_default());
+    // The output is not attached. It is empty unless the command can't be started.
+    docker.stream("POST", &format!("{path}/start"), &[], Body::Json(json!({ "Detach": false })), &mut drop)?;
+    loop {
+        let state = docker.get(&format!("{path}/json"), &[])?;
+        if state["Running"] != true {
+            return Ok(state["ExitCode"] == 0);
         }
-        let mut ended = None;
-        while let Ok(state) = self.docker.inspect_exec(&made.id).await {
-            if state.running != Some(true) {
-                ended = state.exit_code;
-                break;
-            }
-            tokio::time::sleep(Span::from_millis(5)).await;
-        }
-        ended == Some(0)
+        threads::pause(Span::from_millis(5));
     }
 }
 

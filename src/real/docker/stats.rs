@@ -2,24 +2,21 @@
 
 use std::time::Duration as Span;
 
-use bollard::models::ContainerStatsResponse;
-use bollard::query_parameters::StatsOptionsBuilder;
 use clustersim_base::Duration;
 use clustersim_protocol::wire::container::ContainerId;
-use futures_util::StreamExt;
-use futures_util::future::join_all;
-use tokio::time::timeout;
+use serde_json::Value;
 
-use super::{DockerRuntime, Shared};
+use super::DockerRuntime;
 use crate::runtime::ContainerStats;
+use crate::threads;
 
 /// Timeout for all requests together (our choice). The run is already over when they are sent.
 const PATIENCE: Span = Span::from_secs(5);
 
 impl DockerRuntime {
     /// Requests the statistics of all containers at once. Each request asks for a single sample.
-    /// Otherwise Docker would wait a second to take another one for comparison. Returns nothing if
-    /// Docker takes too long.
+    /// Otherwise Docker would wait a second to take another one for comparison. A container is
+    /// omitted if it has ended in the meantime, or if Docker takes too long.
     pub(super) fn ask_stats(&self) -> Vec<ContainerStats> {
         let running: Vec<(ContainerId, String)> = {
             let state = self.shared.lock();
@@ -30,31 +27,23 @@ impl DockerRuntime {
                 .map(|(id, one)| (id.clone(), one.name.clone()))
                 .collect()
         };
-        let asked = running.into_iter().map(|(id, name)| async move { Some(of(id, &self.shared.stats(&name).await?)) });
-        let answers = self.engine.wait(async { timeout(PATIENCE, join_all(asked)).await });
-        answers.unwrap_or_default().into_iter().flatten().collect()
-    }
-}
-
-impl Shared {
-    /// Returns `None` if the container has ended in the meantime.
-    async fn stats(&self, name: &str) -> Option<ContainerStatsResponse> {
-        let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
-        std::pin::pin!(self.docker.stats(name, Some(options))).next().await?.ok()
+        let docker = self.shared.docker.within(PATIENCE);
+        let answers = threads::for_all(&running, |(id, name)| {
+            let stats = docker.get(&format!("/containers/{name}/stats"), &[("stream", "false"), ("one-shot", "true")]);
+            Some(of(id.clone(), &stats.ok()?))
+        });
+        answers.into_iter().flatten().collect()
     }
 }
 
 /// Converts Docker's statistics. The memory excludes inactive file pages, which the kernel reclaims
 /// first. `docker stats` and the kubelet's working set exclude them, too. The field is named
 /// `total_inactive_file` in cgroup version 1 and `inactive_file` in version 2.
-fn of(container: ContainerId, stats: &ContainerStatsResponse) -> ContainerStats {
-    let memory = stats.memory_stats.as_ref();
-    let usage = memory.and_then(|memory| memory.usage).unwrap_or(0);
-    let inactive = memory.and_then(|memory| memory.stats.as_ref()).and_then(|stats| {
-        let of_all = stats.get("total_inactive_file");
-        of_all.or_else(|| stats.get("inactive_file")).copied()
-    });
-    let nanos = stats.cpu_stats.as_ref().and_then(|cpu| cpu.cpu_usage.as_ref()?.total_usage).unwrap_or(0);
+fn of(container: ContainerId, stats: &Value) -> ContainerStats {
+    let memory = &stats["memory_stats"];
+    let usage = memory["usage"].as_u64().unwrap_or(0);
+    let inactive = memory["stats"]["total_inactive_file"].as_u64().or(memory["stats"]["inactive_file"].as_u64());
+    let nanos = stats["cpu_stats"]["cpu_usage"]["total_usage"].as_u64().unwrap_or(0);
     ContainerStats {
         container,
         cpu: Duration::from_nanos(nanos),
@@ -76,12 +65,12 @@ mod tests {
                 "cpu_stats": { "cpu_usage": { "total_usage": 31_000_000u64 } },
                 "memory_stats": { "usage": 5_000_000u64, "stats": { name: 1_000_000u64, "inactive_file": 1_000_000u64 } },
             });
-            of(container.clone(), &serde_json::from_value(text).expect("this is an answer in Docker's format"))
+            of(container.clone(), &text)
         };
         let expected =
             ContainerStats { container: container.clone(), cpu: Duration::from_millis(31), memory_bytes: 4_000_000 };
         assert_eq!([converted("total_inactive_file"), converted("inactive_anon")], [expected.clone(), expected]);
-        let nothing = of(container.clone(), &ContainerStatsResponse::default());
+        let nothing = of(container.clone(), &Value::Null);
         assert_eq!(nothing, ContainerStats { container, cpu: Duration::ZERO, memory_bytes: 0 });
     }
 }
