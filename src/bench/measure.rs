@@ -6,6 +6,7 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
+use nix::sys::resource::{UsageWho, getrusage};
 use nix::time::{ClockId, clock_gettime};
 
 /// Runs `sim bench` with these arguments and standard input, and reads the JSON that it prints.
@@ -22,16 +23,22 @@ pub fn in_child<T: serde::de::DeserializeOwned>(arguments: &[String], input: &[u
 }
 
 /// The peak resident memory of this process, in bytes.
-pub fn peak_memory() -> Option<u64> {
-    let text = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-    let kibibytes: u64 = line.split_whitespace().next()?.parse().ok()?;
-    Some(kibibytes * 1024)
+pub fn peak_memory() -> u64 {
+    // On Linux, getrusage includes the peak of the parent process, and VmHWM doesn't.
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next()?.parse().ok());
+    peak.map_or_else(peak_by_getrusage, |kibibytes: u64| kibibytes << 10)
+}
+
+fn peak_by_getrusage() -> u64 {
+    let peak = getrusage(UsageWho::RUSAGE_SELF).expect("a process can read its own usage").max_rss() as u64;
+    // macOS counts bytes, and other systems count kibibytes (getrusage(2)).
+    if cfg!(target_os = "macos") { peak } else { peak << 10 }
 }
 
 /// The CPU time that this process takes during `work`, in seconds.
 pub fn time(work: impl FnOnce()) -> f64 {
-    let now = || clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).expect("Linux has a clock for CPU time");
+    let now = || clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).expect("POSIX has a clock for CPU time");
     let before = now();
     work();
     // Rates divide by this: it must not be zero.

@@ -26,16 +26,12 @@ mod oracle;
 mod plain;
 mod plan;
 mod real;
-mod real_options;
 mod regress;
-mod replay;
 mod report;
-mod role;
 mod run;
 mod run_progress;
 mod schema;
 mod sweep;
-mod validate;
 mod whatif;
 
 use std::ffi::OsString;
@@ -139,17 +135,17 @@ enum Verb {
     Compare(compare::Compare),
 
     #[command(subcommand_help_heading = "Measure on this machine")]
-    Validate(validate::Validate),
-    Calibrate(validate::Calibrate),
+    Validate(real::Validate),
+    Calibrate(real::Calibrate),
     Bench(bench::Bench),
     #[command(hide = true)]
     Real(real::Real),
     #[command(hide = true)]
-    Replay(replay::Replay),
+    Replay(real::Replay),
     #[command(hide = true)]
-    Role(role::Role),
+    Role(real::Role),
     #[command(hide = true)]
-    Payload(role::Payload),
+    Payload(real::Payload),
 
     #[command(subcommand_help_heading = "Other")]
     Completions(completions::Completions),

@@ -1,6 +1,6 @@
 //! Finds out how much memory this process can still allocate: the minimum of the available memory
 //! of the machine, the limits of its control groups and its own limits. Only Linux reports these
-//! values; on other systems no run is refused.
+//! values; on other systems the memory is unknown, and no run is refused.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,42 +8,31 @@ use std::path::{Path, PathBuf};
 /// Available memory in bytes; `None` if the system doesn't report it.
 pub fn available() -> Option<u64> {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-    let used = pages_in_use(&read("/proc/self/statm"));
     let groups = control_groups(&read("/proc/self/cgroup"));
-    let left: Vec<u64> = machine(&read("/proc/meminfo"))
+    let left: Vec<u64> = size(&read("/proc/meminfo"), "MemAvailable:")
         .into_iter()
-        .chain(limits(&read("/proc/self/limits"), used))
+        .chain(limits(&read("/proc/self/limits"), &read("/proc/self/status")))
         .chain(groups.iter().filter_map(|group| left_in(group)))
         .collect();
     left.into_iter().min()
 }
 
-/// The kernel's estimate of the memory that programs can still allocate (proc_meminfo(5),
-/// MemAvailable).
-fn machine(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
+/// A size in bytes, from a line such as `MemAvailable: 2048 kB` (proc_meminfo(5),
+/// proc_pid_status(5)).
+fn size(text: &str, name: &str) -> Option<u64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kibibytes << 10)
 }
 
-/// The address space and the data size of this process in bytes (proc_pid_statm(5): fields 1 and 6,
-/// in pages of 4 KiB).
-fn pages_in_use(statm: &str) -> (u64, u64) {
-    let field = |index: usize| {
-        statm.split_whitespace().nth(index).and_then(|pages| pages.parse::<u64>().ok()).unwrap_or(0) << 12
-    };
-    (field(0), field(5))
-}
-
 /// What remains of the limits of `ulimit -v` and `ulimit -d` (proc_pid_limits(5), soft limits).
-fn limits(text: &str, (space, data): (u64, u64)) -> Vec<u64> {
+fn limits(text: &str, status: &str) -> Vec<u64> {
     let soft = |name: &str| {
         let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
         rest.split_whitespace().next()?.parse::<u64>().ok()
     };
-    let space = soft("Max address space").map(|limit| limit.saturating_sub(space));
-    let data = soft("Max data size").map(|limit| limit.saturating_sub(data));
-    space.into_iter().chain(data).collect()
+    let left = |limit: &str, used: &str| Some(soft(limit)?.saturating_sub(size(status, used).unwrap_or(0)));
+    left("Max address space", "VmSize:").into_iter().chain(left("Max data size", "VmData:")).collect()
 }
 
 /// The folders of this process's control groups, innermost first: those of version 2, and of the
@@ -83,13 +72,12 @@ mod tests {
 
     #[test]
     fn memory_figures_of_the_kernel_are_parsed() {
-        assert_eq!(machine("MemTotal: 9 kB\nMemAvailable:   2048 kB\n"), Some(2 << 20));
-        assert_eq!(machine(""), None);
-        assert_eq!(pages_in_use("10 9 8 7 0 4 0\n"), (10 << 12, 4 << 12));
+        assert_eq!(size("MemTotal: 9 kB\nMemAvailable:   2048 kB\n", "MemAvailable:"), Some(2 << 20));
+        assert_eq!(size("", "MemAvailable:"), None);
         let text = "Limit                     Soft Limit           Hard Limit           Units\n\
                     Max data size             unlimited            unlimited            bytes\n\
                     Max address space         1000000              unlimited            bytes\n";
-        assert_eq!(limits(text, (400_000, 1)), [600_000]);
+        assert_eq!(limits(text, "VmSize:\t 500 kB\nVmData:\t 1 kB\n"), [488_000]);
         let groups = control_groups("0::/user/run\n3:cpu,memory:/job\n2:pids:/other\n");
         let wanted = [
             "/sys/fs/cgroup/user/run",

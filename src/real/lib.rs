@@ -42,6 +42,10 @@
 //! by the simulator.
 //!
 //! Invariant: an actor can distinguish this host from the simulator only by its clock.
+//!
+//! This crate is empty on systems other than Linux.
+
+#![cfg(target_os = "linux")]
 
 pub mod addresses;
 pub mod arrival;

@@ -6,5 +6,12 @@ pub mod minimize;
 pub mod regress;
 pub mod sizing;
 pub mod sweep;
+#[cfg(all(feature = "real", target_os = "linux"))]
 pub mod validate;
 pub mod whatif;
+
+/// The part of `sim validate` that needs no real runs.
+#[cfg(not(all(feature = "real", target_os = "linux")))]
+pub mod validate {
+    pub mod statistics;
+}

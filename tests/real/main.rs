@@ -1,5 +1,7 @@
 //! Runs in real time: the components as processes on this machine, connected over loopback.
 
+#![cfg(all(feature = "real", target_os = "linux"))]
+
 mod builds;
 
 use std::collections::BTreeSet;

@@ -326,6 +326,7 @@ fn a_member_that_is_woken_late_sends_a_new_watch_its_history() {
 /// `cargo test --release --test suite figures_of_a_large_store -- --ignored --nocapture`.
 #[test]
 #[ignore = "a measurement that needs 2 GiB"]
+#[cfg(target_os = "linux")]
 fn figures_of_a_large_store() {
     use clustersim_etcd::store::Store;
     let resident = || {
@@ -370,6 +371,7 @@ fn figures_of_a_large_store() {
 }
 
 /// The CPU time that this thread has used.
+#[cfg(target_os = "linux")]
 fn cpu_seconds() -> f64 {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     text.split(' ').next().unwrap().parse::<f64>().unwrap() / 1e9

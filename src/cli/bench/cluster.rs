@@ -82,7 +82,7 @@ pub fn play(nodes: u32, sets: &[String]) -> Result<Cluster, Vec<clustersim_scena
         cpu_seconds,
         events: record.counts.events,
         messages: record.counts.messages,
-        peak_bytes: measure::peak_memory().unwrap_or(0),
+        peak_bytes: measure::peak_memory(),
         held: record.violations.is_empty() && record.expectations.iter().all(|verdict| verdict.held),
         digest: record.digest.to_string(),
     })

@@ -74,7 +74,7 @@ pub fn play(number: usize) -> Result<Store, Vec<clustersim_scenario::InputError>
         revisions: record.counts.revisions,
         cpu_seconds,
         events: record.counts.events,
-        peak_bytes: measure::peak_memory().unwrap_or(0),
+        peak_bytes: measure::peak_memory(),
         held: record.violations.is_empty() && record.expectations.iter().all(|verdict| verdict.held),
     })
 }

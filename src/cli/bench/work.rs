@@ -146,7 +146,7 @@ impl Work {
                 Some(seeds) => (0..seeds).try_for_each(|seed| self.clone().set("seed", seed).add_run(&mut cost)),
             };
         });
-        result.map(|()| Cost { cpu_seconds, peak_bytes: measure::peak_memory().unwrap_or(0), ..cost })
+        result.map(|()| Cost { cpu_seconds, peak_bytes: measure::peak_memory(), ..cost })
     }
 
     fn add_run(&self, cost: &mut Cost) -> Result<(), Vec<InputError>> {

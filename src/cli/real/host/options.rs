@@ -12,17 +12,11 @@ use clustersim_real::runtime::Kind;
 use clustersim_real::supervisor::{self, Options};
 use clustersim_simulator::engine::plan::Plan;
 
-use super::Outcome;
+use crate::Outcome;
+use crate::real::Links;
 
 /// Docker's usual socket.
 const SOCKET: &str = "/var/run/docker.sock";
-
-/// The values of `--runtime`.
-pub const NAMES: [&str; 3] = ["auto", "docker", "process"];
-
-/// The values of `--links`.
-pub const LINKS: [(&str, Wanted); 3] =
-    [("auto", Wanted::Auto), ("kernel", Wanted::Kernel), ("transport", Wanted::Transport)];
 
 /// Docker's socket: that of DOCKER_HOST, as for Docker's own client, or the usual one if the
 /// variable is unset or empty. An error if DOCKER_HOST names another machine.
@@ -72,7 +66,7 @@ fn choose(asked: &str) -> Result<Kind, String> {
 
 /// The options of a real run, with journals in a folder below `out`. If the plan can only be
 /// simulated, or the runtime is missing, prints the reason and returns the exit status.
-pub fn options(plan: &Plan, runtime: &str, links: &str, out: Option<&Path>) -> Result<Options, Outcome> {
+pub fn for_plan(plan: &Plan, runtime: &str, links: Links, out: Option<&Path>) -> Result<Options, Outcome> {
     // Random faults may have the same reason many times.
     let unsupported: SortedSet<String> = supervisor::unsupported(plan).into_iter().collect();
     if !unsupported.is_empty() {
@@ -81,8 +75,11 @@ pub fn options(plan: &Plan, runtime: &str, links: &str, out: Option<&Path>) -> R
     }
     match fresh(runtime) {
         Ok(runtime) => {
-            let links: Wanted =
-                LINKS.into_iter().find_map(|(name, wanted)| (name == links).then_some(wanted)).unwrap_or_default();
+            let links = match links {
+                Links::Auto => Wanted::Auto,
+                Links::Kernel => Wanted::Kernel,
+                Links::Transport => Wanted::Transport,
+            };
             if links == Wanted::Kernel
                 && let Err(error) = network::can_create()
             {

@@ -1,26 +1,10 @@
 //! `sim replay`: replays the journal of one process of a real run.
 
-use std::path::PathBuf;
-
-use clap::Args;
 use clustersim_real::replay;
 
-use super::{Outcome, print_out, role};
-
-/// Check that a recorded process of a real run behaves the same again.
-///
-/// In a real run, each process writes its inputs and their effects to a journal. This command gives
-/// the same inputs to the same component again, and compares the effects.
-#[derive(Args)]
-#[command(after_help = "\
-Exit status: 0 all effects are the same; 1 some differ; 2 the file is not a journal.
-
-Example: sim replay validation/processes/etcd-1/journal-1")]
-pub struct Replay {
-    /// A journal of a real run: DIR/processes/ACTOR/journal-1, where DIR is the --out folder of
-    /// `sim validate`.
-    journal: PathBuf,
-}
+use super::role;
+use crate::real::Replay;
+use crate::{Outcome, print_out};
 
 impl Replay {
     pub fn run(self) -> Outcome {

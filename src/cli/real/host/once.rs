@@ -1,35 +1,13 @@
 //! `sim real`: runs a scenario once in real time. The help doesn't show it, since users need
 //! `sim validate`.
 
-use std::path::PathBuf;
-
-use clap::Args;
 use clustersim_real::control::Lag;
 use clustersim_real::interrupt;
 use clustersim_real::supervisor;
 
-use super::{Outcome, print_errors, print_out, real_options};
-
-/// Run a scenario in real time on this machine, with a process for each component, and a process or
-/// Docker container for each container.
-#[derive(Args)]
-pub struct Real {
-    /// A scenario file, or the name of a shipped scenario.
-    scenario: String,
-    /// How to run the containers.
-    #[arg(long, value_parser = real_options::NAMES, default_value = "process")]
-    runtime: String,
-    /// How to cut and delay network links: in the kernel (network namespaces, veth and netem; needs
-    /// root), or in sim's own transport. `auto` uses the kernel if it can.
-    #[arg(long, value_parser = real_options::LINKS.map(|(name, _)| name), default_value = "auto")]
-    links: String,
-    /// Change a field of the scenario: duration=2m. Can be repeated.
-    #[arg(long, value_name = "PATH=VALUE")]
-    set: Vec<String>,
-    /// The folder to write reports and the journals of all processes to. Default: write nothing.
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
-}
+use super::options;
+use crate::real::Real;
+use crate::{Outcome, print_errors, print_out};
 
 impl Real {
     pub fn run(self) -> Outcome {
@@ -41,7 +19,7 @@ impl Real {
             Err(errors) => return print_errors(&errors),
         };
         interrupt::watch();
-        let options = match real_options::options(&loaded.plan, &self.runtime, &self.links, self.out.as_deref()) {
+        let options = match options::for_plan(&loaded.plan, &self.runtime, self.links, self.out.as_deref()) {
             Ok(options) => options,
             Err(outcome) => return outcome,
         };

@@ -1,15 +1,11 @@
 //! `sim role` and `sim payload`: the processes that a real run starts. The help doesn't show them,
 //! since users don't call them.
 
-use clap::Args;
 use clustersim_real::control::Setup;
 use clustersim_real::{frame, payload, role};
 
-use super::Outcome;
-
-/// Run as a process of a real run. Its setup comes on standard input.
-#[derive(Args)]
-pub struct Role {}
+use crate::Outcome;
+use crate::real::{Payload, Role};
 
 impl Role {
     pub fn run(self) -> Outcome {
@@ -39,12 +35,8 @@ pub fn plan_of(setup: &Setup) -> Result<clustersim_simulator::engine::plan::Plan
         text: setup.scenario.clone().into_bytes(),
         folder: None,
     };
-    clustersim_scenario::load(&source, &[]).map(|loaded| loaded.plan).map_err(|errors| super::print_errors(&errors))
+    clustersim_scenario::load(&source, &[]).map(|loaded| loaded.plan).map_err(|errors| crate::print_errors(&errors))
 }
-
-/// Run as a container of a real run. Its behaviour comes on standard input.
-#[derive(Args)]
-pub struct Payload {}
 
 impl Payload {
     pub fn run(self) -> Outcome {

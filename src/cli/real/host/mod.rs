@@ -1,0 +1,7 @@
+//! The verbs for real runs, in a build that has the real host.
+
+mod once;
+mod options;
+mod replay;
+mod role;
+mod validate;

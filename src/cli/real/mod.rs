@@ -1,0 +1,156 @@
+//! The flags and the help of the verbs for real runs. They are the same in every build, but the
+//! verbs only work on Linux and with the feature `real`.
+
+use std::path::PathBuf;
+
+use clap::builder::RangedU64ValueParser;
+use clap::{Args, ValueEnum};
+
+#[cfg(all(feature = "real", target_os = "linux"))]
+mod host;
+#[cfg(not(all(feature = "real", target_os = "linux")))]
+mod no_host;
+
+/// The values of `--runtime`.
+const RUNTIMES: [&str; 3] = ["auto", "docker", "process"];
+
+/// The values of `--links`.
+#[derive(Clone, Copy, ValueEnum)]
+enum Links {
+    Auto,
+    Kernel,
+    Transport,
+}
+
+/// Compare a simulation with real processes on this machine.
+///
+/// Simulates the scenario with many seeds, using measured latencies of this machine. Then runs it
+/// several times in real time, with a process for each component and a Docker container or process
+/// for each container. Everything stays on this machine.
+///
+/// The command compares when each milestone was reached. A milestone is refuted if the 99 %
+/// confidence interval of the difference between the medians lies outside the tolerance, and
+/// inconclusive if the interval is too wide to decide.
+#[derive(Args)]
+#[command(after_help = "\
+Exit status: 0 all milestones are confirmed; 1 some are not; 2 the scenario or the command line is wrong, or the \
+scenario can only be simulated; 3 this machine can't run it.
+
+Example: sim validate validate-node-crash --out validation")]
+pub struct Validate {
+    /// A scenario file, or the name of a shipped scenario (see `sim list`).
+    #[arg(required_unless_present = "clean")]
+    scenario: Option<String>,
+    /// The number of real runs. Each takes as long as the scenario.
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = from_one())]
+    repeat: usize,
+    /// The number of simulated runs.
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = from_one())]
+    seeds: usize,
+    /// How to run the containers: with Docker (at DOCKER_HOST or its usual socket), or as one
+    /// process group per container. `auto` uses Docker if it answers.
+    #[arg(long, value_parser = RUNTIMES, default_value = "auto")]
+    runtime: String,
+    /// How to cut and delay network links: in the kernel (network namespaces, veth and netem; needs
+    /// root), or in sim's own transport. `auto` uses the kernel if it can.
+    #[arg(long, default_value = "auto")]
+    links: Links,
+    /// A profile written by `sim calibrate`. Default: the profile in the scenario, or else this
+    /// machine is measured first.
+    #[arg(long, value_name = "FILE")]
+    profile: Option<PathBuf>,
+    /// The largest accepted difference between the medians, in percent of the simulated median. The
+    /// larger one of this and --tolerance-ms applies.
+    #[arg(long, value_name = "PERCENT", default_value_t = 10)]
+    tolerance: u64,
+    /// The largest accepted difference between the medians, in milliseconds.
+    #[arg(long, value_name = "MS", default_value_t = 50)]
+    tolerance_ms: u64,
+    /// Change a field of the scenario: duration=2m. Can be repeated.
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<String>,
+    /// The folder to write validation.csv, validation.json, validation.png and the journals of the
+    /// last run to. Default: write nothing.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Only remove what interrupted runs have left behind.
+    #[arg(long, conflicts_with = "scenario")]
+    clean: bool,
+}
+
+/// Measure the latencies of this machine, and write them to a profile.
+///
+/// `sim validate --profile` and the field "profile" of a scenario use this file. The command
+/// creates, starts, probes, stops and removes containers, one at a time and then 2, 4, 8 and 16 at
+/// once. It also measures disk syncs, the loopback network, process starts, timer delays and, with
+/// Docker, the unpacking of an image. This takes about two minutes with Docker, and ten seconds
+/// without.
+#[derive(Args)]
+#[command(after_help = "\
+Exit status: 0 the profile is written; 2 the command line is wrong; 3 this machine can't be measured, or the file \
+can't be written.
+
+Examples:
+  sim calibrate --runtime process
+  sim run node-failure --set profile=output/profiles/this-host.json")]
+pub struct Calibrate {
+    /// How to run the containers: with Docker (at DOCKER_HOST or its usual socket), or as one
+    /// process group per container. `auto` uses Docker if it answers.
+    #[arg(long, value_parser = RUNTIMES, default_value = "auto")]
+    runtime: String,
+    /// Take only a few samples, to test the command. The profile is not accurate.
+    #[arg(long)]
+    quick: bool,
+    /// The file to write.
+    #[arg(long, value_name = "FILE", default_value = "output/profiles/this-host.json")]
+    out: PathBuf,
+}
+
+/// Check that a recorded process of a real run behaves the same again.
+///
+/// In a real run, each process writes its inputs and their effects to a journal. This command gives
+/// the same inputs to the same component again, and compares the effects.
+#[derive(Args)]
+#[command(after_help = "\
+Exit status: 0 all effects are the same; 1 some differ; 2 the file is not a journal.
+
+Example: sim replay validation/processes/etcd-1/journal-1")]
+pub struct Replay {
+    /// A journal of a real run: DIR/processes/ACTOR/journal-1, where DIR is the --out folder of
+    /// `sim validate`.
+    journal: PathBuf,
+}
+
+/// Run a scenario in real time on this machine, with a process for each component, and a process or
+/// Docker container for each container.
+#[derive(Args)]
+pub struct Real {
+    /// A scenario file, or the name of a shipped scenario.
+    scenario: String,
+    /// How to run the containers.
+    #[arg(long, value_parser = RUNTIMES, default_value = "process")]
+    runtime: String,
+    /// How to cut and delay network links: in the kernel (network namespaces, veth and netem; needs
+    /// root), or in sim's own transport. `auto` uses the kernel if it can.
+    #[arg(long, default_value = "auto")]
+    links: Links,
+    /// Change a field of the scenario: duration=2m. Can be repeated.
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<String>,
+    /// The folder to write reports and the journals of all processes to. Default: write nothing.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+}
+
+/// Run as a process of a real run. Its setup comes on standard input.
+#[derive(Args)]
+pub struct Role {}
+
+/// Run as a container of a real run. Its behaviour comes on standard input.
+#[derive(Args)]
+pub struct Payload {}
+
+/// Parses a number of runs.
+fn from_one() -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=1_000_000)
+}
