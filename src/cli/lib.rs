@@ -18,6 +18,7 @@ mod get;
 mod import;
 mod instant;
 mod list;
+mod manual;
 mod memory;
 mod merge;
 mod minimize;
@@ -151,6 +152,8 @@ enum Verb {
     Completions(completions::Completions),
     #[command(hide = true)]
     Oracle(oracle::Oracle),
+    #[command(hide = true)]
+    Manual(manual::Manual),
 }
 
 /// Puts the headings of [`Verb`] into the help, since clap lists all verbs under one heading.
@@ -214,6 +217,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
         Verb::Oracle(verb) => verb.run(),
         Verb::Schema(verb) => verb.run(),
         Verb::Completions(verb) => verb.run::<Arguments>(),
+        Verb::Manual(verb) => verb.run(Arguments::command()),
     }
 }
 

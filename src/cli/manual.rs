@@ -1,0 +1,89 @@
+//! `sim manual`: writes the manual pages for the archives of a release.
+
+use std::io;
+use std::path::PathBuf;
+
+use clap::{Args, Command};
+use clap_mangen::Man;
+
+use super::{Outcome, lacking};
+
+/// Write the manual pages: sim.1, and one for each verb, such as sim-run.1.
+#[derive(Args)]
+pub struct Manual {
+    /// The folder for the pages. It is created if it is missing.
+    folder: PathBuf,
+    /// The date at the foot of each page.
+    #[arg(long, value_name = "YYYY-MM-DD")]
+    date: String,
+}
+
+impl Manual {
+    /// Writes the pages of `program` and of its verbs, except hidden ones.
+    pub fn run(self, program: Command) -> Outcome {
+        match self.write_all(program) {
+            Ok(()) => Outcome::Held,
+            Err(error) => lacking(format_args!("{}: {error}", self.folder.display())),
+        }
+    }
+
+    fn write_all(&self, program: Command) -> io::Result<()> {
+        let mut program = program.disable_help_subcommand(true).subcommand_help_heading("VERBS");
+        // This gives the verbs their full names, such as `sim run` and `sim-run`.
+        program.build();
+        std::fs::create_dir_all(&self.folder)?;
+        self.write(&program, "")?;
+        for verb in program.get_subcommands().filter(|verb| !verb.is_hide_set()) {
+            self.write(verb, ".SH \"SEE ALSO\"\n.BR sim (1)\n")?;
+        }
+        Ok(())
+    }
+
+    /// Writes the page of one command, followed by `ending`, which is in roff.
+    fn write(&self, command: &Command, ending: &str) -> io::Result<()> {
+        let page = Man::new(command.clone())
+            .title(command.get_display_name().unwrap_or(command.get_name()).to_uppercase())
+            .date(&self.date)
+            .source(concat!("clustersim ", env!("CARGO_PKG_VERSION")))
+            .manual("User Commands");
+        let mut roff = Vec::new();
+        page.render(&mut roff)?;
+        let roff = String::from_utf8_lossy(&roff)
+            // Hyphenation and justification would change flags and examples.
+            .replacen(".SH NAME\n", ".nh\n.ad l\n.SH NAME\n", 1)
+            // The section with the exit statuses and examples.
+            .replacen(".SH EXTRA\n", ".SH NOTES\n", 1);
+        std::fs::write(self.folder.join(page.get_filename()), roff + ending)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Outcome;
+
+    fn manual(folder: &std::path::Path) -> Outcome {
+        crate::run(["sim".into(), "manual".into(), "--date=2026-01-31".into(), folder.into()])
+    }
+
+    #[test]
+    fn the_first_page_lists_the_verbs_and_each_verb_has_a_page() {
+        let folder = tempfile::tempdir().unwrap();
+        let pages = folder.path().join("man1");
+        assert_eq!(manual(&pages), Outcome::Held);
+        let read = |name: &str| std::fs::read_to_string(pages.join(name)).unwrap().replace("\\-", "-");
+        for (verb, flag) in [("run", "--seed"), ("whatif", "--drain"), ("import", "--complete")] {
+            assert!(read("sim.1").contains(&format!("sim-{verb}(1)")), "{verb}");
+            let page = read(&format!("sim-{verb}.1"));
+            for part in [flag, "2026-01-31", "\n.nh\n", ".SH NOTES", "SEE ALSO"] {
+                assert!(page.contains(part), "{part} is missing from\n{page}");
+            }
+        }
+        assert!(!pages.join("sim-manual.1").exists(), "hidden verbs have no page");
+    }
+
+    #[test]
+    fn a_folder_that_cannot_be_created_is_an_error_of_the_environment() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        assert_eq!(manual(file.path()), Outcome::Lacking);
+    }
+}
