@@ -2,9 +2,9 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN cargo build --locked --release
+RUN cargo build --locked --profile dist
 
 FROM debian:bookworm-slim
-COPY --from=build /source/target/release/sim /usr/local/bin/sim
+COPY --from=build /source/target/dist/sim /usr/local/bin/sim
 USER 65532:65532
 ENTRYPOINT ["sim"]
