@@ -10,7 +10,7 @@
 mod mutate;
 
 use clustersim_manifest::{Errors, InputError, Syntax};
-use clustersim_scenario::{Source};
+use clustersim_scenario::Source;
 use libfuzzer_sys::{fuzz_mutator, fuzz_target};
 
 /// The largest count of machines, or of copies of a manifest, in an input. Up to 100,000 are valid,
