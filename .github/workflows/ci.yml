@@ -1,0 +1,101 @@
+# Tests each change on Linux and macOS. For a tag such as v0.3.0, it also builds the downloads and
+# attaches them to the tag's release.
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v[0-9]*"]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  # The rust-version of Cargo.toml.
+  RUSTUP_TOOLCHAIN: "1.95"
+  CARGO_INCREMENTAL: "0"
+
+jobs:
+  linux:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - run: bash .ci/run
+
+  # Real runs need Linux, so their tests don't run here.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo test --locked --no-fail-fast
+
+  archives:
+    if: github.ref_type == 'tag'
+    strategy:
+      matrix:
+        include:
+          # A binary needs the glibc that it was built with, and Debian 12's is older than the runner's.
+          - { runner: ubuntu-24.04, container: "rust:1.95-bookworm" }
+          - { runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm" }
+          - { runner: macos-15, container: "" }
+    runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Let git read a checkout that belongs to the runner's user
+        if: matrix.container != ''
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - name: Check that the tag names the version
+        run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid --locked --package clustersim | sed 's/.*[#@]//')"
+      - run: deploy/package
+      - run: deploy/check target/archives
+      - uses: actions/upload-artifact@v6
+        with:
+          name: ${{ matrix.runner }}
+          path: target/archives
+          if-no-files-found: error
+
+  # The only job that may write. It runs no code of the repository.
+  release:
+    needs: [linux, macos, archives]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          path: archives
+      - name: Attach the archives to the tag
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          sort -k 2 archives/*/SHA256SUMS >SHA256SUMS
+          files=(archives/*/clustersim* SHA256SUMS)
+          if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
+            gh release upload "$GITHUB_REF_NAME" "${files[@]}"
+          else
+            gh release create "$GITHUB_REF_NAME" "${files[@]}" --verify-tag --notes "CHANGELOG.md lists the changes."
+          fi
