@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Command};
 use clap_mangen::Man;
+use clap_mangen::roff::{Roff, roman};
 
 use super::{Outcome, lacking};
 
@@ -41,20 +42,29 @@ impl Manual {
 
     /// Writes the page of one command, followed by `ending`, which is in roff.
     fn write(&self, command: &Command, ending: &str) -> io::Result<()> {
-        let page = Man::new(command.clone())
+        let page = Man::new(command.clone().after_help(None).after_long_help(None))
             .title(command.get_display_name().unwrap_or(command.get_name()).to_uppercase())
             .date(&self.date)
             .source(concat!("clustersim ", env!("CARGO_PKG_VERSION")))
             .manual("User Commands");
         let mut roff = Vec::new();
         page.render(&mut roff)?;
-        let roff = String::from_utf8_lossy(&roff)
-            // Hyphenation and justification would change flags and examples.
-            .replacen(".SH NAME\n", ".nh\n.ad l\n.SH NAME\n", 1)
-            // The section with the exit statuses and examples.
-            .replacen(".SH EXTRA\n", ".SH NOTES\n", 1);
-        std::fs::write(self.folder.join(page.get_filename()), roff + ending)
+        // Hyphenation and justification would change flags and examples.
+        let roff = String::from_utf8_lossy(&roff).replacen(".SH NAME\n", ".nh\n.ad l\n.SH NAME\n", 1);
+        std::fs::write(self.folder.join(page.get_filename()), roff + &notes(command) + ending)
     }
+}
+
+/// The end of a command's help as a section in roff. Unlike clap_mangen's section, it keeps the
+/// line breaks, which examples in YAML need.
+fn notes(command: &Command) -> String {
+    let Some(text) = command.get_after_long_help().or(command.get_after_help()) else { return String::new() };
+    let mut roff = Roff::new();
+    roff.control("SH", ["NOTES"]);
+    for line in text.to_string().lines() {
+        roff.text([roman(line)]).control("br", []);
+    }
+    roff.render()
 }
 
 #[cfg(test)]
@@ -78,6 +88,7 @@ mod tests {
                 assert!(page.contains(part), "{part} is missing from\n{page}");
             }
         }
+        assert!(read("sim-new.1").contains("\nversion: 1\n.br\n"), "the example keeps its lines");
         assert!(!pages.join("sim-manual.1").exists(), "hidden verbs have no page");
     }
 
