@@ -80,12 +80,8 @@ pub fn summary(report: &Report, colours: bool) -> String {
     }
     text.push('\n');
     if report.has_cluster() {
-        let counted = match record.counts.counted_renewals {
-            0 => String::new(),
-            renewals => format!(" ({} of them heartbeats of nodes that were only counted)", grouped(renewals)),
-        };
         text.push_str(&format!(
-            "{} events, {} messages, {} revisions{counted}\n",
+            "{} events, {} messages, {} revisions\n",
             grouped(record.counts.events),
             grouped(record.counts.messages),
             grouped(record.counts.revisions)
