@@ -95,6 +95,8 @@ pub enum Bug {
     BudgetIgnored,
     /// The controllers of a manager that has lost the lead go on.
     LostLeadIgnored,
+    /// The controllers are not notified of deleted pods.
+    PodDeletionUnseen,
     /// Heartbeats are counted although they would have waited behind another message.
     RenewalOvertakes,
     /// The controller manager does not learn of counted renewals.

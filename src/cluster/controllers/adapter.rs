@@ -6,7 +6,7 @@
 //! waits for answers. So two workers never process the same item (client-go
 //! `util/workqueue/queue.go`).
 
-use clustersim_base::planted::Planted;
+use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Name, Stream, Time};
 use clustersim_objects::Kind;
 use clustersim_protocol::client::{Cache, Change, Reply, WorkQueue};
@@ -28,6 +28,8 @@ pub(super) enum Command {
     Event { source: Name, event: ObjectEvent },
     /// Simulate work that takes time on the manager's machine.
     Compute { worker: usize, work: Work, cause: Cause },
+    /// Report a difference that a [recount](super::Recounts) has found.
+    Violation(String),
 }
 
 /// The cause of a command: a known fact, or the last fact that was recorded in the same batch of
@@ -42,6 +44,9 @@ pub(super) enum CommandCause {
 pub(super) trait ErasedController {
     /// Plants a bug in the controller, for tests of the checks.
     fn plant(&mut self, planted: Planted);
+
+    /// Makes [recounts](super::Recounts) in every build, and reports differences as commands.
+    fn report_recounts(&mut self);
 
     /// See [`Controller::client`].
     fn client(&self) -> &'static str;
@@ -106,6 +111,7 @@ pub(super) struct Adapter<C: Controller> {
     ready: Vec<usize>,
     items: Items<C::Item>,
     planted: Planted,
+    reports_recounts: bool,
 }
 
 impl<C: Controller + 'static> Adapter<C> {
@@ -120,6 +126,7 @@ impl<C: Controller + 'static> Adapter<C> {
             ready: Vec::new(),
             items: Items::default(),
             planted: Planted::default(),
+            reports_recounts: false,
         })
     }
 
@@ -174,6 +181,7 @@ impl<C: Controller + 'static> Adapter<C> {
         for event in requests.events.drain(..) {
             commands.push(Command::Event { source: self.event_source.clone(), event });
         }
+        commands.extend(requests.recounts.differences.into_iter().map(Command::Violation));
         let mut outstanding = number;
         if let Some(work) = requests.work.take() {
             commands.push(Command::Compute { worker, work, cause });
@@ -215,6 +223,10 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
         self.planted = planted;
     }
 
+    fn report_recounts(&mut self) {
+        self.reports_recounts = true;
+    }
+
     fn client(&self) -> &'static str {
         self.controller.client()
     }
@@ -242,6 +254,9 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
     }
 
     fn observe(&mut self, now: Time, change: &Change, cache: &Cache) -> bool {
+        if self.planted.has(Bug::PodDeletionUnseen) && change.kind() == Kind::Pod && change.new.is_none() {
+            return false;
+        }
         self.controller.items_for(now, change, cache, &mut self.items);
         let has_items = !self.items.due.is_empty();
         if has_items {
@@ -257,6 +272,7 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
     fn run(&mut self, now: Time, cache: &Cache, commands: &mut Vec<Command>) {
         loop {
             let mut requests = Requests { planted: self.planted, ..Requests::default() };
+            requests.recounts.are_reported = self.reports_recounts;
             if !self.ready.is_empty() {
                 let worker = self.ready.remove(0);
                 let task = self.workers[worker].take().expect("a ready worker has a sync to continue");

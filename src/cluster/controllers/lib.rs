@@ -30,6 +30,7 @@ pub mod node_lifecycle;
 pub mod ownership;
 mod pod_events;
 pub mod pod_gc;
+mod recount;
 pub mod replicaset;
 pub mod resource_quota;
 pub mod statefulset;
@@ -55,6 +56,7 @@ use clustersim_protocol::wire::api::{Reason, Verb};
 use clustersim_protocol::wire::fact::{Fact, What};
 use clustersim_protocol::wire::{ApiError, ObjectEvent, Work};
 pub use manager::{CountedRenewal, Manager};
+pub use recount::Recounts;
 
 /// Settings of the controller manager. The defaults are those of kube-controller-manager.
 #[derive(Clone, Debug, PartialEq)]
@@ -348,6 +350,7 @@ pub struct Requests<I> {
     pub work: Option<Work>,
     /// Items that the sync puts into the queue.
     pub items: Items<I>,
+    pub recounts: Recounts,
     /// A bug, for tests of the checks.
     pub planted: Planted,
 }
@@ -360,6 +363,7 @@ impl<I> Default for Requests<I> {
             sent: 0,
             work: None,
             items: Items::default(),
+            recounts: Recounts::default(),
             planted: Planted::default(),
         }
     }

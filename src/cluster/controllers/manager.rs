@@ -40,6 +40,7 @@ pub struct Manager {
     stream: Stream,
     /// The running process. `None` before the first `Boot` input.
     process: Option<Process>,
+    reports_recounts: bool,
 }
 
 /// A renewal of a node's Lease that is counted and not played.
@@ -89,6 +90,8 @@ struct Leading {
     /// Set in the first leader of a run: determines where its loops are in their periods.
     phases: Option<Seed>,
     commands: Vec<Command>,
+    /// See [`Manager::take_violations`].
+    violations: Vec<String>,
 }
 
 /// A controller in a manager that leads.
@@ -112,8 +115,29 @@ impl Manager {
     /// `stream` provides the randomness for leader election and for the back-off of informers. The
     /// engine creates a new stream for each incarnation.
     pub fn new(config: Config, replica: Replica, server: Address, stream: Stream) -> Manager {
-        let incarnation = Incarnation::default();
-        Manager { config, replica, server, incarnation, losses: 0, identity: Name::default(), stream, process: None }
+        let (incarnation, identity) = (Incarnation::default(), Name::default());
+        Manager {
+            config,
+            replica,
+            server,
+            incarnation,
+            losses: 0,
+            identity,
+            stream,
+            process: None,
+            reports_recounts: false,
+        }
+    }
+
+    /// Lets the controllers make [recounts](super::Recounts). Call this before the first step.
+    pub fn report_recounts(&mut self) {
+        self.reports_recounts = true;
+    }
+
+    /// The differences that recounts have found since the last call.
+    pub fn take_violations(&mut self) -> Vec<String> {
+        let leading = self.process.as_mut().and_then(|process| process.leading.as_mut());
+        leading.map(|leading| std::mem::take(&mut leading.violations)).unwrap_or_default()
     }
 
     pub fn is_leading(&self) -> bool {
@@ -183,6 +207,9 @@ impl Manager {
         let subject = self.subject();
         let seed = Seed(self.stream.next_u64());
         let mut leading = Leading::new(&self.config, self.server, seed);
+        if self.reports_recounts {
+            leading.controllers.iter_mut().for_each(|running| running.controller.report_recounts());
+        }
         let process = self.process.as_mut().expect("only a candidate becomes leader");
         let is_first = self.incarnation == Incarnation(1) && self.losses == 0 && process.predecessor.is_none();
         leading.phases = is_first.then_some(seed);
@@ -365,6 +392,7 @@ impl Leading {
             synced: false,
             phases: None,
             commands: Vec::new(),
+            violations: Vec::new(),
         }
     }
 
@@ -426,6 +454,7 @@ impl Leading {
                     recorded = out.record(fact);
                 }
                 Command::Event { source, event } => out.event(source, event),
+                Command::Violation(violation) => self.violations.push(violation),
                 Command::Compute { worker, work, cause } => {
                     out.because(cause);
                     self.work.insert(out.compute(work), (at, worker));

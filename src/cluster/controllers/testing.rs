@@ -65,6 +65,12 @@ impl World {
         stored
     }
 
+    /// Removes an object without notifying the controllers, as a bug would.
+    pub fn remove_unseen(&mut self, key: &Key) {
+        self.revision = self.revision.next();
+        self.cache.apply(key, None, self.revision);
+    }
+
     /// Creates an object as the API server would.
     pub fn create(&mut self, mut object: Object) -> Result<Stored, ApiError> {
         self.names += 1;
@@ -128,6 +134,7 @@ impl World {
                         }
                         Command::Record { fact, .. } => self.facts.push((self.now, fact)),
                         Command::Event { event, .. } => self.events.push(event),
+                        Command::Violation(violation) => panic!("{violation}"),
                         Command::Compute { worker, work: Work::MonitorPass { .. }, .. } => {
                             self.working.push((self.now + self.work, at, worker));
                         }

@@ -92,6 +92,8 @@ pub struct Cluster {
     next_sample: Time,
     /// See [`ApiServer::eventful_only_in`].
     pub(super) eventful: Arc<[Range<Time>]>,
+    /// See [`Manager::report_recounts`].
+    pub(crate) reports_recounts: bool,
 }
 
 /// Maximum number of node samples in a record. Longer or larger runs are sampled less often.
@@ -167,6 +169,7 @@ impl Cluster {
             sample_every: Duration::from_secs(every),
             next_sample: plan.start,
             eventful: Arc::new([Time::ZERO..Time::NEVER]),
+            reports_recounts: false,
             plan,
         }
     }
@@ -375,7 +378,10 @@ impl Actors for Cluster {
                 if config.kinds.contains(&Kind::HorizontalPodAutoscaler) {
                     config.metrics = Arc::new(metric_sources(&self.plan));
                 }
-                let actor = Manager::new(config, replica, server, stream("manager"));
+                let mut actor = Manager::new(config, replica, server, stream("manager"));
+                if self.reports_recounts {
+                    actor.report_recounts();
+                }
                 *slot(&mut self.managers, replica.0) = Some(Box::new(actor));
             }
             Address::Scheduler(replica) => {
@@ -643,6 +649,11 @@ impl Actors for Cluster {
             && let Some(member) = slot(&mut self.etcd, number.0)
         {
             self.checks.members.step_done(number, member, &mut recorder.violations);
+        }
+        if let Address::Manager(replica) = address
+            && let Some(manager) = slot(&mut self.managers, replica.0)
+        {
+            recorder.violations.append(&mut manager.take_violations());
         }
     }
 

@@ -113,7 +113,7 @@ impl DaemonSetController {
         out: &mut Requests<Key>,
     ) -> SyncResult<Progress> {
         let Some(hash) = known.hash() else { return SyncResult::Retry };
-        let roster = self.rosters.refreshed(known.set, hash, cache, now);
+        let roster = self.rosters.refreshed(known.set, hash, cache, now, &mut out.recounts);
         if !self.expectations.satisfied(key, now) {
             return finish(key, known, roster, (stage == Stage::Update, false), cache, out);
         }
@@ -165,7 +165,7 @@ impl DaemonSetController {
                 return self.begin(now, Stage::Update, (key, known), cache, out);
             }
             let Some(hash) = known.hash() else { return SyncResult::Retry };
-            let roster = self.rosters.refreshed(known.set, hash, cache, now);
+            let roster = self.rosters.refreshed(known.set, hash, cache, now, &mut out.recounts);
             return finish(key, known, roster, (true, failed), cache, out);
         };
         match &step {

@@ -10,7 +10,7 @@ use clustersim_objects::workload::{DaemonSetSpec, DaemonSetStatus, SetStrategyKi
 use clustersim_objects::{DaemonSet, Key, Kind, Node, Object, Pod, Toleration, Uid};
 use clustersim_protocol::client::{Cache, Change};
 
-use super::super::history;
+use super::super::{Recounts, history};
 use super::decision::{Action, Counts, Rules, Update, limits};
 use super::eligibility::{Eligibility, eligibility, target, tolerations};
 use super::failures::Failures;
@@ -66,7 +66,7 @@ struct Entry {
     counts: Counts,
 }
 
-#[derive(Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 struct Results {
     /// The number of nodes that must have a pod.
     desired: u64,
@@ -279,14 +279,21 @@ impl Rosters {
         roster
     }
 
-    pub fn refreshed(&mut self, set: &DaemonSet, hash: &Name, cache: &Cache, now: Time) -> &Roster {
+    pub fn refreshed(
+        &mut self,
+        set: &DaemonSet,
+        hash: &Name,
+        cache: &Cache,
+        now: Time,
+        recounts: &mut Recounts,
+    ) -> &Roster {
         let roster = self.of(set, cache);
         roster.refresh(set, hash, now);
-        if cfg!(debug_assertions) {
+        recounts.compare(format_args!("DaemonSet {}/{}", set.meta.namespace, set.meta.name), || {
             let mut new = Roster::of_cache(set, cache);
             new.refresh(set, hash, now);
-            assert_eq!(roster.results, new.results, "the roster of {}", set.meta.name);
-        }
+            (roster.results.clone(), new.results)
+        });
         roster
     }
 

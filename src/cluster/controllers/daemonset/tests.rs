@@ -310,3 +310,13 @@ fn change_at_random(world: &mut World, key: &Key, random: &mut Stream) {
         (draw, Some(pod)) => world.set_ready(pod, draw > 9),
     }
 }
+
+#[test]
+#[should_panic(expected = "but a recount gives")]
+fn a_recount_finds_a_missed_deletion() {
+    let (mut world, _) = world(2);
+    let pods = world.pods();
+    world.remove_unseen(&pods[0].0);
+    world.set_ready(&pods[1].0, true);
+    world.run_until_idle();
+}

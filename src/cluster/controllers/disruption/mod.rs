@@ -286,10 +286,10 @@ impl Controller for DisruptionController {
         }
         let member = |name: &Name| pods.get(&Key::pod(key.namespace(), name))?.as_pod();
         let (status, again) = status(now, budget, census, member, cache);
-        debug_assert_eq!(
-            status,
-            status_of_pods(now, budget, &pods.keys().filter_map(|pod| cache.pod(pod)).collect::<Vec<_>>(), cache).0
-        );
+        out.recounts.compare(key, || {
+            let cached: Vec<&Pod> = pods.keys().filter_map(|pod| cache.pod(pod)).collect();
+            (status.clone(), status_of_pods(now, budget, &cached, cache).0)
+        });
         if let Some(after) = again {
             out.enqueue_after(key.clone(), after);
         }

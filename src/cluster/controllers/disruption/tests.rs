@@ -1,6 +1,8 @@
 use clustersim_objects::{Condition, Labels, Meta, Phase, ReplicaSet, Stored};
 
 use super::*;
+use crate::adapter::Adapter;
+use crate::testing::World;
 
 fn labels() -> Labels {
     Labels::from([("app".into(), "web".into())])
@@ -148,4 +150,16 @@ fn play_status(case: &serde_json::Value) -> Result<(), String> {
         counts_of(&status).to_vec(),
         ["allowed", "current", "desired", "expected"].map(|name| want[name].clone()).to_vec(),
     )
+}
+
+#[test]
+#[should_panic(expected = "but a recount gives")]
+fn a_recount_finds_a_missed_deletion() {
+    let mut world = World::new(vec![Adapter::boxed(DisruptionController::new(&[]))]);
+    world.create(budget(Some(IntOrString::Int(1)), None).into()).unwrap();
+    let keys = ["web-0", "web-1"].map(|name| world.create(pod(name, true, &owner(2).0).into()).unwrap().key);
+    world.run_until_idle();
+    world.remove_unseen(&keys[0]);
+    world.set_ready(&keys[1], false);
+    world.run_until_idle();
 }

@@ -209,12 +209,8 @@ impl Controller for EndpointSliceController {
             return self.back_off(key, out);
         }
         members.reopen_outdated(cache, self.zone_changes);
-        let mut wanted = Wanted::new();
-        for pod in members.open_pods().filter_map(|pod| cache.pod(pod)) {
-            if let Some(endpoint) = endpoint(service, pod, |node| cache.node(node)) {
-                add_endpoint(&mut wanted, service, pod, endpoint);
-            }
-        }
+        let open = members.open_pods().filter_map(|pod| cache.pod(pod));
+        let mut wanted = endpoints(service, open, |node| cache.node(node));
         let slices: Vec<&Stored> = cache.slices_of(key).map(|(_, stored)| stored).collect();
         if out.planted.has(Bug::DeletedEndpointKept) {
             let slices = slices.iter().filter_map(|slice| slice.object.as_endpoint_slice());
@@ -227,6 +223,9 @@ impl Controller for EndpointSliceController {
             }
         }
         let Plan { writes, correct } = plan(service, &slices, |slice| members.is_settled(slice), wanted);
+        if slices.iter().any(|slice| members.is_settled(slice)) {
+            out.recounts.compare(key, || (format!("{writes:?}"), format!("{:?}", all_writes(service, &slices, cache))));
+        }
         // A single slice is reopened by every change. The planted bug reads all slices.
         if slices.len() > 1 && !out.planted.has(Bug::DeletedEndpointKept) {
             correct.into_iter().for_each(|slice| members.settle(slice));
@@ -290,19 +289,36 @@ pub fn first_slices<'a>(
     pods: &PodsByLabel,
     node: impl Fn(&Name) -> Option<&'a Node>,
 ) -> Vec<Arc<Object>> {
-    let mut wanted = Wanted::new();
     let selector = &service.spec.selector;
-    for pod in pods.candidates(&service.meta.namespace, selector).filter(|pod| selects(selector, &pod.meta.labels)) {
-        if let Some(endpoint) = endpoint(service, pod, &node) {
-            add_endpoint(&mut wanted, service, pod, endpoint);
-        }
-    }
-    let writes = plan(service, &[], |_| false, wanted).writes.into_iter();
+    let pods = pods.candidates(&service.meta.namespace, selector).filter(|pod| selects(selector, &pod.meta.labels));
+    let writes = plan(service, &[], |_| false, endpoints(service, pods, node)).writes.into_iter();
     let created = writes.map(|write| match write {
         Verb::Create { object } => object,
         other => unreachable!("a service without slices only needs creations, not {other:?}"),
     });
     created.collect()
+}
+
+/// The writes of a sync that reads all pods and slices of the service.
+fn all_writes(service: &Service, slices: &[&Stored], cache: &Cache) -> Vec<Verb> {
+    let selector = &service.spec.selector;
+    let selected = cache.pods_selected(&service.meta.namespace, selector, |labels| selects(selector, labels));
+    let pods = selected.into_iter().filter_map(|(_, stored)| stored.object.as_pod());
+    plan(service, slices, |_| false, endpoints(service, pods, |node| cache.node(node))).writes
+}
+
+fn endpoints<'a, 'p>(
+    service: &Service,
+    pods: impl Iterator<Item = &'p Pod>,
+    node: impl Fn(&Name) -> Option<&'a Node>,
+) -> Wanted {
+    let mut wanted = Wanted::new();
+    for pod in pods {
+        if let Some(endpoint) = endpoint(service, pod, &node) {
+            add_endpoint(&mut wanted, service, pod, endpoint);
+        }
+    }
+    wanted
 }
 
 /// The endpoint of a pod. `None` if the pod has no address or has terminated.

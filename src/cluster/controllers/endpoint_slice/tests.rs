@@ -134,3 +134,24 @@ fn settled_slices_change_no_write() {
         assert!(writes.len() > 100 && writes == reference, "seed {seed}");
     }
 }
+
+#[test]
+#[should_panic(expected = "but a recount gives")]
+fn a_recount_finds_a_missed_deletion() {
+    let labels: Labels = [(Name::new("app"), Name::new("web"))].into_iter().collect();
+    let mut service = Service { meta: Meta::named("default", "web"), ..Service::default() };
+    service.spec.selector = labels.clone();
+    let mut world = World::new(vec![Adapter::boxed(EndpointSliceController::new(5))]);
+    world.create(Object::Service(service)).unwrap();
+    // The first hundred pods fill a slice, which is settled while the others arrive.
+    for number in 0..110 {
+        let mut pod = Pod { meta: Meta::named("default", &format!("web-{number}")), ..Pod::default() };
+        pod.meta.labels = Shared::new(labels.clone());
+        pod.status.pod_ip = Some(PodIp(number));
+        world.create(Object::Pod(pod)).unwrap();
+        world.run_until_idle();
+    }
+    world.remove_unseen(&Key::pod("default", "web-0"));
+    world.set_ready(&Key::pod("default", "web-109"), true);
+    world.run_until_idle();
+}

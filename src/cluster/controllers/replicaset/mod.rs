@@ -232,7 +232,8 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
         let adoptable = || ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, Pod::is_active);
         let (status, listed) = match self.tallies.status(set, now).filter(|_| adoptable().is_empty()) {
             Some(status) => {
-                debug_assert_eq!(status, Tally::of(set, &claim(&self.orphans).pods).status(set, now), "{key}");
+                let recount = || Tally::of(set, &claim(&self.orphans).pods).status(set, now);
+                out.recounts.compare(key, || (status.clone(), recount()));
                 (status, None)
             }
             None => {

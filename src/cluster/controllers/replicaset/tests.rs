@@ -175,3 +175,13 @@ fn the_status_of_a_large_set_follows_its_pods_and_its_spec() {
     world.change_pod(&pods[1], |pod| pod.meta.labels = Shared::new(labels()));
     assert_eq!(counts(&mut world, 1), [all, 3, 3], "it is adopted again, and a pod that is not ready goes");
 }
+
+#[test]
+#[should_panic(expected = "but a recount gives")]
+fn a_recount_finds_a_missed_deletion() {
+    let (mut world, _) = world(tally::KEPT_FROM as u64 + 10);
+    let pods = world.pods();
+    world.remove_unseen(&pods[0].0);
+    world.set_ready(&pods[1].0, true);
+    world.run_until_idle();
+}

@@ -60,6 +60,7 @@ impl Run {
         let plan = Arc::new(plan);
         let mut cluster = Cluster::new(plan.clone(), &service_ips);
         cluster.keep_databases();
+        cluster.reports_recounts = options.check_full;
         let places = cluster.places(outside);
         let mut host = SimHost::new(plan.clone(), &places);
         let preloaded = match (&plan.imported, plan.initial) {
