@@ -6,19 +6,40 @@ use clustersim_protocol::wire::Address;
 #[derive(Clone, Debug, Default)]
 pub struct Directory {
     /// For each role, the index that a process with the number 0 would have. It may wrap around.
-    bases: [usize; Address::ROLES],
+    bases: [usize; ROLES],
 }
 
 /// The base of a role without processes. Its indexes are beyond the end of every list.
 const ABSENT: usize = usize::MAX / 2;
+const ROLES: usize = 11;
+
+/// The role of an address, and its number within that role.
+#[inline]
+fn role_and_number(address: Address) -> (usize, usize) {
+    match address {
+        Address::Etcd(member) => (0, member.0.into()),
+        Address::Api(server) => (1, server.0.into()),
+        Address::Manager(replica) => (2, replica.0.into()),
+        Address::Scheduler(replica) => (3, replica.0.into()),
+        Address::Kubelet(node) => (4, node.0 as usize),
+        Address::Proxy => (5, 0),
+        Address::Operator => (6, 0),
+        Address::Traffic(number) => (7, number as usize),
+        Address::EtcdClient(number) => (8, number as usize),
+        Address::Etcdctl => (9, 0),
+        // These are not processes.
+        Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => (10, 0),
+    }
+}
 
 impl Directory {
     /// The addresses of each role must follow each other by number, without gaps. The first number
     /// is free, because a real run has one engine for each actor.
     pub fn new(addresses: &[Address]) -> Directory {
-        let mut bases = [ABSENT; Address::ROLES];
+        let mut bases = [ABSENT; ROLES];
         for (index, address) in addresses.iter().enumerate() {
-            bases[address.role()] = index.wrapping_sub(address.number() as usize);
+            let (role, number) = role_and_number(*address);
+            bases[role] = index.wrapping_sub(number);
         }
         let directory = Directory { bases };
         for (index, address) in addresses.iter().enumerate() {
@@ -31,6 +52,7 @@ impl Directory {
     /// beyond the end, or the index of another process.
     #[inline(always)]
     pub fn index(&self, address: Address) -> usize {
-        self.bases[address.role()].wrapping_add(address.number() as usize)
+        let (role, number) = role_and_number(address);
+        self.bases[role].wrapping_add(number)
     }
 }

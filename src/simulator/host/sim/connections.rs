@@ -230,7 +230,7 @@ impl Connections {
     }
 
     fn sockets_of(&self, address: Address, machine: MachineId) -> impl Iterator<Item = &Socket> {
-        self.sockets[machine.0 as usize].iter().filter(move |socket| socket.address.is(address))
+        self.sockets[machine.0 as usize].iter().filter(move |socket| socket.address == address)
     }
 
     /// The connections of a process or pod on this machine, sorted by number.
@@ -305,7 +305,7 @@ impl Connections {
 impl End {
     #[inline(always)]
     pub fn is_open_at(&self, address: Address) -> bool {
-        self.address.is(address) && self.state == EndState::Open
+        self.address == address && self.state == EndState::Open
     }
 
     /// Whether this end is open, and no earlier silence can still close it.

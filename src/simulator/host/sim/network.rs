@@ -240,7 +240,7 @@ impl SimHost {
         cause: Cause,
     ) -> Option<(Time, Address, Incarnation)> {
         let (Connection { ends: [first, second] }, link) = self.connections.with_link(conn)?;
-        let (own, peer) = if first.address.is(from) { (first, second) } else { (second, first) };
+        let (own, peer) = if first.address == from { (first, second) } else { (second, first) };
         let process = self.processes.get(&peer.address)?;
         let is_plain = own.is_open_at(from)
             && peer.state == EndState::Open

@@ -24,7 +24,7 @@ impl Processes {
     #[inline]
     pub(in crate::host) fn get(&self, address: &Address) -> Option<&Process> {
         let (found, process) = self.all.get(self.directory.index(*address))?;
-        found.is(*address).then_some(process)
+        (found == address).then_some(process)
     }
 
     pub(super) fn prefetch(&self, address: Address) {
@@ -33,7 +33,7 @@ impl Processes {
 
     pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut Process> {
         let (found, process) = self.all.get_mut(self.directory.index(*address))?;
-        found.is(*address).then_some(process)
+        (found == address).then_some(process)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &Process)> {
