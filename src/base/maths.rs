@@ -24,7 +24,7 @@ pub fn sqrt(x: f64) -> f64 {
 /// (relative error below 1.2e-9).
 ///
 /// `p` must be strictly between 0 and 1.
-#[inline(always)]
+#[inline]
 pub fn normal_quantile(p: f64) -> f64 {
     const A: [f64; 6] = [
         -3.969683028665376e1,

@@ -121,7 +121,7 @@ impl Planted {
     }
 
     #[cfg(not(feature = "planted-bugs"))]
-    #[inline(always)]
+    #[inline]
     pub const fn has(self, _: Bug) -> bool {
         false
     }

@@ -102,7 +102,7 @@ impl<T: Default> Queue<T> {
     }
 
     /// After [`Queue::next_time`]: the earliest item, and one of those that follow it soon.
-    #[inline(always)]
+    #[inline]
     pub fn soon(&self) -> [Option<&T>; 2] {
         [self.near.get(0), if self.near.len() > 1 { self.near.get(1) } else { self.far.any_of_first() }]
     }
@@ -290,7 +290,7 @@ impl<T: Default> Far<T> {
         Far { buckets, filled: [0; LEVELS], levels: 0, base: 0, floor: 0, spare: Vec::new() }
     }
 
-    #[inline(always)]
+    #[inline]
     fn push(&mut self, key: u64, item: T) {
         let differs = (key ^ self.base) | (1 << (self.floor * DIGIT));
         let level = (63 - differs.leading_zeros() as usize) / DIGIT;

@@ -123,7 +123,7 @@ impl Event {
     }
 
     /// Creates an event for a message. Panics if the actor cannot receive messages of this type.
-    #[inline(always)]
+    #[inline]
     pub fn data(to: Address, conn: Conn, message: Message) -> Event {
         match (to, message) {
             (Address::Etcd(member), Message::Raft(message)) => {
@@ -166,7 +166,7 @@ impl Event {
     }
 
     /// The actor that receives this event; `None` for events of the engine and the host.
-    #[inline(always)]
+    #[inline]
     pub fn target(&self) -> Option<Address> {
         Some(match self {
             Event::Etcd(member, _) => Address::Etcd(*member),
@@ -186,7 +186,7 @@ impl Event {
     }
 
     /// The kind of the input and the number in it, without the payload.
-    #[inline(always)]
+    #[inline]
     pub fn shape(&self) -> Shape {
         match self {
             Event::Etcd(_, input) => Shape::of(input),
@@ -253,7 +253,7 @@ impl Shape {
         self.tag == 7
     }
 
-    #[inline(always)]
+    #[inline]
     fn of<M>(input: &Input<M>) -> Shape {
         let (tag, number) = match input {
             Input::Boot(boot) => (0, u64::from(boot.incarnation.0)),

@@ -92,7 +92,7 @@ impl Distribution {
 
     /// Takes the random numbers of a draw, but leaves slow computations to
     /// [`Distribution::finish`].
-    #[inline(always)]
+    #[inline]
     pub fn begin(&self, stream: &mut Stream) -> Draw {
         let mut part = self;
         while let Distribution::Mixture { weight, first, second } = part {

@@ -223,7 +223,7 @@ impl Links {
     }
 
     /// The same without a search. `link` must be the one between these machines.
-    #[inline(always)]
+    #[inline]
     pub fn delay_on(&mut self, link: Link, from: MachineId, to: MachineId) -> Duration {
         debug_assert_eq!(link.0, self.between(from, to).0);
         let delays = &mut self.delays[link.0 as usize][usize::from(from > to)];
@@ -280,7 +280,7 @@ impl Links {
     }
 
     /// Whether messages from one machine to another meet neither a cut nor an unreliable link.
-    #[inline(always)]
+    #[inline]
     pub fn is_clear(&self, from: MachineId, to: MachineId) -> bool {
         self.is_cut_free() && self.is_reliable() || !self.is_disturbed(from, to)
     }
@@ -385,7 +385,7 @@ impl<'a> Route<'a> {
 }
 
 /// Draws how long a segment waits to be sent again, if it is lost with this probability.
-#[inline(always)]
+#[inline]
 fn retransmissions(loss: f64, stream: &mut Stream) -> Duration {
     let (mut delay, mut again) = (Duration::ZERO, 0);
     while again < DOUBLINGS_MAX && stream.chance(loss) {

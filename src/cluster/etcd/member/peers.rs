@@ -77,7 +77,7 @@ impl Running {
     /// removed member is answered with `Gone`, and a `Gone` ends this member. For an unknown
     /// member, this opens a connection for the responses; the change that added it has not been
     /// applied here yet.
-    #[inline(always)]
+    #[inline]
     pub(super) fn handle_outside_raft(&mut self, conn: Conn, message: &raft::Message, out: &mut Outbox) -> bool {
         let is_ordinary = self.raft.configuration().removed.is_empty()
             && !matches!(message.body, raft::Body::Gone)
@@ -146,7 +146,7 @@ impl Running {
 
     /// Sends a message over the open connection. If the connection was just lost, this dials again
     /// at once, and messages wait for the new connection, as in rafthttp's streams.
-    #[inline(always)]
+    #[inline]
     pub(super) fn send(&mut self, message: raft::Message, out: &mut Outbox) {
         match self.open_link(message.to) {
             Some(conn) => out.write(conn, Message::Raft(Box::new(message))),

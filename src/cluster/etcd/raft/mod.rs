@@ -670,12 +670,12 @@ impl Raft {
         self.peers.iter().position(|peer| peer.member == member)
     }
 
-    #[inline(always)]
+    #[inline]
     fn send(&mut self, to: Member, body: Body) {
         self.send_in(self.term, self.cause, to, body);
     }
 
-    #[inline(always)]
+    #[inline]
     fn send_in(&mut self, term: Term, cause: Cause, to: Member, body: Body) {
         self.messages.push((cause, Message { from: self.config.me, to, term, body }));
     }

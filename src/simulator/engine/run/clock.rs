@@ -56,7 +56,7 @@ impl Clock {
 }
 
 /// Divides, rounding towards zero. A division of 64 bits is much faster than one of 128.
-#[inline(always)]
+#[inline]
 fn quotient(dividend: i128, divisor: i64) -> i128 {
     i64::try_from(dividend).map_or_else(|_| dividend / i128::from(divisor), |small| (small / divisor).into())
 }

@@ -207,7 +207,7 @@ impl Counting {
 
     /// Looks for messages that depend on the log, the history, a bookmark, past events of a watch,
     /// or the newest version of a Node or its Lease.
-    #[inline(always)]
+    #[inline]
     pub(super) fn message_sent(&mut self, now: Time, from: Address, message: &Message) {
         if self.from == Time::NEVER {
             return;

@@ -50,7 +50,7 @@ impl Directory {
 
     /// The index that a process has if it is part of the run. For any other address, the result is
     /// beyond the end, or the index of another process.
-    #[inline(always)]
+    #[inline]
     pub fn index(&self, address: Address) -> usize {
         let (role, number) = role_and_number(address);
         self.bases[role].wrapping_add(number)

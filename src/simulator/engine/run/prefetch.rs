@@ -19,7 +19,7 @@ enum Due {
 }
 
 impl Due {
-    #[inline(always)]
+    #[inline]
     fn of(pending: Option<&Pending>) -> Due {
         match pending.map(|pending| &pending.event) {
             Some(Event::Kubelet(node, _)) => Due::Kubelet(*node),
@@ -64,7 +64,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
 
     /// Begins to load a connection that may be one of a kubelet, before a message is checked and
     /// sent on it.
-    #[inline(always)]
+    #[inline]
     pub(super) fn prefetch_connection(&self, from: Address, conn: Conn) {
         if matches!(from, Address::Api(_) | Address::Kubelet(_)) && self.processes.len() >= MANY_PROCESSES {
             self.host.prefetch_connection(conn);

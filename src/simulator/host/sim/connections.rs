@@ -209,7 +209,7 @@ impl Connections {
         self.connections[place].as_mut()
     }
 
-    #[inline(always)]
+    #[inline]
     pub fn with_link(&mut self, conn: Conn) -> Option<(&mut Connection, Link)> {
         let link = self.numbers.get(conn.0 as usize)?.link;
         Some((self.get(conn)?, link))
@@ -223,7 +223,7 @@ impl Connections {
     }
 
     /// The side of `address`, if that side is still open.
-    #[inline(always)]
+    #[inline]
     pub fn open_side(&self, conn: Conn, address: Address) -> Option<Side> {
         let [first, second] = &self.connections[self.place(conn)?].as_ref()?.ends;
         if first.is_open_at(address) { Some(0) } else { second.is_open_at(address).then_some(1) }
@@ -303,7 +303,7 @@ impl Connections {
 }
 
 impl End {
-    #[inline(always)]
+    #[inline]
     pub fn is_open_at(&self, address: Address) -> bool {
         self.address == address && self.state == EndState::Open
     }

@@ -231,7 +231,7 @@ impl SimHost {
     /// A shortcut of [`SimHost::write_message`] for most messages: nothing disturbs their way, they
     /// are not heartbeats, and a process receives them. Returns when and where the message arrives,
     /// or `None`, without any effect, for all others.
-    #[inline(always)]
+    #[inline]
     pub(super) fn plain_arrival(
         &mut self,
         now: Time,

@@ -28,7 +28,7 @@ impl Delays {
     }
 
     /// The next delay of the undisturbed link. `route` must be the same in each call.
-    #[inline(always)]
+    #[inline]
     pub fn next<'a>(&mut self, route: impl FnOnce() -> Route<'a>) -> Duration {
         if self.used >= BATCH {
             self.draw_batch(route());
