@@ -1,14 +1,12 @@
 //! A hash table from keys to the numbers of the slots that hold them.
 //!
 //! The keys stay in the slots, so an entry takes eight bytes. A search reads one place of the table
-//! and one slot. Unlike with the tables of libraries, both can be prefetched.
+//! and one slot.
 //!
 //! A large table also notes its recent results in a small one. Successive searches usually read
 //! different pages of memory, and the processor forgets where a page is sooner than its contents.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-
-use super::prefetch;
 
 /// The hash of a key. For texts as long as keys, it is faster than `stable_hash`. It must be
 /// the same in every process, because the hash of an etcd store includes it.
@@ -121,16 +119,6 @@ impl SlotIndex {
         }
     }
 
-    /// Begins to load one of the two things that a search for this hash will read. The owner of the
-    /// slots loads a slot with `prefetch_slot`.
-    #[inline]
-    pub fn prefetch(&self, hash: u64, part: Part, prefetch_slot: impl FnMut(u32)) {
-        match part {
-            Part::Entry => self.entries.get(self.wrap(hash as u32 as usize)).into_iter().for_each(prefetch),
-            Part::Slot => self.get(hash, |_| true).into_iter().for_each(prefetch_slot),
-        }
-    }
-
     /// Adds a key, which must not be in the table yet.
     pub fn insert(&mut self, hash: u64, slot: u32) {
         assert!(slot != Entry::FREE.slot, "there are fewer than 2^32 slots");
@@ -176,13 +164,6 @@ impl SlotIndex {
         }
         self.entries[gap] = Entry::FREE;
     }
-}
-
-/// What a search reads, in this order.
-#[derive(Clone, Copy)]
-pub enum Part {
-    Entry,
-    Slot,
 }
 
 #[cfg(test)]

@@ -2,8 +2,8 @@
 
 use clustersim_base::Order;
 use clustersim_base::name::same_text;
-use clustersim_base::slot_index::{Part, key_hash};
-use clustersim_base::{LazyOrder, SlotIndex, SortedMap, prefetch};
+use clustersim_base::slot_index::key_hash;
+use clustersim_base::{LazyOrder, SlotIndex, SortedMap};
 
 use super::{Key, Stored};
 
@@ -33,19 +33,6 @@ impl ObjectSlots {
     /// The slot of the object whose key has this text.
     pub fn find(&self, path: &str) -> Option<u32> {
         self.index.get(key_hash(path), |slot| same_text(self[slot].key.path(), path))
-    }
-
-    /// See [`SlotIndex::prefetch`]. `hash` is that of a key.
-    #[inline]
-    pub fn prefetch(&self, hash: u64, part: Part) {
-        self.index.prefetch(hash, part, |slot| prefetch(&self.slots[slot as usize]));
-    }
-
-    /// Begins to load what a change of this object reads, provided that it is the newest object or
-    /// a new one.
-    pub fn prefetch_newest(&self, key: &Key) {
-        self.prefetch(key_hash(key.path()), Part::Entry);
-        prefetch(&self.slots[self.slots.len().saturating_sub(1)..]);
     }
 
     /// Adds an object whose key has no slot yet. Returns its slot.

@@ -311,11 +311,6 @@ impl ApiServer {
         &self.kinds.get(kind).expect("the kind is served").cache
     }
 
-    /// The cached objects of a kind, if the server has that kind.
-    pub fn slots(&self, kind: Kind) -> Option<&clustersim_objects::ObjectSlots> {
-        self.kinds.get(kind).map(|state| state.cache.slots())
-    }
-
     /// The newest version in the cache. `None` if the cache doesn't contain the object or is not
     /// filled yet.
     pub(super) fn cached(&self, key: &Key) -> Option<&Stored> {

@@ -4,7 +4,7 @@
 
 use clustersim_base::Order;
 use clustersim_base::{LazyOrder, Name, Revision, Time};
-use clustersim_objects::{Key, Kind, ObjectSlots, ObjectsByKey, Stored};
+use clustersim_objects::{Key, Kind, ObjectsByKey, Stored};
 use clustersim_protocol::wire::api::Scope;
 use clustersim_protocol::wire::etcd::{KeyValue, WatchEvent};
 
@@ -41,10 +41,6 @@ impl KindCache {
 
     pub fn get(&self, key: &Key) -> Option<&Stored> {
         self.objects.get(key)
-    }
-
-    pub fn slots(&self) -> &ObjectSlots {
-        self.objects.slots()
     }
 
     pub fn objects(&self) -> impl Iterator<Item = &Stored> {

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 pub use changes::KeyChange;
 use clustersim_base::planted::{Bug, Planted};
-use clustersim_base::slot_index::{Part, key_hash};
+use clustersim_base::slot_index::key_hash;
 use clustersim_base::{Cause, LazyOrder, Revision, SlotIndex, SortedMap, SortedSet, stable_hash};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::{Alarm, EtcdError, KeyValue, LeaseId, StoreKey, Value};
@@ -221,12 +221,6 @@ impl Store {
     fn ordered(&self) -> &SortedMap<StoreKey, u32> {
         let used = self.versions.slots.iter().zip(0..).filter(|(slot, _)| !Arc::ptr_eq(&slot.key, &self.empty_key));
         self.ordered.get(used.map(|(slot, number)| (slot.key.clone(), number)))
-    }
-
-    /// See [`SlotIndex::prefetch`]. `hash` is that of a key.
-    #[inline]
-    pub fn prefetch(&self, hash: u64, part: Part) {
-        self.by_key.prefetch(hash, part, |slot| self.versions.prefetch(slot));
     }
 
     fn find(&self, key: &str) -> Option<u32> {

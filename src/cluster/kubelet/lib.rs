@@ -371,7 +371,7 @@ impl Actor for Kubelet {
             self.boot(now, incarnation, out);
         }
         let pause = now.since(self.deadline());
-        self.session.prefetch(&input);
+        self.session.prefetch();
         self.active.iter().for_each(|active| active.pods.workers.prefetch());
         let mut outputs = Vec::new();
         let is_of_watch = matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));

@@ -137,10 +137,6 @@ impl Scheduler {
         &self.snapshot
     }
 
-    pub fn cache(&self) -> &clustersim_protocol::client::Cache {
-        self.session.cache()
-    }
-
     /// The informer caches, for invariant checks.
     pub fn informers(&self) -> Informers<'_> {
         self.session.informers()

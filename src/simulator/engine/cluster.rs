@@ -5,7 +5,6 @@
 //! compare members with each other.
 
 mod heartbeats;
-mod prefetch;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -623,7 +622,6 @@ impl Actors for Cluster {
 
     #[inline(always)]
     fn message_sent(&mut self, now: Time, (from, conn): (Address, Conn), message: &Message, recorder: &mut Recorder) {
-        self.prefetch_for(message);
         if let Message::Raft(message) = message {
             self.checks.members.message_sent(message, &mut recorder.violations);
         } else if let (Address::Manager(replica), Message::ApiRequest(request)) = (from, message) {

@@ -38,9 +38,6 @@ pub trait Host {
     /// The same for the container runtime of a machine.
     fn prefetch_runtime(&self, _machine: clustersim_protocol::wire::MachineId) {}
 
-    /// The same for a connection that is about to be written to.
-    fn prefetch_connection(&self, _conn: Conn) {}
-
     /// Whether a process may start now. If not, the host starts it as soon as it can.
     fn may_start(&self, _address: Address) -> bool {
         true

@@ -489,7 +489,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
     #[inline(always)]
     fn write(&mut self, from: Address, conn: Conn, cause: Cause, message: Message) {
         self.messages += 1;
-        self.prefetch_connection(from, conn);
         self.counting.message_sent(self.now, from, &message);
         let (history, violations) = (self.history.as_ref(), &mut self.recorder.violations);
         #[cfg(feature = "planted-bugs")]

@@ -10,7 +10,7 @@
 mod ahead;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Map, Name, Stream, Time, prefetch};
+use clustersim_base::{Cause, Duration, Map, Name, Stream, Time};
 use clustersim_protocol::wire::MachineId;
 
 use self::ahead::Delays;
@@ -208,12 +208,6 @@ impl Links {
         self.delays.push([(low, high), (high, low)].map(direction));
         self.used.insert((low, high), link);
         link
-    }
-
-    /// Begins to load the next delays of a link.
-    #[inline]
-    pub fn prefetch(&self, link: Link) {
-        prefetch(&self.delays[link.0 as usize]);
     }
 
     /// Draws how long a message takes from one machine to another.

@@ -188,10 +188,6 @@ impl Cache {
         pods.map(|(stored, slot)| (stored.key.clone(), slot))
     }
 
-    pub fn slots(&self) -> &ObjectSlots {
-        &self.slots
-    }
-
     /// All objects in an order that must not reach an output.
     pub fn unordered(&self) -> impl Iterator<Item = &Stored> {
         self.slots.unordered().map(|(stored, _)| stored)

@@ -8,7 +8,7 @@
 //!
 //! Both are state of a process and are lost when it ends.
 
-use clustersim_base::{Duration, Map, Name, Order, Time, prefetch, stable_hash};
+use clustersim_base::{Duration, Map, Name, Order, Time, stable_hash};
 
 use crate::wire::ObjectEvent;
 
@@ -113,8 +113,6 @@ impl Correlator {
     /// Handles an event that was reported at `now`. `id` must be new. `None` if the event is not
     /// written because there have been too many about its object.
     pub fn report(&mut self, now: Time, id: Time, event: &ObjectEvent) -> Option<EventWrite> {
-        prefetch(&*self.tags);
-        prefetch(&self.notes[self.notes.len().saturating_sub(1)..]);
         let report = Report::new(now, id, event);
         if self.caches.is_none() && self.is_surely_new(&report) {
             self.tags.push(report.tag());

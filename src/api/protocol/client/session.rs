@@ -194,13 +194,8 @@ impl<T> Session<T> {
         (self.cache, self.keeps_objects) = (Cache::default(), false);
     }
 
-    /// Begins to load what this input will probably read.
-    pub fn prefetch(&self, input: &Input<ClientMessage>) {
-        if let Input::Data(_, response) = input
-            && let Body::Watch(WatchEvent::Added(stored) | WatchEvent::Modified(stored)) = &response.body
-        {
-            self.cache.slots().prefetch_newest(&stored.key);
-        }
+    /// Begins to load the lists that most inputs read.
+    pub fn prefetch(&self) {
         prefetch(&*self.limiters);
         prefetch(&*self.reflectors);
     }

@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 
 use clustersim_base::name::same_text;
-use clustersim_base::{Cause, Revision, prefetch};
+use clustersim_base::{Cause, Revision};
 use clustersim_protocol::wire::etcd::{StoreKey, Value};
 
 use super::leases::LeaseRef;
@@ -170,12 +170,6 @@ impl Versions {
 
     pub fn slot(&self, slot: u32) -> &Slot {
         &self.slots[slot as usize]
-    }
-
-    /// Begins to load what a write of the key reads.
-    pub fn prefetch(&self, slot: u32) {
-        prefetch(self.slot(slot));
-        self.bases.get(slot as usize).into_iter().for_each(prefetch);
     }
 
     /// The newest version of a key; `None` if the key doesn't exist.

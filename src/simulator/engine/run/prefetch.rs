@@ -1,7 +1,7 @@
 //! Loads the state of a node into the processor's cache shortly before its event.
 
 use clustersim_base::prefetch;
-use clustersim_protocol::wire::{Address, Conn, MachineId, NodeId};
+use clustersim_protocol::wire::{Address, MachineId, NodeId};
 
 use super::{Actors, Engine};
 use crate::engine::event::{Event, HostEvent, Pending};
@@ -59,15 +59,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if !matches!((&next, &later), (Due::Other, Due::Other)) {
             self.prefetch_for(next);
             self.prefetch_for(later);
-        }
-    }
-
-    /// Begins to load a connection that may be one of a kubelet, before a message is checked and
-    /// sent on it.
-    #[inline]
-    pub(super) fn prefetch_connection(&self, from: Address, conn: Conn) {
-        if matches!(from, Address::Api(_) | Address::Kubelet(_)) && self.processes.len() >= MANY_PROCESSES {
-            self.host.prefetch_connection(conn);
         }
     }
 

@@ -10,7 +10,7 @@
 
 use std::ops::{Deref, DerefMut};
 
-use clustersim_base::{Cause, Duration, Order, Time, prefetch};
+use clustersim_base::{Cause, Duration, Order, Time};
 use clustersim_protocol::wire::{Address, CloseReason, Conn, KeepAlive, MachineId, Message};
 
 use crate::models::network::Link;
@@ -213,13 +213,6 @@ impl Connections {
     pub fn with_link(&mut self, conn: Conn) -> Option<(&mut Connection, Link)> {
         let link = self.numbers.get(conn.0 as usize)?.link;
         Some((self.get(conn)?, link))
-    }
-
-    /// Begins to load a connection. Returns its link.
-    #[inline]
-    pub fn prefetch(&self, conn: Conn) -> Option<Link> {
-        prefetch(&self.connections[self.place(conn)?]);
-        Some(self.numbers[conn.0 as usize].link)
     }
 
     /// The side of `address`, if that side is still open.

@@ -510,11 +510,6 @@ impl Host for SimHost {
         self.processes.prefetch(address);
     }
 
-    #[inline]
-    fn prefetch_connection(&self, conn: Conn) {
-        self.connections.prefetch(conn).inspect(|link| self.links.prefetch(*link));
-    }
-
     fn prefetch_runtime(&self, machine: MachineId) {
         prefetch(&self.machines[machine.0 as usize]);
         self.runtimes.prefetch(machine);
