@@ -7,6 +7,13 @@ use std::hash::{BuildHasher, Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3Default;
 
+/// The hash of a key. For texts as long as keys, it is faster than [`stable_hash`]. It must be the
+/// same in every process, because the hash of an etcd store includes it.
+#[inline]
+pub fn key_hash(key: &str) -> u64 {
+    xxhash_rust::xxh3::xxh3_64(key.as_bytes())
+}
+
 /// A 128-bit digest, printed as 32 hex digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Digest(pub u128);

@@ -2,8 +2,8 @@
 
 use clustersim_base::Order;
 use clustersim_base::name::same_text;
-use clustersim_base::slot_index::key_hash;
-use clustersim_base::{LazyOrder, SlotIndex, SortedMap};
+use clustersim_base::{LazyOrder, SortedMap, key_hash};
+use hashbrown::HashTable;
 
 use super::{Key, Stored};
 
@@ -12,7 +12,8 @@ use super::{Key, Stored};
 pub struct ObjectSlots {
     slots: Vec<Option<Stored>>,
     free: Vec<u32>,
-    index: SlotIndex,
+    /// The filled slots, by the hashes of their keys.
+    index: HashTable<u32>,
 }
 
 impl ObjectSlots {
@@ -27,12 +28,12 @@ impl ObjectSlots {
     /// Makes room for so many objects, and for some that will follow.
     pub fn reserve(&mut self, more: usize) {
         self.slots.reserve_exact(more + more / 8 + 1);
-        self.index.reserve(more);
+        self.index.reserve(more, hash_in(&self.slots));
     }
 
     /// The slot of the object whose key has this text.
     pub fn find(&self, path: &str) -> Option<u32> {
-        self.index.get(key_hash(path), |slot| same_text(self[slot].key.path(), path))
+        self.index.find(key_hash(path), |slot| same_text(self[*slot].key.path(), path)).copied()
     }
 
     /// Adds an object whose key has no slot yet. Returns its slot.
@@ -41,7 +42,7 @@ impl ObjectSlots {
             self.slots.push(None);
             u32::try_from(self.slots.len() - 1).expect("there are fewer than 2^32 objects")
         });
-        self.index.insert(key_hash(stored.key.path()), slot);
+        self.index.insert_unique(key_hash(stored.key.path()), slot, hash_in(&self.slots));
         self.slots[slot as usize] = Some(stored);
         slot
     }
@@ -53,7 +54,8 @@ impl ObjectSlots {
 
     pub fn remove(&mut self, slot: u32) -> Stored {
         let stored = self.slots[slot as usize].take().expect(FILLED);
-        self.index.remove(key_hash(stored.key.path()), slot);
+        let entry = self.index.find_entry(key_hash(stored.key.path()), |other| *other == slot);
+        entry.expect("a filled slot is in the index").remove();
         self.free.push(slot);
         stored
     }
@@ -72,6 +74,11 @@ impl ObjectSlots {
 }
 
 const FILLED: &str = "the slot of an object is filled";
+
+/// Hashes the key in a slot when the index grows.
+fn hash_in(slots: &[Option<Stored>]) -> impl Fn(&u32) -> u64 {
+    |slot| key_hash(slots[*slot as usize].as_ref().expect(FILLED).key.path())
+}
 
 impl std::ops::Index<u32> for ObjectSlots {
     type Output = Stored;

@@ -22,12 +22,12 @@ use std::sync::Arc;
 
 pub use changes::KeyChange;
 use clustersim_base::planted::{Bug, Planted};
-use clustersim_base::slot_index::key_hash;
-use clustersim_base::{Cause, LazyOrder, Revision, SlotIndex, SortedMap, SortedSet, stable_hash};
+use clustersim_base::{Cause, LazyOrder, Revision, SortedMap, SortedSet, key_hash, stable_hash};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::{Alarm, EtcdError, KeyValue, LeaseId, StoreKey, Value};
 use counted::CountedRevisions;
 pub use counted::Rewrites;
+use hashbrown::HashTable;
 use keys::{Slot, Version, Versions};
 use leases::Leases;
 pub use txn::{Answered, put_bytes, validate};
@@ -46,7 +46,7 @@ pub struct Store {
     /// slots.
     versions: Versions,
     free: Vec<u32>,
-    by_key: SlotIndex,
+    by_key: HashTable<u32>,
     ordered: LazyOrder<StoreKey, u32>,
     leases: Leases,
     alarms: SortedSet<(Member, Alarm)>,
@@ -89,7 +89,7 @@ impl Store {
             compacted: Revision::ZERO,
             versions: Versions::default(),
             free: Vec::new(),
-            by_key: SlotIndex::default(),
+            by_key: HashTable::new(),
             ordered: LazyOrder::default(),
             leases: Leases::default(),
             alarms: SortedSet::new(),
@@ -230,7 +230,7 @@ impl Store {
     #[inline]
     fn search(&self, key: &str) -> Search {
         let hash = key_hash(key);
-        Search { hash, slot: self.by_key.get(hash, |slot| self.versions.slot(slot).has_key(key)) }
+        Search { hash, slot: self.by_key.find(hash, |slot| self.versions.slot(*slot).has_key(key)).copied() }
     }
 
     /// The slot that a search for this key has found, or else a new one.
@@ -249,7 +249,7 @@ impl Store {
                 slots.len() as u32 - 1
             }
         };
-        self.by_key.insert(hash, slot);
+        self.by_key.insert_unique(hash, slot, |slot| key_hash(&self.versions.slot(*slot).key));
         self.ordered.set(key, Some(&slot));
         slot
     }
@@ -331,7 +331,7 @@ impl Store {
         })?;
         if is_empty {
             let key = self.versions.slot(at).key.clone();
-            self.by_key.remove(key_hash(&key), at);
+            self.by_key.find_entry(key_hash(&key), |slot| *slot == at).expect("a used slot is in the index").remove();
             self.ordered.set(&key, None);
             self.versions.slots[at as usize].key = self.empty_key.clone();
             self.free.push(at);

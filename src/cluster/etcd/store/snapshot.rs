@@ -2,10 +2,10 @@
 //! observed, including its history. A real etcd also sends its whole database to a member that has
 //! fallen behind.
 
-use clustersim_base::slot_index::key_hash;
-use clustersim_base::{Cause, Revision};
+use clustersim_base::{Cause, Revision, key_hash};
 use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::{Alarm, KeyValue, LeaseId, LeaseRecord, StoreSnapshot, Value};
+use hashbrown::HashTable;
 
 use super::keys::Version;
 use super::leases::LeaseRef;
@@ -23,7 +23,7 @@ impl Store {
         };
         store.hash = snapshot.hash;
         store.versions.reserve(snapshot.kvs.len());
-        store.by_key.reserve(snapshot.kvs.len());
+        store.by_key = HashTable::with_capacity(snapshot.kvs.len());
         store.alarms = snapshot.alarms.iter().copied().collect();
         snapshot.leases.iter().for_each(|lease| store.leases.restore(lease));
         for kv in &snapshot.kvs {
