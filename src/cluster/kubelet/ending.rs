@@ -92,7 +92,7 @@ impl Pods for PodManager {
 impl PodManager {
     fn evictable(&self) -> impl Iterator<Item = &PodWorker> {
         let active = self.workers.values().filter(|worker| worker.admitted && worker.stage != Stage::Terminated);
-        active.filter(|worker| !worker.is_api_terminal())
+        active.filter(|worker| !worker.is_api_terminal()).map(Box::as_ref)
     }
 
     fn end_evicted(&mut self, uid: &Uid, message: String, grace: Duration, env: &mut Env) {

@@ -372,7 +372,6 @@ impl Actor for Kubelet {
         }
         let pause = now.since(self.deadline());
         self.session.prefetch();
-        self.active.iter().for_each(|active| active.pods.workers.prefetch());
         let mut outputs = Vec::new();
         let is_of_watch = matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));
         let input = match input {

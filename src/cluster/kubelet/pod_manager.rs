@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Map, Order, PrefixMap, SortedMap, SortedSet, Stream, Time};
+use clustersim_base::{Cause, Duration, Map, Order, SortedMap, SortedSet, Stream, Time};
 use clustersim_objects::node::NodeImage;
 use clustersim_objects::{Key, Kind, Pod, Stored, Uid};
 use clustersim_protocol::client::Change;
@@ -47,7 +47,7 @@ pub(super) enum Deferred {
 /// timer.
 pub(super) struct PodManager {
     pub(super) shared: Shared,
-    pub(super) workers: PrefixMap<Uid, PodWorker>,
+    pub(super) workers: SortedMap<Uid, Box<PodWorker>>,
     by_key: Map<Key, Uid>,
     /// The key of this kubelet's Node, from the first admission on.
     node_key: Option<Key>,
@@ -94,7 +94,7 @@ impl PodManager {
                 first_start,
                 deferred: Vec::new(),
             },
-            workers: PrefixMap::default(),
+            workers: SortedMap::new(),
             by_key: Map::default(),
             node_key: None,
             orphans: SortedMap::new(),
@@ -129,7 +129,10 @@ impl PodManager {
     }
 
     pub fn admitted(&self) -> impl Iterator<Item = &Pod> {
-        self.workers.values().filter(|worker| worker.admitted && worker.stage != Stage::Terminated).map(PodWorker::pod)
+        self.workers
+            .values()
+            .filter(|worker| worker.admitted && worker.stage != Stage::Terminated)
+            .map(|worker| worker.pod())
     }
 
     pub fn deadline(&self) -> Time {
@@ -258,7 +261,7 @@ impl PodManager {
         if worker.stage == Stage::Sync && worker.pod().meta.is_deleting() {
             worker.terminate_as_deleted(&mut self.shared, env);
         }
-        self.workers.insert(uid.clone(), worker);
+        self.workers.insert(uid.clone(), Box::new(worker));
         self.sync(&uid, env);
     }
 

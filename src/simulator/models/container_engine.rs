@@ -21,7 +21,7 @@ mod pause;
 
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, PrefixMap, Prefixed, SortedMap, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time};
 use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::MachineId;
@@ -93,9 +93,9 @@ pub struct ContainerEngine {
     times: Arc<RuntimeTimes>,
     stream: Stream,
     addresses: Addresses,
-    sandboxes: PrefixMap<Uid, SandboxInfo>,
+    sandboxes: SortedMap<Uid, SandboxInfo>,
     by_ip: Map<PodIp, Uid>,
-    containers: PrefixMap<ContainerId, Container>,
+    containers: SortedMap<ContainerId, Container>,
     images: ImageStore,
     pulling: SortedMap<Name, Vec<Requester>>,
     pending: SortedMap<(Time, u64), Pending>,
@@ -228,9 +228,9 @@ impl ContainerEngine {
             times: times.into(),
             stream,
             addresses: Addresses::of(block),
-            sandboxes: PrefixMap::default(),
+            sandboxes: SortedMap::new(),
             by_ip: Map::default(),
-            containers: PrefixMap::default(),
+            containers: SortedMap::new(),
             images,
             pulling: SortedMap::new(),
             pending: SortedMap::new(),
@@ -442,12 +442,6 @@ impl ContainerEngine {
         };
         let (_, container) = self.of(uid).find(|(_, container)| container.runs() && serves(container))?;
         Some(Answering { pod, container: &container.name, cpu_milli: container.cpu_milli })
-    }
-
-    /// Begins to load the state that most operations read.
-    pub fn prefetch(&self) {
-        self.sandboxes.prefetch();
-        self.containers.prefetch();
     }
 
     /// The address of a pod.
@@ -719,7 +713,8 @@ impl ContainerEngine {
     }
 
     fn of<'a>(&'a self, pod: &'a Uid) -> impl Iterator<Item = (&'a ContainerId, &'a Container)> {
-        self.containers.with_prefix(pod.prefix()).filter(move |(id, _)| id.pod == *pod)
+        let first = ContainerId { pod: pod.clone(), index: 0, attempt: 0 };
+        self.containers.range(first..).take_while(move |(id, _)| id.pod == *pod)
     }
 
     /// Creates a container and removes the previous attempt's exited container. The kubelet's

@@ -1,7 +1,7 @@
 //! The protocol between a kubelet and its container runtime: the verbs and events of the CRI
 //! (kubernetes/cri-api, `pkg/apis/runtime/v1/api.proto`).
 
-use clustersim_base::{Duration, Name, Prefixed, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::pod::{PodIp, pull_secrets};
 use clustersim_objects::{Key, Pod, Uid};
 use serde::{Deserialize, Serialize};
@@ -15,12 +15,6 @@ pub struct ContainerId {
     pub pod: Uid,
     pub index: u16,
     pub attempt: u32,
-}
-
-impl Prefixed for ContainerId {
-    fn prefix(&self) -> u32 {
-        self.pod.prefix()
-    }
 }
 
 /// A kubelet's request to its container runtime.

@@ -321,7 +321,6 @@ impl SimHost {
     }
 
     fn wake_runtime(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
-        self.runtimes.get(&id).into_iter().for_each(ContainerEngine::prefetch);
         // An earlier wake-up has replaced this one, as in `wake_registry`.
         if self.machine(id).runtime_armed > now {
             return;
