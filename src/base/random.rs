@@ -42,20 +42,7 @@ impl Seed {
 #[derive(Clone, Debug)]
 pub struct Stream(ChaCha8Rng);
 
-/// How many numbers a stream has given.
-#[derive(Clone, Copy)]
-pub struct Position(u64);
-
 impl Stream {
-    pub fn position(&self) -> Position {
-        Position(self.0.get_word_pos() as u64)
-    }
-
-    /// Goes back to an earlier position, so that the stream gives the same numbers again.
-    pub fn go_to(&mut self, position: Position) {
-        self.0.set_word_pos(position.0.into());
-    }
-
     #[inline]
     pub fn next_u64(&mut self) -> u64 {
         self.0.next_u64()

@@ -38,15 +38,6 @@ pub enum Distribution {
     },
 }
 
-/// A draw that has taken its random numbers. See [`Distribution::begin`].
-#[derive(Clone, Copy, Default)]
-pub struct Draw {
-    /// The result, or the median of a log-normal distribution.
-    value: Duration,
-    /// For the latter: sigma, and the uniform random number.
-    spread: Option<(f64, f64)>,
-}
-
 fn scaled(base: Duration, factor: f64) -> Duration {
     Duration::from_secs_f64(base.as_secs_f64() * factor)
 }
@@ -76,36 +67,7 @@ impl Distribution {
         Duration::from_secs_f64(seconds)
     }
 
-    /// Computes the results of draws. Each stage is done for all of them, so that the processor can
-    /// overlap their operations.
-    #[inline]
-    pub fn finish<const N: usize>(draws: [Draw; N]) -> [Duration; N] {
-        let mut numbers = [0.0; N];
-        for (draw, number) in draws.iter().zip(&mut numbers) {
-            *number = draw.spread.map_or(0.0, |(sigma, unit)| sigma * maths::normal_quantile(unit));
-        }
-        for (draw, number) in draws.iter().zip(&mut numbers) {
-            *number = draw.spread.map_or(0.0, |_| maths::exp(*number));
-        }
-        std::array::from_fn(|at| draws[at].spread.map_or(draws[at].value, |_| scaled(draws[at].value, numbers[at])))
-    }
-
-    /// Takes the random numbers of a draw, but leaves slow computations to
-    /// [`Distribution::finish`].
-    #[inline]
-    pub fn begin(&self, stream: &mut Stream) -> Draw {
-        let mut part = self;
-        while let Distribution::Mixture { weight, first, second } = part {
-            part = if stream.chance(*weight) { first } else { second };
-        }
-        match part {
-            Distribution::LogNormal { median, sigma } => Draw { value: *median, spread: Some((*sigma, stream.unit())) },
-            other => Draw { value: other.sample(stream), spread: None },
-        }
-    }
-
-    /// Draws a duration. [`Distribution::begin`] handles log-normal distributions and mixtures, and
-    /// calls this function only for the others.
+    /// Draws a duration.
     pub fn sample(&self, stream: &mut Stream) -> Duration {
         match self {
             Distribution::Constant(value) => *value,
@@ -124,9 +86,9 @@ impl Distribution {
                     Duration::from_secs_f64(low + (high - low) * (place - below as f64))
                 }
             },
-            Distribution::LogNormal { .. } | Distribution::Mixture { .. } => {
-                let [value] = Distribution::finish([self.begin(stream)]);
-                value
+            Distribution::LogNormal { median, sigma } => scaled(*median, maths::exp(sigma * stream.normal())),
+            Distribution::Mixture { weight, first, second } => {
+                if stream.chance(*weight) { first } else { second }.sample(stream)
             }
         }
     }

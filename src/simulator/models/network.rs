@@ -7,13 +7,10 @@
 //! Messages that don't rely on one connection ([`Links::passage`]) may also be lost, duplicated or
 //! reordered.
 
-mod ahead;
-
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Map, Name, Stream, Time};
 use clustersim_protocol::wire::MachineId;
 
-use self::ahead::Delays;
 use super::distribution::Distribution;
 
 /// One-way latencies by the distance between two machines. The values are our choice; the etcd.io
@@ -156,8 +153,8 @@ pub struct Links {
     places: Vec<[u32; 3]>,
     /// The links that have been used, by their machines. The lower machine comes first.
     used: Map<(MachineId, MachineId), Link>,
-    /// For each [`Link`]: the direction from the lower machine, and the one to it.
-    delays: Vec<[Delays; 2]>,
+    /// For each [`Link`]: the delays from the lower machine, and those to it.
+    streams: Vec<[Stream; 2]>,
     /// Separate streams for the heartbeats of nodes, so that their number doesn't change other
     /// delays.
     heartbeat_streams: Map<(MachineId, MachineId), Box<Stream>>,
@@ -186,7 +183,7 @@ impl Links {
             network,
             places,
             used: Map::default(),
-            delays: Vec::new(),
+            streams: Vec::new(),
             heartbeat_streams: Map::default(),
             passage_streams: Map::default(),
             seed,
@@ -203,9 +200,9 @@ impl Links {
 
     #[cold]
     fn add_link(&mut self, low: MachineId, high: MachineId) -> Link {
-        let link = Link(u32::try_from(self.delays.len()).expect("a run uses fewer than 2^32 links"));
-        let direction = |(from, to)| Delays::new(stream_of(self.seed, "network", from, to));
-        self.delays.push([(low, high), (high, low)].map(direction));
+        let link = Link(u32::try_from(self.streams.len()).expect("a run uses fewer than 2^32 links"));
+        let direction = |(from, to)| stream_of(self.seed, "network", from, to);
+        self.streams.push([(low, high), (high, low)].map(direction));
         self.used.insert((low, high), link);
         link
     }
@@ -220,9 +217,8 @@ impl Links {
     #[inline]
     pub fn delay_on(&mut self, link: Link, from: MachineId, to: MachineId) -> Duration {
         debug_assert_eq!(link.0, self.between(from, to).0);
-        let delays = &mut self.delays[link.0 as usize][usize::from(from > to)];
-        let route = || Route::of(&self.network, &self.places, from, to);
-        if self.slows.is_empty() { delays.next(route) } else { maybe_slowed(delays, route(), &self.slows, from, to) }
+        let stream = &mut self.streams[link.0 as usize][usize::from(from > to)];
+        Route::of(&self.network, &self.places, from, to).draw(slows_of(&self.slows, from, to), stream)
     }
 
     /// The same for a heartbeat of a node on its way to an API server or back.
@@ -341,21 +337,11 @@ fn stream_of(seed: Seed, purpose: &str, from: MachineId, to: MachineId) -> Strea
     seed.stream(&format!("{purpose} {} -> {}", from.0, to.0))
 }
 
-/// Draws a delay while some links are slow.
-#[inline(never)]
-fn maybe_slowed(delays: &mut Delays, route: Route<'_>, slows: &[Slow], from: MachineId, to: MachineId) -> Duration {
-    if slows_of(slows, from, to).next().is_none() {
-        return delays.next(|| route);
-    }
-    route.draw(slows_of(slows, from, to), delays.stream(route))
-}
-
 fn slows_of(slows: &[Slow], from: MachineId, to: MachineId) -> impl Iterator<Item = &Slow> {
     slows.iter().filter(move |slow| crosses(&slow.from, &slow.to, false, from, to))
 }
 
 /// The undisturbed way from one machine to another.
-#[derive(Clone, Copy)]
 struct Route<'a> {
     latency: &'a Distribution,
     loss: f64,
@@ -445,27 +431,6 @@ mod tests {
         links.end(4);
         assert_eq!(links.passage(HERE, THERE), None);
         assert!(links.is_reliable());
-    }
-
-    #[test]
-    fn delays_that_are_drawn_ahead_equal_single_draws_when_disturbances_come_and_go() {
-        let network = Network { loss: 0.2, ..Network::default() };
-        let mut links = Links::new(network.clone(), &[place(), place()], Seed(7));
-        let ways = [(HERE, THERE), (THERE, HERE), (HERE, HERE)];
-        let mut streams = ways.map(|(from, to)| stream_of(Seed(7), "network", from, to));
-        let mut choices = Seed(1).stream("choices");
-        for _ in 0..3000 {
-            match choices.index(20) {
-                0 => links.add_slow(0, &[HERE], &[THERE], network.same_zone.clone(), 0.1),
-                1 | 2 => links.end(0),
-                number => {
-                    let ((from, to), stream) = (ways[number % 3], &mut streams[number % 3]);
-                    let route = Route::of(&network, &links.places, from, to);
-                    let single = route.draw(slows_of(&links.slows, from, to), stream);
-                    assert_eq!(links.delay(from, to), single);
-                }
-            }
-        }
     }
 
     #[test]
