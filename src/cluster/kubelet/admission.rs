@@ -41,7 +41,7 @@ pub(super) const REJECTED: &str = "Pod was rejected: ";
 const OUT_OF: &str = "OutOf";
 
 /// Why the kubelet failed a pod: `status.reason` and `status.message`.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct PodFailure {
     pub reason: String,
     pub message: String,

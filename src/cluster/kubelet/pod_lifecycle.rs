@@ -584,7 +584,6 @@ impl PodWorker {
             let (pod, key, uid) = (self.pod(), pod_key(&self.stored), self.uid().clone());
             let object = Pod { meta: pod.meta.clone(), spec: pod.spec.clone(), node: pod.node.clone(), status };
             let object = Arc::<Object>::new(object.into());
-            self.reported = Some((object.clone(), self.own_inputs()));
             let patch = Patch::Status { object, uid: uid.clone() };
             self.reporting = true;
             self.reported_revision = self.stored.revision;
@@ -605,7 +604,6 @@ impl PodWorker {
     /// Handles the answer to a status patch.
     pub fn status_answered(&mut self, result: Result<Option<Stored>, ApiError>, shared: &mut Shared, env: &mut Env) {
         self.reporting = false;
-        let reported = self.reported.take();
         match result {
             Ok(Some(stored)) if stored.object.meta().uid == *self.uid() => {
                 if stored.revision == self.reported_revision {
@@ -614,11 +612,6 @@ impl PodWorker {
                     self.report_at = next_status_pass(env);
                 }
                 self.adopt_version(stored, shared, env);
-                // Computing a status from its own result changes nothing, so the next sync can skip
-                // that unless an input has changed meanwhile.
-                if reported.is_some_and(|(pod, inputs)| inputs == self.own_inputs() && pod == self.stored.object) {
-                    self.agreed_inputs = self.status_inputs();
-                }
             }
             Ok(_) => {}
             Err(error) => self.report_failed(&error, env),

@@ -1,7 +1,7 @@
 //! The status of a pod as its kubelet reports it: phase, conditions and container statuses (k/k
 //! `pkg/kubelet/kubelet_pods.go`).
 
-use clustersim_base::{Name, Time, stable_hash};
+use clustersim_base::{Name, Time};
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::{Condition, Conditions, ContainerState, ContainerStatus, Phase, PodStatus};
 use clustersim_protocol::wire::container::Exit;
@@ -118,35 +118,8 @@ impl PodWorker {
     }
 
     /// The status to report, if it differs from the one in the API.
-    ///
-    /// Most syncs change nothing that a status shows. If two statuses were equal, they stay equal
-    /// while the inputs do, because the time only enters what has changed.
-    pub(super) fn changed_status(&mut self, now: Time) -> Option<PodStatus> {
-        let inputs = self.status_inputs();
-        if inputs == self.agreed_inputs {
-            debug_assert_eq!(self.status(now), self.pod().status, "`status_inputs` lacks an input of the status");
-            return None;
-        }
-        let status = self.status(now);
-        if status == self.pod().status {
-            self.agreed_inputs = inputs;
-            return None;
-        }
-        Some(status)
-    }
-
-    /// A hash of everything that [`PodWorker::status`] reads and that can change.
-    pub(super) fn status_inputs(&self) -> u64 {
-        stable_hash(&(self.stored.revision, self.own_inputs()))
-    }
-
-    /// Like [`PodWorker::status_inputs`], but without the version of the Pod.
-    pub(super) fn own_inputs(&self) -> u64 {
-        let pod = stable_hash(&(self.stage, self.admitted, &self.failure, self.sandbox));
-        self.containers.iter().fold(pod, |hash, record| {
-            let ContainerRecord { attempt, observed, started_at, exit, last, waiting, started, ready, .. } = record;
-            stable_hash(&(hash, attempt, observed, started_at, exit, last, waiting, started, ready))
-        })
+    pub(super) fn changed_status(&self, now: Time) -> Option<PodStatus> {
+        Some(self.status(now)).filter(|status| *status != self.pod().status)
     }
 
     /// The status to report. Once it is stored, equal inputs must give the same status again.

@@ -57,22 +57,17 @@ pub(super) struct PodWorker {
     pub reporting: bool,
     /// Revision of the Pod when the last status patch was sent.
     pub reported_revision: Revision,
-    /// While a status patch is in progress: the Pod in it, and the [`PodWorker::own_inputs`] of its
-    /// status.
-    pub reported: Option<(Arc<Object>, u64)>,
     /// When a failed status patch or delete request is repeated.
     pub report_at: Time,
     /// Others have changed the Pod's status in the API. It is corrected at this time, or earlier if
     /// this kubelet's own status differs from the one with this hash.
     pub correction: Option<Box<(Time, u64)>>,
-    /// The last [`PodWorker::status_inputs`] for which the status was equal to the one in `stored`.
-    pub agreed_inputs: u64,
     /// The time under which this pod is in the pod manager's timers.
     pub wake_at: Time,
 }
 
 /// The stage of a pod worker.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stage {
     Sync,
     Terminating,
@@ -80,7 +75,7 @@ pub(super) enum Stage {
 }
 
 /// The sandbox of a pod: its network namespace and address.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Sandbox {
     None,
     Running(PodIp),
@@ -137,7 +132,7 @@ pub(super) enum State {
 }
 
 /// The container's state at the last relist.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Observed {
     Waiting,
     Running,
@@ -148,7 +143,7 @@ pub(super) enum Observed {
 }
 
 /// Why a container is waiting, as reported in its status.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Waiting {
     Creating,
     ErrImagePull,
@@ -310,10 +305,8 @@ impl PodWorker {
             final_relist_at: Time::ZERO,
             reporting: false,
             reported_revision: Revision::ZERO,
-            reported: None,
             report_at: Time::NEVER,
             correction: None,
-            agreed_inputs: 0,
             wake_at: Time::NEVER,
             stored,
         }
