@@ -101,12 +101,6 @@ impl<T: Default> Queue<T> {
         self.near.first() == Some(self.last.nanos())
     }
 
-    /// After [`Queue::next_time`]: the earliest item, and one of those that follow it soon.
-    #[inline]
-    pub fn soon(&self) -> [Option<&T>; 2] {
-        [self.near.get(0), if self.near.len() > 1 { self.near.get(1) } else { self.far.any_of_first() }]
-    }
-
     /// Moves the earliest items into the sorted array if it is empty.
     #[inline]
     fn refill(&mut self) {
@@ -188,11 +182,6 @@ impl<T: Default> Near<T> {
             place -= 1;
         }
         keys[place] = (key, slot);
-    }
-
-    #[inline]
-    fn get(&self, nth: usize) -> Option<&T> {
-        Some(&self.slots[self.keys.get(self.head + nth)?.1 as usize])
     }
 
     #[inline]
@@ -334,13 +323,6 @@ impl<T: Default> Far<T> {
     fn first(&self) -> Option<(usize, usize)> {
         let level = self.levels.trailing_zeros() as usize;
         Some((level, self.filled.get(level)?.trailing_zeros() as usize))
-    }
-
-    /// An item of the earliest bucket.
-    #[inline]
-    fn any_of_first(&self) -> Option<&T> {
-        let (level, digit) = self.first()?;
-        self.buckets[level * FANOUT + digit].first().map(|(_, item)| item)
     }
 
     /// Removes all items. Those of equal time stay in order.

@@ -133,12 +133,6 @@ pub struct Stored {
 }
 
 impl Stored {
-    /// Begins to load the key's text and the object into the cache.
-    pub fn prefetch(&self) {
-        clustersim_base::prefetch(&**self.key.path());
-        clustersim_base::prefetch(&*self.object);
-    }
-
     /// Creates the key from the object.
     pub fn new(revision: Revision, cause: Cause, object: Arc<Object>) -> Stored {
         Stored { key: object.key(), revision, cause, object }

@@ -118,12 +118,7 @@ impl EventRing {
             let oldest = self.places.front().map_or(Revision::ZERO, |(revision, _)| *revision);
             self.floor = gone.max(Revision(oldest.0.saturating_sub(1)));
         }
-        while self.events.pop_front_if(|event| event.revision <= self.floor).is_some() {
-            // Dropping an event reads both of its versions. Load them a few events ahead.
-            if let Some(event) = self.events.get(2) {
-                event.old.iter().chain(&event.new).for_each(Stored::prefetch);
-            }
-        }
+        while self.events.pop_front_if(|event| event.revision <= self.floor).is_some() {}
     }
 
     /// The events after `from`, in order.

@@ -84,7 +84,6 @@ impl ApiServer {
         if !is_create {
             return match self.cached(&key).cloned() {
                 Some(current) => {
-                    current.prefetch();
                     // Use the cached key, because its text is shared with the store.
                     self.writes.get_mut(&number).expect("the write is in progress").key = current.key.clone();
                     self.mutate(now, number, current, false, out)

@@ -260,8 +260,7 @@ pub struct Kubelet {
     /// Set while the process starts up: when its loops begin to run, its incarnation, and the fact
     /// that caused the start.
     starting: Option<(Time, Incarnation, Cause)>,
-    /// The running kubelet. `None` while the process starts up. It is not boxed, so that a prefetch
-    /// of the kubelet covers it.
+    /// The running kubelet. `None` while the process starts up.
     active: Option<Active>,
 }
 
@@ -371,7 +370,6 @@ impl Actor for Kubelet {
             self.boot(now, incarnation, out);
         }
         let pause = now.since(self.deadline());
-        self.session.prefetch();
         let mut outputs = Vec::new();
         let is_of_watch = matches!(&input, Input::Data(_, response) if matches!(response.body, Body::Watch(_)));
         let input = match input {

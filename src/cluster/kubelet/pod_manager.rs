@@ -560,8 +560,6 @@ impl PodManager {
     /// Syncs a pod, then updates its timer. A worker that is done is removed.
     fn sync(&mut self, uid: &Uid, env: &mut Env) {
         let Some(worker) = self.workers.get_mut(uid) else { return };
-        worker.stored.prefetch();
-        clustersim_base::prefetch(&*worker.containers);
         env.out.because(worker.cause);
         worker.sync(&mut self.shared, env);
         self.static_pods.synced(uid);

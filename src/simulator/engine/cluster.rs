@@ -513,10 +513,6 @@ impl Actors for Cluster {
         }
     }
 
-    fn prefetch_kubelet(&self, node: clustersim_protocol::wire::NodeId) {
-        clustersim_base::prefetch(&self.kubelets[node.0 as usize]);
-    }
-
     fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox) {
         if self.checks.applied(from, &applied, &mut recorder.violations) {
             if self.has_histories {

@@ -32,12 +32,6 @@ pub trait Host {
     /// Handles an event of the host itself.
     fn wake(&mut self, now: Time, event: HostEvent, cause: Cause, queue: &mut Queue);
 
-    /// A process will soon get an input. The host may begin to load its state into the cache.
-    fn prefetch_process(&self, _address: Address) {}
-
-    /// The same for the container runtime of a machine.
-    fn prefetch_runtime(&self, _machine: clustersim_protocol::wire::MachineId) {}
-
     /// Whether a process may start now. If not, the host starts it as soon as it can.
     fn may_start(&self, _address: Address) -> bool {
         true

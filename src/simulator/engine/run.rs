@@ -14,7 +14,6 @@ mod counting;
 mod directory;
 pub(super) mod gate;
 mod heartbeats;
-mod prefetch;
 mod ties;
 
 use std::hash::{Hash, Hasher};
@@ -24,7 +23,7 @@ use clustersim_base::digest::{Digester, StableHasher};
 use clustersim_base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Time};
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, NodeId, Outbox, Provision, codec};
+use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, Outbox, Provision, codec};
 pub use counting::Counting;
 pub use directory::Directory;
 pub use gate::Gate;
@@ -51,9 +50,6 @@ pub trait Actors {
     fn step(&mut self, now: Time, event: Event, out: &mut Outbox);
 
     fn deadline(&self, address: Address) -> Time;
-
-    /// Begins to load the state of a kubelet into the cache, because it will soon get an input.
-    fn prefetch_kubelet(&self, _node: NodeId) {}
 
     /// A member of the store applied a revision. Checks invariants across members and records facts
     /// about objects.
@@ -190,7 +186,6 @@ pub struct Engine<A, H> {
     /// Messages that a test alters on purpose.
     #[cfg(feature = "planted-bugs")]
     pub planted: Planted,
-    prefetched: prefetch::Prefetched,
     now: Time,
     seed: u64,
     events: u64,
@@ -240,7 +235,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
             history: options.check_full.then(History::default),
             #[cfg(feature = "planted-bugs")]
             planted: Planted::default(),
-            prefetched: Default::default(),
             now: start,
             seed,
             events: 0,
@@ -330,7 +324,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
             if reached < next {
                 continue;
             }
-            self.prefetch();
             let pending = self.queue.pop_item();
             self.now = next;
             if self.queue.has_tie() && !matches!(self.ties, Ties::AsQueued) {

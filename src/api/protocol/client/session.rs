@@ -21,7 +21,7 @@
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Agenda, Cause, Duration, Map, Order, Revision, Stream, Time, prefetch, shrink_if_sparse};
+use clustersim_base::{Agenda, Cause, Duration, Map, Order, Revision, Stream, Time, shrink_if_sparse};
 use clustersim_objects::{Kind, Stored};
 
 use super::backoff::Backoff;
@@ -86,7 +86,7 @@ pub struct Session<T> {
     cache: Cache,
     /// See [`Session::drop_objects`].
     keeps_objects: bool,
-    /// Rarely used fields are boxed, because a kubelet is prefetched with its two sessions.
+    /// Rarely used fields are boxed, because each kubelet has two sessions.
     stream: Box<Stream>,
     started: bool,
     synced: bool,
@@ -192,12 +192,6 @@ impl<T> Session<T> {
     /// Empties the cache for good. The watches go on, but their events cause no changes.
     pub fn drop_objects(&mut self) {
         (self.cache, self.keeps_objects) = (Cache::default(), false);
-    }
-
-    /// Begins to load the lists that most inputs read.
-    pub fn prefetch(&self) {
-        prefetch(&*self.limiters);
-        prefetch(&*self.reflectors);
     }
 
     pub fn cache(&self) -> &Cache {

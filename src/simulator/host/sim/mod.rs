@@ -26,7 +26,7 @@ mod silence;
 mod storage;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time, prefetch};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time};
 use clustersim_clients::proxy::{EndpointLog, NodeTable};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
@@ -503,15 +503,6 @@ impl Host for SimHost {
             HostEvent::Rebooted { fault, machine } => self.power_on(now, fault, machine, cause, queue),
             HostEvent::Flap(fault) => partition::flap(self, now, fault, queue),
         }
-    }
-
-    fn prefetch_process(&self, address: Address) {
-        self.processes.prefetch(address);
-    }
-
-    fn prefetch_runtime(&self, machine: MachineId) {
-        prefetch(&self.machines[machine.0 as usize]);
-        self.runtimes.prefetch(machine);
     }
 
     fn may_start(&self, address: Address) -> bool {

@@ -27,10 +27,6 @@ impl Processes {
         (found == address).then_some(process)
     }
 
-    pub(super) fn prefetch(&self, address: Address) {
-        self.all.get(self.directory.index(address)).into_iter().for_each(clustersim_base::prefetch);
-    }
-
     pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut Process> {
         let (found, process) = self.all.get_mut(self.directory.index(*address))?;
         (found == address).then_some(process)

@@ -26,10 +26,6 @@ impl Runtimes {
     pub(in crate::host) fn iter(&self) -> impl Iterator<Item = (MachineId, &ContainerEngine)> {
         (0..).map(MachineId).zip(&self.0).filter_map(|(machine, runtime)| Some((machine, runtime.as_ref()?)))
     }
-
-    pub(super) fn prefetch(&self, machine: MachineId) {
-        clustersim_base::prefetch(&self.0[machine.0 as usize]);
-    }
 }
 
 impl Index<&MachineId> for Runtimes {
