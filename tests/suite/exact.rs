@@ -227,8 +227,8 @@ fn renewals_are_counted_under_sustained_load() {
     for_each(&variants, |set| assert!(counted(under_load(&[set])) > 700, "{set}"));
 }
 
-/// Without faults, neither etcd nor the API servers keep the past. Lost segments make followers
-/// and watches late.
+/// Without faults, etcd keeps no history, and the API servers send no bookmarks. Lost segments make
+/// followers and watches late.
 #[test]
 fn watches_that_are_renewed_under_load_give_the_same_record() {
     let sets = ["faults=[]", "workload[0].copies=300", "duration=8m", "cluster.disk=nvme", "cluster.network.loss=0.2%"];

@@ -1,9 +1,6 @@
 //! The latest events of one kind in the watch cache (upstream `storage/cacher/watch_cache.go`).
 //!
 //! Invariant: the ring has a place for every event after `floor`, in the order of the revisions.
-//!
-//! In a large ring, an event that no watch will ask for takes its place, but is not stored. Its old
-//! version is then freed while it is still in the processor's cache.
 
 use std::collections::VecDeque;
 
@@ -16,9 +13,6 @@ const RING_MIN: usize = 100;
 const RING_MAX: usize = 100 * 1024;
 /// A ring grows rather than drop an event that is younger than this (`eventFreshDuration`).
 const RING_FRESH: Duration = Duration::from_secs(75);
-/// A ring with fewer events stores them all. That costs little, and it may reach back far enough
-/// for a client that connects again unexpectedly. Our choice.
-const LARGE: usize = 1000;
 
 /// A change of an object. It has at least one of the versions.
 #[derive(Clone, Debug)]
@@ -43,15 +37,6 @@ impl CacheEvent {
     }
 }
 
-/// Why a watch can't start from a revision.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Missing {
-    /// The ring has dropped later events. A watch may start from `floor`.
-    Expired { floor: Revision },
-    /// A real server would have all later events, but one was not stored.
-    NotStored,
-}
-
 /// A full ring drops its oldest event for a new one.
 pub struct EventRing {
     /// The revision of each event, and when it arrived.
@@ -59,15 +44,13 @@ pub struct EventRing {
     /// The number of events for which the ring has room. It follows the rate of events.
     capacity: usize,
     floor: Revision,
-    /// The events after `floor` and after `not_stored`.
+    /// The events after `floor`, without counted heartbeats.
     events: VecDeque<CacheEvent>,
-    not_stored: Revision,
 }
 
 impl Default for EventRing {
     fn default() -> EventRing {
-        let (floor, not_stored) = (Revision::ZERO, Revision::ZERO);
-        EventRing { places: VecDeque::new(), capacity: RING_MIN, floor, events: VecDeque::new(), not_stored }
+        EventRing { places: VecDeque::new(), capacity: RING_MIN, floor: Revision::ZERO, events: VecDeque::new() }
     }
 }
 
@@ -80,18 +63,6 @@ impl EventRing {
     pub fn push(&mut self, now: Time, event: CacheEvent) {
         self.take_place(now, event.revision);
         self.events.push_back(event);
-    }
-
-    /// Adds an event for which probably no watch will ask. A large ring doesn't store it.
-    pub fn push_unwanted(&mut self, now: Time, event: CacheEvent) {
-        if self.places.len() < LARGE {
-            return self.push(now, event);
-        }
-        self.take_place(now, event.revision);
-        self.not_stored = event.revision;
-        if !self.events.is_empty() {
-            self.events = VecDeque::new();
-        }
     }
 
     /// Gives an event a place. This is all that a counted heartbeat needs: no watch receives it.
@@ -121,12 +92,11 @@ impl EventRing {
         while self.events.pop_front_if(|event| event.revision <= self.floor).is_some() {}
     }
 
-    /// The events after `from`, in order.
-    pub fn since(&self, from: Revision) -> Result<impl Iterator<Item = &CacheEvent>, Missing> {
+    /// The events after `from`, in order. If the ring has dropped some of them, the error is the
+    /// revision from which a watch may start.
+    pub fn since(&self, from: Revision) -> Result<impl Iterator<Item = &CacheEvent>, Revision> {
         if from < self.floor {
-            Err(Missing::Expired { floor: self.floor })
-        } else if from < self.not_stored {
-            Err(Missing::NotStored)
+            Err(self.floor)
         } else {
             Ok(self.events.range(self.events.partition_point(|event| event.revision <= from)..))
         }
@@ -151,7 +121,7 @@ mod tests {
         revisions.into_iter().for_each(|revision| ring.push(Time::from_secs(second), event(revision)));
     }
 
-    fn since(ring: &EventRing, from: u64) -> Result<Vec<u64>, Missing> {
+    fn since(ring: &EventRing, from: u64) -> Result<Vec<u64>, Revision> {
         ring.since(Revision(from)).map(|events| events.map(|event| event.revision.0).collect())
     }
 
@@ -159,7 +129,7 @@ mod tests {
     fn a_watch_may_start_from_the_restart_and_not_before() {
         let mut ring = ring_after(10);
         push(&mut ring, 0, [11]);
-        let expired = Err(Missing::Expired { floor: Revision(10) });
+        let expired = Err(Revision(10));
         assert_eq!([9, 10, 11].map(|from| since(&ring, from)), [expired, Ok(vec![11]), Ok(vec![])]);
     }
 
@@ -176,20 +146,5 @@ mod tests {
         assert_eq!(ring.floor, Revision(212), "a full ring with few fresh events shrinks to half its capacity");
         assert_eq!(since(&ring, 212), Ok((213..=412).collect()));
         assert_eq!(ring.events.len(), 200, "dropped events are freed");
-    }
-
-    #[test]
-    fn events_that_are_not_stored_take_their_places_and_are_never_skipped() {
-        let mut ring = ring_after(0);
-        for revision in 1..=1600 {
-            assert_eq!(since(&ring, 0).is_ok(), revision <= 1001, "a small ring stores all events");
-            ring.push_unwanted(Time::ZERO, event(revision));
-        }
-        ring.take_place(Time::from_secs(100), Revision(1601));
-        push(&mut ring, 100, [1602]);
-        // The ring has shrunk twice, to 400 places.
-        let (expired, not_stored) = (Err(Missing::Expired { floor: Revision(1202) }), Err(Missing::NotStored));
-        let expected = [expired, not_stored.clone(), not_stored, Ok(vec![1602])];
-        assert_eq!([1201, 1202, 1599, 1600].map(|from| since(&ring, from)), expected);
     }
 }

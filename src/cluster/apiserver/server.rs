@@ -66,7 +66,7 @@ pub struct ApiServer {
     /// Whether the timer that checks `waiting` is armed.
     freshness_timer_armed: bool,
     /// Large lists that the server's machine is still processing.
-    pub(super) heavy: Map<WorkId, (Asker, Kind, Body)>,
+    pub(super) heavy: Map<WorkId, (Asker, Body)>,
     pub(super) writes: Map<u64, Write>,
     pub(super) quotas: Quotas,
     pub(super) next_number: u64,
@@ -88,8 +88,6 @@ pub(super) struct KindState {
     pub cache: KindCache,
     /// The id of the etcd watch that updates the cache.
     watch: Option<u64>,
-    /// See [`ApiServer::expect_watch`].
-    pub watch_expected_until: Time,
 }
 
 /// The recipient of an answer: connection and id of the request, and the request's cause.
@@ -218,8 +216,7 @@ impl ApiServer {
     }
 
     /// Assumes that clients lose connections only in these times, which must be in order. Outside
-    /// of them, the server sends no periodic bookmarks, and stores the events of a busy kind only
-    /// if it expects a watch. A watch that needs a missing event ends with an `InternalError`.
+    /// of them, the server sends no periodic bookmarks.
     pub fn eventful_only_in(self, eventful: Arc<[std::ops::Range<Time>]>) -> ApiServer {
         ApiServer { eventful, ..self }
     }
@@ -252,8 +249,7 @@ impl Actor for ApiServer {
                 self.blocked_since.remove(&conn);
             }
             Some(Input::Done(work)) => {
-                if let Some((client, kind, body)) = self.heavy.remove(&work) {
-                    self.expect_watch(now, kind);
+                if let Some((client, body)) = self.heavy.remove(&work) {
                     self.reply(client, client.cause, body, out);
                 }
             }
@@ -333,7 +329,7 @@ impl ApiServer {
                 Timer::Fill(kind) => self.fill(now, kind, out),
                 Timer::Namespaces => self.create_namespaces(now, out),
                 Timer::Bookmark(id) => self.bookmark(now, id, out),
-                Timer::WatchEnds(id) => self.end_watch(now, id, out),
+                Timer::WatchEnds(id) => self.end_watch(id, out),
                 Timer::Blocked(conn) => self.check_blocked(now, conn, out),
                 Timer::Freshness => {
                     self.freshness_timer_armed = false;
@@ -376,7 +372,7 @@ impl ApiServer {
         state.watch = None;
         state.cache.invalidate();
         for id in self.watchers.of_kind(kind) {
-            self.end_watch(now, id, out);
+            self.end_watch(id, out);
         }
         self.fill(now, kind, out);
     }
@@ -481,7 +477,7 @@ impl ApiServer {
                 let range = Range::one(key.path().clone());
                 self.read(now, client, range, request.verb, out);
             }
-            Verb::List { kind, ref scope, fresh: false } => self.list(now, client, kind, scope, out),
+            Verb::List { kind, ref scope, fresh: false } => self.list(client, kind, scope, out),
             Verb::List { kind, .. } => {
                 // Only the revision in the answer's header matters, so the request counts a single
                 // key.
@@ -556,7 +552,7 @@ impl ApiServer {
             let Verb::List { kind, scope, .. } = &read.verb else { unreachable!("only lists wait") };
             let cache = self.cache(*kind);
             if cache.is_filled() && cache.revision() >= *revision {
-                self.list(now, read.client, *kind, scope, out);
+                self.list(read.client, *kind, scope, out);
                 return false;
             }
             if expired && read.since + FRESHNESS_LIMIT <= now {
@@ -580,7 +576,7 @@ impl ApiServer {
         self.waiting = waiting;
     }
 
-    fn list(&mut self, now: Time, client: Asker, kind: Kind, scope: &Scope, out: &mut Outbox) {
+    fn list(&mut self, client: Asker, kind: Kind, scope: &Scope, out: &mut Outbox) {
         let cache = self.cache(kind);
         if !cache.is_filled() {
             return self.reply(client, client.cause, Body::Error(unavailable()), out);
@@ -591,9 +587,8 @@ impl ApiServer {
         if objects > HEAVY_LIST {
             out.because(client.cause);
             let work = out.compute(Work::List { objects: objects as u32 });
-            self.heavy.insert(work, (client, kind, body));
+            self.heavy.insert(work, (client, body));
         } else {
-            self.expect_watch(now, kind);
             self.reply(client, client.cause, body, out);
         }
     }

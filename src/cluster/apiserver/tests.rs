@@ -134,11 +134,7 @@ impl World {
     }
 
     fn with(config: Config) -> World {
-        World::adjusted(config, |server| server)
-    }
-
-    fn adjusted(config: Config, adjust: impl FnOnce(ApiServer) -> ApiServer) -> World {
-        let server = adjust(ApiServer::new(config, Server(1), vec![Member(1)], Seed(7).stream("apiserver-1 1")));
+        let server = ApiServer::new(config, Server(1), vec![Member(1)], Seed(7).stream("apiserver-1 1"));
         let (now, out) = (Time::from_millis(10_500), Outbox::new());
         let mut world = World {
             now,

@@ -7,20 +7,13 @@ use clustersim_protocol::wire::etcd::WatchEvent as StoreEvent;
 use clustersim_protocol::wire::{ApiError, Outbox};
 
 use super::ApiServer;
-use super::event_ring::Missing;
 use super::server::{Asker, Timer, response, unavailable};
 use super::watchers::{Watcher, WatcherId, seen_by};
-
-/// How long after a list or the end of a watch the client's next watch may arrive. Our choice: it
-/// is enough for five retransmissions.
-const NEXT_WATCH: Duration = Duration::from_secs(10);
 
 impl ApiServer {
     /// Applies events of etcd to the cache, and sends them to the watches that they concern.
     pub(super) fn dispatch(&mut self, now: Time, kind: Kind, events: &[StoreEvent], out: &mut Outbox) {
-        let is_eventful = self.eventful_after(now).is_some_and(|span| span.start <= now);
         let state = self.kinds.get_mut(kind);
-        let may_be_asked_for = is_eventful || now < state.watch_expected_until || !self.heavy.is_empty();
         for event in events {
             let Some(event) = state.cache.apply(event) else { continue };
             self.watchers.concerned(&event, &mut self.concerned);
@@ -36,17 +29,8 @@ impl ApiServer {
                     out.write(watcher.conn, response(watcher.id, Body::Watch(seen)));
                 }
             }
-            if may_be_asked_for {
-                state.cache.ring.push(now, event);
-            } else {
-                state.cache.ring.push_unwanted(now, event);
-            }
+            state.cache.ring.push(now, event);
         }
-    }
-
-    /// Stores the next events of a kind, because a client will probably watch from this revision.
-    pub(super) fn expect_watch(&mut self, now: Time, kind: Kind) {
-        self.kinds.get_mut(kind).watch_expected_until = now + NEXT_WATCH;
     }
 
     /// The first eventful span that ends after this time.
@@ -80,7 +64,10 @@ impl ApiServer {
         } else {
             let events = match cache.ring.since(from) {
                 Ok(events) => events,
-                Err(missing) => return write(out, WatchEvent::End(Some(refusal(from, missing)))),
+                Err(floor) => {
+                    let error = ApiError::new(Reason::Expired, format!("too old resource version: {from} ({floor})"));
+                    return write(out, WatchEvent::End(Some(error)));
+                }
             };
             for event in events {
                 if let Some(seen) = seen_by(event, &scope) {
@@ -137,21 +124,10 @@ impl ApiServer {
     }
 
     /// Ends a watch. A last bookmark tells the client from which revision to continue.
-    pub(super) fn end_watch(&mut self, now: Time, id: WatcherId, out: &mut Outbox) {
+    pub(super) fn end_watch(&mut self, id: WatcherId, out: &mut Outbox) {
         self.send_bookmark(id, out);
         if let Some(watcher) = self.watchers.remove(id) {
-            self.expect_watch(now, watcher.kind);
             out.write(watcher.conn, response(watcher.id, Body::Watch(WatchEvent::End(None))));
         }
-    }
-}
-
-/// The error with which a watch from this revision ends at once.
-fn refusal(from: Revision, missing: Missing) -> ApiError {
-    match missing {
-        Missing::Expired { floor } => {
-            ApiError::new(Reason::Expired, format!("too old resource version: {from} ({floor})"))
-        }
-        Missing::NotStored => ApiError::new(Reason::InternalError, "the simulator has not stored the events"),
     }
 }

@@ -60,10 +60,6 @@ const LEADERLESS_CHECKS: u64 = 3;
 /// Maximum number of commit latencies that are kept until they are read.
 const LATENCIES_MAX: usize = 1 << 16;
 
-/// The applied entries that a member keeps after [`EtcdMember::forget_history`], so that the checks
-/// can compare its log with that of a member that is a little behind.
-const COMPARED_ENTRIES: u64 = 16;
-
 /// How long the heartbeats of nodes wait in a member. Those of one instant are then replicated
 /// together, however they have reached the leader.
 pub const HEARTBEAT_WAIT: Duration = Duration::from_nanos(1);
@@ -491,9 +487,6 @@ impl Running {
             self.send_snapshots(&ready.snapshots_wanted);
         }
         self.release_log();
-        if self.forgets_history {
-            self.raft.forget_applied(COMPARED_ENTRIES);
-        }
     }
 
     /// Records when the leader's new entries were appended.

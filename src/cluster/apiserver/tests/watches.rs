@@ -40,42 +40,6 @@ fn watches_follow_and_replay_and_name_their_causes() {
 }
 
 #[test]
-fn outside_of_eventful_times_events_are_stored_only_for_expected_watches() {
-    let eventful = Arc::new([Time::from_secs(1000)..Time::from_secs(2000)]);
-    let mut world = World::adjusted(Config::default(), |server| server.eventful_only_in(eventful));
-    let watch = |from, timeout| Verb::Watch { kind: Kind::Pod, scope: Scope::all(), from, timeout };
-    let mut last = (0..1000).map(|number| world.create(pod(&format!("p{number}"))).revision).max().unwrap();
-    // Creates a pod, and returns what a watch from the previous pod gets.
-    let mut replay = |world: &mut World, name: &str| {
-        let from = std::mem::replace(&mut last, world.create(pod(name)).revision);
-        let id = world.send(watch(from, Duration::from_secs(9999)));
-        world.take_events(id).concat()
-    };
-    let is_refused = |events: String| events.contains("InternalError");
-    assert!(is_refused(replay(&mut world, "a")));
-
-    world.ask(Verb::List { kind: Kind::Pod, scope: Scope::on_node(&"n1".into()), fresh: false });
-    assert!(replay(&mut world, "b").starts_with("added b"), "after a list");
-    world.wake_at(Time::from_secs(50));
-    world.send(Verb::List { kind: Kind::Pod, scope: Scope::all(), fresh: false });
-    world.wake_at(Time::from_secs(70));
-    assert!(replay(&mut world, "b1").starts_with("added b1"), "during a large list");
-    let (work, _) = world.works.pop().expect("work for the machine");
-    world.feed(Input::Done(work), Cause::NONE);
-    assert!(replay(&mut world, "b2").starts_with("added b2"), "after a large list");
-    world.wake_at(Time::from_secs(100));
-    assert!(is_refused(replay(&mut world, "c")));
-
-    world.send(watch(Revision::ZERO, Duration::from_secs(100)));
-    world.wake_at(Time::from_secs(200));
-    assert!(replay(&mut world, "d").starts_with("added d"), "after the end of a watch");
-    world.wake_at(Time::from_secs(1000));
-    assert!(replay(&mut world, "e").starts_with("added e"), "in an eventful time");
-    world.wake_at(Time::from_secs(2000));
-    assert!(is_refused(replay(&mut world, "f")));
-}
-
-#[test]
 fn a_fresh_list_of_a_quiet_kind_waits_for_progress() {
     let mut world = World::new();
     let revision = world.create(pod("a")).revision;

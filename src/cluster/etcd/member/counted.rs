@@ -65,8 +65,8 @@ impl EtcdMember {
         self.running.as_ref().is_some_and(|running| running.keeps_database && running.watchers.are_synced())
     }
 
-    /// From now on, the store keeps only the newest version of each key, and the log only its
-    /// latest entries. The member can then neither begin a watch nor send a snapshot.
+    /// From now on, the store keeps only the newest version of each key. The member can then
+    /// neither begin a watch nor send a snapshot.
     pub fn forget_history(&mut self) {
         if let Some(running) = &mut self.running {
             running.forgets_history = true;

@@ -469,17 +469,6 @@ impl Raft {
         self.release = Some(Release { index, term });
     }
 
-    /// Removes the applied entries from memory, except for the last `kept`. A leader also keeps
-    /// what its followers still need. A later leader may have to send a snapshot instead.
-    pub fn forget_applied(&mut self, kept: u64) {
-        let followers = if self.role == Role::Leader { &self.peers[..] } else { &[] };
-        let applied = Index(self.delivered.0.saturating_sub(kept));
-        let unneeded = followers.iter().fold(applied, |least, peer| least.min(peer.matched).min(peer.sent_commit));
-        if unneeded > self.log.offset() {
-            self.log.compact(unneeded);
-        }
-    }
-
     /// Stores a snapshot of the applied state. The log up to it is no longer needed.
     pub fn compact(&mut self, snapshot: Arc<Snapshot>) {
         assert!(

@@ -126,7 +126,7 @@ impl Counting {
         self.is_void
     }
 
-    /// The times in which clients may lose connections, and so need bookmarks and past events.
+    /// The times in which clients may lose connections, and so need bookmarks.
     pub(super) fn eventful(&self) -> Arc<[Range<Time>]> {
         self.eventful.clone()
     }
@@ -205,8 +205,8 @@ impl Counting {
         }
     }
 
-    /// Looks for messages that depend on the log, the history, a bookmark, past events of a watch,
-    /// or the newest version of a Node or its Lease.
+    /// Looks for messages that depend on the log, the history, a bookmark, or the newest version of
+    /// a Node or its Lease.
     #[inline]
     pub(super) fn message_sent(&mut self, now: Time, from: Address, message: &Message) {
         if self.from == Time::NEVER {
@@ -228,9 +228,7 @@ impl Counting {
             Message::ApiRequest(request) => self.needs_lease(&request.verb) || self.needs_node(now, &request.verb),
             Message::ApiResponse(response) => {
                 if let Body::Watch(WatchEvent::End(Some(error))) = &response.body {
-                    let lacked_events = error.reason == Reason::InternalError;
-                    let lacked_bookmark = error.reason == Reason::Expired && !self.is_eventful(now, now);
-                    self.is_void |= lacked_events || lacked_bookmark;
+                    self.is_void |= error.reason == Reason::Expired && !self.is_eventful(now, now);
                 }
                 false
             }
@@ -286,9 +284,8 @@ impl Counting {
     }
 }
 
-/// The times in which node statuses and bookmarks are played, and API servers store all events:
-/// before `from`, around each fault, and after the deletion of a Node, whose kubelet then loses its
-/// connections again and again.
+/// The times in which node statuses and bookmarks are played: before `from`, around each fault, and
+/// after the deletion of a Node, whose kubelet then loses its connections again and again.
 fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
     // Each node has sent its status, and each watch has had a bookmark, when a fault begins.
     let kubelet = &plan.timings.kubelet;
@@ -324,16 +321,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_watch_voids_the_run_if_it_fails_for_lack_of_events_or_bookmarks() {
-        let voids = |reason, second| {
+    fn a_watch_voids_the_run_if_it_fails_for_lack_of_bookmarks() {
+        let voids = |second| {
             let eventful = Arc::new([Time::ZERO..Time::from_secs(10)]);
             let mut counting = Counting { from: Time::ZERO, eventful, ..Counting::none() };
-            let body = Body::Watch(WatchEvent::End(Some(ApiError::new(reason, ""))));
+            let body = Body::Watch(WatchEvent::End(Some(ApiError::new(Reason::Expired, ""))));
             let message = Message::ApiResponse(Box::new(ApiResponse { id: 1, body }));
             counting.message_sent(Time::from_secs(second), Address::Api(Server(1)), &message);
             counting.is_void()
         };
-        assert_eq!([5, 20].map(|second| voids(Reason::Expired, second)), [false, true]);
-        assert_eq!([5, 20].map(|second| voids(Reason::InternalError, second)), [true, true]);
+        assert_eq!([5, 20].map(voids), [false, true]);
     }
 }
