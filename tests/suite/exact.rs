@@ -209,12 +209,6 @@ fn cold_starts_and_changes_of_nodes_are_not_repeated() {
     });
 }
 
-#[test]
-fn a_standby_scheduler_that_takes_over_knows_the_cluster() {
-    let faults = r#"faults=[{"at":"1m","kill":["scheduler-leader"]},{"at":"90s","powerLoss":{"nodes":["worker-1"]}}]"#;
-    assert!(counted(with_frequent_statuses(&[faults, "expectations=[]"])) > 0);
-}
-
 /// For a minute, a hundred nodes get 3,000 pods from a control plane with slow disks.
 fn under_load(sets: &[&str]) -> Plan {
     let common = ["initial=empty", "duration=100s", "expectations=[]", "cluster.disk=hdd", "faults[0].at=40s"];

@@ -142,14 +142,6 @@ impl Scheduler {
         self.session.informers()
     }
 
-    /// Drops all that the scheduler knows about the cluster, and learns nothing more. It sends and
-    /// receives the same messages as before, provided that it never leads.
-    pub fn stay_standby(&mut self) {
-        self.session.drop_objects();
-        self.snapshot = Snapshot::default();
-        self.queue = SchedulingQueue::new(delays(&self.config), Time::ZERO);
-    }
-
     pub fn is_leading(&self) -> bool {
         self.booted && self.elector.is_leading()
     }

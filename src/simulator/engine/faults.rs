@@ -567,31 +567,18 @@ impl FaultPlan {
     /// between two of them.
     pub fn may_hit_control_plane(&self, plan: &Plan) -> bool {
         let is_host = |id: &MachineId| [&plan.etcd, &plan.api_servers, &plan.managers].iter().any(|on| on.contains(id));
-        self.may_hit(plan, is_host, false)
-    }
-
-    /// Whether the fault may affect a scheduler, other than through its API server.
-    pub fn may_hit_scheduler(&self, plan: &Plan) -> bool {
-        self.may_hit(plan, |id| plan.schedulers.contains(id), true)
-    }
-
-    /// Whether the fault may affect a machine for which `is_host` is true, or names a process of
-    /// the control plane: a scheduler, or else any other.
-    fn may_hit(&self, plan: &Plan, is_host: impl Fn(&MachineId) -> bool, scheduler: bool) -> bool {
-        let is_meant =
-            |one: &Address| !matches!(one, Address::Kubelet(_)) && matches!(one, Address::Scheduler(_)) == scheduler;
         let finds_host = |of: &LookupOf| match of {
             LookupOf::Leader(_) => true,
             LookupOf::Pods(_) => plan.nodes.iter().any(|node| is_host(&node.machine)),
         };
         let target = self.fault.target();
         let names_process = target.processes().is_some_and(|processes| match processes {
-            Processes::Named(all) => all.iter().any(is_meant),
-            Processes::Leader(leader) => (*leader == Leader::Scheduler) == scheduler,
+            Processes::Named(all) => all.iter().any(|one| !matches!(one, Address::Kubelet(_) | Address::Scheduler(_))),
+            Processes::Leader(leader) => *leader != Leader::Scheduler,
             Processes::KubeletsOn(_) => false,
         });
         names_process
-            || target.machines().is_some_and(|machines| machines.iter().any(&is_host))
+            || target.machines().is_some_and(|machines| machines.iter().any(is_host))
             || self.lookup.iter().flat_map(|lookup| &lookup.of).any(finds_host)
     }
 

@@ -527,9 +527,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
                     What::Silent { of, .. } => self.recorder.cause_of_silence(of, self.now, &self.host).or(cause),
                     _ => cause,
                 };
-                if matches!(fact.what, What::Leading) {
-                    self.counting.leads(address);
-                }
                 self.recorder.record(self.now, id, cause, *fact);
             }
             Effect::History(event) => {

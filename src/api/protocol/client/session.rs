@@ -84,8 +84,6 @@ pub struct Session<T> {
     timeout: Duration,
     for_heartbeats: bool,
     cache: Cache,
-    /// See [`Session::drop_objects`].
-    keeps_objects: bool,
     /// Rarely used fields are boxed, because each kubelet has two sessions.
     stream: Box<Stream>,
     started: bool,
@@ -160,7 +158,6 @@ impl<T> Session<T> {
             timeout: config.timeout,
             for_heartbeats: false,
             cache: Cache::default(),
-            keeps_objects: true,
             stream: Box::new(stream),
             started: false,
             synced: false,
@@ -187,11 +184,6 @@ impl<T> Session<T> {
     /// The watches last as long as their connection, instead of five to ten minutes.
     pub fn make_watches_last(&mut self) {
         self.reflectors.iter_mut().for_each(|reflector| reflector.is_lasting = true);
-    }
-
-    /// Empties the cache for good. The watches go on, but their events cause no changes.
-    pub fn drop_objects(&mut self) {
-        (self.cache, self.keeps_objects) = (Cache::default(), false);
     }
 
     pub fn cache(&self) -> &Cache {
@@ -605,11 +597,6 @@ impl<T> Session<T> {
     fn reflect(&mut self, now: Time, index: usize, body: Body, out: &mut Outbox, outputs: &mut Vec<SessionOutput<T>>) {
         let reflector = &mut self.reflectors[index];
         match body {
-            Body::Watch(WatchEvent::Added(stored) | WatchEvent::Modified(stored) | WatchEvent::Deleted(stored))
-                if !self.keeps_objects =>
-            {
-                reflector.saw(stored.revision);
-            }
             Body::Watch(WatchEvent::Added(stored) | WatchEvent::Modified(stored)) => {
                 reflector.saw(stored.revision);
                 outputs.extend(self.cache.put(stored).map(SessionOutput::Change));
@@ -630,9 +617,7 @@ impl<T> Session<T> {
             Body::List { revision, items } => {
                 let (kind, cause) = (reflector.kind, reflector.cause().or(out.cause()));
                 let change = |change| outputs.push(SessionOutput::Change(change));
-                if self.keeps_objects {
-                    self.cache.replace(kind, &reflector.scope, items, revision, cause, change);
-                }
+                self.cache.replace(kind, &reflector.scope, items, revision, cause, change);
                 reflector.listed(revision);
                 self.send_reflector_requests(now, out);
                 self.report_if_synced(outputs);

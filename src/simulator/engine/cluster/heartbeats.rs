@@ -42,16 +42,6 @@ impl Cluster {
         has_started
     }
 
-    /// Lets the schedulers that don't lead drop their caches, if one leads. Returns whether they
-    /// have.
-    pub(in crate::engine) fn rest_standbys(&mut self) -> bool {
-        let has_leader = self.schedulers.iter().flatten().any(|scheduler| scheduler.is_leading());
-        for scheduler in self.schedulers.iter_mut().flatten().filter(|it| has_leader && !it.is_leading()) {
-            scheduler.stay_standby();
-        }
-        has_leader
-    }
-
     /// Whether these writes would reach all members, all API servers and the leading manager
     /// without waiting, provided that no message is under way between them.
     fn is_idle(&self, rewrites: Rewrites) -> bool {

@@ -4,8 +4,8 @@
 //! A counted heartbeat leaves no log entry and no new version of its Lease or Node. Only a control
 //! plane that recovers from a failure would read its logs and the history of its stores. Counting
 //! therefore begins after the last planned disturbance of the control plane, and both are no longer
-//! kept from then on, nor are the caches of standby schedulers. If something unplanned needs what
-//! was left out, the run is *void*, and the caller must repeat it without counting.
+//! kept from then on. If something unplanned needs what was left out, the run is *void*, and the
+//! caller must repeat it without counting.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -55,19 +55,8 @@ pub struct Counting {
     pub(super) planted: Planted,
     /// Whether logs and histories have been dropped. Nothing is counted before that.
     pub(super) has_begun: bool,
-    pub(super) standbys: Standbys,
     counted: u64,
     is_void: bool,
-}
-
-/// Whether the schedulers that don't lead keep their caches.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standbys {
-    /// One may have to take over, or there is none.
-    Needed,
-    /// They may drop their caches as soon as counting has begun and a scheduler leads.
-    Spare,
-    Resting,
 }
 
 impl Counting {
@@ -84,7 +73,6 @@ impl Counting {
             has_slack: false,
             planted: Planted::default(),
             has_begun: false,
-            standbys: Standbys::Needed,
             counted: 0,
             is_void: false,
         }
@@ -106,13 +94,10 @@ impl Counting {
         let mut fault_edges: Vec<Time> = edges.flatten().collect();
         fault_edges.sort_unstable_by(|one, other| other.cmp(one));
         let (eventful, planted) = (eventful(plan, from).into(), plan.timings.etcd.planted);
-        let may_fail_over = |fault: &FaultPlan| fault.may_hit_scheduler(plan) && settled(fault) > from;
-        let are_spare = plan.schedulers.len() > 1 && !plan.faults.iter().any(may_fail_over);
-        let standbys = if are_spare { Standbys::Spare } else { Standbys::Needed };
         let (kubelet, grace) = (&plan.timings.kubelet, plan.timings.controllers.node_monitor_grace_period);
         let has_slack = kubelet.lease_interval().min(kubelet.node_status_update_frequency) >= SLACK
             && grace >= kubelet.lease_interval() * 2;
-        Counting { from, fault_edges, eventful, planted, standbys, has_slack, ..Counting::none() }
+        Counting { from, fault_edges, eventful, planted, has_slack, ..Counting::none() }
     }
 
     /// The number of heartbeats that were counted so far.
@@ -191,11 +176,6 @@ impl Counting {
     pub(super) fn event_reported(&mut self, about: &InvolvedObject) {
         let is_of_node = about.key.kind() == Kind::Node && about.revision != Revision::ZERO;
         self.is_void |= is_of_node && self.outdated_nodes.contains(about.key.name());
-    }
-
-    /// A process has become the leader of its component.
-    pub(super) fn leads(&mut self, address: Address) {
-        self.is_void |= self.standbys == Standbys::Resting && matches!(address, Address::Scheduler(_));
     }
 
     /// A connection of a process is lost or blocked. API servers lose those of nodes all the time.

@@ -18,7 +18,6 @@ use clustersim_kubelet::{Beat, Kubelet};
 use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, NodeId, Outbox};
 
-use super::counting::Standbys;
 use super::gate::{Renewal, Turn, TurnId};
 use super::{Actors, Clock, Counting, Engine};
 use crate::engine::event::{Event, Life, Pending, Queue};
@@ -175,12 +174,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if !self.counting.has_begun && self.actors.cluster().is_some_and(|cluster| cluster.forget_history()) {
             self.counting.has_begun = true;
             self.host.forget_logs();
-        }
-        if self.counting.has_begun
-            && self.counting.standbys == Standbys::Spare
-            && self.actors.cluster().is_some_and(|cluster| cluster.rest_standbys())
-        {
-            self.counting.standbys = Standbys::Resting;
         }
         self.counting.has_begun
     }
