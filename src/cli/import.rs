@@ -5,10 +5,10 @@ use std::path::Path;
 
 use clap::Args;
 use clustersim_base::text::printable;
+use clustersim_import::Options;
 use clustersim_report::ReportError;
 use clustersim_report::files::write_whole;
 use clustersim_scenario::InputError;
-use clustersim_tools::import::{self, Options};
 
 use super::{Outcome, print_errors, print_out, print_unchanged, saved};
 
@@ -44,7 +44,7 @@ fn help() -> String {
          sim import dump.yaml --complete -o cluster.yaml\n\n\
          Exit status: 0 the dump was imported; 2 it can't be read, is truncated or has no nodes; \
          3 the file can't be written.",
-        import::export_command()
+        clustersim_import::export_command()
     )
 }
 
@@ -60,7 +60,7 @@ impl Import {
         }
         let options =
             Options { complete: self.complete, mask: self.mask, name: file.map(str::to_owned), verbose: self.verbose };
-        let cluster = match import::dumps(&self.dumps, &options) {
+        let cluster = match clustersim_import::dumps(&self.dumps, &options) {
             Ok(cluster) => cluster,
             Err(errors) => return print_errors(&errors),
         };

@@ -46,7 +46,7 @@ impl PlainOptions {
         }
         let target = match &self.cluster {
             Some(cluster) => {
-                let cluster = clustersim_tools::import::cluster(cluster, &Default::default())?;
+                let cluster = clustersim_import::cluster(cluster, &Default::default())?;
                 for line in cluster.summary.iter().chain(&cluster.warnings) {
                     eprintln!("note: {}", clustersim_base::text::printable(line));
                 }

@@ -12,7 +12,6 @@ use clustersim_scenario::InputError;
 use clustersim_scenario::loss::Loss;
 use clustersim_scenario::units::{parse_duration, parse_probability};
 use clustersim_simulator::engine;
-use clustersim_tools::import;
 use clustersim_tools::sweep::plan::{Seeds, quoted};
 use clustersim_tools::whatif::answer::{Answer, Verdict};
 use clustersim_tools::whatif::change::Change;
@@ -201,8 +200,10 @@ impl Whatif {
             return Err(vec![InputError::new("-", None, "", "standard input can be read only once".to_owned())]);
         }
         let seeds = self.seeds.as_deref().map(Seeds::parse).transpose().map_err(|error| vec![error])?;
-        let cluster =
-            import::cluster(&self.cluster, &import::Options { complete: self.complete, ..Default::default() })?;
+        let cluster = clustersim_import::cluster(
+            &self.cluster,
+            &clustersim_import::Options { complete: self.complete, ..Default::default() },
+        )?;
         let question = Question {
             changes,
             base: self.base.clone(),

@@ -1,7 +1,6 @@
 //! The logic of the verbs that need more than one run and its report, with one module per verb.
 //! Results don't depend on the number of threads.
 
-pub mod import;
 pub mod minimize;
 pub mod regress;
 pub mod sizing;

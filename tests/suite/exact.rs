@@ -9,7 +9,6 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::{Counts, Record};
 use clustersim_simulator::host::sim;
-use clustersim_tools::import;
 use serde_json::Value;
 
 use crate::cli::{complaints, sim_in};
@@ -239,7 +238,8 @@ fn nodes_that_are_replaced_give_the_same_record() {
 fn imported_clusters_that_lose_a_node_give_the_same_record() {
     let dumps = [("web-shop/dump.yaml.gz", "general-c-q8w5z"), ("cluster-info-dump.tar.gz", "worker-3")];
     for_each(&dumps, |(dump, node)| {
-        let cluster = import::cluster(&format!("tests/dumps/{dump}"), &import::Options::default()).unwrap();
+        let cluster =
+            clustersim_import::cluster(&format!("tests/dumps/{dump}"), &clustersim_import::Options::default()).unwrap();
         let fault = format!(r#"faults=[{{"at":"2m","for":"7m","powerLoss":{{"nodes":["{node}"]}}}}]"#);
         let plan = clustersim_scenario::load(&cluster.source, &[fault, "duration=20m".to_owned()]).unwrap().plan;
         assert!(counted(plan) > 300, "{dump}");

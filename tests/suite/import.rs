@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use clustersim_base::Duration;
+use clustersim_import::{Cluster, Options};
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_simulator::engine;
 use clustersim_simulator::host::sim::Run;
-use clustersim_tools::import::{self, Cluster, Options};
 use serde_json::{Value, json};
 
 use crate::runs::for_each;
@@ -18,7 +18,7 @@ use crate::runs::for_each;
 const SHOP: &str = "web-shop/dump.yaml.gz";
 
 fn recorded(name: &str, options: &Options) -> Cluster {
-    import::cluster(&format!("tests/dumps/{name}"), options).unwrap()
+    clustersim_import::cluster(&format!("tests/dumps/{name}"), options).unwrap()
 }
 
 /// The items of a recorded list.
@@ -43,7 +43,7 @@ fn imported(files: &[(String, impl AsRef<[u8]>)]) -> Result<Cluster, String> {
         fs::write(path, text).unwrap();
     }
     let path = folder.path().join(if let [(only, _)] = files { only } else { "" });
-    import::dumps(&[path.display().to_string()], &Options::default()).map_err(|errors| errors[0].to_string())
+    clustersim_import::dumps(&[path.display().to_string()], &Options::default()).map_err(|errors| errors[0].to_string())
 }
 
 fn of_text(text: impl ToString) -> Result<Cluster, String> {
@@ -255,7 +255,7 @@ fn the_command_reads_standard_input_and_writes_a_scenario() {
     assert_eq!(sim(&["import", "My Cluster.json", "-o", "again.yaml"]), 2);
     assert_eq!(sim(&["import", "-", "-o", "no/folder.yaml"]), 3);
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
-    assert!(fs::read_to_string("docs/import.md").unwrap().contains(&import::export_command()));
+    assert!(fs::read_to_string("docs/import.md").unwrap().contains(&clustersim_import::export_command()));
 }
 
 #[test]
@@ -340,7 +340,8 @@ fn masking_hides_accounts_and_addresses_and_keeps_what_has_an_effect() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, list(&all).to_string()).unwrap();
     let cluster =
-        import::cluster(file.path().to_str().unwrap(), &Options { mask: true, ..Options::default() }).unwrap();
+        clustersim_import::cluster(file.path().to_str().unwrap(), &Options { mask: true, ..Options::default() })
+            .unwrap();
     let has = |part| text(&cluster).contains(part);
     assert_eq!(["acme", "123456789012", "203.0.113.7"].map(has), [false; 3]);
     assert_eq!([role, "node.cluster.x-k8s.io/pool", "sleep 15s"].map(has), [true; 3]);

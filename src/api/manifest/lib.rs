@@ -15,6 +15,7 @@ mod check;
 mod error;
 mod json;
 mod kinds;
+pub mod kubectl_yaml;
 pub mod lenient;
 mod objects;
 mod path;

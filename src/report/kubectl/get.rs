@@ -1,5 +1,6 @@
 //! Implements `kubectl get` with tables, names, YAML, JSON, JSONPath, templates and custom columns.
 
+use clustersim_manifest::kubectl_yaml;
 use clustersim_objects::Kind;
 use serde_json::{Value, json};
 
@@ -8,7 +9,7 @@ use super::look::{Look, plain};
 use super::resources::prefix;
 use super::select::{Selector, compare};
 use super::table::{custom_table, table};
-use super::{Printed, Wanted, World, not_found, warning, yaml};
+use super::{Printed, Wanted, World, not_found, warning};
 use super::{go_sort, go_template, go_value};
 
 /// The arguments of `kubectl get`.
@@ -58,7 +59,7 @@ fn answer(request: &Get, world: &World) -> Result<Printed, String> {
     let stdout = match format {
         "" | "wide" => found.tables(request, &wanted, world),
         "name" => found.each(|kind, object| format!("{}/{}\n", prefix(kind), object.text("metadata.name"))),
-        "yaml" => found.whole(&wanted).map_or_else(String::new, |whole| yaml::document(&whole)),
+        "yaml" => found.whole(&wanted).map_or_else(String::new, |whole| kubectl_yaml::document(&whole)),
         "json" => found.whole(&wanted).map_or_else(String::new, |whole| four_blanks(&whole)),
         "jsonpath" => match found.whole(&wanted) {
             Some(whole) => jsonpath::fill(argument, &whole)?,

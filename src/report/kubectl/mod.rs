@@ -17,7 +17,6 @@ pub mod go_value;
 pub mod jsonpath;
 pub mod resources;
 pub mod table;
-pub mod yaml;
 
 use clustersim_base::SortedSet;
 use clustersim_objects::Kind;

@@ -2,10 +2,10 @@
 
 use std::io::{Cursor, Write};
 
+use clustersim_import::Options;
 use clustersim_manifest::Syntax;
 use clustersim_objects::Kind;
 use clustersim_report::kubectl::yaml;
-use clustersim_tools::import::Options;
 use serde_json::{Value, json};
 
 use super::{SHOP, imported, items, list, of_text, recorded, start, text};

@@ -2,9 +2,9 @@
 
 use clustersim_base::{KubernetesVersion, Name};
 use clustersim_manifest::Syntax;
+use clustersim_manifest::kubectl_yaml;
 use clustersim_objects::imported::SAME_SPEC;
 use clustersim_objects::{Object, Pod, PodSpec, Shared};
-use clustersim_report::kubectl::yaml;
 use rayon::prelude::*;
 use serde_json::{Map, Value, json};
 
@@ -42,7 +42,7 @@ pub fn scenario(state: &State, settings: Settings, syntax: Syntax) -> String {
     }
     let mut text =
         "# Written by sim import. Add steps, faults, traffic and expectations as in any scenario.\n".to_owned();
-    text.extend(fields.map(|(name, value)| yaml::document(&json!({ name: value }))));
+    text.extend(fields.map(|(name, value)| kubectl_yaml::document(&json!({ name: value }))));
     text.push_str("  objects:\n");
     for object in objects(state) {
         text.extend(["  - '", &object.replace('\'', "''"), "'\n"]);
