@@ -37,7 +37,7 @@ impl Lowering<'_> {
     /// Warns about metrics without a value. A metric that names requests gets those of the traffic.
     pub fn autoscalers(
         &mut self,
-        behaviours: &SortedMap<Name, plan::Behaviour>,
+        behaviours: &BTreeMap<Name, plan::Behaviour>,
         traffic: &[plan::Traffic],
         metrics: &mut BTreeMap<Name, NamedSource>,
     ) {
@@ -103,7 +103,7 @@ impl Lowering<'_> {
         &self,
         autoscaler: &HorizontalPodAutoscaler,
         metric: &Option<ResourceMetric>,
-        behaviours: &SortedMap<Name, plan::Behaviour>,
+        behaviours: &BTreeMap<Name, plan::Behaviour>,
     ) -> Option<(&'static str, String)> {
         let metric = metric.as_ref()?;
         let target = &autoscaler.spec.scale_target_ref;

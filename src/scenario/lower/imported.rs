@@ -1,9 +1,8 @@
 //! Lowers `imported`: reads the objects of a real cluster, and adds a machine for each Node.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use clustersim_base::Name;
+use clustersim_base::{Name, SortedMap};
 use clustersim_kubelet::eviction::Pressure;
 use clustersim_objects::imported::{POOL_LABELS, SAME_SPEC, defect};
 use clustersim_objects::node::{labels, taints};
@@ -121,7 +120,7 @@ impl Lowering<'_> {
         let is_own = |taint: &&Taint| !STATE_TAINTS.contains(&taint.key.as_str());
         let taints = node.spec.taints.iter().filter(is_own).cloned().collect();
         let size = (&*node.status.capacity, &*node.status.allocatable);
-        if !self.add_node(name, &spot, size, &BTreeMap::new(), taints, &group, &parts.disk, parts.bandwidth) {
+        if !self.add_node(name, &spot, size, &SortedMap::new(), taints, &group, &parts.disk, parts.bandwidth) {
             self.error("cluster.nodes", format!("an imported node has the name \"{name}\""), |error| {
                 error.expecting("another prefix")
             });

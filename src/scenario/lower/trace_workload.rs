@@ -155,7 +155,7 @@ impl Lowering<'_> {
                 (Name::new("pods"), Quantity::from_units(PODS)),
                 (Name::new("ephemeral-storage"), Quantity::from_bytes(100 << 30)),
             ]);
-            let mut labels = BTreeMap::new();
+            let mut labels = SortedMap::new();
             if row.gpus > 0 {
                 let milli = row.gpus as i64 * WHOLE_GPU;
                 gpus += milli;

@@ -159,8 +159,8 @@ mod tests {
 
     #[test]
     fn finds_admitted_pods_that_exceed_the_node() {
-        let allocatable = SortedMap::from([(Name::new("cpu"), Quantity::from_units(1))]);
-        let requests = SortedMap::from([(Name::new("cpu"), Quantity::parse("600m").unwrap())]);
+        let allocatable = BTreeMap::from([(Name::new("cpu"), Quantity::from_units(1))]);
+        let requests = BTreeMap::from([(Name::new("cpu"), Quantity::parse("600m").unwrap())]);
         let container = Container { resources: Resources { requests, ..Resources::default() }, ..Container::default() };
         let pod =
             Pod { spec: Shared::new(PodSpec { containers: vec![container], ..PodSpec::default() }), ..Pod::default() };
