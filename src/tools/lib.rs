@@ -5,12 +5,7 @@ pub mod minimize;
 pub mod regress;
 pub mod sizing;
 pub mod sweep;
+pub mod two_samples;
 #[cfg(all(feature = "real", target_os = "linux"))]
 pub mod validate;
 pub mod whatif;
-
-/// The part of `sim validate` that needs no real runs.
-#[cfg(not(all(feature = "real", target_os = "linux")))]
-pub mod validate {
-    pub mod statistics;
-}

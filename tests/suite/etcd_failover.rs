@@ -16,7 +16,7 @@ use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
-use clustersim_tools::validate::statistics::compare;
+use clustersim_tools::two_samples::compare;
 
 use crate::runs::{fault, for_seeds, seeds};
 

@@ -1,7 +1,7 @@
 //! Compares predictions with reality (`sim validate`): a scenario is simulated with many seeds and
 //! run for real several times.
 //!
-//! [`milestones`] reads the same times from both kinds of records, [`statistics`] compares their
+//! [`milestones`] reads the same times from both kinds of records, `two_samples` compares their
 //! distributions, and [`table`] writes the results. The simulated runs use the latencies of this
 //! host ([`Profile`]); nothing else differs.
 //!
@@ -11,7 +11,6 @@
 
 pub mod milestones;
 mod picture;
-pub mod statistics;
 pub mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +29,8 @@ pub use clustersim_simulator::engine::profile::Profile;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 use milestones::{Milestone, Unit};
-use statistics::Comparison;
+
+use crate::two_samples::{self, Comparison};
 
 /// The options of a validation.
 #[derive(Clone, Debug)]
@@ -112,7 +112,7 @@ impl Validation {
     }
 
     pub fn confirmed(&self) -> bool {
-        !self.rows.is_empty() && self.rows.iter().all(|row| row.comparison.verdict == statistics::Verdict::Confirmed)
+        !self.rows.is_empty() && self.rows.iter().all(|row| row.comparison.verdict == two_samples::Verdict::Confirmed)
     }
 }
 
@@ -241,12 +241,12 @@ pub fn validate(
         };
         let runs = (wanted.seeds, wanted.repeat);
         let comparison =
-            statistics::compare(&milestone.name, &predicted, &measured, runs, wanted.tolerance_milli, least);
+            two_samples::compare(&milestone.name, &predicted, &measured, runs, wanted.tolerance_milli, least);
         Row { milestone, predicted, measured, runs: sides, comparison }
     };
     validation.timelines = timelines;
     validation.rows = seen.into_iter().map(compare).collect();
-    statistics::correct(&mut validation.rows.iter_mut().map(|row| &mut row.comparison.p).collect::<Vec<_>>());
+    two_samples::correct(&mut validation.rows.iter_mut().map(|row| &mut row.comparison.p).collect::<Vec<_>>());
     Ok(validation)
 }
 

@@ -9,9 +9,9 @@ use clustersim_report::picture::axis::{Panel, round_up};
 use clustersim_report::picture::shorten;
 
 use super::milestones::Unit;
-use super::statistics::Verdict;
 use super::table::number;
 use super::{Row, Validation};
+use crate::two_samples::Verdict;
 
 const PREDICTED: Colour = palette::BLUE;
 const MEASURED: Colour = palette::VERMILLION;

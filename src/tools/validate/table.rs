@@ -64,7 +64,7 @@ pub fn text(validation: &Validation) -> String {
         text.push('\n');
     }
     let confirmed =
-        validation.rows.iter().filter(|row| row.comparison.verdict == super::statistics::Verdict::Confirmed).count();
+        validation.rows.iter().filter(|row| row.comparison.verdict == crate::two_samples::Verdict::Confirmed).count();
     let _ = writeln!(
         text,
         "\n{}, runtime {}: {confirmed} of {} milestones confirmed; {} seeds predicted, {} runs measured, {} invalid",

@@ -4,8 +4,8 @@ use std::io::{Cursor, Write};
 
 use clustersim_import::Options;
 use clustersim_manifest::Syntax;
+use clustersim_manifest::kubectl_yaml;
 use clustersim_objects::Kind;
-use clustersim_report::kubectl::yaml;
 use serde_json::{Value, json};
 
 use super::{SHOP, imported, items, list, of_text, recorded, start, text};
@@ -42,9 +42,14 @@ fn all_formats_give_the_same_objects() {
         })
     });
     let forms = [
-        of_text(kinds.iter().map(|(_, items)| yaml::document(&list(items))).collect::<String>()),
-        of_text(kinds.iter().map(|(_, items)| yaml::document(&list(items)).replace('\n', "\r\n")).collect::<String>()),
-        of_text(every().map(|(_, (_, item))| format!("---\n{}", yaml::document(item))).collect::<String>()),
+        of_text(kinds.iter().map(|(_, items)| kubectl_yaml::document(&list(items))).collect::<String>()),
+        of_text(
+            kinds
+                .iter()
+                .map(|(_, items)| kubectl_yaml::document(&list(items)).replace('\n', "\r\n"))
+                .collect::<String>(),
+        ),
+        of_text(every().map(|(_, (_, item))| format!("---\n{}", kubectl_yaml::document(item))).collect::<String>()),
         of_text(kinds.each_ref().map(typed_list).join(log)),
         imported(
             &kinds
@@ -87,7 +92,7 @@ fn a_missing_kind_is_not_an_empty_one() {
 #[test]
 fn a_truncated_dump_or_one_without_nodes_is_an_error() {
     let [(_, nodes), (_, pods), _] = by_kind();
-    for whole in [yaml::document(&list(&nodes)), format!("{:#}", list(&nodes))] {
+    for whole in [kubectl_yaml::document(&list(&nodes)), format!("{:#}", list(&nodes))] {
         for length in (100..whole.len() - 20).step_by(397) {
             let error = of_text(&whole[..length]).unwrap_err();
             assert!(error.contains("dump:") && error.contains("truncated"), "{length}: {error}");
