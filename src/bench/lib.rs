@@ -1,5 +1,5 @@
-//! The timed loops of `sim bench`. They are a crate of their own because they must be optimised, and
-//! the command line is not.
+//! The timed loops of `sim bench`. They are a crate of their own because they must be optimised,
+//! and the command line is not.
 
 pub mod engine;
 pub mod measure;

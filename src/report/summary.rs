@@ -138,7 +138,7 @@ struct Counts {
     facts: usize,
     pods: usize,
     nodes: usize,
-    /// Renewals of Leases and unchanged node statuses. Absent if all were played.
+    /// Renewals of Leases and unchanged node statuses. Absent if all were simulated.
     #[serde(skip_serializing_if = "Option::is_none")]
     counted_renewals: Option<std::num::NonZeroU64>,
 }

@@ -230,7 +230,8 @@ impl Found {
 }
 
 impl fmt::Display for Found {
-    /// The shortest name that refers only to this object, as in [`clustersim_objects::Reference::to`].
+    /// The shortest name that refers only to this object, as in
+    /// [`clustersim_objects::Reference::to`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = self.kind.to_lowercase();
         match self.namespace.as_str() {

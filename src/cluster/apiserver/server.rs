@@ -193,8 +193,8 @@ impl ApiServer {
         self.watchers.count_unindexed(Kind::Lease).filter(|_| is_idle)
     }
 
-    /// Accounts for renewals of node Leases that are not played. This server has received so many
-    /// of them from kubelets. `revision` is the last of them, if they have been applied.
+    /// Accounts for renewals of node Leases that are not simulated. This server has received so
+    /// many of them from kubelets. `revision` is the last of them, if they have been applied.
     pub fn count_renewals(&mut self, revision: Option<Revision>, received: usize) {
         self.etcd.count_heartbeats(received);
         if let Some(revision) = revision {
@@ -208,8 +208,8 @@ impl ApiServer {
         self.cached(&stored.key).is_some_and(|cached| cached.revision == stored.revision)
     }
 
-    /// Accounts for a node status that is not played. `is_receiver` is true for the server to which
-    /// the kubelet is connected.
+    /// Accounts for a node status that is not simulated. `is_receiver` is true for the server to
+    /// which the kubelet is connected.
     pub fn count_status(&mut self, now: Time, revision: Revision, is_receiver: bool) {
         self.etcd.count_heartbeats(usize::from(is_receiver));
         self.kinds.get_mut(Kind::Node).cache.count_event(now, revision);

@@ -88,7 +88,7 @@ impl KindCache {
         Some(CacheEvent { revision, new, old, cause })
     }
 
-    /// Accounts for a heartbeat that is not played.
+    /// Accounts for a heartbeat that is not simulated.
     pub fn count_event(&mut self, now: Time, revision: Revision) {
         self.revision = revision;
         self.ring.take_place(now, revision);

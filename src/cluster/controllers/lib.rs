@@ -254,7 +254,7 @@ pub trait Controller {
     fn items_for(&mut self, now: Time, change: &Change, cache: &Cache, items: &mut Items<Self::Item>);
 
     /// Takes the place of `items_for` for renewals of node Leases that are counted and not
-    /// played. The cache keeps the old `renewTime`.
+    /// simulated. The cache keeps the old `renewTime`.
     fn leases_renewed(&mut self, _renewals: &mut dyn Iterator<Item = &mut CountedRenewal>, _cause: Cause) {}
 
     /// Processes an item from the beginning.

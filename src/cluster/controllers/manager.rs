@@ -43,7 +43,7 @@ pub struct Manager {
     reports_recounts: bool,
 }
 
-/// A renewal of a node's Lease that is counted and not played.
+/// A renewal of a node's Lease that is counted and not simulated.
 pub struct CountedRenewal {
     pub node: Name,
     pub sent: Time,
@@ -160,7 +160,7 @@ impl Manager {
         leading.is_some_and(|leading| leading.synced && leading.session.watches(Kind::Lease))
     }
 
-    /// Passes renewals up to `revision` that are not played to the controllers, if they run.
+    /// Passes renewals up to `revision` that are not simulated to the controllers, if they run.
     pub fn count_renewals(&mut self, renewals: &mut [impl AsMut<CountedRenewal>], revision: Revision) {
         let Some(leading) = self.process.as_mut().and_then(|process| process.leading.as_mut()) else { return };
         leading.session.advance(Kind::Lease, revision);

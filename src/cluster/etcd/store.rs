@@ -157,7 +157,7 @@ impl Store {
         self.alarms.clear();
     }
 
-    /// Accounts for puts that are not played: they take revisions, and `bytes` until the last of
+    /// Accounts for puts that are not simulated: they take revisions, and `bytes` until the last of
     /// these is compacted. The keys keep their old versions. Returns the last revision.
     pub fn count_rewrites(&mut self, count: u64, bytes: u64) -> Revision {
         self.revision = Revision(self.revision.0 + count);

@@ -1,4 +1,4 @@
-//! Lets the engine count heartbeats instead of playing them (`engine/run/heartbeats.rs`).
+//! Lets the engine count heartbeats instead of simulating them (`engine/run/heartbeats.rs`).
 //!
 //! If [`Kubelet::plain_heartbeat`] finds one, the engine may take it over instead of waking the
 //! kubelet:

@@ -1,4 +1,4 @@
-//! Compose files: reads them as Docker Compose 2.40 does, and plays them on one Docker host.
+//! Compose files: reads them as Docker Compose 2.40 does, and simulates them on one Docker host.
 //!
 //! [`load`] turns files into a [`Project`]: `sources` parses them, `load` fills in variables and
 //! resolves `include` and `extends`, `merge` lays files over each other, `shape` checks names and

@@ -1,5 +1,5 @@
-//! Plays a project on one Docker host: what `docker compose up` creates and starts, the commands
-//! that follow, and what is assumed where the file doesn't say how software behaves.
+//! Simulates a project on one Docker host: what `docker compose up` creates and starts, the
+//! commands that follow, and what is assumed where the file doesn't say how software behaves.
 
 use clustersim_base::random::Seed;
 use clustersim_base::words::listed;
@@ -71,7 +71,7 @@ pub struct Played<'a> {
     pub assumptions: Vec<String>,
 }
 
-/// Plays a project. Equal projects and options give equal runs.
+/// Simulates a project. Equal projects and options give equal runs.
 pub fn play(project: &Project, options: Options) -> Played<'_> {
     let settings = &project.settings;
     let seed = options.seed.or(settings.seed).unwrap_or(1);
@@ -155,7 +155,7 @@ fn network_name(project: &Project, network: &str) -> Name {
 enum Known<'a> {
     /// The file describes it in `x-sim`.
     Described(&'a Conduct),
-    /// Its command is simple enough to be played.
+    /// Its command is simple enough to be simulated.
     Command(&'a [String]),
     /// It is assumed to end with exit code 0, since another service waits for that.
     Job,
@@ -163,8 +163,8 @@ enum Known<'a> {
     Server,
 }
 
-/// Whether a command line always does the same, so that it can be played without its image. Tools
-/// that look at files or at the network don't count, even if the interpreter has them.
+/// Whether a command line always does the same, so that it can be simulated without its image.
+/// Tools that look at files or at the network don't count, even if the interpreter has them.
 fn is_predictable(words: &[String]) -> bool {
     const PREDICTABLE: [&str; 10] = ["[", "echo", "false", "kill", "printf", "sleep", "tail", "test", "true", "usleep"];
     let Some((path, arguments)) = words.split_first() else { return false };

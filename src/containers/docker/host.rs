@@ -263,7 +263,7 @@ enum Next {
     Arrival(Box<Command>, Option<NoteId>),
 }
 
-/// Plays a host from `Time::ZERO` to the end of the plan.
+/// Simulates a host from `Time::ZERO` to the end of the plan.
 pub fn play(plan: &HostPlan) -> HostRecord {
     let mut engine = Engine::new(plan);
     let (mut client, mut up) = (Client::default(), Up::new(&plan.services, &mut engine));

@@ -1,10 +1,10 @@
 //! Docker hosts without Kubernetes: an engine, the containers on it, and the people who type
 //! `docker` commands.
 //!
-//! [`host::play`] plays a whole host and is the way in. It connects the [`engine`], a state machine
-//! without I/O, with the command line ([`client`]) and with `docker compose up` ([`up`]). What a
-//! container's processes do is in [`sandbox`]: a command that a small [`shell`] plays, or a
-//! described behaviour ([`program`]).
+//! [`host::play`] simulates a whole host and is the way in. It connects the [`engine`], a state
+//! machine without I/O, with the command line ([`client`]) and with `docker compose up` ([`up`]).
+//! What a container's processes do is in [`sandbox`]: a command that a small [`shell`] simulates,
+//! or a described behaviour ([`program`]).
 //!
 //! The engine behaves as a recorded one does, or as Docker's current documentation says
 //! ([`spec::DockerVersion`]).

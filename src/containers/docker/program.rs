@@ -8,15 +8,15 @@ use super::signal::Signal;
 /// What the first process of a container does.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Program {
-    /// A command line that a small interpreter plays: `sh -c "..."` and the usual tools.
+    /// A command line that a small interpreter simulates: `sh -c "..."` and the usual tools.
     Command(Vec<String>),
     /// A described behaviour, for software whose commands mean nothing to a simulator.
     Behaviour(Behaviour),
 }
 
 impl Program {
-    /// The program for a command line in an image of which nothing is known: the interpreter plays
-    /// the command if it knows every part. Otherwise the program is assumed to run on.
+    /// The program for a command line in an image of which nothing is known: the interpreter
+    /// simulates the command if it knows every part. Otherwise the program is assumed to run on.
     pub fn of_unknown_image(words: &[String]) -> Program {
         if is_simulated(words) { Program::Command(words.to_vec()) } else { Program::Behaviour(Behaviour::default()) }
     }

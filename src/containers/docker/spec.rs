@@ -7,7 +7,7 @@ use super::program::Program;
 use super::shell::tools;
 use super::signal::Signal;
 
-/// The release of Docker Engine whose behaviour is played. `docs/docker-hosts.md` lists the
+/// The release of Docker Engine whose behaviour is simulated. `docs/docker-hosts.md` lists the
 /// differences.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub enum DockerVersion {

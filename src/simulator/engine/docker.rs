@@ -30,7 +30,7 @@ pub struct Command {
     pub answers: bool,
 }
 
-/// Plays the host of a plan.
+/// Simulates the host of a plan.
 pub fn play(plan: &Plan, docker: &DockerPlan) -> Record {
     let until = Time::ZERO + plan.length();
     let seed = Seed(plan.seed);

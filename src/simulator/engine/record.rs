@@ -278,7 +278,7 @@ pub struct Counts {
     pub events: u64,
     pub messages: u64,
     pub revisions: u64,
-    /// Heartbeats of nodes that took a revision, but were counted instead of played.
+    /// Heartbeats of nodes that took a revision, but were counted instead of simulated.
     #[serde(default)]
     pub counted_renewals: u64,
 }

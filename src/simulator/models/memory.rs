@@ -303,7 +303,7 @@ mod tests {
         memory.started(Time::ZERO, &container(pod));
     }
 
-    /// Plays on until nothing happens any more. Returns the seconds with what happened.
+    /// Simulates on until nothing happens any more. Returns the seconds with what happened.
     fn play(memory: &mut Memory) -> Vec<(u64, Shortage)> {
         let mut found = Vec::new();
         while memory.deadline() != Time::NEVER {

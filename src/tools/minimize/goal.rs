@@ -58,8 +58,8 @@ enum DependsOn {
 }
 
 impl<'w> Goal<'w> {
-    /// Plays the scenario. Returns the goal, and the tree without expectations that hold; `None` if
-    /// nothing fails.
+    /// Simulates the scenario. Returns the goal, and the tree without expectations that hold;
+    /// `None` if nothing fails.
     pub fn new(
         source: Source,
         whole: Node,

@@ -10,7 +10,7 @@
 //! 3. settings within the remaining items, then settings of the cluster;
 //! 4. numbers such as counts, replicas and nodes, by doubling and bisection.
 //!
-//! Each candidate is loaded and played like any scenario, and [`goal`] decides whether it still
+//! Each candidate is loaded and simulated like any scenario, and [`goal`] decides whether it still
 //! fails in the same way. Of several such candidates, the first in a fixed order is taken, so the
 //! number of threads doesn't change the result. A run ends at its first broken invariant, which
 //! makes failing candidates cheap.

@@ -33,7 +33,7 @@ pub struct Loss {
     pub why: Option<String>,
 }
 
-/// Plays the scenario again for each loss. `source` has all settings, and `record` is its run.
+/// Simulates the scenario again for each loss. `source` has all settings, and `record` is its run.
 pub fn play(lose: Lose, source: &Source, record: &Record) -> Result<Vec<Loss>, Vec<InputError>> {
     let seed = record.scenario.seed;
     let mut losses = Vec::new();

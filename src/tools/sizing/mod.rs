@@ -7,7 +7,7 @@
 //! 2. Do all expectations hold then? If not, more nodes may help, for example because a node that
 //!    fails then has fewer pods. If they don't, the search tries other changes ([`remedy`]).
 //!
-//! A [`Trial`] plays one number of nodes with several seeds. A number counts only if it is
+//! A [`Trial`] simulates one number of nodes with several seeds. A number counts only if it is
 //! sufficient with all of them.
 
 pub mod loss;
@@ -41,13 +41,13 @@ pub struct Search<'s> {
     pub most: Option<u64>,
     pub seeds: Seeds,
     pub lose: Option<Lose>,
-    /// The memory for all runs that are played at the same time, in bytes. `None` if unknown.
+    /// The memory for all runs that are simulated at the same time, in bytes. `None` if unknown.
     pub memory: Option<u64>,
 }
 
 /// The result of a search.
 pub struct Found {
-    /// In the order in which they were played.
+    /// In the order in which they were simulated.
     pub trials: Vec<Trial>,
     pub answer: Answer,
 }
@@ -108,7 +108,7 @@ impl Search<'_> {
     }
 }
 
-/// The trials so far. Each number of nodes is played once.
+/// The trials so far. Each number of nodes is simulated once.
 struct Played<'a, 's> {
     search: &'a Search<'s>,
     trials: Vec<Trial>,
@@ -116,7 +116,7 @@ struct Played<'a, 's> {
 }
 
 impl Played<'_, '_> {
-    /// Plays a trial and returns its index.
+    /// Simulates a trial and returns its index.
     fn play(&mut self, more: u64, remedies: &[Remedy]) -> Result<usize, Vec<InputError>> {
         let known = self.trials.iter().position(|trial| trial.more == more && trial.remedies == remedies);
         if let Some(known) = known {

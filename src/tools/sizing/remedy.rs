@@ -1,5 +1,5 @@
-//! Changes to a scenario that may help where more nodes don't. The search plays the scenario with
-//! each of them.
+//! Changes to a scenario that may help where more nodes don't. The search simulates the scenario
+//! with each of them.
 
 use clustersim_base::SortedSet;
 use clustersim_objects::service::selects;

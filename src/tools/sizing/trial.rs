@@ -1,4 +1,4 @@
-//! Plays one number of nodes with several seeds.
+//! Simulates one number of nodes with several seeds.
 
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_manifest::InputError;
@@ -84,7 +84,7 @@ struct Run {
 }
 
 impl Search<'_> {
-    /// Plays all seeds with `more` nodes and these changes.
+    /// Simulates all seeds with `more` nodes and these changes.
     pub(super) fn play(&self, more: u64, remedies: &[Remedy]) -> Result<Trial, Vec<InputError>> {
         let (group, count) = self.group;
         let mut sets = self.sets.clone();

@@ -1,16 +1,16 @@
 //! Runs many seeds of one scenario, and of variations of it, on all cores, and computes statistics.
 //!
 //! A [`Sweep`] lists the runs: every variation (all combinations of the varied values) with every
-//! seed. [`run`] plays the runs that are not finished yet and appends each result to the [`resume`]
-//! file. [`Results`] holds the outcomes in the order of the sweep, and all files are made from it
-//! alone. So the files don't depend on the number of threads, on the order in which runs end, or on
-//! interruptions. They hold no wall time and no host name.
+//! seed. [`run`] simulates the runs that are not finished yet and appends each result to the
+//! [`resume`] file. [`Results`] holds the outcomes in the order of the sweep, and all files are
+//! made from it alone. So the files don't depend on the number of threads, on the order in which
+//! runs end, or on interruptions. They hold no wall time and no host name.
 //!
 //! A run keeps no record, only its [`Outcome`]: digest, results of expectations, recovery table and
 //! failed requests.
 //! If the simulator panics, that is an outcome too, and a failed one.
 //!
-//! A [`shard`] is the part of a sweep that one machine plays.
+//! A [`shard`] is the part of a sweep that one machine simulates.
 
 pub mod figure;
 pub mod outcome;
@@ -39,7 +39,7 @@ pub use summary::Summary;
 /// The outcomes of a complete sweep.
 pub struct Results<'s> {
     pub sweep: &'s Sweep,
-    /// The build of the program that played it, as given to [`run`].
+    /// The build of the program that simulated it, as given to [`run`].
     pub build: String,
     /// By variation, then by seed.
     pub outcomes: Vec<Outcome>,

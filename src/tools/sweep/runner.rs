@@ -69,7 +69,7 @@ struct Shared<'w> {
     error: Option<SweepError>,
 }
 
-/// Plays every run that the resume file of `dir` doesn't have, on `jobs` threads. `build`
+/// Simulates every run that the resume file of `dir` doesn't have, on `jobs` threads. `build`
 /// identifies the build of the program. `watch` is called once before the first run and after each
 /// run. If it returns `false`, the sweep stops, and a later call continues it.
 pub fn run<'s>(
@@ -152,7 +152,7 @@ impl Shared<'_> {
     }
 }
 
-/// Plays one run of the sweep.
+/// Simulates one run of the sweep.
 fn outcome(sweep: &Sweep, number: usize) -> Result<Outcome, Vec<InputError>> {
     let (variation, seed) = sweep.run(number);
     let plan = sweep.variations[variation].plan(seed)?;
@@ -160,7 +160,7 @@ fn outcome(sweep: &Sweep, number: usize) -> Result<Outcome, Vec<InputError>> {
         .map_or_else(|words| Outcome::panicked(&words), |record| Outcome::of(&record)))
 }
 
-/// Plays a run. If the simulator panics, the error has its message: other runs can go on.
+/// Simulates a run. If the simulator panics, the error has its message: other runs can go on.
 pub fn play(plan: Plan) -> Result<Record, String> {
     play_with(plan, Options::default())
 }

@@ -1,5 +1,5 @@
-//! A sweep in parts, for several machines. Each shard plays every Nth run in a folder of its own,
-//! and [`merge`] joins their files to the results of the whole sweep.
+//! A sweep in parts, for several machines. Each shard simulates every Nth run in a folder of its
+//! own, and [`merge`] joins their files to the results of the whole sweep.
 //!
 //! A shard writes its file twice: without outcomes when it begins, and with them when it ends. So
 //! a shard that never began can be told from one that died.

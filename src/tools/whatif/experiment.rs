@@ -48,7 +48,7 @@ pub(super) struct PlannedChange {
     pub loss: Option<(Loss, FaultPlan)>,
 }
 
-/// A question, ready to be played.
+/// A question, ready to be simulated.
 pub struct Experiment {
     pub plan: Plan,
     /// Warnings about the manifests of the changes.

@@ -1,4 +1,4 @@
-//! Answers "what does this change do to my cluster?": plays the same seeds with and without the
+//! Answers "what does this change do to my cluster?": simulates the same seeds with and without the
 //! change, and judges the difference.
 //!
 //! | module | job |
@@ -63,7 +63,7 @@ struct Comparison<'c> {
     growth: OnceCell<SortedSet<Key>>,
 }
 
-/// Plays all seeds on `jobs` threads. The answer does not depend on their number.
+/// Simulates all seeds on `jobs` threads. The answer does not depend on their number.
 pub fn answer(experiment: &Experiment, seeds: Seeds, jobs: usize) -> Result<Answer, Unplayable> {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).stack_size(STACK).build();
     let pool = pool.expect("the system gives as many threads as it has cores");

@@ -1,4 +1,4 @@
-//! Plays one run: waits until the cluster is steady, makes the changes one after another, and
+//! Simulates one run: waits until the cluster is steady, makes the changes one after another, and
 //! follows their effects through the causes of facts.
 
 use std::sync::Arc;
@@ -114,7 +114,7 @@ pub struct Player<'e> {
 }
 
 impl<'e> Player<'e> {
-    /// Plays until the first change can begin.
+    /// Simulates until the first change can begin.
     pub fn steady(experiment: &'e Experiment, plan: Plan) -> Result<Player<'e>, Unplayable> {
         let run = Run::new(plan, Options::default());
         let mut player = Player {
@@ -178,14 +178,15 @@ impl<'e> Player<'e> {
         self.steps.keys().map(|step| self.experiment.action(*step))
     }
 
-    /// Plays the run without the changes.
+    /// Simulates the run without the changes.
     pub fn leave_alone(mut self, end: Time) -> Result<Measured, Unplayable> {
         self.run_until(end)?;
         self.end_measuring();
         Ok(self.measured)
     }
 
-    /// Plays the run with the changes. After a command that fails or does not end, no other begins.
+    /// Simulates the run with the changes. After a command that fails or does not end, no other
+    /// begins.
     pub fn make_changes(&mut self) -> Result<(), Unplayable> {
         let (experiment, begin) = (self.experiment, self.now());
         let limit = begin + experiment.question.limit;
@@ -281,7 +282,7 @@ impl<'e> Player<'e> {
         }
     }
 
-    /// Plays until a step has ended. Returns whether it succeeded.
+    /// Simulates until a step has ended. Returns whether it succeeded.
     fn run_step(&mut self, step: u32, limit: Time) -> Result<bool, Unplayable> {
         let version = |player: &Player, key: &Key| player.observer().get(key).map(|stored| Arc::clone(&stored.object));
         let targets = targets(self.experiment.action(step));
@@ -324,8 +325,8 @@ impl<'e> Player<'e> {
         !moves
     }
 
-    /// Plays until the cluster is steady, and returns whether it is. `with_retries` is how long it
-    /// must be calm while components retry something.
+    /// Simulates until the cluster is steady, and returns whether it is. `with_retries` is how long
+    /// it must be calm while components retry something.
     fn settle(&mut self, with_retries: Duration, limit: Time) -> Result<bool, Unplayable> {
         loop {
             self.run_until((self.now() + CHECK).min(limit))?;

@@ -1,4 +1,4 @@
-//! Writes that the engine counts instead of playing them (`engine/run/heartbeats.rs`).
+//! Writes that the engine counts instead of simulating them (`engine/run/heartbeats.rs`).
 
 use std::sync::Arc;
 

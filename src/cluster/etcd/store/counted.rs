@@ -1,4 +1,4 @@
-//! The space of revisions that were counted instead of played (`engine/run/heartbeats.rs`).
+//! The space of revisions that were counted instead of simulated (`engine/run/heartbeats.rs`).
 
 use std::collections::VecDeque;
 

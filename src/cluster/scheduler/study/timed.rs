@@ -94,7 +94,7 @@ impl<'p> Timed<'p> {
         }
     }
 
-    /// Plays the next happening, unless it is after `until`. Returns it with its time and pod.
+    /// Simulates the next happening, unless it is after `until`. Returns it with its time and pod.
     pub fn next_until(&mut self, until: Time) -> Option<(Time, usize, Happening)> {
         self.queue.next_time().filter(|next| *next <= until)?;
         let (now, (pod, happening)) = self.queue.pop()?;

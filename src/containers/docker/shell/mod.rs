@@ -1,5 +1,5 @@
 //! A small shell and the tools that scripts call, for containers whose behaviour is given as a
-//! command. It plays what a script does in time: waits, exit codes, traps, files and memory.
+//! command. It simulates what a script does in time: waits, exit codes, traps, files and memory.
 //!
 //! A shell is a process of a [`super::sandbox::Sandbox`]: it runs until it waits, and the sandbox
 //! wakes it. [`syntax`] reads a script, [`code`] turns it into steps that can be interrupted,

@@ -1,4 +1,4 @@
-//! Decides when heartbeats of nodes may be counted instead of played, and notices if that was
+//! Decides when heartbeats of nodes may be counted instead of simulated, and notices if that was
 //! wrong.
 //!
 //! A counted heartbeat leaves no log entry and no new version of its Lease or Node. Only a control
@@ -42,9 +42,9 @@ pub struct Counting {
     fault_edges: Vec<Time>,
     /// The times around faults, in order. See [`eventful`].
     eventful: Arc<[Range<Time>]>,
-    /// Nodes whose Lease another client has read or written. Their renewals are played.
+    /// Nodes whose Lease another client has read or written. Their renewals are simulated.
     shared_leases: Set<Name>,
-    /// Nodes that another client has read or updated, and until when their statuses are played.
+    /// Nodes that another client has read or updated, and until when their statuses are simulated.
     shared_nodes: Map<Name, Time>,
     /// Nodes whose latest status was counted.
     outdated_nodes: Set<Name>,
@@ -60,7 +60,7 @@ pub struct Counting {
 }
 
 impl Counting {
-    /// Plays all heartbeats.
+    /// Simulates all heartbeats.
     pub fn none() -> Counting {
         Counting {
             from: Time::NEVER,
@@ -105,7 +105,7 @@ impl Counting {
         self.counted
     }
 
-    /// Whether something has happened that needs what was not played. The results of a void run
+    /// Whether something has happened that needs what was not simulated. The results of a void run
     /// must not be used.
     pub fn is_void(&self) -> bool {
         self.is_void
@@ -248,7 +248,7 @@ impl Counting {
     }
 
     /// Whether a request may have met a conflict with a counted status, or judges a Node by its
-    /// times. An update after a read does neither, because statuses are played from the read on.
+    /// times. An update after a read does neither, because statuses are simulated from the read on.
     fn needs_node(&mut self, now: Time, verb: &Verb) -> bool {
         let (name, part) = match verb {
             Verb::Get { key, .. } if key.kind() == Kind::Node => (key.name(), None),
@@ -264,8 +264,8 @@ impl Counting {
     }
 }
 
-/// The times in which node statuses and bookmarks are played: before `from`, around each fault, and
-/// after the deletion of a Node, whose kubelet then loses its connections again and again.
+/// The times in which node statuses and bookmarks are simulated: before `from`, around each fault,
+/// and after the deletion of a Node, whose kubelet then loses its connections again and again.
 fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
     // Each node has sent its status, and each watch has had a bookmark, when a fault begins.
     let kubelet = &plan.timings.kubelet;

@@ -1,14 +1,14 @@
 //! Passes the heartbeats of nodes through the [gate](super::gate), and counts them instead of
-//! playing them where both have the same effect.
+//! simulating them where both have the same effect.
 //!
 //! If the control plane is idle at a turn, the twenty events of each heartbeat happen at that
 //! instant, and their effect is known: `engine/cluster/heartbeats.rs` applies it for the whole turn
 //! at once. If it is busy, renewals reach the leader's log at that instant all the same, so entries
 //! that stand for them are replicated instead. In all other cases, the kubelets write their
-//! requests as they would have done, and the whole turn is played.
+//! requests as they would have done, and the whole turn is simulated.
 //!
 //! A kubelet whose renewal is counted leaves all further ones to the engine, and sleeps. It gets
-//! them back when a turn is played, before a fault, and when it needs them.
+//! them back when a turn is simulated, before a fault, and when it needs them.
 
 use clustersim_base::planted::Bug;
 use clustersim_base::{Cause, Duration, Order, Time};
@@ -179,7 +179,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     /// Counts the renewals of a turn, and plans the next ones. Returns false, and changes nothing,
-    /// if there are none or if they have to be played.
+    /// if there are none or if they have to be simulated.
     fn count_renewals(&mut self, turn: &mut Turn, is_quiet: bool) -> bool {
         let is_shared = |renewal: &Renewal| self.counting.shares_lease(&renewal.counted.node);
         if turn.renewals.is_empty() || turn.renewals.iter().any(is_shared) {
@@ -202,7 +202,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         let fault_edge = self.counting.next_fault_edge(self.now);
         for mut renewal in turn.renewals.drain(..) {
             let next = renewal.rhythm.after(renewal.counted.sent);
-            // The last renewal before a fault is played, because keep-alives count from it.
+            // The last renewal before a fault is simulated, because keep-alives count from it.
             if next + reach < fault_edge {
                 (renewal.counted.sent, renewal.was_early) = (next, !is_quiet);
                 self.gate.join(next, Beat::Renewal, turns_in(&mut self.queue)).renewals.push(renewal);

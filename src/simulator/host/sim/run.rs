@@ -48,7 +48,7 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     run.finish()
 }
 
-/// A run that can be paused and inspected at any instant. It plays every heartbeat.
+/// A run that can be paused and inspected at any instant. It simulates every heartbeat.
 pub struct Run {
     pub plan: Arc<Plan>,
     pub engine: Engine<Cluster, SimHost>,
@@ -81,7 +81,7 @@ impl Run {
         Run { plan, engine }
     }
 
-    /// Plays the whole run like [`run`], and collects the writes to the API.
+    /// Simulates the whole run like [`run`], and collects the writes to the API.
     pub fn audited(mut self, progress: &mut dyn FnMut(Progress)) -> (Record, Audit) {
         let initial = self.engine.actors.observer().objects().values().cloned().collect();
         self.engine.audit = Some(Audit::new(initial));

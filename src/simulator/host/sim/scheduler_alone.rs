@@ -1,5 +1,6 @@
-//! Plays a trace with the scheduler alone (`scheduler/study/timed.rs`). No actor runs: each change
-//! of a pod goes straight to the observer, so that the record is like that of a whole cluster.
+//! Simulates a trace with the scheduler alone (`scheduler/study/timed.rs`). No actor runs: each
+//! change of a pod goes straight to the observer, so that the record is like that of a whole
+//! cluster.
 
 use std::sync::Arc;
 
