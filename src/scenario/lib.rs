@@ -227,7 +227,7 @@ pub fn load_with(source: &Source, sets: &[String], given: &[ManifestFile]) -> Re
     if let Some(manifest) = documents.first().filter(|root| is_manifest(root)) {
         let message = "this is a Kubernetes manifest, not a scenario".to_owned();
         return Err(one(InputError::new(&source.file, manifest.place, "", message).expecting(
-            "a scenario: sim run plays manifests from a file, a folder or -, and saves their scenario.json",
+            "a scenario: sim run simulates manifests from a file, a folder or -, and saves their scenario.json",
         )));
     }
     if let Some(compose) = documents.first().filter(|root| is_compose(root)) {

@@ -35,7 +35,7 @@ type Value = fn(&Column) -> Option<u32>;
 
 pub fn draw_run(report: &Report) -> Canvas {
     let Some(results) = report.study() else {
-        return super::nothing(report, TITLE, "The scheduler was not played alone.");
+        return super::nothing(report, TITLE, "The scheduler was not simulated alone.");
     };
     let scenario = &report.model.record.scenario;
     let subtitle = format!(
