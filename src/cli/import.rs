@@ -58,8 +58,13 @@ impl Import {
             let error = InputError::new(file, None, "", "the scenario would overwrite the dump".to_owned());
             return print_errors(&[error.expecting("another file after -o")]);
         }
-        let options =
-            Options { complete: self.complete, mask: self.mask, name: file.map(str::to_owned), verbose: self.verbose };
+        let options = Options {
+            complete: self.complete,
+            keep_values: false,
+            mask: self.mask,
+            name: file.map(str::to_owned),
+            verbose: self.verbose,
+        };
         let cluster = match clustersim_import::dumps(&self.dumps, &options) {
             Ok(cluster) => cluster,
             Err(errors) => return print_errors(&errors),

@@ -62,6 +62,9 @@ pub struct Whatif {
     /// Also read the subfolders of --apply and --base.
     #[arg(long, short = 'R')]
     recursive: bool,
+    /// The namespace of manifests and objects that name none, as with kubectl and Helm.
+    #[arg(long, short = 'n', value_name = "NAME", value_parser = namespace)]
+    namespace: Option<String>,
     /// Every kind was exported: the cluster has no objects of kinds that the dump lacks.
     #[arg(long)]
     complete: bool,
@@ -92,6 +95,9 @@ pub struct Whatif {
     /// Exit with status 0 if the verdict is unsure.
     #[arg(long)]
     allow_unsure: bool,
+    /// Accept one unknown, such as a webhook or a field. The output has its name. Can be repeated.
+    #[arg(long, value_name = "NAME")]
+    accept: Vec<String>,
     /// Print JSON instead of text.
     #[arg(long)]
     json: bool,
@@ -169,6 +175,11 @@ fn time(text: &str, least: u64) -> Result<Duration, String> {
     time.ok_or_else(|| format!("expected a time from {least}s to 7d, such as 90s or 2h"))
 }
 
+fn namespace(text: &str) -> Result<String, String> {
+    let is_valid = clustersim_scenario::name_from(text, "") == text && !text.is_empty();
+    is_valid.then(|| text.to_owned()).ok_or_else(|| "expected lower-case letters, digits and '-'".to_owned())
+}
+
 fn share(text: &str) -> Result<f64, String> {
     let share = parse_probability(text).filter(|share| text.ends_with('%') || *share == 0.0);
     share.ok_or_else(|| "expected 0% to 100%, such as 0.5%".to_owned())
@@ -202,12 +213,14 @@ impl Whatif {
         let seeds = self.seeds.as_deref().map(Seeds::parse).transpose().map_err(|error| vec![error])?;
         let cluster = clustersim_import::cluster(
             &self.cluster,
-            &clustersim_import::Options { complete: self.complete, ..Default::default() },
+            &clustersim_import::Options { complete: self.complete, keep_values: true, ..Default::default() },
         )?;
         let question = Question {
             changes,
             base: self.base.clone(),
             recursive: self.recursive,
+            namespace: self.namespace.clone(),
+            accepted: self.accept.clone(),
             sets: self.set.clone(),
             force: self.drain_force,
             surge: self.surge,

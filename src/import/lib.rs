@@ -48,6 +48,8 @@ pub struct Options {
     pub complete: bool,
     /// Replace all names.
     pub mask: bool,
+    /// Keep the values of variables, arguments and annotations, for a scenario that is not saved.
+    pub keep_values: bool,
     /// The file that the scenario is for. It decides the scenario's name, and JSON or YAML.
     pub name: Option<String>,
     /// Name every object in the summary and the warnings, instead of the first few.

@@ -19,7 +19,7 @@ impl Comparison<'_> {
     pub(super) fn assumptions(&self) -> Vec<Assumption> {
         let general = self.general().into_iter().map(|text| (text, SortedSet::new()));
         let named = self.about_objects().into_iter().filter(|(_, names)| !names.is_empty());
-        general.chain(named.map(|(text, names)| (text.to_owned(), names))).collect()
+        general.chain(named.map(|(text, names)| (text.to_owned(), names))).chain(self.webhook_assumptions()).collect()
     }
 
     fn general(&self) -> Vec<String> {

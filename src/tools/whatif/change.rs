@@ -49,6 +49,21 @@ impl Change {
         Ok(Change::SetImage { object: object.into(), container: container.map(Into::into), image: image.into() })
     }
 
+    /// The same change, with this namespace for an object that is written as `KIND/NAME`.
+    pub(super) fn in_namespace(&self, namespace: Option<&str>) -> Change {
+        let mut change = self.clone();
+        if let Change::Delete(object)
+        | Change::Restart(object)
+        | Change::Scale { object, .. }
+        | Change::SetImage { object, .. } = &mut change
+            && let (Some(namespace), [word, _]) = (namespace, &object.split('/').collect::<Vec<_>>()[..])
+            && !Kind::built_in().any(|kind| !kind.namespaced() && kind.answers_to(word, &[]))
+        {
+            *object = format!("{namespace}/{object}");
+        }
+        change
+    }
+
     pub fn flag(&self) -> &'static str {
         match self {
             Change::Apply(_) => "--apply",

@@ -7,13 +7,14 @@ use clustersim_manifest::{InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_scenario::loss::Loss;
-use clustersim_scenario::manifest_files::{self, ManifestFile};
+use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{Loaded, Source, node_selection};
 use clustersim_simulator::engine::imported::Knowledge;
 use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, NodePlan, Plan, Step};
 use serde_json::{Value, json};
 
+use super::arrival::Arrival;
 use super::change::{Change, find, wrong};
 use super::play::WARM_UP;
 use super::requests;
@@ -26,6 +27,10 @@ pub struct Question {
     pub base: Option<String>,
     /// Whether folders of manifests are read with their subfolders.
     pub recursive: bool,
+    /// The namespace of manifests and objects that name none.
+    pub namespace: Option<String>,
+    /// The names of the unknowns that don't make the verdict unsure.
+    pub accepted: Vec<String>,
     /// Changes of the scenario, as `PATH=VALUE`.
     pub sets: Vec<String>,
     /// Whether drains delete pods without a controller.
@@ -58,6 +63,7 @@ pub struct Experiment {
     /// The number of the step that applies the base.
     pub(super) base: Option<u32>,
     pub(super) knowledge: Knowledge,
+    pub(super) arrival: Arrival,
     pub(super) has_test_traffic: bool,
     /// When the scenario has applied its workload and started its traffic.
     pub(super) ready_at: Time,
@@ -85,16 +91,29 @@ impl Experiment {
         let has_test_traffic = plan.traffic.is_empty() && requests::add_test_traffic(&mut plan);
         let mut changes = Vec::new();
         for change in &question.changes {
+            let change = &change.in_namespace(question.namespace.as_deref());
             let (description, actions) = actions(&plan, change, question.force, &mut lowered)
                 .map_err(|error| vec![InputError { file: change.flag().to_owned(), ..error }])?;
             let steps = actions.into_iter().map(|action| add_step(&mut plan, &description, action)).collect();
             let loss = if let Change::Lose(loss) = change { faults.next().map(|it| (loss.clone(), it)) } else { None };
             changes.push(PlannedChange { description, steps, loss });
         }
+        let arrival = added.arrival.complete(&mut plan, base, &mut changes);
         plan.expectations.clear();
         plan.duration = ready_at.since(plan.start) + WARM_UP * 2 + question.limit;
         let knowledge = plan.imported.as_ref().map(|imported| imported.knowledge.clone()).unwrap_or_default();
-        Ok(Experiment { plan, warnings, question, changes, base, knowledge, has_test_traffic, ready_at, own_end })
+        Ok(Experiment {
+            plan,
+            warnings,
+            question,
+            changes,
+            base,
+            knowledge,
+            arrival,
+            has_test_traffic,
+            ready_at,
+            own_end,
+        })
     }
 
     pub(super) fn action(&self, step: u32) -> &Action {
@@ -124,7 +143,7 @@ pub(super) fn targets(action: &Action) -> Vec<Key> {
     }
 }
 
-fn add_step(plan: &mut Plan, description: &str, action: Action) -> u32 {
+pub(super) fn add_step(plan: &mut Plan, description: &str, action: Action) -> u32 {
     plan.steps.push(Step { at: Time::NEVER, description: Name::new(description), action, may_fail: true });
     plan.steps.len() as u32 - 1
 }
@@ -136,6 +155,7 @@ struct Added {
     steps: Vec<(&'static str, Value)>,
     faults: Vec<(&'static str, Value)>,
     files: Vec<ManifestFile>,
+    arrival: Arrival,
 }
 
 impl Added {
@@ -146,8 +166,7 @@ impl Added {
         for (flag, change) in base.iter().map(|base| ("--base", base)).chain(changes) {
             match change {
                 Change::Apply(path) => {
-                    let files =
-                        manifest_files::read(path, question.recursive).map_err(|errors| for_flag(errors, flag))?;
+                    let files = added.arrival.read(path, question).map_err(|errors| for_flag(errors, flag))?;
                     let entries: Vec<Value> = files.iter().map(|file| json!({ "file": file.name })).collect();
                     added.steps.push((flag, json!({ "apply": entries })));
                     added.files.extend(files);

@@ -2,8 +2,83 @@
 //! `pkg/admission/plugin/webhook/predicates`). Match conditions are CEL, and count as met.
 
 use clustersim_objects::print::look::Look;
-use clustersim_objects::{Kind, LabelSelector, Labels, Object};
+use clustersim_objects::{Key, Kind, LabelSelector, Labels, Object};
+use clustersim_simulator::engine::imported::ADMISSION_GROUP;
+use clustersim_simulator::engine::plan::Action;
 use serde_json::Value;
+
+use super::answer::{Class, Finding};
+use super::assumptions::Assumption;
+use super::causes::Explanation;
+use super::{Comparison, state};
+
+impl Comparison<'_> {
+    pub(super) fn webhook_assumptions(&self) -> Vec<Assumption> {
+        Vec::new()
+    }
+
+    pub(super) fn webhooks(&self) -> Vec<Finding> {
+        let requests = self.api_requests();
+        let configurations = self.end.objects().iter().filter(|(key, _)| key.kind().group() == ADMISSION_GROUP);
+        let asked = configurations.filter_map(|(key, stored)| {
+            let request = first_asked(&stored.object, &requests)?;
+            let what = if key.kind().name().contains("Webhook") { "webhook" } else { "admission policy" };
+            let summary = format!("the {what} {} decides about {}", key.name(), request.words);
+            let can = if key.kind().name().starts_with("Mutating") { "change or refuse" } else { "refuse" };
+            let why = Explanation::new(format!("its answer is not known: it can {can} the request"));
+            Some(Finding::new(Class::Unknown, key, summary, why))
+        });
+        asked.collect()
+    }
+
+    /// The requests of the changes that matter to pods.
+    fn api_requests(&self) -> Vec<Request> {
+        let mut requests = Vec::new();
+        let mut add = |key: &Key,
+                       (operation, kind, subresource): (&'static str, Kind, &'static str),
+                       labels: &Labels,
+                       words: String| {
+            let namespace = self.namespace_labels(key.namespace());
+            requests.push(Request { operation, kind, subresource, labels: labels.clone(), namespace, words });
+        };
+        for (key, touched) in &self.with.touched {
+            let Some(labels) = self.object(key).and_then(Object::pod_labels) else { continue };
+            for (happens, operation, subresource, what) in [
+                (touched.created > 0, "CREATE", "", "new pods"),
+                (touched.is_evicted, "CREATE", "eviction", "evictions"),
+                (!touched.ended.is_empty(), "DELETE", "", "deletions of pods"),
+            ] {
+                if happens {
+                    add(key, (operation, Kind::Pod, subresource), labels, format!("{what} in {}", key.namespace()));
+                }
+            }
+        }
+        for key in &self.with.written {
+            let Some(object) = self.object(key).filter(|object| object.pod_spec().is_some()) else { continue };
+            let scales = |action: &Action| matches!(action, Action::Scale { key: scaled, .. } if scaled == key);
+            let (operation, subresource) = match (self.with.old(key), state::get(self.end, key)) {
+                (None, _) => ("CREATE", ""),
+                (_, None) => ("DELETE", ""),
+                (Some(old), Some(new)) if state::same_template(old, new) && self.with.actions().any(scales) => {
+                    ("UPDATE", "scale")
+                }
+                _ => ("UPDATE", ""),
+            };
+            add(key, (operation, key.kind(), subresource), &object.meta().labels, format!("the change of {key}"));
+        }
+        requests
+    }
+
+    /// `None` if the dump lacks the Namespace.
+    fn namespace_labels(&self, name: &str) -> Option<Labels> {
+        let key = Key::new(Kind::Namespace, "", name);
+        let is_assumed =
+            self.experiment.lacks("Namespace") || self.experiment.knowledge.assumed.iter().any(|it| it.is(&key));
+        let mut labels = Labels::clone(&self.object(&key).filter(|_| !is_assumed)?.meta().labels);
+        labels.insert("kubernetes.io/metadata.name".into(), name.into());
+        Some(labels)
+    }
+}
 
 /// A request to the API server.
 pub struct Request {
