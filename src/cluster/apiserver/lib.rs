@@ -31,6 +31,7 @@ mod limit_ranger;
 mod patch;
 mod quota;
 mod recent_conditions;
+mod refusal;
 mod server;
 #[cfg(test)]
 mod tests;
@@ -44,6 +45,7 @@ use clustersim_base::Duration;
 use clustersim_base::planted::Planted;
 use clustersim_objects::ServedKinds;
 pub use creator::Creator;
+pub use refusal::{CallFailure, Refusal};
 pub use server::{ApiServer, uid};
 
 /// The settings of an API server. The defaults are those of kube-apiserver.
