@@ -24,7 +24,7 @@ pub mod selection;
 mod spacing;
 mod text;
 mod tree;
-mod upstream;
+pub mod upstream;
 mod yaml;
 
 pub use block::parse_quickly;

@@ -49,10 +49,23 @@ pub fn wanted(selector: &Labels, namespace: &str, pods: &PodLabels) -> String {
     format!("{}{hint}", wanted.join(","))
 }
 
+/// A target port of a Service that none of its pods has.
+pub struct MissingPort {
+    /// Whether the Service gives a name. A container may listen on a number that it doesn't list.
+    pub is_named: bool,
+    words: String,
+}
+
+impl std::fmt::Display for MissingPort {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.words)
+    }
+}
+
 /// The first target port of a Service that none of its pods has: `no container of deployment/web
 /// has a port named htpp (did you mean http?)`. Containers need not list a port by number, so a
 /// number counts only if they list others.
-pub fn missing_port<'o>(service: &Service, objects: impl Iterator<Item = &'o Object>) -> Option<String> {
+pub fn missing_port<'o>(service: &Service, objects: impl Iterator<Item = &'o Object>) -> Option<MissingPort> {
     let selector = &service.spec.selector;
     let is_behind = |object: &&Object| {
         object.meta().namespace == service.meta.namespace
@@ -71,15 +84,18 @@ pub fn missing_port<'o>(service: &Service, objects: impl Iterator<Item = &'o Obj
         IntOrString::String(name) => {
             let known = || ports.iter().map(|(name, _)| name.as_str()).filter(|name| !name.is_empty());
             let hint = suggestion(name, known());
-            (!known().any(|known| *name == *known))
-                .then(|| format!("no container of {of} has a port named {name}{hint}"))
+            (!known().any(|known| *name == *known)).then(|| MissingPort {
+                is_named: true,
+                words: format!("no container of {of} has a port named {name}{hint}"),
+            })
         }
         IntOrString::Int(number) => {
             let number = number.to_string();
             let known: SortedSet<&str> = ports.iter().map(|(_, number)| number.as_str()).collect();
             (!known.is_empty() && !known.contains(number.as_str())).then(|| {
                 let known: Vec<&str> = known.into_iter().collect();
-                format!("no container of {of} lists the port {number}, only {}", known.join(", "))
+                let words = format!("no container of {of} lists the port {number}, only {}", known.join(", "));
+                MissingPort { is_named: false, words }
             })
         }
     })

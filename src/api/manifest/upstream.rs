@@ -58,13 +58,31 @@ impl Type {
     ///
     /// If the table lacks the type. `tests/upstream-types` adds it.
     pub fn named(api_version: &str, name: &str) -> &'static Type {
+        Type::find(api_version, name).unwrap_or_else(|| panic!("upstream.txt lacks {name} of {api_version}"))
+    }
+
+    /// Like [`Type::named`], but `None` if the table lacks the type.
+    pub fn find(api_version: &str, name: &str) -> Option<&'static Type> {
         let (group, version) = api_version.split_once('/').unwrap_or(("core", api_version));
         let name = format!("{}.{version}.{name}", group.trim_end_matches(".k8s.io"));
-        &TYPES[*NUMBERS.get(name.as_str()).unwrap_or_else(|| panic!("upstream.txt lacks {name}"))]
+        NUMBERS.get(name.as_str()).map(|number| &TYPES[*number])
+    }
+
+    pub fn name(&self) -> &'static str {
+        self.name
+    }
+
+    /// Each field, with its struct if it has one or a list of them.
+    pub fn fields(&self) -> impl Iterator<Item = (&'static str, Option<&'static Type>)> {
+        let inner = |shape: &Shape| {
+            let shape = if let Shape::List(element) = shape { &**element } else { shape };
+            if let Shape::Struct(number) = shape { Some(&TYPES[*number]) } else { None }
+        };
+        self.fields.iter().copied().zip(self.shapes.iter().map(inner))
     }
 
     /// Returns the first wrong value, and notes the unknown fields up to there.
-    pub fn check(&'static self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
+    pub(crate) fn check(&'static self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
         let Value::Map(entries) = &at.node.value else { return at.wrong_type(self.name) };
         at.note_unknown(&self.fields);
         for entry in entries {

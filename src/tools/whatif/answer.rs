@@ -1,5 +1,6 @@
 //! Findings, and the verdict over all seeds. [`Answer`] is also the format of `--json`.
 
+use std::cmp::Reverse;
 use std::fmt::Display;
 
 use clustersim_base::{Duration, Order, SortedSet};
@@ -26,13 +27,18 @@ pub enum Verdict {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Class {
+    ControlPlane,
     Blocked,
+    SystemComponent,
     LostPod,
     MissingReplicas,
     NoEndpoint,
+    NoReadyPod,
     BelowBudget,
     BelowStrategy,
     FailedRequests,
+    /// Nothing fails now, but the next drain or the next pod does.
+    Latent,
     Unknown,
     /// Listed, but not judged.
     Dip,
@@ -42,7 +48,11 @@ impl Class {
     pub fn verdict(self) -> Verdict {
         match self {
             Class::Blocked => Verdict::Blocked,
-            Class::LostPod
+            Class::ControlPlane
+            | Class::SystemComponent
+            | Class::NoReadyPod
+            | Class::Latent
+            | Class::LostPod
             | Class::MissingReplicas
             | Class::NoEndpoint
             | Class::BelowBudget
@@ -67,29 +77,62 @@ pub struct Finding {
     /// The workloads that suffer, as `NAMESPACE/NAME`.
     pub workloads: Vec<String>,
     pub seeds: Vec<u64>,
-    /// The object whose gauge shows it.
+    /// The name that `--accept` takes, if the finding is an unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accept: Option<String>,
+    /// The objects whose gauges show it.
     #[serde(skip)]
-    pub(super) gauge: Option<Key>,
+    pub(super) gauges: Vec<Key>,
+    /// How long nothing is ready. [`FOR_GOOD`] if that lasts until the end.
+    #[serde(skip)]
+    pub(super) outage: Duration,
 }
+
+/// Longer than any run.
+pub(super) const FOR_GOOD: Duration = Duration::from_secs(365 * 86_400);
 
 impl Finding {
     pub(super) fn new(class: Class, subject: impl Display, summary: String, why: Explanation) -> Finding {
+        let (class, subject) = (if why.is_unsure { class.max(Class::Unknown) } else { class }, subject.to_string());
         Finding {
-            class: if why.is_unsure { class.max(Class::Unknown) } else { class },
-            subject: subject.to_string(),
+            class,
+            accept: subject.rsplit(' ').next().filter(|_| class == Class::Unknown).map(str::to_owned),
+            subject,
             summary,
             cause: why.cause,
             instead: why.instead,
             workloads: Vec::new(),
             seeds: Vec::new(),
-            gauge: None,
+            gauges: Vec::new(),
+            outage: Duration::ZERO,
         }
     }
 
     /// Adds the measured object and its workloads. An object without any stands for itself.
     pub(super) fn of(self, key: &Key, workloads: &[&Key]) -> Finding {
         let workloads = workloads.iter().copied().chain(workloads.is_empty().then_some(key));
-        Finding { gauge: Some(key.clone()), workloads: workloads.map(path_name).collect(), ..self }
+        Finding { gauges: vec![key.clone()], workloads: workloads.map(path_name).collect(), ..self }
+    }
+
+    /// Sets the name by which an unknown is accepted.
+    pub(super) fn named(self, name: impl Display) -> Finding {
+        Finding { accept: self.accept.as_ref().map(|_| name.to_string()), ..self }
+    }
+
+    /// Whether `--accept NAME` means this finding. The namespace of an object may be left out.
+    fn answers_to(&self, name: &str) -> bool {
+        self.accept
+            .as_ref()
+            .is_some_and(|own| own == name || own.strip_suffix(name).is_some_and(|it| it.ends_with('/')))
+    }
+
+    /// The smaller, the graver. Among the harms to workloads, the longest time without any ready
+    /// pod comes first.
+    pub fn gravity(&self) -> impl Ord + use<> {
+        let is_outage = self.outage > Duration::ZERO && self.class.verdict() == Verdict::Harm;
+        let (tier, outage) =
+            if is_outage { (Class::MissingReplicas, self.outage) } else { (self.class, Duration::ZERO) };
+        (tier, Reverse(outage), self.class, Reverse(self.seeds.len()))
     }
 }
 
@@ -153,6 +196,15 @@ pub struct Answer {
 
 impl Answer {
     pub(super) fn new(experiment: &Experiment, mut results: Vec<SeedResult>) -> Answer {
+        for result in &mut results {
+            let is_accepted =
+                |finding: &Finding| experiment.question.accepted.iter().any(|name| finding.answers_to(name));
+            let accepted = result.findings.extract_if(.., |finding| is_accepted(finding));
+            let names = accepted.filter_map(|finding| finding.accept).collect::<SortedSet<_>>();
+            result
+                .assumptions
+                .extend((!names.is_empty()).then(|| ("no harm comes from {} (--accept)".to_owned(), names)));
+        }
         let findings = joined(&results);
         let mut seen = SortedSet::new();
         let harm = findings.iter().filter(|finding| finding.class.verdict() == Verdict::Harm);
@@ -164,7 +216,7 @@ impl Answer {
             simulated_seconds: result.runs[1].end.since(result.runs[1].begin).as_secs(),
             steady: result.is_steady,
         });
-        let seeds = seeds.collect();
+        let seeds: Vec<SeedVerdict> = seeds.collect();
         let assumptions = assumptions::sentences(results.iter().flat_map(|result| &result.assumptions));
         let shown = findings.first().and_then(|first| results.iter().position(|it| it.seed == first.seeds[0]));
         let shown = results.swap_remove(shown.unwrap_or(0));
@@ -172,7 +224,7 @@ impl Answer {
             format: 1,
             cluster: experiment.plan.name.to_string(),
             changes: experiment.changes.iter().map(|change| change.description.clone()).collect(),
-            verdict: shown.verdict(),
+            verdict: seeds.iter().map(|seed| seed.verdict).min().unwrap_or(Verdict::NoHarmFound),
             findings,
             harmed,
             unhealthy_before: shown.unhealthy,
@@ -192,7 +244,7 @@ impl Answer {
     }
 }
 
-/// The findings of all seeds, each once. Within a class, those of the most seeds come first.
+/// The findings of all seeds, each once. The gravest comes first.
 fn joined(results: &[SeedResult]) -> Vec<Finding> {
     let mut all: Vec<Finding> = Vec::new();
     for result in results {
@@ -206,6 +258,6 @@ fn joined(results: &[SeedResult]) -> Vec<Finding> {
             }
         }
     }
-    all.order_by_key(|finding| (finding.class, std::cmp::Reverse(finding.seeds.len())));
+    all.order_by_key(Finding::gravity);
     all
 }

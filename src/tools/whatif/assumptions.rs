@@ -41,7 +41,9 @@ impl Comparison<'_> {
         }
         if !self.with.lost_nodes.is_empty() {
             all.push("lost nodes don't return, and nothing deletes their Node objects".to_owned());
-            all.extend(experiment.plan.imported.as_ref().map(|_| "the control plane keeps working".to_owned()));
+            if experiment.plan.imported.is_some() && self.stopped_control_plane().is_none() {
+                all.push("the control plane keeps working".to_owned());
+            }
         }
         if experiment.own_end.is_some() {
             all.push("the scenario's own faults and steps happen in both runs".to_owned());
@@ -63,7 +65,7 @@ impl Comparison<'_> {
         let used = with.written.iter().filter_map(|key| state::get(self.end, key)).flat_map(images);
         let new_images = used.filter(|image| !known.contains(image) && !plan.images.is_missing(image));
         let is_timed = |key: &Key| {
-            let own = plan.behaviours.get(path_name(key).as_str()).or_else(|| plan.behaviours.get(key.name()));
+            let own = self.behaviour(key);
             // An import writes an entry for each workload, with or without a time.
             own.is_some_and(|own| plan.imported.is_none() || own.ready_after.mean() > Duration::ZERO)
         };

@@ -1,13 +1,16 @@
 //! The ready endpoints of each Service, the healthy pods of each budget and the ready pods of each
-//! workload, over time.
+//! workload, over time. A pod on a lost node is not ready, whatever the control plane believes.
+//! The gauge of a drained node has the pods that the drain must evict.
 
-use clustersim_base::{Duration, Map, SortedMap, Time};
+use clustersim_base::{Duration, Map, Name, SortedMap, SortedSet, Time};
 use clustersim_controllers::deployment;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
-use clustersim_objects::{IntOrPercent, Key, Kind, Object, Stored};
+use clustersim_objects::{IntOrPercent, Key, Kind, Object, Pod, Stored};
 use clustersim_simulator::engine::observer::Observer;
+use clustersim_simulator::engine::plan::{Action, Drain};
 
+use super::experiment::Experiment;
 use super::state;
 
 /// The numbers of an object's pods.
@@ -77,21 +80,66 @@ impl Gauge {
     }
 }
 
-/// By the key of the Service, budget or workload.
+/// By the key of the Service, budget, workload or node.
 pub type Gauges = SortedMap<Key, Gauge>;
 
-/// The ready, wanted and needed pods of each object at one instant.
-pub type Readings = Vec<(Key, [u64; 3])>;
+/// The state that one reading leaves for the next.
+pub struct Readings {
+    /// The ready, wanted and needed pods of each object.
+    last: Vec<(Key, [u64; 3])>,
+    lost_nodes: SortedSet<Name>,
+    /// The pods that were ready when their node was lost.
+    dead: Vec<Key>,
+    /// The drains of the changes.
+    drains: Vec<Drain>,
+}
+
+impl Readings {
+    pub fn new(experiment: &Experiment) -> Readings {
+        let steps = experiment.changes.iter().flat_map(|change| &change.steps);
+        let drains = steps.flat_map(|step| drains(experiment.action(*step))).cloned().collect();
+        Readings { last: Vec::new(), lost_nodes: SortedSet::new(), dead: Vec::new(), drains }
+    }
+
+    /// Notes that these nodes have no power from now on.
+    pub fn lose(&mut self, nodes: &SortedSet<Name>, observer: &Observer) {
+        let pods = state::pods(observer).filter(|(_, pod)| is_dead(pod, nodes));
+        self.dead = pods.map(|(key, _)| key.clone()).collect();
+        self.lost_nodes = nodes.clone();
+    }
+}
+
+fn is_dead(pod: &Pod, lost: &SortedSet<Name>) -> bool {
+    pod.is_active() && pod.is_ready() && pod.node.as_ref().is_some_and(|node| lost.contains(node))
+}
+
+/// The drains that are part of an action.
+pub fn drains(action: &Action) -> Vec<&Drain> {
+    if let Action::ReplaceNodes(replacement) = action {
+        return replacement.pairs.iter().map(|pair| &pair.drain).collect();
+    }
+    if let Action::Drain(drain) = action { vec![drain] } else { Vec::new() }
+}
 
 /// Adds the levels that differ from the `last` ones. `before` has the objects before the change.
-pub fn read(gauges: &mut Gauges, last: &mut Readings, now: Time, observer: &Observer, before: &SortedMap<Key, Stored>) {
-    let mut readings = Readings::with_capacity(last.len());
+pub fn read(gauges: &mut Gauges, kept: &mut Readings, now: Time, observer: &Observer, before: &SortedMap<Key, Stored>) {
+    let Readings { last, lost_nodes, dead, drains } = kept;
+    let pod =
+        |key: &Key| state::get(observer, key).filter(|it| it.as_pod().is_some_and(|pod| is_dead(pod, lost_nodes)));
+    dead.retain(|key| pod(key).is_some());
+    let (mut dead_of_workload, mut dead_in) = (Map::<&Key, u64>::default(), Map::<&str, Vec<&Object>>::default());
+    for key in dead.iter() {
+        *dead_of_workload.entry(observer.workload_of_pod(key).unwrap_or(key)).or_default() += 1;
+        dead_in.entry(key.namespace()).or_default().extend(pod(key));
+    }
+    let mut readings = Vec::with_capacity(last.len());
     let mut set =
         |key: &Key, ready: u64, wanted: u64, needed: u64| readings.push((key.clone(), [ready, wanted, needed]));
     let mut endpoints: Map<(&str, &str), u64> = Map::default();
     for slice in state::all(observer, Kind::EndpointSlice).filter_map(|(_, object)| object.as_endpoint_slice()) {
         let Some(service) = slice.meta.label(SERVICE_NAME_LABEL) else { continue };
-        let ready = slice.endpoints.iter().filter(|endpoint| endpoint.conditions.ready).count();
+        let ready = slice.endpoints.iter().filter(|endpoint| endpoint.conditions.ready);
+        let ready = ready.filter(|it| it.node_name.as_ref().is_none_or(|node| !lost_nodes.contains(node))).count();
         *endpoints.entry((slice.meta.namespace.as_str(), service.as_str())).or_default() += ready as u64;
     }
     for (key, object) in state::all(observer, Kind::Service) {
@@ -101,10 +149,22 @@ pub fn read(gauges: &mut Gauges, last: &mut Readings, now: Time, observer: &Obse
     }
     for (key, object) in state::all(observer, Kind::PodDisruptionBudget) {
         let Some(status) = object.as_pod_disruption_budget().map(|budget| &budget.status) else { continue };
-        set(key, status.current_healthy, status.expected_pods, status.desired_healthy);
+        let dead = dead_in.get(key.namespace()).into_iter().flatten().filter(|pod| state::covers(object, pod)).count();
+        set(key, status.current_healthy.saturating_sub(dead as u64), status.expected_pods, status.desired_healthy);
+    }
+    for drain in drains.iter() {
+        let Some(node) = state::node(observer, &drain.node) else { continue };
+        // Only one node is cordoned at a time, as a rule. The others keep their first count.
+        let key = Key::node(&drain.node);
+        let known = gauges.get(&key).filter(|_| !node.spec.unschedulable).map(|gauge| gauge.last().ready);
+        let pods =
+            || state::pods(observer).filter(|(_, pod)| pod.node.as_ref() == Some(&drain.node) && drain.deletes(pod));
+        let pods = known.unwrap_or_else(|| pods().count() as u64);
+        set(&key, pods, if node.spec.unschedulable { 0 } else { pods }, 0);
     }
     for (key, object) in state::workloads(observer) {
-        let tally = observer.tally(key);
+        let mut tally = observer.tally(key);
+        tally.ready = tally.ready.saturating_sub(dead_of_workload.get(key).copied().unwrap_or(0));
         let is_updated = || before.get(key).is_some_and(|old| !state::same_template(&old.object, object));
         let rolls = tally.ready < tally.wanted && is_updated() && object.rollout().is_some_and(|it| it.is_update);
         let needed = if rolls { tally.wanted.saturating_sub(max_unavailable(object, tally.wanted)) } else { 0 };

@@ -1,20 +1,19 @@
 //! Finds the harm that the run with the change has and the other one lacks, and smaller dips.
 
-use clustersim_base::Order;
 use clustersim_base::words::count;
+use clustersim_base::{Duration, Order};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
 
-use super::answer::{Class, Finding};
+use super::answer::{Class, FOR_GOOD, Finding};
 use super::causes::Explanation;
 use super::gauges::{Dip, Gauge, Level};
-use super::requests::{self, Requests};
 use super::{Comparison, span, state};
 
 /// Whether an amount of trouble is clearly greater with the change. Trouble that both runs have
 /// differs a little by chance.
-fn is_worse(with: u64, without: u64) -> bool {
+pub(super) fn is_worse(with: u64, without: u64) -> bool {
     with > without + without / 4
 }
 
@@ -25,9 +24,14 @@ fn how_long(dip: Dip) -> String {
     if dip.ends_lowest || lowest == whole { whole } else { format!("{lowest} (too few {whole})") }
 }
 
+/// For how long nothing is ready, in words and for the ranking.
+fn outage(dip: Dip) -> (String, Duration) {
+    if dip.is_over { (how_long(dip), dip.lasts) } else { ("any more".to_owned(), FOR_GOOD) }
+}
+
 impl Comparison<'_> {
     pub(super) fn harm(&self) -> Vec<Finding> {
-        let mut found = Vec::new();
+        let (mut found, mut failing) = (Vec::from_iter(self.stopped_control_plane()), Vec::new());
         for pod in self.with.measured.lost_pods.difference(&self.without.lost_pods) {
             let why = self.why_fewer(pod).unwrap_or_else(|| Explanation::new("no controller creates it again"));
             let summary = format!("the pod {} is lost for good", path_name(pod));
@@ -39,16 +43,25 @@ impl Comparison<'_> {
             (it.last().ready * 100 / it.last().wanted.max(1), key.kind() != Kind::StatefulSet)
         });
         for (key, gauge) in gauges {
-            found.extend(if key.kind() == Kind::Service {
-                self.without_endpoints(key, gauge)
-                    .or_else(|| self.without_port(key))
-                    .or_else(|| self.failed_requests(key))
+            let finding = if key.kind() == Kind::Service {
+                let finding = self.without_endpoints(key, gauge).or_else(|| self.without_port(key));
+                failing.extend(finding.is_none().then_some(key));
+                finding
+            } else if key.kind() == Kind::Node {
+                None
             } else if key.kind() == Kind::PodDisruptionBudget {
                 self.below_budget(key, gauge)
             } else {
-                self.missing(key, gauge).or_else(|| self.below_replicas(key, gauge))
-            });
+                let (missing, outage) = (self.missing(key, gauge), self.without_pods(key, gauge));
+                let is_told = missing.as_ref().is_some_and(|it| it.outage > Duration::ZERO);
+                let all: Vec<Finding> = missing.into_iter().chain(outage.filter(|_| !is_told)).collect();
+                let dip = all.is_empty().then(|| self.below_replicas(key, gauge)).flatten();
+                found.extend(all);
+                dip
+            };
+            found.extend(finding);
         }
+        found.extend(self.failed_requests(&failing));
         found.extend(
             self.with.touched.keys().filter(|key| key.kind().is_finite()).filter_map(|key| self.stopped_job(key)),
         );
@@ -88,8 +101,7 @@ impl Comparison<'_> {
     fn missing(&self, key: &Key, gauge: &Gauge) -> Option<Finding> {
         let Level { ready, wanted, peak, .. } = gauge.last();
         let unnoticed = |pod: &&Pod| pod.is_active() && pod.is_ready() && self.is_on_lost_node(pod);
-        let unnoticed = self.end.pods(key).filter(unnoticed).count() as u64;
-        let ready = ready.saturating_sub(unnoticed);
+        let unnoticed = self.end.pods(key).filter(unnoticed).count();
         // Pods that a change asks for in vain block it. Only those that ran before are harm.
         let expected = wanted.saturating_sub(self.missing_anyway(key));
         let expected = if self.with.goals.contains(key) { expected.min(peak) } else { expected };
@@ -107,7 +119,22 @@ impl Comparison<'_> {
             _ => Explanation::new("the control plane has not reacted to the loss of the nodes"),
         };
         let summary = format!("{} stays at {ready} of {}", path_name(key), count(wanted as usize, "pod"));
-        Some(Finding::new(Class::MissingReplicas, key, summary, why).of(key, &[key]))
+        let outage = if ready == 0 { FOR_GOOD } else { Duration::ZERO };
+        Some(Finding { outage, ..Finding::new(Class::MissingReplicas, key, summary, why).of(key, &[key]) })
+    }
+
+    /// A workload that exists and has no ready pod. If a Service selects it, the endpoints count.
+    fn without_pods(&self, key: &Key, gauge: &Gauge) -> Option<Finding> {
+        let dip = self.new_dip(key, gauge, |_| 1)?;
+        let object = state::get(self.end, key)?;
+        let is_served = state::all(self.end, Kind::Service).any(|(_, service)| state::covers(service, object));
+        // The pods of a DaemonSet come and go with their nodes.
+        if is_served || (key.kind() == Kind::DaemonSet && !self.with.written.contains(key)) {
+            return None;
+        }
+        let (when, outage) = outage(dip);
+        let summary = format!("{} has no ready pod {when}", path_name(key));
+        Some(Finding { outage, ..Finding::new(Class::NoReadyPod, key, summary, self.why_dip(&[key])).of(key, &[key]) })
     }
 
     /// A Job that has lost a pod, and fails or can't start another one.
@@ -164,10 +191,9 @@ impl Comparison<'_> {
 
     fn without_endpoints(&self, key: &Key, gauge: &Gauge) -> Option<Finding> {
         let is_new = self.with.old(key).is_none() && self.with.written.contains(key);
-        let when = match self.new_dip(key, gauge, |level| level.needed) {
-            Some(dip) if dip.is_over => how_long(dip),
-            Some(_) => "any more".to_owned(),
-            None if is_new && gauge.last().peak < gauge.last().needed => "at any time".to_owned(),
+        let (when, outage) = match self.new_dip(key, gauge, |level| level.needed) {
+            Some(dip) => outage(dip),
+            None if is_new && gauge.last().peak < gauge.last().needed => ("at any time".to_owned(), FOR_GOOD),
             None => return None,
         };
         let workloads = self.behind(key);
@@ -176,7 +202,7 @@ impl Comparison<'_> {
             Some(service) => self.selects_nothing(service).unwrap_or_else(|| self.why_dip(&workloads)),
         };
         let summary = format!("the Service {} has no ready endpoint {when}", path_name(key));
-        Some(Finding::new(Class::NoEndpoint, key, summary, why).of(key, &workloads))
+        Some(Finding { outage, ..Finding::new(Class::NoEndpoint, key, summary, why).of(key, &workloads) })
     }
 
     /// `None` if the Service selects pods, or has lost them in another way than by labels.
@@ -196,66 +222,16 @@ impl Comparison<'_> {
     fn without_port(&self, key: &Key) -> Option<Finding> {
         self.with.written.iter().find(|written| written.namespace() == key.namespace())?;
         let service = state::get(self.end, key)?.as_service()?;
-        let cause = missing_port(service, state::workloads(self.end).map(|(_, object)| object))?;
+        let port = missing_port(service, state::workloads(self.end).map(|(_, object)| object))?;
         let old_pods = self.with.before.values().map(|stored| &*stored.object).filter(|it| it.kind() == Kind::Pod);
         if self.with.old(key).and_then(Object::as_service).and_then(|old| missing_port(old, old_pods)).is_some() {
             return None;
         }
-        // A container may listen on a number that it doesn't list.
-        let why = Explanation { is_unsure: !cause.contains("a port named"), ..Explanation::new(cause) };
+        let why = Explanation { is_unsure: !port.is_named, ..Explanation::new(port.to_string()) };
         let summary = format!("the Service {} leads to a port that its pods don't declare", path_name(key));
-        Some(Finding::new(Class::NoEndpoint, key, summary, why).of(key, &self.behind(key)))
-    }
-
-    fn failed_requests(&self, key: &Key) -> Option<Finding> {
-        let with = self.with.measured.requests.get(key)?;
-        let without = self.without.requests.get(key).map_or(&[][..], Vec::as_slice);
-        if !is_worse(requests::sum(with).failed.into(), requests::sum(without).failed.into()) {
-            return None;
-        }
-        let (is_harm, Requests { sent, failed }) =
-            requests::worst_minute(with, without, self.experiment.question.max_failed)?;
-        let (test, workloads) = (if self.experiment.has_test_traffic { "test " } else { "" }, self.behind(key));
-        let summary = format!("{failed} of {sent} {test}requests to {} fail in the worst minute", path_name(key));
-        let why = workloads.iter().find_map(|workload| self.why_failing(workload)).unwrap_or_default();
-        // CoreDNS answers for 5 s after SIGTERM (`lameduck` in kubeadm's Corefile), which no pod
-        // shows. Resolvers also repeat their queries.
-        let ports = self.object(key).and_then(Object::as_service).map(|service| &service.spec.ports);
-        let is_dns = ports.is_some_and(|ports| ports.iter().any(|port| port.port == 53));
-        let is_excused = is_dns && self.experiment.has_test_traffic && self.with.lost_nodes.is_empty();
-        let summary = if is_excused { format!("{summary}, but DNS clients repeat them") } else { summary };
-        let class = if is_harm && !is_excused { Class::FailedRequests } else { Class::Dip };
-        Some(Finding::new(class, key, summary, why).of(key, &workloads))
-    }
-
-    /// Why requests fail although the Service has ready endpoints.
-    fn why_failing(&self, workload: &Key) -> Option<Explanation> {
-        let (touched, name) = (self.with.touched.get(workload)?, path_name(workload));
-        let ended = || touched.ended.iter().filter_map(|pod| self.object(pod)?.as_pod());
-        if ended().any(|pod| self.is_on_lost_node(pod)) {
-            return Some(Explanation::new("pods on a lost node get requests until the node counts as not Ready"));
-        }
-        let is_on_removed_node = |pod: &Pod| pod.node.as_ref().is_some_and(|it| state::node(self.end, it).is_none());
-        // A drain leaves these pods, so no hook of theirs runs.
-        if workload.kind() == Kind::DaemonSet && ended().any(is_on_removed_node) {
-            let why = Explanation::new(format!("pods of {name} still get requests after their node is removed"));
-            return Some(why.unsure("whether the real node ends them first is not known"));
-        }
-        let containers = ended().flat_map(|pod| &pod.spec.containers);
-        let hooks: Vec<_> = containers.filter_map(|it| it.lifecycle.as_ref()?.pre_stop.as_ref()).collect();
-        if !touched.ended.is_empty() && hooks.iter().all(|hook| hook.sleep_seconds().is_none()) {
-            let cause = format!("pods of {name} end before clients stop sending to them");
-            return Some(match hooks.is_empty() {
-                true => Explanation::new(format!("{cause}, if they exit at once on SIGTERM"))
-                    .instead("add a preStop sleep of 5 s"),
-                false => Explanation::new(cause).unsure("how long their preStop hook takes is not known"),
-            });
-        }
-        let is_unprobed = self.object(workload)?.pod_spec()?.containers.iter().all(|it| it.readiness_probe.is_none());
-        if is_unprobed && touched.created > 0 {
-            let why = Explanation::new(format!("new pods of {name} get requests as soon as their containers start"));
-            return Some(why.instead("add a readiness probe"));
-        }
-        self.why_fewer(workload)
+        Some(Finding {
+            outage: FOR_GOOD,
+            ..Finding::new(Class::NoEndpoint, key, summary, why).of(key, &self.behind(key))
+        })
     }
 }

@@ -19,7 +19,9 @@ mod assumptions;
 mod blocked;
 mod causes;
 pub mod change;
+mod control_plane;
 pub mod experiment;
+mod failures;
 mod gauges;
 mod growth;
 mod harm;
@@ -38,8 +40,11 @@ use std::cell::OnceCell;
 
 use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::{Key, Object};
+use clustersim_report::model::path_name;
 use clustersim_simulator::engine::observer::Observer;
+use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::engine::record::Ending;
+use clustersim_simulator::engine::steps::pods_left;
 use experiment::Experiment;
 pub use play::Unplayable;
 use play::{Measured, Player};
@@ -62,7 +67,28 @@ struct Comparison<'c> {
 
 impl Comparison<'_> {
     fn findings(&self) -> Vec<answer::Finding> {
-        [self.blocked(), self.harm(), self.unknowns()].concat()
+        let mut blocked = self.blocked();
+        blocked.iter_mut().for_each(|finding| finding.gauges.extend(self.holding_a_drain(&finding.subject)));
+        [blocked, self.harm(), self.unknowns()].concat()
+    }
+
+    /// How the containers of a workload behave, if the scenario says so.
+    fn behaviour(&self, key: &Key) -> Option<&Behaviour> {
+        let all = &self.experiment.plan.behaviours;
+        all.get(path_name(key).as_str()).or_else(|| all.get(key.name()))
+    }
+
+    /// The node that the change with this description has not finished to drain, and the budgets
+    /// that hold its pods.
+    fn holding_a_drain(&self, description: &str) -> Vec<Key> {
+        let unfinished = self.with.steps.iter().filter(|(_, result)| result.is_none());
+        let steps = unfinished.map(|(step, _)| &self.experiment.plan.steps[*step as usize]);
+        let drains =
+            steps.filter(|step| step.description == *description).flat_map(|step| gauges::drains(&step.action));
+        let is_cordoned = |name: &str| state::node(self.end, name).is_some_and(|node| node.spec.unschedulable);
+        let keys = |drain| pods_left(drain, self.end).0.into_keys();
+        let begun = drains.filter(|drain| is_cordoned(&drain.node));
+        begun.flat_map(|drain| std::iter::once(Key::node(&drain.node)).chain(keys(drain))).collect()
     }
 }
 

@@ -1,7 +1,7 @@
 //! `whatif.png`: both runs of one seed side by side, with one row for each object that differs.
 
 use clustersim_base::words::grouped;
-use clustersim_base::{Duration, SortedSet};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_canvas::{Canvas, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_objects::{Key, Kind};
 use clustersim_report::picture::axis::{Panel, round_up};
@@ -19,8 +19,71 @@ const ROW: f64 = 156.0;
 /// The width of the numbers beside a panel.
 const LABELS: f64 = 56.0;
 
+/// One object, or a total, in both runs.
+struct Row {
+    caption: String,
+    kind: Kind,
+    gauges: [Option<Gauge>; 2],
+}
+
+impl Row {
+    fn of(answer: &Answer, key: &Key) -> Row {
+        let unit = if key.kind() == Kind::Service {
+            "endpoints"
+        } else if key.kind() == Kind::Node {
+            "pods that a drain must evict"
+        } else if key.kind() == Kind::PodDisruptionBudget {
+            "ready pods; only those above the dashes may be evicted"
+        } else {
+            "pods"
+        };
+        let gauges = answer.runs.each_ref().map(|run| run.gauges.get(key).cloned());
+        Row { caption: format!("{}, {unit}", shorten(&key.to_string(), 95 - unit.len())), kind: key.kind(), gauges }
+    }
+}
+
+/// Rows for the whole cluster, if more workloads are harmed than the picture has rows.
+fn totals(answer: &Answer) -> Vec<Row> {
+    let row = |caption: String, of: fn(&Level) -> [u64; 2]| {
+        let gauges = answer.runs.each_ref().map(|run| Some(total(run, of)));
+        Row { caption, kind: Kind::Deployment, gauges }
+    };
+    if answer.harmed.len() <= MOST_ROWS {
+        return Vec::new();
+    }
+    vec![
+        row(format!("Pods of all workloads, of which {} are harmed", grouped(answer.harmed.len() as u64)), |it| {
+            [it.ready.min(it.wanted), it.wanted]
+        }),
+        row("Workloads with a ready pod".to_owned(), |it| {
+            [u64::from(it.ready.min(it.wanted) > 0), u64::from(it.wanted > 0)]
+        }),
+    ]
+}
+
+/// The sums over all workloads of the ready and wanted numbers that `of` returns.
+fn total(run: &Measured, of: fn(&Level) -> [u64; 2]) -> Gauge {
+    let mut steps: SortedMap<Time, [i64; 2]> = SortedMap::new();
+    for (_, gauge) in run.gauges.iter().filter(|(key, _)| key.kind().is_workload()) {
+        let mut last = [0; 2];
+        for (at, level) in &gauge.levels {
+            let (now, step) = (of(level).map(|it| it as i64), steps.entry(*at).or_default());
+            *step = [step[0] + now[0] - last[0], step[1] + now[1] - last[1]];
+            last = now;
+        }
+    }
+    let (mut sum, mut gauge) = ([0; 2], Gauge::default());
+    for (at, step) in steps {
+        sum = [sum[0] + step[0], sum[1] + step[1]];
+        gauge.levels.push((at, Level { ready: sum[0] as u64, wanted: sum[1] as u64, ..Level::default() }));
+    }
+    gauge
+}
+
 pub fn draw(answer: &Answer) -> Canvas {
-    let rows = rows(answer);
+    let keys = rows(answer);
+    let rows: Vec<Row> = totals(answer).into_iter().chain(keys.into_iter().map(|key| Row::of(answer, key))).collect();
+    let rows = &rows[..rows.len().min(MOST_ROWS)];
     let first = HEADER + 66.0;
     let mut canvas = Canvas::new(WIDTH, first + (rows.len() + 1) as f64 * ROW + 24.0);
     canvas.text(MARGIN, 34.0, &shorten(&headline(answer), 115)).size(22.0).bold().draw();
@@ -29,7 +92,7 @@ pub fn draw(answer: &Answer) -> Canvas {
     let swatches = [
         (Swatch::Fill(palette::BLUE.lighter(0.65)), "ready"),
         (Swatch::Dashes(palette::TEXT), "wanted by a workload, needed by a Service or budget"),
-        (Swatch::Hatch(palette::BACKGROUND, palette::VERMILLION.lighter(0.25)), "missing"),
+        (Swatch::Hatch(palette::BACKGROUND, palette::VERMILLION.lighter(0.25)), "missing, or not evicted"),
         (Swatch::Line(palette::STEP), "a change begins"),
     ];
     legend(&mut canvas, &swatches.map(|(swatch, label)| (swatch, label.to_owned())));
@@ -49,13 +112,12 @@ pub fn draw(answer: &Answer) -> Canvas {
                 end: run.end,
             }
         };
-        for (row, key) in rows.iter().enumerate() {
-            let all = answer.runs.iter().filter_map(|run| run.gauges.get(*key)).flat_map(|gauge| &gauge.levels);
-            let most = all.map(|(_, level)| level.ready.max(target(key, level))).max().unwrap_or(0);
-            let unit = if key.kind() == Kind::Service { "endpoints" } else { "pods" };
-            let most = frame(&mut canvas, &panel(row), &format!("{}, {unit}", shorten(&key.to_string(), 70)), most);
-            if let Some(gauge) = run.gauges.get(*key) {
-                levels(&mut canvas, &panel(row), key, gauge, most);
+        for (number, row) in rows.iter().enumerate() {
+            let all = row.gauges.iter().flatten().flat_map(|gauge| &gauge.levels);
+            let most = all.map(|(_, level)| level.ready.max(target(row.kind, level))).max().unwrap_or(0);
+            let most = frame(&mut canvas, &panel(number), &row.caption, most);
+            if let Some(gauge) = &row.gauges[column] {
+                levels(&mut canvas, &panel(number), row.kind, gauge, most);
             }
         }
         let last = panel(rows.len());
@@ -81,8 +143,7 @@ pub fn draw(answer: &Answer) -> Canvas {
 /// The objects with findings, then other workloads that differ. If there are none: any workloads.
 fn rows(answer: &Answer) -> Vec<&Key> {
     let [without, with] = &answer.runs;
-    let found =
-        answer.findings.iter().filter(|it| it.seeds.contains(&answer.shown_seed)).filter_map(|it| it.gauge.as_ref());
+    let found = answer.findings.iter().filter(|it| it.seeds.contains(&answer.shown_seed)).flat_map(|it| &it.gauges);
     let workloads = || with.gauges.keys().filter(|key| key.kind().is_workload());
     let differs = |key: &&Key| without.gauges.get(*key).is_none_or(|other| other.levels != with.gauges[*key].levels);
     let mut seen = SortedSet::new();
@@ -92,8 +153,8 @@ fn rows(answer: &Answer) -> Vec<&Key> {
     if keys.is_empty() { workloads().take(MOST_ROWS).collect() } else { keys }
 }
 
-fn target(key: &Key, level: &Level) -> u64 {
-    if key.kind().is_workload() { level.wanted } else { level.needed }
+fn target(kind: Kind, level: &Level) -> u64 {
+    if kind.is_workload() || kind == Kind::Node { level.wanted } else { level.needed }
 }
 
 /// The failed requests of each second. A Service that never has an endpoint would hide the others.
@@ -114,14 +175,21 @@ fn frame(canvas: &mut Canvas, panel: &Panel, caption: &str, most: u64) -> f64 {
     top
 }
 
-fn levels(canvas: &mut Canvas, panel: &Panel, key: &Key, gauge: &Gauge, most: f64) {
+fn levels(canvas: &mut Canvas, panel: &Panel, kind: Kind, gauge: &Gauge, most: f64) {
     let (mut ready, mut wanted) = (Vec::new(), Vec::new());
     for (from, until, level) in gauge.spans(panel.end) {
         let (from, until) = (panel.x(from), panel.x(until));
-        let [has, needs] = [level.ready, target(key, &level)].map(|pods| panel.y(pods as f64, most));
+        let [has, needs] = [level.ready, target(kind, &level)].map(|pods| panel.y(pods as f64, most));
         canvas.rect(from, has, until, panel.bottom, palette::BLUE.lighter(0.65));
-        if needs < has {
-            canvas.hatch(from, needs, until, has, palette::BACKGROUND, palette::VERMILLION.lighter(0.25));
+        if needs < has || (kind == Kind::Node && needs > has) {
+            canvas.hatch(
+                from,
+                needs.min(has),
+                until,
+                needs.max(has),
+                palette::BACKGROUND,
+                palette::VERMILLION.lighter(0.25),
+            );
         }
         ready.extend([(from, has), (until, has)]);
         wanted.extend([(from, needs), (until, needs)]);

@@ -18,7 +18,7 @@ use super::experiment::{Experiment, PlannedChange, targets};
 use super::gauges::{self, Gauges, Readings};
 use super::motion::{self, Motion};
 use super::requests::RequestLog;
-use super::state;
+use super::{control_plane, state};
 
 /// The longest wait for a steady cluster before the first change.
 pub const WARM_UP: Duration = Duration::from_secs(600);
@@ -127,7 +127,7 @@ impl<'e> Player<'e> {
             last_fact: Time::ZERO,
             last_motion: experiment.ready_at,
             timed: Vec::new(),
-            readings: Readings::new(),
+            readings: Readings::new(experiment),
             measured: Measured { begin: Time::NEVER, ..Measured::default() },
             before: SortedMap::new(),
             owners: SortedMap::new(),
@@ -269,10 +269,11 @@ impl<'e> Player<'e> {
         self.last_motion = self.now();
         self.measured.marks.push((self.last_motion, change.description.clone()));
         let Some((_, fault)) = &change.loss else { return };
-        self.run.engine.add_fault(fault.clone());
         let machines = fault.fault.target().machines().cloned().unwrap_or_default();
         let nodes = self.experiment.plan.nodes.iter().filter(|node| machines.contains(&node.machine));
         self.lost_nodes.extend(nodes.map(|node| node.shape.name.clone()));
+        self.run.engine.add_fault(control_plane::fault(&self.experiment.plan, fault, &self.lost_nodes));
+        self.readings.lose(&self.lost_nodes, self.run.engine.actors.observer());
         for (key, pod) in state::pods(self.run.engine.actors.observer()) {
             if pod.node.as_ref().is_some_and(|node| self.lost_nodes.contains(node)) {
                 let new = || Touched { by: Name::new(&change.description), ..Touched::default() };

@@ -7,6 +7,7 @@ use clustersim_base::words::count;
 use super::answer::{Answer, Finding, SeedVerdict, Verdict};
 use super::blocked::MORE_TIME;
 use super::span;
+use crate::sweep::plan::quoted;
 
 /// The entries of a list that are shown without `--verbose`.
 const FEW: usize = 8;
@@ -44,7 +45,8 @@ pub(super) fn summary(answer: &Answer, finding: &Finding) -> String {
 /// `harm: shop/web stays at 2 of 3 pods: 1 pod of shop/web stays Pending: 3 nodes lack CPU`
 pub(super) fn sentence(answer: &Answer, finding: &Finding) -> String {
     let cause = if finding.cause.is_empty() { String::new() } else { format!(": {}", finding.cause) };
-    format!("{}: {}{cause}", word(finding.class.verdict()), summary(answer, finding))
+    let accept = finding.accept.as_ref().map(|name| format!(" (--accept {})", quoted(name))).unwrap_or_default();
+    format!("{}: {}{cause}{accept}", word(finding.class.verdict()), summary(answer, finding))
 }
 
 /// How long the change takes, and how long the runs lasted.
@@ -79,6 +81,7 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
     if let Some(first) = judged.first() {
         lines.extend((!first.cause.is_empty()).then(|| format!("  {}", first.cause)));
         lines.extend(first.instead.iter().map(|instead| format!("Instead: {instead}")));
+        lines.extend(first.accept.iter().map(|name| format!("If you know that it is safe: --accept {}", quoted(name))));
     }
     let names = |all: &[String]| if all.is_empty() { "none".to_owned() } else { some(all, most).join(", ") };
     let (harmed, unhealthy) = (names(&answer.harmed), names(&answer.unhealthy_before));

@@ -1,7 +1,7 @@
 //! Finds what is not known or not modelled, and can change the placement, admission, replicas or
 //! readiness of a pod that the changes touch.
 
-use clustersim_base::{Name, SortedSet};
+use clustersim_base::SortedSet;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::imported::ObjectName;
@@ -25,11 +25,12 @@ impl Comparison<'_> {
     pub(super) fn unknowns(&self) -> Vec<Finding> {
         let concerned: SortedSet<&Key> = self.with.touched.keys().chain(&self.with.written).collect();
         let mut found: Vec<Finding> = concerned.into_iter().filter_map(|key| self.not_modelled(key)).collect();
-        found.extend(self.lost_control_plane());
+        found.extend(self.replaced_control_plane());
         found.extend(self.with_missing_references());
         found.extend(self.webhooks());
         found.extend(self.absent_kinds());
-        if !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none() {
+        let is_moving = !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none();
+        if is_moving && self.stopped_control_plane().is_none() {
             let summary = format!("the cluster is still changing after {}", span(self.experiment.question.limit));
             let why = Explanation::new("later harm is not known").instead("give it more time with --until");
             found.push(Finding::new(Class::Unknown, "limit", summary, why));
@@ -120,29 +121,6 @@ impl Comparison<'_> {
             .any(|claim| is_assumed(&Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name)))
     }
 
-    /// The control plane of a dump is simulated on machines of its own, which no change hits.
-    fn lost_control_plane(&self) -> Option<Finding> {
-        let plan = &self.experiment.plan;
-        plan.imported.as_ref()?;
-        let roles = ["control-plane", "controlplane", "master"].map(|role| format!("node-role.kubernetes.io/{role}"));
-        let nodes = plan.first_nodes().filter(|node| roles.iter().any(|role| node.shape.labels.contains_key(&**role)));
-        let nodes: SortedSet<&Name> = nodes.map(|node| &node.shape.name).collect();
-        let replaced_at_once = |action: &Action| {
-            let Action::ReplaceNodes(it) = action else { return 0 };
-            it.pairs.iter().filter(|pair| nodes.contains(&pair.drain.node)).count().min(it.surge.max(1))
-        };
-        let replaced = self.with.actions().map(replaced_at_once).max().unwrap_or(0);
-        let lost = self.with.lost_nodes.iter().filter(|node| nodes.contains(node)).count();
-        let (gone, all) = ((lost + replaced).min(nodes.len()), nodes.len());
-        let why = Explanation::new(match lost * 2 >= all {
-            true => "the real control plane probably stops, and then replaces no pod",
-            false => "it stops unless etcd and the API server move to the new nodes first, which is not modelled",
-        });
-        let share = if all == 1 { "its only node".to_owned() } else { format!("{gone} of its {all} nodes") };
-        (gone > 0 && gone * 2 >= all)
-            .then(|| Finding::new(Class::Unknown, "control plane", format!("the control plane loses {share}"), why))
-    }
-
     /// The kinds that the dump lacks and that matter to these changes.
     fn absent_kinds(&self) -> Option<Finding> {
         let touched = || self.with.touched.iter();
@@ -200,6 +178,6 @@ impl Comparison<'_> {
             false => ("has no", format!("{EXPORT}; if you did, add --complete")),
         };
         let (summary, why) = (format!("the dump {has} {}", names.join(", ")), Explanation::new(risks.join("; ")));
-        (!absent.is_empty()).then(|| Finding::new(Class::Unknown, "absent kinds", summary, why.instead(instead)))
+        (!absent.is_empty()).then(|| Finding::new(Class::Unknown, "absent-kinds", summary, why.instead(instead)))
     }
 }

@@ -41,7 +41,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         0 => format!("Has no endpoints{why}"),
         total => format!("{ready} of {} ready{why}", plain_count(total as usize, "endpoint")),
     }];
-    lines.extend(service.and_then(|service| missing_port(service, objects())).map(|text| capital(&text)));
+    lines.extend(service.and_then(|service| missing_port(service, objects())).map(|port| capital(&port.to_string())));
     if ready == total && total > 0 {
         let all = shortage::all(world, |subject| is_slice(subject, key));
         lines.extend(shortage::worst(world, &all).map(|worst| {
