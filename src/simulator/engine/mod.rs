@@ -40,6 +40,8 @@ pub mod profile;
 #[doc(hidden)]
 pub mod recorder;
 #[doc(hidden)]
+pub mod remedy;
+#[doc(hidden)]
 pub mod run;
 mod service_level;
 #[doc(hidden)]

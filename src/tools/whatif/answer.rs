@@ -100,7 +100,7 @@ impl Finding {
             subject,
             summary,
             cause: why.cause,
-            instead: why.instead,
+            instead: why.instead.as_ref().map(ToString::to_string),
             workloads: Vec::new(),
             seeds: Vec::new(),
             gauges: Vec::new(),

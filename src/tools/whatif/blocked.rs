@@ -5,15 +5,14 @@ use clustersim_objects::{Key, Kind, PodDisruptionBudget};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
 use clustersim_simulator::engine::plan::{Action, Drain};
+pub(super) use clustersim_simulator::engine::remedy::MORE_TIME;
+use clustersim_simulator::engine::remedy::Remedy;
 use clustersim_simulator::engine::steps;
 
 use super::answer::{Class, Finding};
 use super::causes::Explanation;
-use super::change::object_name;
 use super::experiment::targets;
 use super::{Comparison, span, state};
-
-pub(super) const MORE_TIME: &str = "the change is still under way: give it more time with --until";
 
 impl Comparison<'_> {
     pub(super) fn blocked(&self) -> Vec<Finding> {
@@ -30,7 +29,7 @@ impl Comparison<'_> {
         let is_unsure = !found.is_empty() && found.iter().all(|finding| finding.class == Class::Unknown);
         for change in &self.with.skipped {
             let why = Explanation { is_unsure, ..Explanation::new("the change before it has not finished") };
-            let why = if self.with.is_steady { why } else { why.instead(MORE_TIME) };
+            let why = if self.with.is_steady { why } else { why.instead(Remedy::MoreTime) };
             found.push(Finding::new(Class::Blocked, change, format!("\"{change}\" does not begin"), why));
         }
         found
@@ -56,7 +55,7 @@ impl Comparison<'_> {
         let provisions =
             matches!(action, Action::ReplaceNodes(_)) && drain.is_none() && self.with.lost_nodes.is_empty();
         if why.instead.is_none() && (!self.with.is_steady || provisions) {
-            why = why.instead(MORE_TIME);
+            why = why.instead(Remedy::MoreTime);
         }
         Finding::new(Class::Blocked, description, summary, why)
     }
@@ -92,11 +91,10 @@ impl Comparison<'_> {
         let helps =
             budget.spec.min_available.as_ref().and_then(|least| least.of(more, true)).is_some_and(|it| it < more);
         match workloads[..] {
-            [workload] if helps && workload.kind().is_scalable() => why.instead(format!(
-                "first run {more} replicas (--scale {}={more}), or relax the budget",
-                object_name(workload)
-            )),
-            _ => why.instead("relax the budget, so that it allows one eviction"),
+            [workload] if helps && workload.kind().is_scalable() => {
+                why.instead(Remedy::Scale { workload: workload.clone(), n: more })
+            }
+            _ => why.instead(Remedy::RelaxBudget { budget: key.clone() }),
         }
     }
 
@@ -127,7 +125,7 @@ impl Comparison<'_> {
             false => self.why_missing(key).or_else(terminating).unwrap_or_default(),
         };
         if why.instead.is_none() && !self.with.is_steady {
-            why = why.instead(MORE_TIME);
+            why = why.instead(Remedy::MoreTime);
         }
         Some(Finding::new(Class::Blocked, key, summary, why))
     }
@@ -185,8 +183,9 @@ impl Comparison<'_> {
 fn refused(description: &str, error: &str) -> Finding {
     let error = error.strip_prefix(description).unwrap_or(error).trim_start_matches(": ");
     let why = match error.split_once("(use --force to override): ") {
-        Some((_, pods)) => Explanation::new(format!("no controller would create {pods} again"))
-            .instead("move such pods yourself, or accept their loss with --drain-force"),
+        Some((_, pods)) => {
+            Explanation::new(format!("no controller would create {pods} again")).instead(Remedy::DrainForce)
+        }
         None => Explanation::new(error),
     };
     Finding::new(Class::Blocked, description, format!("\"{description}\" is refused"), why)

@@ -13,6 +13,7 @@ use clustersim_report::waiting;
 use clustersim_simulator::engine::ending;
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::record::WaitingPods;
+use clustersim_simulator::engine::remedy::Remedy;
 
 use super::{Comparison, gauges, state};
 
@@ -20,7 +21,7 @@ use super::{Comparison, gauges, state};
 #[derive(Clone, Debug, Default)]
 pub struct Explanation {
     pub cause: String,
-    pub instead: Option<String>,
+    pub instead: Option<Remedy>,
     /// Whether the real cluster may not have this cause.
     pub is_unsure: bool,
 }
@@ -30,7 +31,7 @@ impl Explanation {
         Explanation { cause: cause.into(), ..Explanation::default() }
     }
 
-    pub fn instead(self, remedy: impl Into<String>) -> Explanation {
+    pub fn instead(self, remedy: impl Into<Remedy>) -> Explanation {
         Explanation { instead: Some(remedy.into()), ..self }
     }
 
@@ -65,9 +66,7 @@ impl Comparison<'_> {
         }
         if let Some(pod) = pods().find(holds) {
             let cause = format!("a StatefulSet does not replace {} while its lost Node exists", name(pod));
-            return Some(
-                Explanation::new(cause).instead("delete the Node, or taint it node.kubernetes.io/out-of-service"),
-            );
+            return Some(Explanation::new(cause).instead(Remedy::DeleteNode { node: pod.node.clone()? }));
         }
         if !pending.is_empty() {
             return Some(self.why_pending(workload, &pending));
@@ -87,7 +86,7 @@ impl Comparison<'_> {
         let stays = format!("{} stays Terminating", name(pod));
         if state::node(self.end, node).is_some_and(|node| !node.is_ready()) {
             let why = Explanation::new(format!("{stays}: {node} is not Ready, so nothing confirms its end"));
-            return Some(why.instead("delete the Node, or taint it node.kubernetes.io/out-of-service"));
+            return Some(why.instead(Remedy::DeleteNode { node: node.clone() }));
         }
         let finalizer = pod.meta.finalizers.iter().find(|finalizer| finalizer.as_str() != FINALIZER)?;
         Some(Explanation::new(format!("{stays}: it has the finalizer {finalizer}")))
@@ -151,7 +150,7 @@ impl Comparison<'_> {
         }
         match &knowledge.node_autoscaler {
             Some(autoscaler) => why.unsure(&format!("{autoscaler} is not modelled")),
-            None => why.instead("add nodes first"),
+            None => why.instead(Remedy::AddNodes),
         }
     }
 
@@ -163,7 +162,7 @@ impl Comparison<'_> {
         let tally = self.end.tally(workload);
         let is_full = tally.ready >= tally.wanted && gauges::max_unavailable(new, tally.wanted) == 0;
         if is_full && needs(old) == needs(new) {
-            why.instead("set maxUnavailable: 1, so that an old pod goes first")
+            why.instead(Remedy::MaxUnavailable { workload: workload.clone(), n: 1 })
         } else {
             why
         }
@@ -177,7 +176,8 @@ impl Comparison<'_> {
         if let Some((quota, (needs, limit))) = quota.and_then(|(it, rest)| Some((it, rest.split_once(", limited: ")?)))
         {
             let why = Explanation::new(format!("{refused}: the quota {namespace}/{quota} allows {limit} ({needs})"));
-            return self.without_surge(workload, why.instead("raise the quota first"));
+            let quota = Key::new(Kind::ResourceQuota, namespace, quota);
+            return self.without_surge(workload, why.instead(Remedy::RaiseQuota { quota }));
         }
         if message.contains(" per Container") || message.contains(" per Pod") {
             let ranges = state::all(self.end, Kind::LimitRange).filter(|(key, _)| key.namespace() == namespace);
@@ -221,20 +221,24 @@ impl Comparison<'_> {
             Explanation::new(format!("{name} is scaled from {} to {}", old.pods(), new.pods()))
         } else if is_updated && recreates {
             Explanation::new(format!("the strategy Recreate ends all pods of {name} before it starts new ones"))
-                .instead("use the strategy RollingUpdate, if two versions may run at the same time")
+                .instead(Remedy::RollingUpdate { workload: workload.clone() })
         } else if old.pods() == 1 {
             let why = Explanation::new(format!("\"{by}\" ends the only pod of {name} before another one is ready"));
             if is_updated && workload.kind() == Kind::Deployment && gauges::max_unavailable(new, 1) > 0 {
-                why.instead("set maxUnavailable: 0 and maxSurge: 1, so that the new pod comes first")
+                why.instead(Remedy::SurgeFirst { workload: workload.clone() })
             } else {
-                why.instead("run two replicas on different nodes, with a disruption budget")
+                why.instead(Remedy::TwoReplicas { workload: workload.clone() })
             }
         } else if is_updated {
             let most = count(gauges::max_unavailable(new, new.pods()) as usize, "pod");
             Explanation::new(format!("the roll-out of {name} takes up to {most} at a time, and asks no budget"))
         } else {
             let why = Explanation::new(format!("\"{by}\" ends {} of {name}", count(touched.ended.len(), "pod")));
-            if touched.is_evicted && !self.has_budget(new) { why.instead("add a disruption budget") } else { why }
+            if touched.is_evicted && !self.has_budget(new) {
+                why.instead(Remedy::AddBudget { workload: workload.clone() })
+            } else {
+                why
+            }
         })
     }
 

@@ -1,0 +1,110 @@
+//! What a user can change so that pods run, or a change does no harm.
+
+use std::fmt;
+
+use clustersim_base::Name;
+use clustersim_objects::Key;
+
+/// The words of [`Remedy::MoreTime`].
+pub const MORE_TIME: &str = "the change is still under way: give it more time with --until";
+
+/// A piece of advice. Each variant has the data that is needed to try it. `Display` is an
+/// imperative without a full stop.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Remedy {
+    /// Let a roll-out end `n` old pods before new ones are ready.
+    MaxUnavailable {
+        workload: Key,
+        n: u64,
+    },
+    /// `maxUnavailable: 0` and `maxSurge: 1`.
+    SurgeFirst {
+        workload: Key,
+    },
+    /// The strategy Recreate, for a Deployment whose volume only one node can use.
+    Recreate {
+        workload: Key,
+    },
+    RollingUpdate {
+        workload: Key,
+    },
+    /// Run `n` replicas, so that a budget allows an eviction.
+    Scale {
+        workload: Key,
+        n: u64,
+    },
+    RelaxBudget {
+        budget: Key,
+    },
+    AddBudget {
+        workload: Key,
+    },
+    /// Two replicas on different nodes, with a budget.
+    TwoReplicas {
+        workload: Key,
+    },
+    /// A preStop sleep of 5 s.
+    PreStopSleep {
+        workload: Key,
+    },
+    AddNodes,
+    RaiseQuota {
+        quota: Key,
+    },
+    /// Delete the object of a lost node, so that its pods end.
+    DeleteNode {
+        node: Name,
+    },
+    CreateStorageClass {
+        class: Name,
+    },
+    /// Let a drain delete pods without a controller.
+    DrainForce,
+    /// Simulate for longer.
+    MoreTime,
+    /// Advice that can't be simulated.
+    Other(String),
+}
+
+impl fmt::Display for Remedy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Remedy::MaxUnavailable { n, .. } => {
+                return write!(f, "set maxUnavailable: {n}, so that an old pod goes first");
+            }
+            Remedy::Scale { workload, n } => {
+                let (namespace, kind) = (workload.namespace(), workload.kind().name().to_lowercase());
+                let flag = format!("--scale {namespace}/{kind}/{}={n}", workload.name());
+                return write!(f, "first run {n} replicas ({flag}), or relax the budget");
+            }
+            Remedy::CreateStorageClass { class } => {
+                return write!(f, "create the StorageClass {class} first, or name one that exists");
+            }
+            Remedy::SurgeFirst { .. } => "set maxUnavailable: 0 and maxSurge: 1, so that the new pod comes first",
+            Remedy::Recreate { .. } => "use the strategy Recreate, so that the old pod releases the volume first",
+            Remedy::RollingUpdate { .. } => "use the strategy RollingUpdate, if two versions may run at the same time",
+            Remedy::RelaxBudget { .. } => "relax the budget, so that it allows one eviction",
+            Remedy::AddBudget { .. } => "add a disruption budget",
+            Remedy::TwoReplicas { .. } => "run two replicas on different nodes, with a disruption budget",
+            Remedy::PreStopSleep { .. } => "add a preStop sleep of 5 s",
+            Remedy::AddNodes => "add nodes first",
+            Remedy::RaiseQuota { .. } => "raise the quota first",
+            Remedy::DeleteNode { .. } => "delete the Node, or taint it node.kubernetes.io/out-of-service",
+            Remedy::DrainForce => "move such pods yourself, or accept their loss with --drain-force",
+            Remedy::MoreTime => MORE_TIME,
+            Remedy::Other(advice) => advice,
+        })
+    }
+}
+
+impl From<&str> for Remedy {
+    fn from(advice: &str) -> Remedy {
+        Remedy::Other(advice.to_owned())
+    }
+}
+
+impl From<String> for Remedy {
+    fn from(advice: String) -> Remedy {
+        Remedy::Other(advice)
+    }
+}
