@@ -53,6 +53,7 @@ steps:
   # With kubectl's flags, and its refusal to delete pods that would be lost:
   #- { at: 3m, drain: { node: worker-1, ignoreDaemonsets: true, timeout: 2m } }
   #- { at: 3m, replaceNodes: { selector: worker-1, surge: 1, provisioningDelay: 30s } }
+  #- { at: 3m, addNodes: { count: 2, capacity: { cpu: 8 } } }
   #- { at: 3m, restart: { workload: web } }
   #- { at: 3m, taint: { node: worker-1, key: repair, effect: NoExecute } }
   #- { at: 3m, cordon: worker-1 }

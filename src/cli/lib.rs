@@ -8,6 +8,7 @@
 mod bench;
 mod build;
 mod check;
+mod cluster;
 mod compare;
 mod completions;
 mod compose;

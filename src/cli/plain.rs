@@ -54,7 +54,7 @@ impl PlainOptions {
             }
             None => Target::Nodes { count: self.nodes.unwrap_or(3), size: self.node_size.clone().unwrap_or(json!({})) },
         };
-        Plain { named, recursive: self.recursive, target, losses: &self.lose }.load(sets)
+        Plain { named, recursive: self.recursive, namespace: None, target, losses: &self.lose }.load(sets)
     }
 
     /// The options that the command line has.
@@ -71,7 +71,7 @@ impl PlainOptions {
 }
 
 /// Parses `cpu=8,memory=32Gi` into the `capacity` of a group of nodes.
-fn node_size(text: &str) -> Result<Value, String> {
+pub fn node_size(text: &str) -> Result<Value, String> {
     let mut size = json!({});
     for part in text.split(',') {
         let (name, amount) = part.trim().split_once('=').ok_or("expected NAME=AMOUNT, as in cpu=8,memory=32Gi")?;

@@ -18,6 +18,8 @@ use clustersim_tools::whatif::change::Change;
 use clustersim_tools::whatif::experiment::{Experiment, Question};
 use clustersim_tools::whatif::{self, Unplayable, markdown, picture, text};
 
+use super::cluster::Wanted;
+use super::plain::node_size;
 use super::{Outcome, memory, print_errors, print_out, saved, whole};
 
 /// The end of the help.
@@ -54,12 +56,12 @@ const PICTURE: &str = "whatif.png";
 #[derive(Args)]
 #[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]")]
 pub struct Whatif {
-    /// A dump of a cluster (see `sim import`), an imported scenario, or any other scenario.
+    /// A dump of a cluster (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
     cluster: String,
     /// Apply these manifests in both runs first, so that the change is not blamed for drift.
     #[arg(long, value_name = "DIR")]
     base: Option<String>,
-    /// Also read the subfolders of --apply and --base.
+    /// Also read the subfolders of folders with manifests.
     #[arg(long, short = 'R')]
     recursive: bool,
     /// The namespace of manifests and objects that name none, as with kubectl and Helm.
@@ -75,8 +77,15 @@ pub struct Whatif {
     #[arg(long, value_name = "N", requires = "replace_nodes")]
     surge: Option<u64>,
     /// The time from the order of a new node until it starts. Default: 1m.
-    #[arg(long, value_name = "T", requires = "replace_nodes", value_parser = |text: &str| time(text, 0))]
+    #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 0))]
     provisioning_delay: Option<Duration>,
+    /// The resources of new nodes: cpu=8,memory=32Gi. Without --add-nodes and --replace-nodes,
+    /// those of the nodes for plain manifests.
+    #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
+    node_size: Option<serde_json::Value>,
+    /// The number of nodes for plain manifests, in the zones a, b and c. Default: 3.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    nodes: Option<u64>,
     /// The most virtual time from the first change on. Runs end earlier once they are steady.
     #[arg(long, value_name = "T", default_value = "30m", value_parser = |text: &str| time(text, 1))]
     until: Duration,
@@ -142,6 +151,19 @@ struct Changes {
     /// Upgrade a node pool: for each node, a new one joins, and the old one is drained and removed.
     #[arg(long, value_name = "SELECTOR")]
     replace_nodes: Vec<String>,
+    /// Add nodes like the selected ones, spread over their zones. Default: like those of the
+    /// largest pool without taints.
+    #[arg(long, value_name = "[SELECTOR=]N", value_parser = Change::add_nodes)]
+    add_nodes: Vec<Change>,
+    /// Keep new pods away from nodes, as `kubectl cordon` does.
+    #[arg(long, value_name = "NODE|SELECTOR")]
+    cordon: Vec<String>,
+    /// Let nodes take new pods again.
+    #[arg(long, value_name = "NODE|SELECTOR")]
+    uncordon: Vec<String>,
+    /// Taint nodes, as `kubectl taint --overwrite` does. SELECTOR=KEY[:EFFECT]- removes a taint.
+    #[arg(long, value_name = "SELECTOR=KEY[=VALUE]:EFFECT", value_parser = Change::taint)]
+    taint: Vec<Change>,
     /// Let machines lose power for good. TIME counts from the start of the first change. Without
     /// it, the loss waits for its turn like any other change.
     #[arg(long, value_name = "node/X|zone/Y|rack/Z[@TIME]", value_parser = Loss::parse)]
@@ -152,7 +174,7 @@ impl Changes {
     /// In the order of the command line.
     fn in_order(&self, matches: &ArgMatches) -> Vec<Change> {
         let each = |texts: &[String], change: fn(String) -> Change| texts.iter().cloned().map(change).collect();
-        let by_flag: [(&str, Vec<Change>); 8] = [
+        let by_flag: [(&str, Vec<Change>); _] = [
             ("apply", each(&self.apply, Change::Apply)),
             ("delete", each(&self.delete, Change::Delete)),
             ("scale", self.scale.clone()),
@@ -160,6 +182,10 @@ impl Changes {
             ("restart", each(&self.restart, Change::Restart)),
             ("drain", each(&self.drain, Change::Drain)),
             ("replace_nodes", each(&self.replace_nodes, Change::ReplaceNodes)),
+            ("add_nodes", self.add_nodes.clone()),
+            ("cordon", each(&self.cordon, Change::Cordon)),
+            ("uncordon", each(&self.uncordon, Change::Uncordon)),
+            ("taint", self.taint.clone()),
             ("lose", self.lose.iter().cloned().map(Change::Lose).collect()),
         ];
         let placed = by_flag.into_iter().flat_map(|(id, all)| matches.indices_of(id).into_iter().flatten().zip(all));
@@ -211,10 +237,24 @@ impl Whatif {
             return Err(vec![InputError::new("-", None, "", "standard input can be read only once".to_owned())]);
         }
         let seeds = self.seeds.as_deref().map(Seeds::parse).transpose().map_err(|error| vec![error])?;
-        let cluster = clustersim_import::cluster(
-            &self.cluster,
-            &clustersim_import::Options { complete: self.complete, keep_values: true, ..Default::default() },
-        )?;
+        let brings_nodes = !self.changes.add_nodes.is_empty() || !self.changes.replace_nodes.is_empty();
+        let wanted = Wanted {
+            named: &self.cluster,
+            complete: self.complete,
+            recursive: self.recursive,
+            namespace: self.namespace.as_deref(),
+            nodes: self.nodes,
+            node_size: self.node_size.as_ref().filter(|_| !brings_nodes),
+        };
+        let cluster = wanted.read()?;
+        let idle = [
+            ("--provisioning-delay", self.provisioning_delay.is_some()),
+            ("--node-size", self.node_size.is_some() && cluster.manifests.is_none()),
+        ];
+        if let Some((flag, _)) = idle.into_iter().find(|(_, is_given)| *is_given && !brings_nodes) {
+            let error = InputError::new(flag, None, "", "no change brings new nodes".to_owned());
+            return Err(vec![error.expecting("--add-nodes or --replace-nodes")]);
+        }
         let question = Question {
             changes,
             base: self.base.clone(),
@@ -225,6 +265,8 @@ impl Whatif {
             force: self.drain_force,
             surge: self.surge,
             provisioning: self.provisioning_delay,
+            node_size: self.node_size.clone().filter(|_| brings_nodes),
+            manifests: cluster.manifests,
             limit: self.until,
             max_failed: self.max_failed,
             complete: self.complete,

@@ -25,8 +25,11 @@ pub struct Member {
 /// Calls `visit` for each file at or below `path`. `-` is standard input.
 pub fn each(path: &str, visit: &mut dyn FnMut(Member)) -> Result<(), InputError> {
     match path {
-        "-" => stream("standard input", true, 0, &mut io::stdin().lock(), visit)
-            .map_err(|error| unreadable("standard input", &error)),
+        "-" => {
+            // The beginning is kept, so that plain manifests can be read again.
+            let mut input = clustersim_scenario::manifest_files::standard_input()?.chain(io::stdin().lock());
+            stream("standard input", true, 0, &mut input, visit).map_err(|error| unreadable("standard input", &error))
+        }
         _ => walk(Path::new(path), 0, visit),
     }
 }

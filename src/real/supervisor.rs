@@ -119,7 +119,7 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
         why.push("\"serving\" in behaviours can only be simulated".to_owned());
     }
     if plan.nodes.iter().any(|node| node.joins_later) {
-        why.push("\"replaceNodes\" can only be simulated".to_owned());
+        why.push("\"addNodes\" and \"replaceNodes\" can only be simulated".to_owned());
     }
     if plan.nodes.len() > NODES_MAX {
         why.push(format!("{} nodes are too many: a real run has addresses for {NODES_MAX}", plan.nodes.len()));

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::file::Effect;
+use super::file::{Capacity, Effect};
 use super::units::Span;
 
 /// Nodes to replace. The successor of a node is called `NAME-new`. It has the old node's zone,
@@ -27,6 +27,33 @@ pub struct ReplaceNodes {
     /// How long the drain of each node may take before the step fails. Default: no limit.
     #[serde(default)]
     pub drain_timeout: Option<Span>,
+    /// Another capacity for the new nodes. Resources that are not given stay as they are, and so
+    /// does the part that is reserved for the system.
+    #[serde(default)]
+    pub capacity: Option<Capacity>,
+}
+
+/// Nodes to add. Each goes to the zone that has the fewest of the selected nodes, and has the
+/// labels, taints and size of the most common one there. It is called `POOL-new-N`.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct AddNodes {
+    /// The number of new nodes, 1 or more.
+    pub count: u64,
+    /// The nodes to copy: a label selector, or the name of a node or of a group. Default: the
+    /// largest group without taints.
+    #[serde(default)]
+    pub selector: Option<String>,
+    /// Zones that get no new node. Default: none.
+    #[serde(default)]
+    pub except_zones: Vec<String>,
+    /// From the order of the machines until their kubelets start. Default 1m.
+    #[serde(default)]
+    pub provisioning_delay: Option<Span>,
+    /// Another capacity for the new nodes. Resources that are not given stay as they are, and so
+    /// does the part that is reserved for the system.
+    #[serde(default)]
+    pub capacity: Option<Capacity>,
 }
 
 /// A workload whose pods are to be replaced.

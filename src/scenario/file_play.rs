@@ -11,7 +11,7 @@ use super::file_etcd::{
     ClientOperations, EtcdCompact, EtcdLeader, EtcdMemberAdd, EtcdMemberReplace, EtcdMembers, EtcdSnapshotRestore,
     LongestWriteGap,
 };
-use super::file_maintenance::{ReplaceNodes, Restart, TaintNode};
+use super::file_maintenance::{AddNodes, ReplaceNodes, Restart, TaintNode};
 use super::file_traffic::Slo;
 use super::units::{Percent, Probability, Span};
 
@@ -134,6 +134,9 @@ pub struct Step {
     /// Upgrades a node pool: a new node joins, then an old one is cordoned, drained and removed.
     #[serde(default)]
     pub replace_nodes: Option<ReplaceNodes>,
+    /// Grows a node pool: new nodes like the existing ones join.
+    #[serde(default)]
+    pub add_nodes: Option<AddNodes>,
     /// Starts a roll-out with the same images, as `kubectl rollout restart` does.
     #[serde(default)]
     pub restart: Option<Restart>,

@@ -46,6 +46,8 @@ pub mod manifest_files;
 pub mod node_selection;
 #[doc(hidden)]
 pub mod plain;
+#[doc(hidden)]
+pub mod pools;
 mod settings;
 mod shipped;
 #[doc(hidden)]

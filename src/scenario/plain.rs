@@ -37,6 +37,8 @@ pub struct Plain<'a> {
     /// A file, a folder, or `-`.
     pub named: &'a str,
     pub recursive: bool,
+    /// The namespace of manifests that name none.
+    pub namespace: Option<&'a str>,
     pub target: Target,
     pub losses: &'a [Loss],
 }
@@ -68,6 +70,7 @@ impl Plain<'_> {
     pub fn load(&self, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
         let mut files = namespaces_first(manifest_files::read(self.named, self.recursive)?);
         files.iter().try_for_each(refuse_dump).map_err(|error| vec![error])?;
+        self.namespace.iter().for_each(|namespace| set_namespace(&mut files, namespace));
         let mut notes = Vec::new();
         remove_hooks(&mut files, &mut notes);
         remove_repeated(&mut files, &mut notes);
@@ -201,6 +204,18 @@ fn text<'n>(object: &'n Node, path: &str) -> &'n str {
 
 fn is_namespace(object: &Node) -> bool {
     (text(object, "apiVersion"), text(object, "kind")) == ("v1", "Namespace")
+}
+
+/// Puts the objects without a namespace into this one, as `kubectl apply -n` does.
+fn set_namespace(files: &mut [ManifestFile], namespace: &str) {
+    let path = ["metadata", "namespace"].map(|key| clustersim_manifest::Step::Key(key.to_owned()));
+    for object in files.iter_mut().flat_map(|file| &mut file.documents) {
+        let is_namespaced = Kind::find(text(object, "apiVersion"), text(object, "kind")).is_some_and(Kind::namespaced);
+        if is_namespaced && text(object, "metadata.namespace").is_empty() {
+            // If `metadata` is no object, the check of the manifest reports that.
+            let _ = clustersim_manifest::set(object, &path, Node::from_json(&json!(namespace)));
+        }
+    }
 }
 
 /// An error if a file has Nodes. Applying them would give them no machines.

@@ -140,7 +140,8 @@ impl Lowering<'_> {
                 | Action::Drain { .. }
                 | Action::Restart { .. }
                 | Action::Taint(_)
-                | Action::ReplaceNodes(_) => {}
+                | Action::ReplaceNodes(_)
+                | Action::AddNodes(_) => {}
             }
         }
         for (number, message) in idle {

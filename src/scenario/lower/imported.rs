@@ -116,7 +116,7 @@ impl Lowering<'_> {
         let rack = label(labels::RACK).or_else(|| label("topology.kubernetes.io/rack"));
         let rack = rack.map_or_else(|| format!("{zone}-rack-1"), str::to_owned);
         let spot = Spot { region: label(labels::REGION).unwrap_or(region), zone, rack: &rack };
-        let group = Name::new(POOL_LABELS.into_iter().find_map(label).unwrap_or("imported"));
+        let group = Name::new(POOL_LABELS.into_iter().find_map(label).unwrap_or(crate::pools::UNLABELLED));
         let is_own = |taint: &&Taint| !STATE_TAINTS.contains(&taint.key.as_str());
         let taints = node.spec.taints.iter().filter(is_own).cloned().collect();
         let size = (&*node.status.capacity, &*node.status.allocatable);

@@ -53,7 +53,7 @@ impl Lowering<'_> {
     }
 
     /// The fields of a step that are kubectl's.
-    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 11] {
+    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 12] {
         [
             ("apply", step.apply.is_some()),
             ("delete", step.delete.is_some()),
@@ -64,6 +64,7 @@ impl Lowering<'_> {
             ("uncordon", step.uncordon.is_some()),
             ("drain", step.drain.is_some()),
             ("replaceNodes", step.replace_nodes.is_some()),
+            ("addNodes", step.add_nodes.is_some()),
             ("restart", step.restart.is_some()),
             ("taint", step.taint.is_some()),
         ]
@@ -160,6 +161,9 @@ impl Lowering<'_> {
         }
         if let Some(replace) = &step.replace_nodes {
             return self.replace_nodes(replace, &at(path, "replaceNodes"));
+        }
+        if let Some(add) = &step.add_nodes {
+            return self.add_nodes(add, &at(path, "addNodes"));
         }
         if let Some(restart) = &step.restart {
             return self.restart(restart, &at(path, "restart"));

@@ -257,7 +257,7 @@ pub struct NodePlan {
     pub shape: clustersim_kubelet::NodeShape,
     /// The name of the node's group in the scenario.
     pub group: Name,
-    /// Whether the node replaces another one. Its machine is off until a step orders it.
+    /// Whether a step brings the node. Its machine is off until that step orders it.
     pub joins_later: bool,
 }
 

@@ -68,6 +68,11 @@ pub fn waiting_for(action: &Action, observer: &Observer) -> String {
         Action::Drain(drain) => holding_up(drain, observer),
         Action::Delete { key, .. } => still_there(key, observer),
         Action::ReplaceNodes(replacement) => replacing(replacement, observer),
+        Action::AddNodes(addition) => {
+            let has_joined = |name: &Name| observer.get(&Key::node(name))?.object.as_node().map(Node::has_joined);
+            let late = addition.nodes.iter().find(|(_, name)| has_joined(name) != Some(true));
+            late.map_or_else(|| NO_ANSWER.to_owned(), |(_, name)| format!("{name} had not joined"))
+        }
         Action::Apply(_)
         | Action::Restart { .. }
         | Action::Taint(_)

@@ -5,6 +5,8 @@ use clustersim_manifest::{InputError, short};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::loss::Loss;
 
+use super::node_changes::Tainting;
+
 /// A change. Objects are written as `[NAMESPACE/]KIND/NAME`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Change {
@@ -24,11 +26,21 @@ pub enum Change {
     /// A node, a group or a label selector.
     Drain(String),
     ReplaceNodes(String),
+    /// More nodes like the selected ones, or like those of the largest pool without taints.
+    AddNodes {
+        selector: Option<String>,
+        count: u64,
+    },
+    Cordon(String),
+    Uncordon(String),
+    Taint(Tainting),
     Lose(Loss),
 }
 
 /// The largest clusters that Kubernetes supports have this many pods.
 const MOST_REPLICAS: u64 = 150_000;
+/// The same for nodes.
+const MOST_NODES: u64 = 5_000;
 
 impl Change {
     /// Parses `OBJECT=N`.
@@ -47,6 +59,20 @@ impl Change {
         }
         let (object, container) = target.split_once(':').map_or((target, None), |(object, it)| (object, Some(it)));
         Ok(Change::SetImage { object: object.into(), container: container.map(Into::into), image: image.into() })
+    }
+
+    /// Parses `[SELECTOR=]N`.
+    pub fn add_nodes(text: &str) -> Result<Change, String> {
+        let (selector, count) = text.rsplit_once('=').map_or((None, text), |(selector, it)| (Some(selector), it));
+        match count.parse() {
+            Ok(count @ 1..=MOST_NODES) => Ok(Change::AddNodes { selector: selector.map(Into::into), count }),
+            _ => Err(format!("expected N or SELECTOR=N with N from 1 to {MOST_NODES}, as in pool=general=2")),
+        }
+    }
+
+    /// Parses `SELECTOR=TAINT`, with a taint as `kubectl taint` takes it.
+    pub fn taint(text: &str) -> Result<Change, String> {
+        Tainting::parse(text).map(Change::Taint)
     }
 
     /// The same change, with this namespace for an object that is written as `KIND/NAME`.
@@ -73,6 +99,10 @@ impl Change {
             Change::Restart(_) => "--restart",
             Change::Drain(_) => "--drain",
             Change::ReplaceNodes(_) => "--replace-nodes",
+            Change::AddNodes { .. } => "--add-nodes",
+            Change::Cordon(_) => "--cordon",
+            Change::Uncordon(_) => "--uncordon",
+            Change::Taint(_) => "--taint",
             Change::Lose(_) => "--lose",
         }
     }

@@ -6,18 +6,18 @@ use clustersim_clients::operator::in_template;
 use clustersim_manifest::{InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
-use clustersim_scenario::loss::Loss;
+use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::units::{format_duration, parse_duration};
-use clustersim_scenario::{Loaded, Source, node_selection};
+use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::imported::Knowledge;
-use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, NodePlan, Plan, Step};
+use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, Plan, Step};
 use serde_json::{Value, json};
 
 use super::arrival::Arrival;
 use super::change::{Change, find, wrong};
 use super::play::WARM_UP;
-use super::requests;
+use super::{node_changes, requests};
 
 /// What the user asks.
 #[derive(Clone, Debug)]
@@ -37,12 +37,33 @@ pub struct Question {
     pub force: bool,
     pub surge: Option<u64>,
     pub provisioning: Option<Duration>,
+    /// Another size for new nodes, as the `capacity` of a scenario.
+    pub node_size: Option<Value>,
+    /// Set if the cluster was built around plain manifests.
+    pub manifests: Option<Manifests>,
     /// The longest time from the first change to the end of a run.
     pub limit: Duration,
     /// The share of a Service's requests that may fail in a minute, from 0 to 1.
     pub max_failed: f64,
     /// Whether a kind without objects in the dump has none in the cluster.
     pub complete: bool,
+}
+
+/// What is known about a cluster that was built around plain manifests.
+#[derive(Clone, Debug)]
+pub struct Manifests {
+    /// Its nodes, and the objects that were added or left out.
+    pub assumptions: Vec<String>,
+    pub gaps: Vec<Gap>,
+}
+
+/// Manifests whose pods the simulation lacks.
+#[derive(Clone, Debug)]
+pub struct Gap {
+    /// The folder or kind.
+    pub name: String,
+    pub summary: String,
+    pub instead: Option<String>,
 }
 
 /// A change in the terms of the plan.
@@ -86,8 +107,8 @@ impl Experiment {
         let first_request = plan.traffic.iter().map(|source| source.start).min();
         let ready_at = workload.iter().map(|step| step.at).chain(first_request).fold(plan.start, Time::max);
         let own_end = (!own.is_empty() || !plan.faults.is_empty()).then_some(plan.start + plan.duration);
-        let mut lowered = || steps.next().expect("each added step is lowered").action;
-        let base = question.base.as_ref().map(|_| add_step(&mut plan, "apply the base", lowered()));
+        let mut lowered = || steps.next().expect("each added step is lowered");
+        let base = question.base.as_ref().map(|_| add_step(&mut plan, "apply the base", lowered().action));
         let has_test_traffic = plan.traffic.is_empty() && requests::add_test_traffic(&mut plan);
         let mut changes = Vec::new();
         for change in &question.changes {
@@ -139,7 +160,8 @@ pub(super) fn targets(action: &Action) -> Vec<Key> {
         | Action::Uncordon { .. }
         | Action::Drain(_)
         | Action::Taint(_)
-        | Action::ReplaceNodes(_) => Vec::new(),
+        | Action::ReplaceNodes(_)
+        | Action::AddNodes(_) => Vec::new(),
     }
 }
 
@@ -163,6 +185,12 @@ impl Added {
         let mut added = Added::default();
         let base = question.base.clone().map(Change::Apply);
         let changes = question.changes.iter().map(|change| (change.flag(), change));
+        let with_machines = |mut step: Value| {
+            question.provisioning.iter().for_each(|it| step["provisioningDelay"] = json!(format_duration(*it)));
+            question.node_size.iter().for_each(|size| step["capacity"] = size.clone());
+            step
+        };
+        let mut lost_zones = Vec::new();
         for (flag, change) in base.iter().map(|base| ("--base", base)).chain(changes) {
             match change {
                 Change::Apply(path) => {
@@ -174,20 +202,30 @@ impl Added {
                 Change::ReplaceNodes(selector) => {
                     let mut step = json!({ "selector": selector, "force": question.force });
                     question.surge.iter().for_each(|surge| step["surge"] = json!(surge));
-                    question.provisioning.iter().for_each(|it| step["provisioningDelay"] = json!(format_duration(*it)));
-                    added.steps.push((flag, json!({ "replaceNodes": step })));
+                    added.steps.push((flag, json!({ "replaceNodes": with_machines(step) })));
+                }
+                Change::AddNodes { selector, count } => {
+                    let mut step = json!({ "count": count, "exceptZones": lost_zones });
+                    selector.iter().for_each(|selector| step["selector"] = json!(selector));
+                    added.steps.push((flag, json!({ "addNodes": with_machines(step) })));
                 }
                 Change::Lose(loss) if loss.at.is_some_and(|at| at >= question.limit) => {
                     let error = InputError::new(flag, None, "", format!("{loss} is after the end of the run"));
                     let limit = format_duration(question.limit);
                     return Err(vec![error.expecting(format!("a time before {limit}, or a longer --until"))]);
                 }
-                Change::Lose(loss) => added.faults.push((flag, loss.fault(Duration::ZERO))),
+                Change::Lose(loss) => {
+                    lost_zones.extend((loss.domain == Domain::Zone).then_some(&loss.name));
+                    added.faults.push((flag, loss.fault(Duration::ZERO)));
+                }
                 Change::Delete(_)
                 | Change::Scale { .. }
                 | Change::SetImage { .. }
                 | Change::Restart(_)
-                | Change::Drain(_) => {}
+                | Change::Drain(_)
+                | Change::Cordon(_)
+                | Change::Uncordon(_)
+                | Change::Taint(_) => {}
             }
         }
         Ok(added)
@@ -224,7 +262,10 @@ fn load(source: &Source, question: &Question) -> Result<(Loaded, Added), Vec<Inp
         }
     }
     let with_flag = |error: InputError| match flags.iter().find(|(path, _)| error.path.starts_with(path)) {
-        Some((_, flag)) => InputError { file: (*flag).to_owned(), place: None, path: String::new(), ..error },
+        Some((_, flag)) => {
+            let flag = if error.path.contains("Nodes.capacity") { "--node-size" } else { flag };
+            InputError { file: flag.to_owned(), place: None, path: String::new(), ..error }
+        }
         None => error,
     };
     let loaded = clustersim_scenario::load_with(source, &sets, &added.files);
@@ -237,22 +278,36 @@ fn load(source: &Source, question: &Question) -> Result<(Loaded, Added), Vec<Inp
     Ok((loaded, added))
 }
 
-/// The description of a change, and what the operator does for it. `lowered` returns the action of
-/// the next step in [`Added`].
+/// The description of a change, and what the operator does for it. `lowered` returns the next
+/// step in [`Added`].
 fn actions(
     plan: &Plan,
     change: &Change,
     force: bool,
-    lowered: &mut dyn FnMut() -> Action,
+    lowered: &mut dyn FnMut() -> Step,
 ) -> Result<(String, Vec<Action>), InputError> {
     let objects: SortedMap<Key, &Object> = plan.manifests().map(|object| (object.key(), object)).collect();
-    let nodes: Vec<&NodePlan> = plan.first_nodes().collect();
+    let names = |selector: &str| -> Result<Vec<Name>, InputError> {
+        Ok(node_changes::select(plan, selector)?.iter().map(|node| node.shape.name.clone()).collect())
+    };
     Ok(match change {
-        Change::Apply(path) => (format!("apply {path}"), vec![lowered()]),
-        Change::ReplaceNodes(selector) => (format!("replace the nodes {selector}"), vec![lowered()]),
+        Change::Apply(path) => (format!("apply {path}"), vec![lowered().action]),
+        Change::ReplaceNodes(_) | Change::AddNodes { .. } => {
+            let step = lowered();
+            (step.description.to_string(), vec![step.action])
+        }
+        Change::Cordon(selector) => {
+            (format!("cordon {selector}"), names(selector)?.into_iter().map(|node| Action::Cordon { node }).collect())
+        }
+        Change::Uncordon(selector) => {
+            let actions = names(selector)?.into_iter().map(|node| Action::Uncordon { node });
+            (format!("uncordon {selector}"), actions.collect())
+        }
+        Change::Taint(tainting) => tainting.actions(plan)?,
         Change::Lose(loss) => (format!("lose {loss}"), Vec::new()),
         Change::Delete(object) => {
-            let node = object.strip_prefix("node/").filter(|name| nodes.iter().any(|node| node.shape.name == **name));
+            let node =
+                object.strip_prefix("node/").filter(|name| plan.nodes.iter().any(|node| node.shape.name == **name));
             let key = node.map_or_else(|| find(&objects, object, |_| true), |name| Ok(Key::node(name)))?;
             let propagation = Propagation::Background;
             (format!("delete {key}"), vec![Action::Delete { key, grace_seconds: None, propagation }])
@@ -270,8 +325,8 @@ fn actions(
             (format!("set the image of {key} to {image}"), vec![set_image(objects[&key], container.as_deref(), image)?])
         }
         Change::Drain(selector) => {
-            let nodes = node_selection::select(&nodes, selector)?;
-            let names = || nodes.iter().map(|node| node.shape.name.clone());
+            let nodes = names(selector)?;
+            let names = || nodes.iter().cloned();
             // kubectl cordons all nodes before it drains the first one.
             let cordons = names().filter(|_| nodes.len() > 1).map(|node| Action::Cordon { node });
             let drains = names().map(|node| Action::Drain(Drain { force, ..Drain::forced(node, None) }));

@@ -27,6 +27,7 @@ mod growth;
 mod harm;
 pub mod markdown;
 mod motion;
+pub mod node_changes;
 pub mod picture;
 mod play;
 mod requests;

@@ -1,6 +1,6 @@
 //! The operator runs the steps of a scenario as a person would with kubectl: apply, delete, scale,
 //! set image, patch, rollout restart, taint, cordon, drain (kubernetes/kubectl `pkg/cmd`). It also
-//! replaces nodes ([`Replacement`]).
+//! adds and replaces nodes ([`Addition`], [`Replacement`]).
 //!
 //! Each step is a task of its own, and tasks run side by side. A step ends when its command would
 //! return: `set image` and `scale` at once, `drain` and `delete` when the pods or objects are gone.
@@ -12,6 +12,7 @@
 //!
 //! Invariant: `due` holds each task that has a next time, under that time.
 
+mod add;
 pub mod apply;
 pub mod drain;
 pub mod etcdctl;
@@ -20,6 +21,7 @@ mod taint;
 
 use std::sync::Arc;
 
+pub use add::Addition;
 use clustersim_base::{Cause, Duration, Map, Name, Order, SortedSet, Stream, Time};
 use clustersim_objects::{Key, Kind, Node, Object, Stored};
 use clustersim_protocol::client::{Reply, Session, SessionConfig, SessionOutput};
@@ -84,6 +86,7 @@ pub enum Action {
     },
     Taint(TaintChange),
     ReplaceNodes(Replacement),
+    AddNodes(Addition),
 }
 
 /// Pause before kubectl retries an eviction that a PodDisruptionBudget refused.
@@ -126,6 +129,14 @@ enum Stage {
     Join,
     /// Turns off the machine of a drained node, and deletes its Node.
     Remove,
+    /// Orders the machines of further nodes,
+    Order,
+    /// starts them,
+    BootAll,
+    /// and waits until the node with this index is Ready.
+    JoinAll {
+        nth: usize,
+    },
     Finished,
 }
 
@@ -162,6 +173,7 @@ impl Task {
             Action::Drain(_) => Stage::DrainCordon,
             Action::Taint(_) => Stage::Taint,
             Action::ReplaceNodes(_) => Stage::Replace { begun: 0, ended: 0 },
+            Action::AddNodes(_) => Stage::Order,
             Action::Delete { .. }
             | Action::Restart { .. }
             | Action::Scale { .. }
@@ -289,11 +301,23 @@ impl Operator {
             out.power(pair.new, true);
             task.stage = Stage::Join;
         }
+        if let Action::AddNodes(addition) = &task.action {
+            if task.stage == Stage::Order {
+                (task.stage, task.next) = (Stage::BootAll, now + addition.provisioning);
+                return;
+            } else if task.stage == Stage::BootAll {
+                addition.nodes.iter().for_each(|(node, _)| out.power(*node, true));
+                task.stage = Stage::JoinAll { nth: 0 };
+            }
+        }
         let read_node = |name: &Name| (Verb::Get { key: Key::node(name), fresh: true }, Token::Task(number));
         let verbs: Vec<(Verb, Token)> = match (&task.stage, &task.action) {
             (Stage::Replace { .. }, _) => return self.start_pairs(now, number, out),
             (Stage::Taint, Action::Taint(change)) => vec![read_node(&change.node)],
             (Stage::Join, _) => pair.iter().map(|pair| read_node(&pair.new_name)).collect(),
+            (Stage::JoinAll { nth }, Action::AddNodes(addition)) => {
+                addition.nodes.get(*nth).iter().map(|(_, name)| read_node(name)).collect()
+            }
             (Stage::Remove, Action::Drain(drain)) => {
                 pair.iter().for_each(|pair| out.power(pair.old, false));
                 vec![(
@@ -413,7 +437,12 @@ impl Operator {
             (Stage::Join, _, Ok(Reply::Object(live))) if live.object.as_node().is_some_and(Node::has_joined) => {
                 self.continue_pair(now, number, out)
             }
-            (Stage::Join, ..) => task.next = now + POLL,
+            (Stage::JoinAll { nth }, _, Ok(Reply::Object(live)))
+                if live.object.as_node().is_some_and(Node::has_joined) =>
+            {
+                (task.stage, task.next) = (Stage::JoinAll { nth: nth + 1 }, now)
+            }
+            (Stage::Join | Stage::JoinAll { .. }, ..) => task.next = now + POLL,
             (Stage::Remove, _, Ok(_) | Err(ApiError { reason: Reason::NotFound, .. })) => {
                 self.continue_pair(now, number, out)
             }
@@ -596,9 +625,12 @@ fn patch(action: &Action, now: Time) -> Option<(Key, Patch)> {
         Action::Patch { key, fields } => Some((key.clone(), Patch::Strategic(fields.clone()))),
         Action::Cordon { node } => Some(cordon(node, true)),
         Action::Uncordon { node } => Some(cordon(node, false)),
-        Action::Apply(_) | Action::Delete { .. } | Action::Drain(_) | Action::Taint(_) | Action::ReplaceNodes(_) => {
-            None
-        }
+        Action::Apply(_)
+        | Action::Delete { .. }
+        | Action::Drain(_)
+        | Action::Taint(_)
+        | Action::ReplaceNodes(_)
+        | Action::AddNodes(_) => None,
     }
 }
 

@@ -1,0 +1,99 @@
+//! Reads the cluster of `sim whatif` and `sim plan`: a dump, a scenario, or plain manifests.
+
+use std::path::Path;
+
+use clustersim_base::words::count;
+use clustersim_manifest::Concern;
+use clustersim_scenario::manifest_files::{self, ManifestFile};
+use clustersim_scenario::plain::{self, Plain, Target};
+use clustersim_scenario::{InputError, Loaded, Source, warnings};
+use clustersim_tools::whatif::experiment::{Gap, Manifests};
+use clustersim_tools::whatif::node_changes::sizes_and_zones;
+use serde_json::{Value, json};
+
+/// The cluster that the command line names, with the options for reading it.
+pub struct Wanted<'a> {
+    pub named: &'a str,
+    pub complete: bool,
+    /// The others are for plain manifests, as with `sim run`.
+    pub recursive: bool,
+    pub namespace: Option<&'a str>,
+    pub nodes: Option<u64>,
+    pub node_size: Option<&'a Value>,
+}
+
+pub struct Cluster {
+    pub source: Source,
+    pub warnings: Vec<String>,
+    /// Set if the cluster was built around plain manifests.
+    pub manifests: Option<Manifests>,
+}
+
+impl Wanted<'_> {
+    pub fn read(&self) -> Result<Cluster, Vec<InputError>> {
+        let options = clustersim_import::Options { complete: self.complete, keep_values: true, ..Default::default() };
+        match clustersim_import::cluster(self.named, &options) {
+            Ok(_) if self.nodes.is_some() => {
+                let message = "is for plain manifests, and this cluster has nodes of its own".to_owned();
+                Err(vec![InputError::new("--nodes", None, "", message)])
+            }
+            Ok(cluster) => Ok(Cluster { source: cluster.source, warnings: cluster.warnings, manifests: None }),
+            Err(_) if self.names_manifests() => self.around_manifests(),
+            Err(errors) => Err(errors),
+        }
+    }
+
+    /// Whether people wrote the objects. A dump without its nodes must not get other ones.
+    fn names_manifests(&self) -> bool {
+        let is_dumped = |file: &ManifestFile| {
+            let is_node =
+                |object: &clustersim_manifest::Node| object.get("kind").and_then(|it| it.as_str()) == Some("Node");
+            file.objects()
+                .any(|object| is_node(object) || object.at("metadata.uid").and(object.get("status")).is_some())
+        };
+        let is_template = ["Chart.yaml", "kustomization.yaml", "kustomization.yml", "Kustomization"]
+            .iter()
+            .any(|marker| Path::new(self.named).join(marker).is_file());
+        let has_manifests = |files: Vec<ManifestFile>| !files.iter().any(is_dumped);
+        is_template
+            || (plain::names_manifests(self.named) && manifest_files::read(self.named, true).is_ok_and(has_manifests))
+    }
+
+    fn around_manifests(&self) -> Result<Cluster, Vec<InputError>> {
+        let target =
+            Target::Nodes { count: self.nodes.unwrap_or(3), size: self.node_size.cloned().unwrap_or(json!({})) };
+        let plain =
+            Plain { named: self.named, recursive: self.recursive, namespace: self.namespace, target, losses: &[] };
+        let mut loaded = plain.load(&[])?;
+        let nodes: Vec<_> = loaded.plan.first_nodes().collect();
+        let mut assumptions = vec![format!(
+            "the manifests run alone on {} with {} (--nodes, --node-size)",
+            count(nodes.len(), "node"),
+            sizes_and_zones(&loaded.plan, &nodes)
+        )];
+        assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));
+        let manifests = Manifests { assumptions, gaps: self.gaps(&loaded) };
+        loaded.warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
+        let warnings = warnings::lines(&loaded, false);
+        // The extension lets the parser choose JSON.
+        let file = format!("{}.json", loaded.plan.name);
+        let source = Source { file, text: loaded.resolved.into_bytes(), folder: Some(".".into()) };
+        Ok(Cluster { source, warnings, manifests: Some(manifests) })
+    }
+
+    /// The pods that the manifests may stand for, and the simulation lacks.
+    fn gaps(&self, loaded: &Loaded) -> Vec<Gap> {
+        let mut gaps = Vec::new();
+        if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
+            let summary = format!("the subfolders of {} are not read", self.named);
+            gaps.push(Gap { name: self.named.to_owned(), summary, instead: Some("add -R".to_owned()) });
+        }
+        for warning in &loaded.warnings {
+            if let Concern::Workload(kind) = &warning.concern {
+                let summary = format!("the pods of the kind {kind} are not simulated");
+                gaps.push(Gap { name: kind.clone(), summary, instead: None });
+            }
+        }
+        gaps
+    }
+}
