@@ -16,7 +16,7 @@ use clustersim_tools::sweep::plan::{Seeds, quoted};
 use clustersim_tools::whatif::answer::{Answer, Verdict};
 use clustersim_tools::whatif::change::Change;
 use clustersim_tools::whatif::experiment::{Experiment, Question};
-use clustersim_tools::whatif::{self, Unplayable, markdown, picture, text};
+use clustersim_tools::whatif::{self, Unplayable, advice, markdown, picture, text};
 
 use super::cluster::Wanted;
 use super::plain::node_size;
@@ -316,7 +316,12 @@ fn play((experiment, seeds): (Experiment, Seeds)) -> Result<Answer, Outcome> {
     }
     // With one thread per core, the last of five seeds would leave all other cores idle.
     let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(SEEDS as usize).min(fitting as usize);
-    whatif::answer(&experiment, seeds, jobs).map_err(|error| match error {
+    let answer = whatif::answer(&experiment, seeds, jobs).and_then(|mut answer| {
+        advice::try_first(&experiment, &mut answer)?;
+        advice::try_others(&experiment, &mut answer)?;
+        Ok(answer)
+    });
+    answer.map_err(|error| match error {
         Unplayable::Base(error) => print_errors(&[InputError::new("--base", None, "", error)]),
         Unplayable::Violation(violation) => {
             eprintln!("error: a broken invariant: {violation}");

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 
 use clustersim_manifest::{InputError, Place, Syntax};
+use clustersim_scenario::manifest_files::is_error_message;
 use serde_json::Value;
 
 /// What the redactors of support bundles write in place of a value.
@@ -27,8 +28,8 @@ pub struct Document<'a> {
     pub items: Vec<Piece<'a>>,
 }
 
-/// The documents of a file.
-pub fn split<'a>(file: &str, text: &'a str) -> Result<Vec<Document<'a>>, InputError> {
+/// The documents of a file, and the beginning of a log in which it ends.
+pub fn split<'a>(file: &str, text: &'a str) -> Result<(Vec<Document<'a>>, Option<Place>), InputError> {
     let mut reader = Reader { text, at: 0, line: 1 };
     let mut documents = Vec::new();
     while let Some(line) = reader.peek() {
@@ -36,7 +37,7 @@ pub fn split<'a>(file: &str, text: &'a str) -> Result<Vec<Document<'a>>, InputEr
             let start = reader.place();
             // A log may lack its last line break.
             if !std::iter::from_fn(|| reader.take()).any(|line| line.contains("==== END logs")) {
-                return Err(truncated(file, start, "this log has no end"));
+                return Ok((documents, Some(start)));
             }
         } else if is_blank(line) || is_separator(line) {
             reader.take();
@@ -49,7 +50,16 @@ pub fn split<'a>(file: &str, text: &'a str) -> Result<Vec<Document<'a>>, InputEr
             documents.push(reader.yaml());
         }
     }
-    Ok(documents)
+    Ok((documents, None))
+}
+
+/// Whether kubectl has written an error into the file. The logs of containers don't count.
+pub fn has_error_message(text: &str) -> bool {
+    let mut in_log = false;
+    text.lines().any(|line| {
+        in_log = line.starts_with("==== START logs") || (in_log && !line.contains("==== END logs"));
+        !in_log && is_error_message(line)
+    })
 }
 
 pub fn truncated(file: &str, place: Place, sign: &str) -> InputError {
@@ -65,6 +75,7 @@ fn is_separator(line: &str) -> bool {
     ["---", "...", "====", "Cluster info dumped", "Warning: ", "No resources found"]
         .iter()
         .any(|start| line.starts_with(start))
+        || is_error_message(line)
 }
 
 fn indent(line: &str) -> usize {

@@ -45,6 +45,10 @@ pub struct Dump {
     pub incomplete: SortedSet<Kind>,
     /// The file of each `PodList`.
     pod_lists: Vec<Arc<str>>,
+    /// The files that may have had objects and were not read, each with the reason.
+    pub skipped: SortedMap<String, String>,
+    /// Whether values that may be confidential stay, apart from those of ConfigMaps and Secrets.
+    keeps_values: bool,
     pub usage: Vec<Usage>,
     pub notes: Notes,
     pub errors: Vec<InputError>,
@@ -55,9 +59,14 @@ struct Context<'a> {
     file: &'a Arc<str>,
     /// The API version and kind of items without their own.
     implied: Option<(&'a str, &'a str)>,
+    keeps_values: bool,
 }
 
 impl Dump {
+    pub fn new(keeps_values: bool) -> Dump {
+        Dump { keeps_values, ..Dump::default() }
+    }
+
     pub fn add(&mut self, member: &Member) {
         let (file, of_path): (Arc<str>, _) = (member.name.as_str().into(), kinds::of_path(&member.name));
         // The logs within a dump may have any bytes.
@@ -72,7 +81,7 @@ impl Dump {
         }
         if let Some(table) = tables::read(&text) {
             self.usage.extend(table.usage);
-            let context = Context { file: &file, implied: None };
+            let context = Context { file: &file, implied: None, keeps_values: self.keeps_values };
             return table
                 .autoscalers
                 .into_iter()
@@ -82,10 +91,18 @@ impl Dump {
         let has_objects =
             ["apiVersion", "\"metadata\"", "\"items\"", "\"podRef\""].iter().any(|word| text.contains(word));
         let matters = of_path.is_some_and(kinds::is_important);
+        let is_data = [".json", ".yaml", ".yml"].iter().any(|ending| file.ends_with(ending));
+        if (member.is_at_top || (matters && is_data)) && documents::has_error_message(&text) {
+            self.incomplete.extend(of_path.filter(|_| matters));
+            self.skip(&file, "it has an error message, so objects may be missing");
+        }
         if is_scenario(&text) && !member.is_named || !(has_objects || member.is_named || text.trim() == "[]") {
-            if matters && file.ends_with(".json") && text.trim().is_empty() {
+            let is_empty = text.trim().is_empty() && is_data;
+            if is_empty && matters {
                 self.incomplete.extend(of_path);
-                self.notes.add("these files are empty", &file);
+            }
+            if is_empty && (matters || member.is_at_top) {
+                self.skip(&file, "it is empty");
             }
             return;
         }
@@ -94,7 +111,11 @@ impl Dump {
             self.notes
                 .add(format!("redacted values ({HIDDEN}) are read as the text \"hidden\""), format!("{file}:{line}"));
         }
-        let read = documents::split(&file, &text).and_then(|documents| {
+        let read = documents::split(&file, &text).and_then(|(documents, cut_log)| {
+            if let Some(place) = cut_log {
+                self.incomplete.insert(Kind::Pod);
+                self.notes.add("the dump ends inside a log, so pods may be missing", format!("{file}:{}", place.line));
+            }
             documents.iter().try_fold(false, |any, document| Ok(self.document(&file, of_path, document)? || any))
         });
         let is_list = || {
@@ -113,19 +134,32 @@ impl Dump {
                 self.errors
                     .push(error.expecting("the output of kubectl get with -o yaml or -o json; see sim import --help"));
             }
+            Ok(false) if is_data && member.is_at_top => self.notes.add("these files have no Kubernetes objects", &file),
             Ok(_) => {}
-            Err(error) if member.is_named || (matters && !file.ends_with(".txt")) || is_list() => {
-                self.errors.push(error)
+            Err(error) if member.is_named || (matters && is_data) || is_list() => self.errors.push(error),
+            Err(error) => {
+                if is_data && member.is_at_top {
+                    self.skipped.insert(file.to_string(), "it can't be parsed".to_owned());
+                }
+                self.notes.add("these files can't be read and are left out", error);
             }
-            Err(error) => self.notes.add("these files can't be read and are left out", error),
         }
+    }
+
+    fn skip(&mut self, file: &str, why: &str) {
+        self.skipped.insert(file.to_owned(), why.to_owned());
+        self.notes.add("these files are not read in full", format!("{file} ({why})"));
     }
 
     /// Returns whether the document is an object, a list or a report of usage.
     fn document(&mut self, file: &Arc<str>, of_path: Option<Kind>, document: &Document) -> Result<bool, InputError> {
         let mut head = document.head.parse(file)?;
         let (line, is_yaml) = (document.head.line, document.head.syntax == Syntax::Yaml);
-        let mut context = Context { file, implied: of_path.map(|kind| (kind.api_version(), kind.name())) };
+        let mut context = Context {
+            file,
+            implied: of_path.map(|kind| (kind.api_version(), kind.name())),
+            keeps_values: self.keeps_values,
+        };
         let inner = if head.is_array() { Some(head.take()) } else { head.get_mut("items").map(Value::take) };
         if inner.is_none() && document.items.is_empty() {
             let usage = tables::of_summary(&head);
@@ -274,7 +308,10 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
         uid,
         kept: kind.filter(|kind| kinds::is_kept(*kind)).map(|kind| {
             clean::object(kind, &api_version, &mut value);
-            redact::object(kind, &mut value);
+            redact::data(&mut value);
+            if !context.keeps_values || kind.name() == "Secret" {
+                redact::object(kind, &mut value);
+            }
             (kind, serde_json::to_string(&value).expect("a tree of JSON can be written"))
         }),
     };

@@ -19,6 +19,8 @@ pub struct Member {
     pub name: String,
     /// Whether the user named this file. Files in folders and archives may be unrelated.
     pub is_named: bool,
+    /// Whether the user named this file or its folder. Deeper files are mostly those of collectors.
+    pub is_at_top: bool,
     pub bytes: Vec<u8>,
 }
 
@@ -43,7 +45,8 @@ fn walk(path: &Path, depth: usize, visit: &mut dyn FnMut(Member)) -> Result<(), 
     let name = path.display().to_string();
     let fail = |error: io::Error| unreadable(&name, &error);
     if !path.is_dir() {
-        return File::open(path).and_then(|mut file| stream(&name, depth == 0, 0, &mut file, visit)).map_err(fail);
+        let mut visit = |member: Member| visit(Member { is_at_top: depth <= 1 && member.name == name, ..member });
+        return File::open(path).and_then(|mut file| stream(&name, depth == 0, 0, &mut file, &mut visit)).map_err(fail);
     }
     let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut entries: Vec<std::path::PathBuf> = entries.map_err(fail)?;
@@ -95,7 +98,7 @@ fn stream(
     if is_named && bytes.starts_with(b"PK\x03\x04") {
         return unzip(name, nesting, bytes, visit);
     }
-    visit(Member { name: name.to_owned(), is_named, bytes });
+    visit(Member { name: name.to_owned(), is_named, is_at_top: is_named, bytes });
     Ok(())
 }
 

@@ -72,7 +72,7 @@ pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>
     if is_shipped || (path != "-" && !Path::new(path).exists()) {
         return clustersim_scenario::find(path).map(plain).map_err(|error| vec![error]);
     }
-    let (mut dump, mut source) = (Dump::default(), None);
+    let (mut dump, mut source) = (Dump::new(options.keep_values), None);
     let mut visit = |member: files::Member| {
         if member.is_named && clustersim_manifest::text(path, &member.bytes).is_ok_and(|text| dump::is_scenario(&text))
         {
@@ -91,7 +91,7 @@ pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>
 
 /// Imports the files, folders and archives of one cluster. `-` is standard input.
 pub fn dumps(paths: &[String], options: &Options) -> Result<Cluster, Vec<InputError>> {
-    let mut dump = Dump::default();
+    let mut dump = Dump::new(options.keep_values);
     for path in paths {
         if let Err(error) = files::each(path, &mut |member| dump.add(&member)) {
             dump.errors.push(error);

@@ -17,10 +17,15 @@ const CREDENTIALS: [&str; 12] =
 /// Flags that common clients and servers take a password with.
 const PASSWORD_FLAGS: [&str; 6] = ["-p", "-P", "-a", "-w", "-u", "--user"];
 
-pub fn object(kind: Kind, object: &mut Value) {
+/// Replaces the values of a ConfigMap or Secret.
+pub fn data(object: &mut Value) {
     for data in ["/data", "/binaryData", "/stringData"] {
         object.pointer_mut(data).into_iter().for_each(|data| field_paths("", data));
     }
+}
+
+/// Replaces all other values.
+pub fn object(kind: Kind, object: &mut Value) {
     for webhook in items(object, "/webhooks") {
         ["/clientConfig/caBundle", "/clientConfig/url"].iter().for_each(|at| replace(webhook.pointer_mut(at)));
     }

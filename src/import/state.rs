@@ -156,6 +156,8 @@ pub fn mask(dump: &mut Dump) {
         mask.object(&mut object);
         *text = object.to_string();
     }
+    dump.skipped =
+        (1..).zip(dump.skipped.values()).map(|(number, why)| (format!("file-{number}"), why.clone())).collect();
     for usage in &mut dump.usage {
         for name in usage.namespace.iter_mut().chain([&mut usage.name]).chain(&mut usage.container) {
             *name = mask.text(name);

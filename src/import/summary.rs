@@ -21,6 +21,7 @@ pub fn knowledge(dump: &Dump, complete: bool) -> Knowledge {
             .filter(|kind| dump.incomplete.contains(kind))
             .map(|kind| kind.name().to_owned())
             .collect(),
+        skipped_files: dump.skipped.clone(),
         node_autoscaler: dump.items.values().find_map(|item| item.signs.node_autoscaler).map(str::to_owned),
         managed_by: dump.items.values().find_map(|item| item.signs.managed_by).map(str::to_owned),
         ..Knowledge::default()

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use clustersim_base::Order;
+use clustersim_base::{Order, SortedSet};
 use clustersim_manifest::{InputError, Node, Syntax, Value};
 
 use super::read_file;
@@ -34,6 +34,19 @@ impl ManifestFile {
         self.documents.iter().flat_map(|document| match document.get("items") {
             Some(Node { value: Value::List(items), .. }) => items.as_slice(),
             _ => std::slice::from_ref(document),
+        })
+    }
+
+    pub fn objects_mut(&mut self) -> impl Iterator<Item = &mut Node> {
+        self.documents.iter_mut().flat_map(|document| {
+            if !matches!(document.get("items"), Some(Node { value: Value::List(_), .. })) {
+                return std::slice::from_mut(document);
+            }
+            let Value::Map(entries) = &mut document.value else { return &mut [] };
+            match entries.iter_mut().find(|entry| entry.key == "items").map(|entry| &mut entry.node.value) {
+                Some(Value::List(items)) => items.as_mut_slice(),
+                _ => &mut [],
+            }
         })
     }
 }
@@ -80,6 +93,89 @@ pub fn read(named: &str, recursive: bool) -> Result<Vec<ManifestFile>, Vec<Input
     Ok(files)
 }
 
+/// Why a part of a folder is not read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Skip {
+    Subfolder,
+    Link,
+    Empty,
+    ErrorMessage,
+    /// Manifests in a file that does not end in `.yaml`, `.yml` or `.json`.
+    Extension,
+}
+
+impl std::fmt::Display for Skip {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Skip::Subfolder => "only -R reads subfolders",
+            Skip::Link => "links to folders are not followed",
+            Skip::Empty => "it has no objects",
+            Skip::ErrorMessage => "it has an error message",
+            Skip::Extension => "its name does not end in .yaml, .yml or .json",
+        })
+    }
+}
+
+/// Whether a line is an error message of kubectl, oc, Helm or Kustomize.
+pub fn is_error_message(line: &str) -> bool {
+    const STARTS: [&str; 5] =
+        ["error: ", "Error: ", "Error from server", "The connection to the server", "Unable to connect to the server"];
+    STARTS.iter().any(|start| line.starts_with(start))
+}
+
+/// Files and folders, each with the reason why it is not read.
+pub type Skipped = Vec<(String, Skip)>;
+
+/// Like [`read`]. Also returns what is left out, although it may have been meant as manifests.
+pub fn read_and_skip(named: &str, recursive: bool) -> Result<(Vec<ManifestFile>, Skipped), Vec<InputError>> {
+    let (files, mut skipped) = (read(named, recursive)?, Vec::new());
+    let with_objects = files.iter().filter(|file| file.objects().next().is_some()).map(|file| &*file.shown).collect();
+    if Path::new(named).is_dir() {
+        skip(Path::new(named), recursive, &with_objects, &mut skipped);
+    } else if with_objects.is_empty() {
+        skipped.extend(files.iter().map(|file| (file.shown.clone(), Skip::Empty)));
+    }
+    Ok((files, skipped))
+}
+
+fn skip(folder: &Path, recursive: bool, read: &SortedSet<&str>, skipped: &mut Skipped) {
+    let mut paths: Vec<PathBuf> =
+        std::fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path()).collect();
+    paths.order();
+    for path in paths {
+        let shown = path.display().to_string();
+        let is_hidden = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+        let why = if path.is_dir() && recursive && !path.is_symlink() && !is_hidden {
+            skip(&path, true, read, skipped);
+            None
+        } else if is_hidden || read.contains(shown.as_str()) {
+            None
+        } else if path.is_dir() {
+            let has_manifests = !in_folder(&path, true).is_ok_and(|files| files.is_empty());
+            has_manifests.then_some(if recursive { Skip::Link } else { Skip::Subfolder })
+        } else if is_manifest(&path) {
+            Some(Skip::Empty)
+        } else {
+            let bytes = read_file(&shown, &path).unwrap_or_default();
+            let text = clustersim_manifest::text(&shown, &bytes).unwrap_or_default();
+            let is_prose =
+                path.extension().is_some_and(|it| ["md", "rst", "adoc", "sh"].iter().any(|prose| it == *prose));
+            let has_objects = text.contains("apiVersion") && text.contains("kind");
+            let why = if has_objects {
+                Some(Skip::Extension)
+            } else {
+                text.lines().any(is_error_message).then_some(Skip::ErrorMessage)
+            };
+            why.filter(|_| !is_prose)
+        };
+        skipped.extend(why.map(|why| (shown, why)));
+    }
+}
+
+fn is_manifest(path: &Path) -> bool {
+    path.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json")
+}
+
 /// The number of manifest files in the subfolders of a folder.
 pub fn in_subfolders(folder: &str) -> usize {
     let count = |recursive| in_folder(Path::new(folder), recursive).map_or(0, |files| files.len());
@@ -105,8 +201,7 @@ fn in_folder(folder: &Path, recursive: bool) -> Result<Vec<PathBuf>, InputError>
     let mut files = Vec::new();
     for path in entries {
         if !path.is_dir() {
-            let is_manifest = path.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json");
-            files.extend(is_manifest.then_some(path));
+            files.extend(is_manifest(&path).then_some(path));
         } else if recursive && !path.is_symlink() {
             files.extend(in_folder(&path, true)?);
         }

@@ -36,6 +36,9 @@ pub struct Knowledge {
     pub absent_kinds: Vec<String>,
     /// Kinds that the dump is known to lack, wholly or in part. `--complete` doesn't change these.
     pub incomplete_kinds: Vec<String>,
+    /// The files of the dump that may have had objects and were not read, each with the reason.
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub skipped_files: SortedMap<String, String>,
     /// Custom objects that control pods. Their controllers are not modelled.
     pub custom_controllers: Vec<CustomController>,
     /// Objects that the dump refers to, but lacks. The import derived them from the references.

@@ -5,9 +5,6 @@ use std::fmt;
 use clustersim_base::Name;
 use clustersim_objects::Key;
 
-/// The words of [`Remedy::MoreTime`].
-pub const MORE_TIME: &str = "the change is still under way: give it more time with --until";
-
 /// A piece of advice. Each variant has the data that is needed to try it. `Display` is an
 /// imperative without a full stop.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -91,7 +88,7 @@ impl fmt::Display for Remedy {
             Remedy::RaiseQuota { .. } => "raise the quota first",
             Remedy::DeleteNode { .. } => "delete the Node, or taint it node.kubernetes.io/out-of-service",
             Remedy::DrainForce => "move such pods yourself, or accept their loss with --drain-force",
-            Remedy::MoreTime => MORE_TIME,
+            Remedy::MoreTime => "the change is still under way: give it more time with --until",
             Remedy::Other(advice) => advice,
         })
     }

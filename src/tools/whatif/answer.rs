@@ -6,6 +6,7 @@ use std::fmt::Display;
 use clustersim_base::{Duration, Order, SortedSet};
 use clustersim_objects::Key;
 use clustersim_report::model::path_name;
+use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
 use super::assumptions::{self, Assumption};
@@ -80,6 +81,14 @@ pub struct Finding {
     /// The name that `--accept` takes, if the finding is an unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,
+    /// The verdict of a run that follows the advice, if the advice was simulated by itself.
+    #[serde(rename = "verdictWithAdvice", skip_serializing_if = "Option::is_none")]
+    pub verdict_with_advice: Option<Verdict>,
+    #[serde(skip)]
+    pub(super) remedy: Option<Remedy>,
+    /// The class if the real cluster has the simulated cause.
+    #[serde(skip)]
+    pub(super) would_be: Class,
     /// The objects whose gauges show it.
     #[serde(skip)]
     pub(super) gauges: Vec<Key>,
@@ -93,7 +102,8 @@ pub(super) const FOR_GOOD: Duration = Duration::from_secs(365 * 86_400);
 
 impl Finding {
     pub(super) fn new(class: Class, subject: impl Display, summary: String, why: Explanation) -> Finding {
-        let (class, subject) = (if why.is_unsure { class.max(Class::Unknown) } else { class }, subject.to_string());
+        let (would_be, subject) = (class, subject.to_string());
+        let class = if why.is_unsure { class.max(Class::Unknown) } else { class };
         Finding {
             class,
             accept: subject.rsplit(' ').next().filter(|_| class == Class::Unknown).map(str::to_owned),
@@ -101,6 +111,9 @@ impl Finding {
             summary,
             cause: why.cause,
             instead: why.instead.as_ref().map(ToString::to_string),
+            verdict_with_advice: None,
+            remedy: why.instead,
+            would_be,
             workloads: Vec::new(),
             seeds: Vec::new(),
             gauges: Vec::new(),
@@ -176,6 +189,8 @@ pub struct Answer {
     format: u32,
     pub cluster: String,
     pub changes: Vec<String>,
+    /// The input that was not read, each with the reason.
+    pub skipped: Vec<String>,
     /// The gravest verdict of any seed.
     pub verdict: Verdict,
     /// The gravest comes first.
@@ -225,6 +240,7 @@ impl Answer {
             cluster: experiment.plan.name.to_string(),
             changes: experiment.changes.iter().map(|change| change.description.clone()).collect(),
             verdict: seeds.iter().map(|seed| seed.verdict).min().unwrap_or(Verdict::NoHarmFound),
+            skipped: experiment.skipped().map(|(file, why)| format!("{file} ({why})")).collect(),
             findings,
             harmed,
             unhealthy_before: shown.unhealthy,

@@ -1,8 +1,7 @@
 //! What the verdict about these changes takes for granted.
 
 use clustersim_base::{Duration, SortedSet};
-use clustersim_objects::imported::{REDACTED, UNHEALTHY};
-use clustersim_objects::kinds::stateful_set::SetStrategyKind;
+use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
@@ -19,7 +18,12 @@ impl Comparison<'_> {
     pub(super) fn assumptions(&self) -> Vec<Assumption> {
         let general = self.general().into_iter().map(|text| (text, SortedSet::new()));
         let named = self.about_objects().into_iter().filter(|(_, names)| !names.is_empty());
-        general.chain(named.map(|(text, names)| (text.to_owned(), names))).chain(self.webhook_assumptions()).collect()
+        general
+            .chain(named.map(|(text, names)| (text.to_owned(), names)))
+            .chain(self.arrival_assumptions())
+            .chain(self.field_assumptions())
+            .chain(self.webhook_assumptions())
+            .collect()
     }
 
     fn general(&self) -> Vec<String> {
@@ -58,7 +62,7 @@ impl Comparison<'_> {
         all
     }
 
-    fn about_objects(&self) -> [(&'static str, SortedSet<String>); 13] {
+    fn about_objects(&self) -> [(&'static str, SortedSet<String>); 12] {
         let (plan, with) = (&self.experiment.plan, self.with);
         let starting = || with.touched.iter().filter(|(_, touched)| touched.created > 0).map(|(key, _)| key);
         let known: SortedSet<&str> = with.before.values().flat_map(|stored| images(&stored.object)).collect();
@@ -72,9 +76,9 @@ impl Comparison<'_> {
         let applies = with.actions().filter(|action| matches!(action, Action::Apply(_)));
         let applied: SortedSet<Key> = applies.flat_map(targets).collect();
         let base = self.experiment.base.map(|step| targets(self.experiment.action(step))).unwrap_or_default();
-        let masked = applied.iter().filter(|key| !base.contains(key) && with.old(key).is_some_and(has_masked_values));
         let stored = with.written.iter().filter(|key| matches!(self.object(key), Some(Object::Data(_))));
-        let stored = stored.filter(|key| Kind::built_in().any(|kind| kind == key.kind()));
+        let stored =
+            stored.filter(|key| ["ConfigMap", "Secret", "ServiceAccount", "Ingress"].contains(&key.kind().name()));
         let scaled =
             with.touched.keys().filter(|key| plan.imported.is_some() && state::autoscaler(self.end, key).is_some());
         let ended = |is_meant: &dyn Fn(&Object) -> bool| -> SortedSet<String> {
@@ -90,27 +94,23 @@ impl Comparison<'_> {
         let had_finalizers = |key: &&Key| self.experiment.knowledge.finalizers_removed.iter().any(|it| it.is(key));
         let claims = with.before.keys().filter(|key| key.kind() == Kind::PersistentVolumeClaim);
         let changed = || with.written.iter().filter(|key| !is_gone(key));
-        let limits = changed().filter(|key| [Kind::ResourceQuota, Kind::LimitRange].contains(&key.kind()));
-        let waits_for_deletions = |key: &&Key| {
-            with.old(key).zip(state::get(self.end, key)).is_some_and(|(old, new)| {
-                let of_stateful_set = new.as_stateful_set().map(|set| &set.spec.update_strategy.kind);
-                let strategy = of_stateful_set.or(new.as_daemon_set().map(|set| &set.spec.update_strategy.kind));
-                strategy == Some(&SetStrategyKind::OnDelete) && !state::same_template(old, new)
-            })
+        let is_untried = |key: &&Key| {
+            let is_updated = |new: &Object| with.old(key).is_none_or(|old| !state::same_template(old, new));
+            state::get(self.end, key).is_some_and(|new| new.kind().has_rollouts() && is_updated(new))
+                && with.touched.get(*key).is_none_or(|touched| touched.created == 0)
         };
         [
             (
-                "the new template of {} works: with the strategy OnDelete, the change replaces no pod",
-                changed().filter(waits_for_deletions).map(path_name).collect(),
+                "the new template of {} works: the change creates no pod of it",
+                changed().filter(is_untried).map(path_name).collect(),
             ),
             ("the data of the deleted claims {} is not needed", claims.filter(is_gone).map(path_name).collect()),
             (
                 "the finalizers of {} don't delay the deletion",
                 with.before.keys().filter(is_gone).filter(had_finalizers).map(ToString::to_string).collect(),
             ),
-            ("later pods keep within {} (--restart tests a workload)", limits.map(ToString::to_string).collect()),
             (
-                "later Jobs of {} can run: they are not judged",
+                "later Jobs of {} succeed: only their start is simulated",
                 changed().filter(|key| key.kind() == Kind::CronJob).map(path_name).collect(),
             ),
             ("each new image exists, and starts as fast as the old one: {}", new_images.map(str::to_owned).collect()),
@@ -120,9 +120,9 @@ impl Comparison<'_> {
             ),
             (
                 "masked values in {} equal those of the manifests (--base shows changes)",
-                masked.map(path_name).collect(),
+                self.masked().iter().map(path_name).collect(),
             ),
-            ("the change of {} has no effect on running pods", stored.map(ToString::to_string).collect()),
+            ("no program fails because of the change of {}", stored.map(ToString::to_string).collect()),
             ("the load of {} makes no autoscaler act", scaled.map(path_name).collect()),
             ("{} can lose the data in emptyDir volumes", ended(&has_local_data)),
             (
@@ -149,10 +149,4 @@ pub fn sentences<'a>(all: impl Iterator<Item = &'a Assumption>) -> Vec<String> {
 fn images(object: &Object) -> impl Iterator<Item = &str> {
     let containers = object.pod_spec().into_iter().flat_map(|spec| spec.init_containers.iter().chain(&spec.containers));
     containers.map(|container| container.image.as_str())
-}
-
-fn has_masked_values(object: &Object) -> bool {
-    let mut json = object.to_json();
-    json["metadata"].take();
-    json.to_string().contains(REDACTED)
 }

@@ -5,7 +5,6 @@ use clustersim_objects::{Key, Kind, PodDisruptionBudget};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
 use clustersim_simulator::engine::plan::{Action, Drain};
-pub(super) use clustersim_simulator::engine::remedy::MORE_TIME;
 use clustersim_simulator::engine::remedy::Remedy;
 use clustersim_simulator::engine::steps;
 

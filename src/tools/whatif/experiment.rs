@@ -67,6 +67,7 @@ pub struct Gap {
 }
 
 /// A change in the terms of the plan.
+#[derive(Clone)]
 pub(super) struct PlannedChange {
     pub description: String,
     /// The numbers of its steps. Each begins when the one before has ended.
@@ -75,6 +76,7 @@ pub(super) struct PlannedChange {
 }
 
 /// A question, ready to be simulated.
+#[derive(Clone)]
 pub struct Experiment {
     pub plan: Plan,
     /// Warnings about the manifests of the changes.
@@ -85,6 +87,8 @@ pub struct Experiment {
     pub(super) base: Option<u32>,
     pub(super) knowledge: Knowledge,
     pub(super) arrival: Arrival,
+    /// Whether it is a variant of the user's question: see `trial.rs`.
+    pub(super) is_trial: bool,
     pub(super) has_test_traffic: bool,
     /// When the scenario has applied its workload and started its traffic.
     pub(super) ready_at: Time,
@@ -131,6 +135,7 @@ impl Experiment {
             base,
             knowledge,
             arrival,
+            is_trial: false,
             has_test_traffic,
             ready_at,
             own_end,

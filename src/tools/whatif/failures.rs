@@ -1,8 +1,10 @@
 //! Finds the requests that fail although their Service has ready endpoints, and their causes.
 
+use clustersim_base::Duration;
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
+use clustersim_simulator::engine::remedy::Remedy;
 
 use super::answer::{Class, Finding};
 use super::causes::Explanation;
@@ -83,10 +85,11 @@ impl Comparison<'_> {
             "pods of {} end before clients stop sending to them",
             listed(workloads.iter().map(|it| path_name(it)))
         );
+        let remedy = Remedy::PreStopSleep { workload: (*workloads.first()?).clone() };
+        let remedy = if workloads.len() == 1 { remedy } else { Remedy::Other(remedy.to_string()) };
         let why = match has_hooks {
             true => Explanation::new(cause).unsure("how long their preStop hook takes is not known"),
-            false => Explanation::new(format!("{cause}, if they exit at once on SIGTERM"))
-                .instead("add a preStop sleep of 5 s"),
+            false => Explanation::new(format!("{cause}, if they exit at once on SIGTERM")).instead(remedy),
         };
         let class = if !is_test && all.iter().any(|it| it.is_harm) { Class::FailedRequests } else { Class::Dip };
         let finding = Finding::new(class, "preStop", summary, why).of(first.service, &workloads);
@@ -116,8 +119,7 @@ impl Comparison<'_> {
         let is_unprobed = self.object(workload)?.pod_spec()?.containers.iter().all(|it| it.readiness_probe.is_none());
         let is_unprobed = is_unprobed && touched.created > 0;
         // Pods that need time to start refuse requests for longer than pods that exit at once.
-        let is_slow =
-            self.behaviour(workload).is_some_and(|it| it.ready_after.mean() > clustersim_base::Duration::ZERO);
+        let is_slow = self.behaviour(workload).is_some_and(|it| it.ready_after.mean() > Duration::ZERO);
         if !touched.ended.is_empty()
             && hooks.iter().all(|hook| hook.sleep_seconds().is_none())
             && !(is_unprobed && is_slow)

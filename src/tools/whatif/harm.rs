@@ -62,6 +62,7 @@ impl Comparison<'_> {
             found.extend(finding);
         }
         found.extend(self.failed_requests(&failing));
+        found.extend(self.system_components());
         found.extend(
             self.with.touched.keys().filter(|key| key.kind().is_finite()).filter_map(|key| self.stopped_job(key)),
         );

@@ -3,7 +3,7 @@
 use clustersim_base::text::printable;
 
 use super::answer::{Answer, Finding};
-use super::text::{duration, headline, sentence, some, summary};
+use super::text::{advice, duration, headline, sentence, some, summary};
 
 /// The workloads in the table. The others are folded.
 const MOST_WORKLOADS: usize = 10;
@@ -14,13 +14,14 @@ const MOST_FOLDED: usize = 60;
 /// appended to any file.
 pub fn markdown(answer: &Answer, command: &str) -> String {
     let (judged, dips) = answer.judged_and_dips();
-    let mut blocks = vec![format!("### {}", escaped(&headline(answer)))];
+    let mut blocks = Vec::from_iter(list("Skipped", &answer.skipped));
+    blocks.push(format!("### {}", escaped(&headline(answer))));
     let mut field =
         |name: &str, text: &str| blocks.extend((!text.is_empty()).then(|| format!("**{name}:** {}", escaped(text))));
     field("Change", &answer.changes.join(", then "));
     if let Some(first) = judged.first() {
         field("Cause", &first.cause);
-        field("Instead", first.instead.as_deref().unwrap_or_default());
+        field("Instead", &advice(first).unwrap_or_default());
     }
     field("Time", &duration(answer));
     field("Harmed", if answer.harmed.is_empty() { "none" } else { "" });

@@ -13,6 +13,7 @@
 //!
 //! Invariant: both runs of a seed are equal until the first change begins.
 
+pub mod advice;
 pub mod answer;
 mod arrival;
 mod assumptions;
@@ -22,18 +23,24 @@ pub mod change;
 mod control_plane;
 pub mod experiment;
 mod failures;
+mod fields;
 mod gauges;
 mod growth;
 mod harm;
+mod later;
+mod managed;
 pub mod markdown;
 mod motion;
 pub mod node_changes;
 pub mod picture;
 mod play;
+mod references;
 mod requests;
 mod runs;
 mod state;
+mod system;
 pub mod text;
+mod trial;
 mod unknown;
 mod webhooks;
 
@@ -54,6 +61,7 @@ pub use runs::answer;
 /// Both runs of a seed, at their end.
 struct Comparison<'c> {
     experiment: &'c Experiment,
+    seed: u64,
     /// The run with the change.
     with: &'c Player<'c>,
     /// Its objects, and the pods that are not available.
@@ -70,7 +78,12 @@ impl Comparison<'_> {
     fn findings(&self) -> Vec<answer::Finding> {
         let mut blocked = self.blocked();
         blocked.iter_mut().for_each(|finding| finding.gauges.extend(self.holding_a_drain(&finding.subject)));
-        [blocked, self.harm(), self.unknowns()].concat()
+        let mut found = [blocked, self.harm(), self.blocking_budgets(), self.unknowns()].concat();
+        if !self.experiment.is_trial && found.iter().all(|it| it.class.verdict() > answer::Verdict::Harm) {
+            found.extend(self.without_next_pod());
+            found.extend(self.hidden_roll_outs());
+        }
+        found
     }
 
     /// How the containers of a workload behave, if the scenario says so.

@@ -36,7 +36,7 @@ fn compare(experiment: &Experiment, seed: u64) -> Result<SeedResult, Unplayable>
     let mut samples: Vec<_> = pods.collect();
     samples.dedup_by_key(|(owner, pod)| (*owner, pod.pod_labels()));
     let comparison =
-        Comparison { experiment, samples, with: &with, end, ending, without: &without, growth: OnceCell::new() };
+        Comparison { experiment, seed, samples, with: &with, end, ending, without: &without, growth: OnceCell::new() };
     let findings = comparison.findings();
     Ok(SeedResult {
         seed,

@@ -3,9 +3,9 @@
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
 use clustersim_base::words::count;
+use clustersim_simulator::engine::remedy::Remedy;
 
 use super::answer::{Answer, Finding, SeedVerdict, Verdict};
-use super::blocked::MORE_TIME;
 use super::span;
 use crate::sweep::plan::quoted;
 
@@ -49,6 +49,16 @@ pub(super) fn sentence(answer: &Answer, finding: &Finding) -> String {
     format!("{}: {}{cause}{accept}", word(finding.class.verdict()), summary(answer, finding))
 }
 
+/// The advice of a finding, with the result of its simulation.
+pub(super) fn advice(finding: &Finding) -> Option<String> {
+    let result = finding.verdict_with_advice.map(|verdict| match verdict {
+        Verdict::NoHarmFound => " (simulated: no harm found)",
+        Verdict::Unsure => " (simulated: it helps, and the verdict is then unsure)",
+        Verdict::Harm | Verdict::Blocked => " (simulated: it helps, but other harm remains)",
+    });
+    Some(format!("{}{}", finding.instead.as_ref()?, result.unwrap_or_default()))
+}
+
 /// How long the change takes, and how long the runs lasted.
 pub(super) fn duration(answer: &Answer) -> String {
     let range = |of: fn(&SeedVerdict) -> u64| {
@@ -57,7 +67,7 @@ pub(super) fn duration(answer: &Answer) -> String {
         if least == most { least } else { format!("{least} to {most}") }
     };
     let took = range(|seed| seed.took_seconds);
-    let is_under_way = answer.findings.iter().any(|finding| finding.instead.as_deref() == Some(MORE_TIME));
+    let is_under_way = answer.findings.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime));
     let took = match answer.seeds.iter().all(|seed| seed.steady) {
         true if is_under_way => "the change is still under way at the end".to_owned(),
         true if answer.verdict == Verdict::Blocked => format!("no progress after {took}"),
@@ -77,10 +87,11 @@ pub(super) fn some(entries: &[String], most: usize) -> Vec<String> {
 pub fn text(answer: &Answer, verbose: bool) -> String {
     let most = if verbose { usize::MAX } else { FEW };
     let (judged, dips) = answer.judged_and_dips();
-    let mut lines = vec![headline(answer)];
+    let mut lines: Vec<String> = some(&answer.skipped, most).iter().map(|it| format!("Skipped: {it}")).collect();
+    lines.push(headline(answer));
     if let Some(first) = judged.first() {
         lines.extend((!first.cause.is_empty()).then(|| format!("  {}", first.cause)));
-        lines.extend(first.instead.iter().map(|instead| format!("Instead: {instead}")));
+        lines.extend(advice(first).map(|instead| format!("Instead: {instead}")));
         lines.extend(first.accept.iter().map(|name| format!("If you know that it is safe: --accept {}", quoted(name))));
     }
     let names = |all: &[String]| if all.is_empty() { "none".to_owned() } else { some(all, most).join(", ") };

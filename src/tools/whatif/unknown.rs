@@ -2,7 +2,7 @@
 //! readiness of a pod that the changes touch.
 
 use clustersim_base::SortedSet;
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Key, Kind};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::imported::ObjectName;
 use clustersim_simulator::engine::plan::Action;
@@ -13,20 +13,14 @@ use super::{Comparison, span, state};
 
 const EXPORT: &str = "export every kind (sim import --help has the command)";
 
-/// The ConfigMaps and Secrets that the pods of an object need, apart from the one that each
-/// namespace has.
-fn needs(object: &Object) -> Vec<Key> {
-    let references = object.pod_spec().into_iter().flat_map(|spec| spec.references());
-    let references = references.filter(|it| it.name.as_str() != "kube-root-ca.crt");
-    references.map(|it| Key::new(it.kind, &object.meta().namespace, &it.name)).collect()
-}
-
 impl Comparison<'_> {
     pub(super) fn unknowns(&self) -> Vec<Finding> {
         let concerned: SortedSet<&Key> = self.with.touched.keys().chain(&self.with.written).collect();
-        let mut found: Vec<Finding> = concerned.into_iter().filter_map(|key| self.not_modelled(key)).collect();
+        let mut found = self.doubtful_arrivals();
+        found.extend(concerned.into_iter().filter_map(|key| self.not_modelled(key)));
         found.extend(self.replaced_control_plane());
-        found.extend(self.with_missing_references());
+        found.extend(self.missing_references());
+        found.extend(self.unknown_fields());
         found.extend(self.webhooks());
         found.extend(self.absent_kinds());
         let is_moving = !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none();
@@ -80,36 +74,10 @@ impl Comparison<'_> {
             )
         } else if has("resourceClaims") {
             (format!("new pods of {} claim devices", path_name(key)), "dynamic resource allocation is not modelled")
-        } else if is_written && key.kind().name() == "NetworkPolicy" {
-            (format!("what {key} does to requests is not known"), "network policies are not modelled")
         } else {
             return None;
         };
         Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)))
-    }
-
-    /// The workloads that need an object which the changes delete, or which is new to a dump.
-    /// Simulated pods start without it.
-    fn with_missing_references(&self) -> Vec<Finding> {
-        if self.with.written.is_empty() {
-            return Vec::new();
-        }
-        let used: SortedSet<Key> = self.with.before.values().flat_map(|stored| needs(&stored.object)).collect();
-        let is_dump = self.experiment.plan.imported.is_some();
-        let others = [Kind::CronJob, Kind::Job, Kind::Pod].into_iter().flat_map(|kind| state::all(self.end, kind));
-        let others = others.filter(|(key, _)| key.kind() == Kind::CronJob || self.with.written.contains(*key));
-        let found = state::workloads(self.end).chain(others).filter_map(|(key, object)| {
-            let is_deleted = |needed: &Key| self.with.written.contains(needed);
-            let mut absent = needs(object).into_iter().filter(|needed| self.end.get(needed).is_none());
-            let needed = absent.find(|needed| is_deleted(needed) || (is_dump && !used.contains(needed)))?;
-            let (fate, instead) = match is_deleted(&needed) {
-                true => ("is deleted", "remove the reference first"),
-                false => ("is not in the dump", "add it to the manifests, or to the dump"),
-            };
-            let why = Explanation::new("real pods can't start without it").instead(instead);
-            Some(Finding::new(Class::Unknown, key, format!("{} needs {needed}, which {fate}", path_name(key)), why))
-        });
-        found.collect()
     }
 
     /// Whether a workload's pods use a claim or a volume that the import has made up.

@@ -1,0 +1,190 @@
+//! The fields in which two versions of an object differ, each with its class.
+
+use clustersim_base::SortedSet;
+use clustersim_manifest::upstream::Type;
+use clustersim_objects::Object;
+use clustersim_objects::imported::REDACTED;
+use serde_json::Value;
+
+use super::classes::{self, FieldClass};
+
+/// A changed field whose effect is not simulated.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Changed {
+    /// For example `spec.template.spec.containers[web].command`.
+    pub path: String,
+    /// The last parts of the path, which tell people what it is: `command`, `readinessProbe.httpGet`.
+    pub name: String,
+    /// Whether it is assumed to work. Otherwise it is unknown.
+    pub is_assumed: bool,
+}
+
+/// `old` is `None` for a new object. Returns `None` if the fields of the kind are not known.
+pub fn between(old: Option<&Object>, new: &Object) -> Option<Vec<Changed>> {
+    let of = Type::find(new.kind().api_version(), new.kind().name())?;
+    let mut walk = Walk { is_new: old.is_none(), runs_programs: new.pod_spec().is_some(), found: Vec::new() };
+    walk.fields(of, "", &old.map(Object::to_json).unwrap_or_default(), &new.to_json());
+    Some(walk.found)
+}
+
+struct Walk {
+    is_new: bool,
+    runs_programs: bool,
+    found: Vec<Changed>,
+}
+
+impl Walk {
+    fn fields(&mut self, of: &'static Type, at: &str, old: &Value, new: &Value) {
+        for (field, inner) in of.fields() {
+            let (old, new) = (&old[field], &new[field]);
+            if is_same(field, old, new) {
+                continue;
+            }
+            let path = if at.is_empty() { field.to_owned() } else { format!("{at}.{field}") };
+            match (classes::of_field(of.name(), field).unwrap_or(FieldClass::Unknown), inner) {
+                (FieldClass::Optional, _) if new.is_null() => {}
+                (FieldClass::Within | FieldClass::Optional, Some(inner)) => self.values(inner, &path, old, new),
+                (FieldClass::Annotations, _) => {
+                    let keys = [old, new].into_iter().filter_map(Value::as_object).flat_map(|all| all.keys());
+                    for key in
+                        keys.collect::<SortedSet<_>>().into_iter().filter(|key| !is_same("", &old[*key], &new[*key]))
+                    {
+                        self.note(classes::of_annotation(key), format!("{path}[{key}]"), key.clone(), &old[key]);
+                    }
+                }
+                (class, _) => self.note(class, path.clone(), name(&path), old),
+            }
+        }
+    }
+
+    /// Compares two structs, or the elements of two lists of them.
+    fn values(&mut self, of: &'static Type, at: &str, old: &Value, new: &Value) {
+        if !old.is_array() && !new.is_array() {
+            return self.fields(of, at, old, new);
+        }
+        let (mut old, new) = (elements(old), elements(new));
+        for (id, element) in &new {
+            let same = old.iter().position(|(other, _)| other == id);
+            let same = same.or_else(|| old.iter().position(|(_, other)| has_same_number(other, element)));
+            let before = same.map_or(&Value::Null, |at| old.remove(at).1);
+            self.fields(of, &format!("{at}[{id}]"), before, element);
+        }
+        for (id, element) in old {
+            let path = format!("{at}[{id}]");
+            // The other containers may need a container that is removed.
+            match of.name() {
+                "Container" => self.note(FieldClass::Unknown, path.clone(), name(&path), element),
+                _ => self.fields(of, &path, element, &Value::Null),
+            }
+        }
+    }
+
+    fn note(&mut self, class: FieldClass, path: String, name: String, old: &Value) {
+        let is_assumed = match class {
+            FieldClass::Simulated | FieldClass::Checked | FieldClass::Inert => return,
+            FieldClass::Kept if old.is_null() => return,
+            FieldClass::Program | FieldClass::Assumed if self.is_new => return,
+            FieldClass::Unknown if self.is_new && !self.runs_programs && path.starts_with("metadata") => return,
+            FieldClass::Assumed => true,
+            FieldClass::Within
+            | FieldClass::Optional
+            | FieldClass::Annotations
+            | FieldClass::Program
+            | FieldClass::Kept
+            | FieldClass::Unknown => false,
+        };
+        self.found.push(Changed { path, name, is_assumed });
+    }
+}
+
+/// The elements of a list, each with its name, or else its position.
+fn elements(list: &Value) -> Vec<(String, &Value)> {
+    let name = |element: &Value| element["name"].as_str().or(element["metadata"]["name"].as_str()).map(str::to_owned);
+    let all = list.as_array().into_iter().flatten().enumerate();
+    all.map(|(index, element)| (name(element).unwrap_or_else(|| index.to_string()), element)).collect()
+}
+
+/// Whether two ports have the same number, although their names or positions differ.
+fn has_same_number(one: &Value, other: &Value) -> bool {
+    ["containerPort", "port"].iter().any(|field| one[field].is_number() && one[field] == other[field])
+}
+
+/// The field, and before it the field that has it if that is no list.
+fn name(path: &str) -> String {
+    let (before, field) = path.rsplit_once('.').unwrap_or(("", path));
+    match before.rsplit('.').next() {
+        Some(outer) if !["", "spec"].contains(&outer) && !outer.ends_with(']') => format!("{outer}.{field}"),
+        _ => field.split('[').next().unwrap_or(field).to_owned(),
+    }
+}
+
+/// Whether two values mean the same. An absent field equals its default.
+fn is_same(field: &str, old: &Value, new: &Value) -> bool {
+    let is_default = |value: &Value| match value {
+        Value::Null => true,
+        Value::Bool(set) => {
+            *set == ["automountServiceAccountToken", "enableServiceLinks", "hostUsers", "allowPrivilegeEscalation"]
+                .contains(&field)
+        }
+        Value::Number(mode) => field == "defaultMode" && mode.as_u64() == Some(0o644),
+        Value::String(text) => text.is_empty() || (field == "dnsPolicy" && text == "ClusterFirst"),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => {
+            fields.is_empty() && ["securityContext", "resources", "capabilities", "annotations"].contains(&field)
+        }
+    };
+    match (old, new) {
+        (Value::Object(one), Value::Object(other)) => {
+            one.keys().chain(other.keys()).all(|key| is_same(key, &old[key], &new[key]))
+        }
+        (Value::Array(old), Value::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same("", old, new))
+        }
+        _ => old == new || (old == REDACTED && new.is_string()) || (is_default(old) && is_default(new)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clustersim_objects::Kind;
+    use serde_json::json;
+
+    use super::*;
+
+    fn pod(container: Value) -> Object {
+        Object::from_json_as(Kind::Pod, json!({"metadata": {"name": "a"}, "spec": {"containers": [container]}}))
+            .unwrap()
+    }
+
+    fn names(old: Option<Value>, new: Value) -> Vec<(String, bool)> {
+        let found = between(old.map(pod).as_ref(), &pod(new)).unwrap();
+        found.into_iter().map(|it| (it.name, it.is_assumed)).collect()
+    }
+
+    #[test]
+    fn only_fields_that_are_not_simulated_are_found() {
+        let probe = |path: &str, period: u64| json!({"httpGet": {"path": path, "port": 80}, "periodSeconds": period});
+        let old =
+            json!({"name": "a", "image": "x:1", "readinessProbe": probe("/", 5), "ports": [{"containerPort": 80}]});
+        let with = |field: &str, value: Value| {
+            let mut new = old.clone();
+            new[field] = value;
+            names(Some(old.clone()), new)
+        };
+        assert_eq!(with("image", json!("x:2")), []);
+        assert_eq!(with("readinessProbe", probe("/", 9)), []);
+        assert_eq!(with("readinessProbe", Value::Null), []);
+        assert_eq!(with("securityContext", json!({"privileged": false})), []);
+        assert_eq!(with("ports", json!([{"containerPort": 90, "name": "b"}, {"containerPort": 80, "name": "a"}])), []);
+        assert_eq!(with("ports", json!([{"containerPort": 81}])), [("containerPort".to_owned(), false)]);
+        assert_eq!(with("readinessProbe", probe("/x", 5)), [("readinessProbe.httpGet".to_owned(), false)]);
+        assert_eq!(with("envFrom", json!([{"secretRef": {"name": "s"}}])), [("secretRef".to_owned(), true)]);
+    }
+
+    #[test]
+    fn a_new_program_is_assumed_to_fit_its_probes_but_not_its_command() {
+        let new =
+            json!({"name": "a", "image": "x:1", "readinessProbe": {"tcpSocket": {"port": 80}}, "command": ["run"]});
+        assert_eq!(names(None, new), [("command".to_owned(), false)]);
+    }
+}

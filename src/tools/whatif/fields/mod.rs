@@ -1,0 +1,192 @@
+//! Finds the changed fields and objects whose effect is not simulated. "No harm found" needs all
+//! others to be simulated, or unable to affect placement, admission, start and readiness.
+
+mod classes;
+mod difference;
+
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Container, Key, Kind, Object, Quantity};
+use clustersim_report::model::path_name;
+use clustersim_report::text::listed;
+use clustersim_simulator::engine::imported::ADMISSION_GROUP;
+use difference::Changed;
+
+use super::answer::{Class, Finding};
+use super::assumptions::Assumption;
+use super::causes::Explanation;
+use super::{Comparison, state};
+
+/// Kinds without behaviour that matter only through the objects that name them.
+const ONLY_NAMED: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "RuntimeClass"];
+/// Kinds without behaviour that no pod depends on.
+const INERT: [&str; 4] = ["Event", "PodTemplate", "CertificateSigningRequest", "Ingress"];
+
+/// A limit that is lower than before, or new.
+struct Lowered<'o> {
+    container: &'o Container,
+    resource: &'o str,
+    limit: Quantity,
+    /// What the container requested before, if the limit is below that.
+    below: Option<Quantity>,
+}
+
+impl Comparison<'_> {
+    /// The objects that the changes have created or altered, with their versions before.
+    fn altered(&self) -> impl Iterator<Item = (&Key, Option<&Object>, &Object)> {
+        self.with.written.iter().filter_map(|key| Some((key, self.with.old(key), state::get(self.end, key)?)))
+    }
+
+    pub(super) fn unknown_fields(&self) -> Vec<Finding> {
+        let mut found: Vec<Finding> = self.with.written.iter().filter_map(unknown_kind).collect();
+        let mut by_name: SortedMap<String, Vec<(&Key, String)>> = SortedMap::new();
+        for (key, old, new) in self.altered() {
+            for Changed { path, name, .. } in changed(old, new).filter(|it| !it.is_assumed) {
+                by_name.entry(name).or_default().push((key, path));
+            }
+            found.extend(unlisted_probe_port(key, old, new));
+            found.extend(self.limits_below_requests(key, old, new));
+            found.extend(self.unknown_scaling(key, old, new));
+        }
+        for (name, mut places) in by_name {
+            let (first, path) = places[0].clone();
+            places.dedup_by_key(|(key, _)| *key);
+            let objects = listed(places.iter().map(|(key, _)| key.to_string()));
+            let effect = match self.object(first).and_then(Object::pod_spec) {
+                Some(_) => "it can keep pods from starting or from getting ready",
+                None => "it can affect pods or their clients",
+            };
+            let why = Explanation::new(format!("{path} is not simulated, and {effect}"));
+            found.push(Finding::new(
+                Class::Unknown,
+                &name,
+                format!("the effect of {name} in {objects} is not known"),
+                why,
+            ));
+        }
+        found
+    }
+
+    pub(super) fn field_assumptions(&self) -> Vec<Assumption> {
+        let (mut settings, mut annotations, mut limits) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
+        for (key, old, new) in self.altered() {
+            for field in changed(old, new).filter(|it| it.is_assumed) {
+                match field.path.contains("metadata.annotations[") {
+                    true => annotations.insert(field.name),
+                    false => settings.insert(path_name(key)),
+                };
+            }
+            limits.extend(lowered(old, new).next().filter(|_| !self.knows_usage(key)).map(|_| path_name(key)));
+        }
+        let all = [
+            ("the programs of {} work with their changed variables and files", settings),
+            ("no program acts on the annotations {}", annotations),
+            ("the containers of {} need no more than their lowered limits", limits),
+        ];
+        all.into_iter().filter(|(_, names)| !names.is_empty()).map(|(text, names)| (text.to_owned(), names)).collect()
+    }
+
+    fn knows_usage(&self, workload: &Key) -> bool {
+        self.behaviour(workload).is_some_and(|it| {
+            it.usage.memory.is_some() || it.containers.values().any(|container| container.usage.memory.is_some())
+        })
+    }
+
+    /// Without measurements, the old request is the only sign of what a container needs.
+    fn limits_below_requests(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let is_doubtful = |it: &Lowered| it.below.is_some() && !(it.resource == "memory" && self.knows_usage(key));
+        let Lowered { container, resource, limit, below } = lowered(old, new).find(is_doubtful)?;
+        let summary = format!("the {resource} limit of {} may be too low", path_name(key));
+        let cause =
+            format!("the container {} requested {} before, and now gets at most {limit}", container.name, below?);
+        Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)).named("limits"))
+    }
+
+    /// An autoscaler whose decisions change. A dump has no load to simulate them with.
+    fn unknown_scaling(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let target = &new.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
+        let [old, new] = [old, Some(new)].map(|it| it.map(Object::to_json).unwrap_or_default());
+        let differs = |field: &&str| old["spec"][*field] != new["spec"][*field];
+        let scaled = Kind::from_name(&target.kind).map(|kind| Key::new(kind, key.namespace(), &target.name));
+        let cause = if differs(&"scaleTargetRef") && scaled.is_none_or(|it| self.end.get(&it).is_none()) {
+            format!("its target, the {} {}, is not in the cluster", target.kind, target.name)
+        } else {
+            let field = ["metrics", "behavior"].into_iter().find(differs);
+            let field = field.filter(|_| self.experiment.plan.imported.is_some() && old.has("spec"))?;
+            format!("spec.{field} is changed, and a dump has no load")
+        };
+        Some(Finding::new(Class::Unknown, key, format!("what {key} does is not known"), Explanation::new(cause)))
+    }
+}
+
+fn changed(old: Option<&Object>, new: &Object) -> impl Iterator<Item = Changed> {
+    difference::between(old, new).into_iter().flatten()
+}
+
+/// An object of a built-in kind that is only stored, although pods can depend on it.
+fn unknown_kind(key: &Key) -> Option<Finding> {
+    let kind = key.kind();
+    let is_known = ONLY_NAMED.contains(&kind.name()) || INERT.contains(&kind.name()) || kind.group() == ADMISSION_GROUP;
+    if is_known || Kind::MODELLED.contains(&kind) || !Kind::built_in().any(|other| other == kind) {
+        return None;
+    }
+    let (summary, cause) = match (kind.name(), kind.group()) {
+        ("NetworkPolicy", _) => ("requests", "network policies are not modelled".to_owned()),
+        (_, "rbac.authorization.k8s.io") => ("programs", "permissions are not modelled".to_owned()),
+        (name, _) => ("pods", format!("the kind {name} is only stored")),
+    };
+    Some(Finding::new(
+        Class::Unknown,
+        key,
+        format!("what {key} does to {summary} is not known"),
+        Explanation::new(cause),
+    ))
+}
+
+fn containers(object: &Object) -> impl Iterator<Item = &Container> {
+    object.pod_spec().into_iter().flat_map(|spec| spec.containers.iter().chain(&spec.init_containers))
+}
+
+fn lowered<'o>(old: Option<&'o Object>, new: &'o Object) -> impl Iterator<Item = Lowered<'o>> {
+    let pairs = containers(new).filter_map(move |it| Some((it, containers(old?).find(|old| old.name == it.name)?)));
+    pairs.flat_map(|(container, old)| {
+        let limits = container.resources.limits.iter();
+        let limits = limits.filter(|(name, limit)| old.resources.limits.get(*name).is_none_or(|old| *limit < old));
+        limits.map(move |(name, limit)| {
+            let requested = old.resources.requests.get(name).or(old.resources.limits.get(name));
+            Lowered { container, resource: name, limit: *limit, below: requested.copied().filter(|it| limit < it) }
+        })
+    })
+}
+
+/// The probes that ask a port which no container lists, as container, probe and port.
+fn unlisted_ports(object: &Object) -> SortedSet<(String, &'static str, String)> {
+    let ports = || containers(object).flat_map(|container| &container.ports);
+    let mut found = SortedSet::new();
+    for container in containers(object) {
+        let probes = [
+            ("readinessProbe", &container.readiness_probe),
+            ("livenessProbe", &container.liveness_probe),
+            ("startupProbe", &container.startup_probe),
+        ];
+        for (name, probe) in probes.into_iter().filter_map(|(name, probe)| Some((name, probe.as_ref()?))) {
+            let handlers = [&probe.http_get, &probe.tcp_socket, &probe.grpc].into_iter().flatten();
+            // A container may listen on a number that it doesn't list, above all if it lists none.
+            let is_unlisted = |port: &&serde_json::Value| match port.as_str() {
+                Some(name) => !container.ports.iter().any(|it| it.name == *name),
+                None => ports().next().is_some() && !ports().any(|it| **port == it.container_port),
+            };
+            let unlisted = handlers.filter_map(|handler| handler.get("port")).filter(is_unlisted);
+            found.extend(unlisted.map(|port| (container.name.to_string(), name, port.plain(""))));
+        }
+    }
+    found
+}
+
+fn unlisted_probe_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let before = old.map(unlisted_ports).unwrap_or_default();
+    let (container, probe, port) = unlisted_ports(new).into_iter().find(|it| !before.contains(it))?;
+    let summary = format!("the {probe} of {} asks the port {port}, which no container lists", path_name(key));
+    let why = Explanation::new(format!("unless {container} listens there, the probe never succeeds"));
+    Some(Finding::new(Class::Unknown, key, summary, why).named(format!("{probe}.port")))
+}

@@ -1,0 +1,204 @@
+//! Finds harm that comes after the change: with the next drain, or when the next pod is created.
+//! The next pod is simulated, in a run that goes on where the changes end.
+
+use std::cell::OnceCell;
+
+use clustersim_base::SortedSet;
+use clustersim_objects::imported::REDACTED;
+use clustersim_objects::kinds::stateful_set::SetStrategyKind;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_protocol::wire::api::Propagation;
+use clustersim_report::model::path_name;
+use clustersim_report::text::listed;
+use clustersim_simulator::engine::plan::Action;
+use clustersim_simulator::engine::remedy::Remedy;
+use serde_json::json;
+
+use super::answer::{Class, Finding, Verdict};
+use super::causes::Explanation;
+use super::experiment::targets;
+use super::play::Unplayable;
+use super::{Comparison, state};
+
+const REPLACE: &str = "replace a pod";
+/// The kinds that decide whether the pods of their namespace are admitted.
+const ADMITTING: [&str; 4] = ["Namespace", "ResourceQuota", "LimitRange", "ServiceAccount"];
+
+/// Whether a budget allows no eviction, although all its pods are healthy.
+fn forbids_evictions(budget: &Object) -> bool {
+    budget.as_pod_disruption_budget().is_some_and(|budget| {
+        budget.status.expected_pods > 0 && budget.status.desired_healthy >= budget.status.expected_pods
+    })
+}
+
+impl Comparison<'_> {
+    /// The budgets that block every drain from now on.
+    pub(super) fn blocking_budgets(&self) -> Vec<Finding> {
+        let mut found = Vec::new();
+        for (key, budget) in state::all(self.end, Kind::PodDisruptionBudget) {
+            let is_written = self.with.written.contains(key);
+            let is_new = forbids_evictions(budget) && !self.with.old(key).is_some_and(forbids_evictions);
+            let other = || {
+                let workloads = self.behind(key).into_iter().filter_map(|workload| state::get(self.end, workload));
+                let overlaps = |other: &Object| workloads.clone().any(|workload| state::covers(other, workload));
+                state::all(self.end, key.kind())
+                    .find(|(other, it)| *other != key && overlaps(it))
+                    .map(|(other, _)| other)
+            };
+            let selector = |it: &Object| it.as_pod_disruption_budget().map(|it| it.spec.selector.clone());
+            let selects_anew = is_written && self.with.old(key).map(selector) != Some(selector(budget));
+            let why = if is_new {
+                Explanation::new(format!(
+                    "the budget {} allows no eviction, even if all pods are ready",
+                    path_name(key)
+                ))
+                .instead(Remedy::RelaxBudget { budget: key.clone() })
+            } else if let Some(other) = selects_anew.then(other).flatten() {
+                let both = format!("the budgets {} and {}", path_name(key), path_name(other));
+                Explanation::new(format!("{both} select the same pods, and the API server evicts no such pod"))
+                    .instead("give each pod only one budget")
+            } else {
+                continue;
+            };
+            let workloads = self.behind(key);
+            let summary =
+                format!("no node with {} can be drained from now on", listed(workloads.iter().map(|it| path_name(it))));
+            // A scale-down to the budget's minimum is what the budget permits.
+            let class = if is_written { Class::Latent } else { Class::Dip };
+            found.push(Finding::new(class, key, summary, why).of(key, &workloads));
+        }
+        found
+    }
+
+    /// The workloads whose next pod faces something that no simulated pod has faced.
+    fn untested(&self) -> Vec<(&Key, &Object)> {
+        let written = &self.with.written;
+        let admitting = written.iter().filter(|key| ADMITTING.contains(&key.kind().name()));
+        let admitting = admitting.filter(|key| key.kind().name() != "ServiceAccount" || self.end.get(key).is_none());
+        let namespaces: SortedSet<&str> =
+            admitting.map(|key| if key.kind() == Kind::Namespace { key.name() } else { key.namespace() }).collect();
+        let has_nodes = written.iter().any(|key| key.kind() == Kind::Node && self.end.get(key).is_some());
+        let is_untested = |(key, object): &(&Key, &Object)| {
+            let Some(spec) = object.pod_spec() else { return false };
+            let runtime = spec.rest.get("runtimeClassName").and_then(|it| it.as_str());
+            let is_named = |other: &Key| match other.kind().name() {
+                "PriorityClass" => spec.priority_class_name == *other.name(),
+                "RuntimeClass" => runtime == Some(other.name()),
+                _ => false,
+            };
+            let is_updated =
+                written.contains(*key) && self.with.old(key).is_none_or(|old| !state::same_template(old, object));
+            let waits = key.kind() == Kind::CronJob || waits_for_deletions(object);
+            (is_updated && waits) || namespaces.contains(key.namespace()) || written.iter().any(is_named) || has_nodes
+        };
+        match written.is_empty() {
+            true => Vec::new(),
+            false => {
+                state::workloads(self.end).chain(state::all(self.end, Kind::CronJob)).filter(is_untested).collect()
+            }
+        }
+    }
+
+    /// The action that makes a workload create a pod, and the workload whose finding tells the
+    /// result.
+    fn next_pod(&self, key: &Key, object: &Object) -> Option<(Action, Key)> {
+        if key.kind() == Kind::CronJob {
+            let (template, name) = (object.to_json()["spec"]["jobTemplate"].take(), format!("{}-next", key.name()));
+            let job = json!({ "metadata": { "name": name, "namespace": key.namespace() }, "spec": template["spec"] });
+            let job = Object::from_json_as(Kind::Job, job).ok()?;
+            let key = job.key();
+            return Some((Action::Apply(vec![job.into()]), key));
+        }
+        let pod = self.end.pods(key).find(|pod| pod.is_active() && pod.is_ready() && !self.is_on_lost_node(pod))?;
+        let pod = Key::pod(key.namespace(), &pod.meta.name);
+        Some((Action::Delete { key: pod, grace_seconds: Some(0), propagation: Propagation::Background }, key.clone()))
+    }
+
+    /// The findings if these actions follow the changes, or if they come without the changes. The
+    /// error says why that is not known.
+    fn follow_up(&self, what: &str, actions: &[Action], has_changes: bool) -> Result<Vec<Finding>, Box<Finding>> {
+        if actions.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut trial = self.experiment.trial();
+        trial.changes.retain(|_| has_changes);
+        trial.insert(trial.changes.len(), what, actions.to_vec());
+        let cause = match trial.in_one_seed(self.seed) {
+            Ok(answer) => match answer.findings.iter().find(|finding| finding.subject == what) {
+                None => return Ok(answer.findings),
+                Some(unfinished) => unfinished.cause.clone(),
+            },
+            Err(Unplayable::Base(error) | Unplayable::Violation(error)) => error,
+        };
+        let summary = format!("whether the workloads can {what} after the change is not known");
+        Err(Box::new(Finding::new(Class::Unknown, "next-pod", summary, Explanation::new(cause))))
+    }
+
+    /// The workloads that run now, but can't create another pod.
+    pub(super) fn without_next_pod(&self) -> Vec<Finding> {
+        let tests = self.untested().into_iter().filter_map(|(key, object)| Some((key, self.next_pod(key, object)?)));
+        let (workloads, (actions, shown_by)): (Vec<&Key>, (Vec<Action>, Vec<Key>)) = tests.unzip();
+        let later = match self.follow_up(REPLACE, &actions, true) {
+            Ok(later) => later,
+            Err(unknown) => return vec![*unknown],
+        };
+        let anyway = OnceCell::new();
+        let found = workloads.into_iter().zip(shown_by).filter_map(|(key, shown_by)| {
+            let is_lacking = |it: &&Finding| {
+                [Class::Blocked, Class::MissingReplicas].contains(&it.would_be) && it.subject == shown_by.to_string()
+            };
+            let finding = later.iter().find(is_lacking)?;
+            let anyway = || anyway.get_or_init(|| self.follow_up(REPLACE, &actions, false).unwrap_or_default());
+            if !self.with.written.contains(key) && anyway().iter().any(|it| is_lacking(&it)) {
+                return None;
+            }
+            let summary = match key.kind() == Kind::CronJob {
+                true => format!("the next Job of {} does not run", path_name(key)),
+                false => format!("{} can't replace a pod from now on", path_name(key)),
+            };
+            let class = finding.class.max(Class::Latent);
+            let remedy = finding.remedy.as_ref().map(|it| Remedy::Other(it.to_string()));
+            Some(Finding { class, summary, remedy, subject: key.to_string(), ..finding.clone() }.of(key, &[key]))
+        });
+        found.collect()
+    }
+
+    /// The applied workloads with masked values that the base does not show.
+    pub(super) fn masked(&self) -> Vec<Key> {
+        let applied = self.with.actions().filter(|action| matches!(action, Action::Apply(_))).flat_map(targets);
+        let base = self.experiment.base.map(|step| targets(self.experiment.action(step))).unwrap_or_default();
+        let has_masked_values = |object: &Object| {
+            let mut json = object.to_json();
+            json["metadata"].take();
+            json.to_string().contains(REDACTED)
+        };
+        applied.filter(|key| !base.contains(key) && self.with.old(key).is_some_and(has_masked_values)).collect()
+    }
+
+    /// Harm from the roll-outs that would follow if masked values differed from the manifests'.
+    pub(super) fn hidden_roll_outs(&self) -> Option<Finding> {
+        let is_same = |key: &Key| {
+            self.with.old(key).zip(state::get(self.end, key)).is_some_and(|(old, new)| state::same_template(old, new))
+        };
+        let hidden: Vec<Key> =
+            self.masked().into_iter().filter(|key| key.kind().has_rollouts() && is_same(key)).collect();
+        let restarts: Vec<Action> = hidden.iter().map(|key| Action::Restart { key: key.clone() }).collect();
+        let later = match self.follow_up("roll out", &restarts, true) {
+            Ok(later) => later,
+            Err(unknown) => return Some(*unknown),
+        };
+        let harm = later.iter().find(|finding| finding.class.verdict() <= Verdict::Harm)?;
+        let summary =
+            format!("whether {} rolls out is not known, since values are masked", listed(hidden.iter().map(path_name)));
+        let why = Explanation::new(format!("if one of them differs, {}", harm.summary))
+            .instead("give the old manifests with --base, or use the dump itself");
+        Some(Finding::new(Class::Unknown, "masked-values", summary, why))
+    }
+}
+
+/// Whether a new template reaches only the pods that someone deletes.
+fn waits_for_deletions(workload: &Object) -> bool {
+    let of_stateful_set = workload.as_stateful_set().map(|set| &set.spec.update_strategy.kind);
+    of_stateful_set.or(workload.as_daemon_set().map(|set| &set.spec.update_strategy.kind))
+        == Some(&SetStrategyKind::OnDelete)
+}

@@ -1,0 +1,119 @@
+//! Objects that Helm, Argo CD or Flux manage. These tools remove the fields that the old manifest
+//! had and the new one lacks. A dump doesn't have the old manifest, so it is derived from the object.
+
+use clustersim_objects::imported::LAST_APPLIED;
+use clustersim_objects::{Kind, Object};
+use serde_json::Value;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Manager {
+    Helm,
+    ArgoCd,
+    Flux,
+}
+
+impl Manager {
+    pub fn of(object: &Object) -> Option<Manager> {
+        let meta = object.meta();
+        let has = |name: &str| meta.label(name).or(meta.annotation(name)).is_some();
+        let is_by = |name: &str, tool: &str| meta.label(name).is_some_and(|it| it.eq_ignore_ascii_case(tool));
+        if has("argocd.argoproj.io/tracking-id") || has("argocd.argoproj.io/instance") {
+            Some(Manager::ArgoCd)
+        } else if has("kustomize.toolkit.fluxcd.io/name") {
+            Some(Manager::Flux)
+        } else if has("meta.helm.sh/release-name")
+            || has("helm.toolkit.fluxcd.io/name")
+            || is_by("app.kubernetes.io/managed-by", "Helm")
+            || is_by("heritage", "Helm")
+            || is_by("heritage", "Tiller")
+        {
+            Some(Manager::Helm)
+        } else {
+            None
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Manager::Helm => "Helm",
+            Manager::ArgoCd => "Argo CD",
+            Manager::Flux => "Flux",
+        }
+    }
+}
+
+/// Whether kubectl's annotation has the old manifest. `helm upgrade` and Flux don't update it.
+pub fn has_last_applied(object: &Object) -> bool {
+    let meta = object.meta();
+    let is_stale = meta.annotation("meta.helm.sh/release-name").is_some() || Manager::of(object) == Some(Manager::Flux);
+    meta.annotation(LAST_APPLIED).is_some() && !is_stale
+}
+
+/// Fields that the cluster or kubectl set, whatever the manifest has.
+const SET_BY_OTHERS: [&str; 13] = [
+    "/spec/clusterIP",
+    "/spec/clusterIPs",
+    "/spec/ipFamilies",
+    "/spec/ipFamilyPolicy",
+    "/spec/healthCheckNodePort",
+    "/spec/volumeName",
+    "/spec/claimRef",
+    "/spec/storageClassName",
+    "/spec/finalizers",
+    "/spec/template/metadata/creationTimestamp",
+    "/spec/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt",
+    "/spec/jobTemplate/metadata",
+    "/spec/jobTemplate/spec/template/metadata/creationTimestamp",
+];
+
+/// The manifest that `live` is assumed to come from. `is_autoscaled`: an autoscaler sets the
+/// replicas. `None` for kinds whose specs can't change.
+pub fn old_manifest(live: &Object, new: &Object, is_autoscaled: bool) -> Option<Value> {
+    if [Kind::Pod, Kind::Job, Kind::Node].contains(&live.kind()) {
+        return None;
+    }
+    let mut json = live.to_json();
+    json["metadata"] = serde_json::json!({});
+    for pointer in SET_BY_OTHERS.into_iter().chain(is_autoscaled.then_some("/spec/replicas")) {
+        let (outer, field) = pointer.rsplit_once('/')?;
+        if let Some(Value::Object(fields)) = json.pointer_mut(outer) {
+            fields.remove(&field.replace("~1", "/"));
+        }
+    }
+    keep_defaults(&mut json, &new.to_json());
+    Some(json)
+}
+
+/// Removes the values that the manifest lacks and a real API server would set again, but the
+/// simulated one would not.
+fn keep_defaults(old: &mut Value, new: &Value) {
+    match old {
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                let named = |other: &&Value| item.get("name").is_some() && other["name"] == item["name"];
+                let other = new.as_array().and_then(|all| all.iter().find(named)).unwrap_or(&new[index]);
+                keep_defaults(item, other);
+            }
+        }
+        Value::Object(fields) => {
+            let is_field_ref = fields.contains_key("fieldPath");
+            fields.retain(|name, value| {
+                let is_default = match name.as_str() {
+                    "serviceAccount" => new.get("serviceAccountName") == Some(value),
+                    "serviceAccountName" => new.get("serviceAccount") == Some(value),
+                    "defaultMode" => *value == 0o644,
+                    "apiVersion" => is_field_ref,
+                    "divisor" => *value == "0",
+                    "expirationSeconds" => *value == 3600,
+                    "type" => *value == "",
+                    "scheme" => *value == "HTTP",
+                    "nodePort" | "caBundle" => true,
+                    _ => false,
+                };
+                !is_default || new.get(name).is_some()
+            });
+            fields.iter_mut().for_each(|(name, value)| keep_defaults(value, &new[name]));
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
