@@ -132,6 +132,9 @@ fn add_usage(behaviour: &mut Value, workload: &Object, pods: &[&Pod], by_pod: &U
         }
         let Some((memory, cpu)) = amounts.into_iter().min() else { continue };
         let namesakes = pods.iter().flat_map(|pod| &pod.spec.containers).filter(|other| other.name == container.name);
+        // A usage above the limit would slow down a start-up whose real time is known.
+        let cpu_limits = namesakes.clone().filter_map(|other| other.resources.limits.get("cpu"));
+        let cpu = cpu_limits.map(|limit| limit.milli_value()).filter(|limit| *limit > 0).fold(cpu, i64::min);
         let limits =
             namesakes.filter_map(|other| other.resources.limits.get("memory")).filter(|limit| !limit.is_zero());
         let memory = Quantity::from_bytes(limits.map(|limit| limit.value() - 1).fold(memory, i64::min));

@@ -243,7 +243,15 @@ impl Bench {
         let create = each(&|container| {
             let (name, image) = ("main".into(), image.clone());
             let memory = MemoryRules::default();
-            let from = NewContainer { image, name, init: false, memory, storage_limit: None, cpu_milli: None };
+            let from = NewContainer {
+                image,
+                name,
+                init: false,
+                memory,
+                storage_limit: None,
+                cpu_milli: None,
+                cpu_request_milli: 0,
+            };
             ContainerOp::Create { container, from }
         });
         let created = self.ask(create, |event| matches!(event, ContainerEvent::Created { .. }).then(|| ok(event)))?;
@@ -258,6 +266,7 @@ impl Bench {
                 container,
                 probe: ProbeKind::Readiness,
                 timeout: Duration::from_secs(10),
+                is_request: true,
             });
             let mut left = 1000;
             while self

@@ -294,7 +294,9 @@ impl Runtime for ProcessRuntime {
         match op {
             ContainerOp::List => answers.push(answer(self.list(node))),
             // What real containers use is not measured, so real runs have no evictions.
-            ContainerOp::Usage => answers.push(answer(ContainerEvent::Usage { usage: Default::default() })),
+            ContainerOp::Usage => {
+                answers.push(answer(ContainerEvent::Usage { usage: Default::default(), disk: Default::default() }))
+            }
             ContainerOp::RemoveImages { .. } => answers.push(answer(ContainerEvent::ImagesRemoved(Default::default()))),
             ContainerOp::Pull { image, .. } => {
                 let result = Ok(self.plan.images.size(&image));
@@ -337,7 +339,7 @@ impl Runtime for ProcessRuntime {
                 self.sandboxes.remove(&pod);
                 answers.push(answer(ContainerEvent::SandboxStopped { pod }));
             }
-            ContainerOp::Probe { container, probe, timeout } => {
+            ContainerOp::Probe { container, probe, timeout, .. } => {
                 let ip = self.sandboxes.get(&container.pod).map(|(_, sandbox)| sandbox.ip);
                 let notices = self.notices.clone();
                 threads::spawn(move || {
@@ -346,7 +348,8 @@ impl Runtime for ProcessRuntime {
                         ip.is_some_and(|ip| http::healthy(ip, port, "/healthz", Span::from_nanos(timeout.nanos())));
                     // The result is valid only at this moment, because a real program can change
                     // its state at any time.
-                    let event = ContainerEvent::Probed { container, probe, success, holds_until: Time::ZERO };
+                    let event =
+                        ContainerEvent::Probed { container, probe, success, holds_until: Time::ZERO, hindrance: None };
                     notices(Notice::Answer(Answer { node, asked: Some(asked), cause, event }));
                 });
             }

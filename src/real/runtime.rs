@@ -18,9 +18,9 @@ use clustersim_base::{Cause, Duration, Incarnation, Name, Stream};
 use clustersim_objects::pod::{Container, PodIp, PodSpec};
 use clustersim_objects::{Shared, Uid};
 use clustersim_protocol::wire::NodeId;
-use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ContainerOp, PodIdentity};
+use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ContainerOp, PodIdentity, names};
 use clustersim_simulator::engine::plan::Plan;
-use clustersim_simulator::models::workload::{Role, Workloads, names};
+use clustersim_simulator::models::workload::{Role, Workloads};
 
 use super::cgroup::Limits;
 use super::clock::Clock;

@@ -38,7 +38,7 @@ macro_rules! behaviour {
             /// time.
             pub serving: Option<Serving>,
             /// The CPU cores that a container uses. Default: unknown, so that an autoscaler has no
-            /// metrics of it.
+            /// metrics of it. A start-up takes longer if it gets less than this.
             pub cpu: Option<Usage>,
             /// The bytes of memory that a container uses. Default: unknown, as for `cpu`.
             pub memory: Option<Usage>,
@@ -61,6 +61,9 @@ behaviour! {
         /// field that is not given, the workload's value counts. The exits of an init container are
         /// an exception: without an own value it succeeds after about 500ms.
         containers: SortedMap<String, ContainerBehaviour>,
+        /// When the conditions of a pod's `readinessGates` become true. Default: "never", with a
+        /// warning; in an imported cluster as soon as the containers are ready.
+        readiness_gates: Option<Gates>,
     }
 }
 
@@ -107,6 +110,28 @@ pub struct Serving {
     /// The share of its service time in which a request uses a core. In the rest it waits, for
     /// example for a database. Default 100%.
     pub cpu_share: Option<Percent>,
+    /// How `httpGet` and `grpc` probes are answered. Default "queued".
+    pub probes: Option<Probes>,
+}
+
+/// How a server answers probes.
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum Probes {
+    /// They wait for their turn like other requests, and may time out or be refused.
+    Queued,
+    /// They are answered at once, for example by a thread of their own.
+    Separate,
+}
+
+/// When another controller sets the readiness gates of a pod.
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub enum Gates {
+    /// The pod never becomes ready.
+    Never,
+    /// This long after all its containers are ready for the first time.
+    After(Span),
 }
 
 /// Failures at a constant rate, in addition to `exitsAfter`.

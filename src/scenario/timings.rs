@@ -331,6 +331,9 @@ overrides! {
         /// Evict a pod while a smaller share than this of the node's local storage is available.
         /// Default 10%.
         eviction_hard_storage: Percent in SHARE => eviction.hard_storage_per_mille,
+        /// Remove unused images, and then evict a pod, while images leave a smaller share than this
+        /// of their disk. Default 15%.
+        eviction_hard_images: Percent in SHARE => eviction.hard_images_per_mille,
         /// Evict a pod while a smaller share than this of the inodes of the node's local storage is
         /// available. Default 5%.
         eviction_hard_inodes: Percent in SHARE => eviction.hard_inodes_per_mille,

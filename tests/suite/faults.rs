@@ -312,13 +312,13 @@ fn an_etcd_member_with_a_full_disk_is_down_until_there_is_space() {
     );
     assert_eq!(lives[1].1, seconds(&record, 180));
     let pull = r#"faults=[{ "at": "1s", "for": "2m", "diskFull": { "groups": ["worker"] } }]"#;
-    let record = play(pull, &["duration=6m"]);
+    let record = play(pull, &["duration=8m"]);
     let ready = record
         .facts
         .iter()
         .find(|entry| matches!(entry.fact.what, What::PodReady { .. }))
         .expect("a pod becomes ready");
-    assert!(ready.at > seconds(&record, 121), "no container is created without disk space: {}", ready.at);
+    assert!(ready.at > seconds(&record, 411), "the pressure ends five minutes after the fault: {}", ready.at);
 }
 
 #[test]

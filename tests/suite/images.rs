@@ -91,10 +91,13 @@ fn the_kubelet_limits_parallel_pulls() {
     assert_eq!(waited("serializeImagePulls: false"), 0);
 }
 
+/// Six minutes in which only the garbage collection removes images.
+const WITHOUT_PRESSURE: &str = "  timings: {kubelet: {evictionHardImages: 0%, evictionHardStorage: 0%}}\nduration: 6m";
+
 #[test]
 fn a_collected_image_is_pulled_again() {
     let steps = [pod(20, "new", "new:1", ON_FIRST), pod(320, "old", "old:1", ON_FIRST)];
-    let log = run("disk: 550M, list: {'old:1': {preloaded: true}}", "duration: 6m", &steps).images;
+    let log = run("disk: 550M, list: {'old:1': {preloaded: true}}", WITHOUT_PRESSURE, &steps).images;
     let removed: Vec<_> = log.removals.iter().map(|it| format!("{} {} {}", it.node, it.image, it.freed)).collect();
     assert_eq!(removed, ["w-1 old:1 250000000"]);
     assert_eq!((log.transfers[1].image.as_str(), log.transfers[1].bytes), ("old:1", 100_000_000));
@@ -104,7 +107,7 @@ fn a_collected_image_is_pulled_again() {
 fn images_are_collected_from_the_disk_of_the_node_by_default() {
     // The node has 100 GiB, and the images take 100 GB.
     let list = "list: {'old:1': {preloaded: true, size: 1G}, 'used:1': {preloaded: true, size: 39G}}";
-    let record = run(list, "duration: 6m", &[pod(20, "a", "docker.io/library/used:1", ON_FIRST)]);
+    let record = run(list, WITHOUT_PRESSURE, &[pod(20, "a", "docker.io/library/used:1", ON_FIRST)]);
     assert_eq!(record.images.transfers, []);
     let removed = record.images.removals.iter().filter(|it| it.node == "w-1");
     assert_eq!(removed.map(|it| it.image.as_str()).collect::<Vec<_>>(), ["old:1"]);

@@ -28,6 +28,7 @@ mod maintenance;
 mod manual;
 mod memory;
 mod minimize;
+mod node_troubles;
 mod openb;
 mod oracle;
 mod output;

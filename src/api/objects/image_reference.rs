@@ -63,12 +63,13 @@ pub fn check(name: &str) -> Result<(), &'static str> {
 fn is_valid(name: &str) -> bool {
     let (name, digest) = name.split_once('@').map_or((name, None), |(name, digest)| (name, Some(digest)));
     let is_digest = |digest: &str| {
-        let hex = digest.split_once(':').map_or("", |(_, hex)| hex);
-        hex.len() >= 32 && hex.bytes().all(|byte| byte.is_ascii_hexdigit())
+        let (algorithm, hex) = digest.split_once(':').unwrap_or_default();
+        let is_known = [("sha256", 64), ("sha384", 96), ("sha512", 128)].contains(&(algorithm, hex.len()));
+        is_known && hex.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
     };
     // The first part is a host if it looks like one.
     let path = match name.split_once('/') {
-        Some((host, rest)) if is_host(host) => rest,
+        Some((host, rest)) if is_host(host) && is_domain(host) => rest,
         _ => name,
     };
     let (path, tag) = path.split_once(':').map_or((path, None), |(path, tag)| (path, Some(tag)));
@@ -76,7 +77,21 @@ fn is_valid(name: &str) -> bool {
         let valid = |letter: char| letter.is_ascii_alphanumeric() || "_.-".contains(letter);
         (1..=128).contains(&tag.len()) && !tag.starts_with(['.', '-']) && tag.chars().all(valid)
     };
-    path.split('/').all(is_component) && tag.is_none_or(is_tag) && digest.is_none_or(is_digest)
+    path.len() <= 255 && path.split('/').all(is_component) && tag.is_none_or(is_tag) && digest.is_none_or(is_digest)
+}
+
+/// A DNS name or an IPv6 address in brackets, with or without a port.
+fn is_domain(host: &str) -> bool {
+    let is_port = |port: &str| !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
+    let name = host.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(host, |(name, _)| name);
+    let is_label = |label: &str| {
+        let valid = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+        !label.is_empty() && !label.starts_with('-') && !label.ends_with('-') && label.bytes().all(valid)
+    };
+    match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')) {
+        Some(address) => address.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b':'),
+        None => name.split('.').all(is_label),
+    }
 }
 
 /// Lower-case letters and digits, with `.`, `_`, `__` or any number of `-` between them.
@@ -101,10 +116,11 @@ mod tests {
 
     #[test]
     fn names_are_checked() {
-        for name in ["a", "a/b/c:x_1.2", "localhost/q", "h:5000/a--b__c.d", "a:V1"] {
+        for name in ["a", "a/b/c:x_1.2", "localhost/q", "h:5000/a--b__c.d", "a:V1", "A.io/b", "[::1]:5/a"] {
             assert_eq!(check(name), Ok(()), "{name}");
         }
-        for name in ["a:b:c", "a/", "-a", "a..b", "a:", "a@sha256:1", ""] {
+        for name in ["a:b:c", "a/", "-a", "a..b", "a:", "a@sha256:1", "", "${HOST}.io/a", "h:port/a", "https://a.io/b"]
+        {
             assert_eq!(check(name), Err("invalid reference format"), "{name}");
         }
         assert_eq!(check("UPPER:1"), Err("invalid reference format: repository name must be lowercase"));

@@ -189,7 +189,7 @@ fn spread_arrivals(plan: &mut Plan, copies: u64) {
     times.order();
     for (number, at) in times.into_iter().enumerate() {
         let mut copy = (*pod).clone();
-        // With eight digits, a copy has the behaviour of the original (`models::workload::names`).
+        // With eight digits, a copy has the behaviour of the original (`wire::container::names`).
         copy.meta_mut().name = format!("{}-{number:08}", pod.meta().name).into();
         let description = format!("apply {}", copy.meta().name).into();
         plan.steps.push(Step { at, description, action: Action::Apply(vec![Arc::new(copy)]), may_fail: false });

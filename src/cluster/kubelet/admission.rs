@@ -2,6 +2,7 @@
 //! and `lifecycle/predicate.go`). The checks, in this order:
 //! - The node is not shutting down.
 //! - The node is not under pressure, or the pod may still come.
+//! - The pod does not need another operating system.
 //! - The pod's requests fit beside those of the admitted pods.
 //! - Its node selector and affinity match the node.
 //! - Its host ports are free.
@@ -36,6 +37,8 @@ pub(super) struct Admitted {
 
 /// How the message of a rejected pod begins. The event about it has only the rest.
 pub(super) const REJECTED: &str = "Pod was rejected: ";
+
+const OS_LABEL: &str = "kubernetes.io/os";
 
 /// The beginning of the reason of a pod whose requests don't fit.
 const OUT_OF: &str = "OutOf";
@@ -88,6 +91,20 @@ impl Place<'_> {
         self.node.map_or(&self.shape.taints, |node| &node.spec.taints)
     }
 
+    /// Rejects a pod whose label or `os` names another operating system than that of the node.
+    fn check_os(&self, pod: &Pod) -> Result<(), PodFailure> {
+        let differs = |wanted: &str| wanted != self.shape.labels.get(OS_LABEL).map_or("linux", Name::as_str);
+        if pod.meta.label(OS_LABEL).is_some_and(|wanted| differs(wanted)) {
+            let why = "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label";
+            return Err(PodFailure::rejected("PodOSSelectorNodeLabelDoesNotMatch", why));
+        }
+        if pod.spec.os().is_some_and(differs) {
+            let why = "Failed to admit pod as the OS field doesn't match node OS";
+            return Err(PodFailure::rejected("PodOSNotSupported", why));
+        }
+        Ok(())
+    }
+
     /// Rejects a pod while the node lacks a resource. Memory pressure only concerns pods without
     /// requests and limits.
     fn admits_under_pressure(&self, pod: &Pod) -> bool {
@@ -128,6 +145,7 @@ impl Admitted {
         if !place.admits_under_pressure(pod) {
             return Err(PodFailure::rejected("Evicted", format!("The node had condition: [{}]. ", place.pressure)));
         }
+        place.check_os(pod)?;
         let requests = pod.spec.borrow_requests();
         let missing = self.check_requests(&requests, place.shape);
         // A critical pod that only lacks resources may preempt others, so its other failures count

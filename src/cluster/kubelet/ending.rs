@@ -43,6 +43,10 @@ impl Pods for PodManager {
         self.workers.get(pod).is_none_or(|worker| worker.stage == Stage::Terminated)
     }
 
+    fn remove_unused_images(&self, env: &mut Env) {
+        self.reclaim_image_disk(env);
+    }
+
     fn evict_over_limit(&mut self, usage: &ContainersUsage, env: &mut Env) -> Option<Uid> {
         let storage = usage.get(&Resource::Storage)?;
         let over: Vec<(Uid, String)> = self
@@ -64,7 +68,10 @@ impl Pods for PodManager {
         env: &mut Env,
     ) -> Option<Uid> {
         let resource = threshold.signal.resource();
-        let usage = usage.get(&resource)?;
+        let unknown = SortedMap::new();
+        let usage = usage.get(&resource).unwrap_or(&unknown);
+        // Every pod has a few files, such as its logs, so it exceeds a request of 0.
+        let least = i64::from(resource == Resource::Storage);
         let request =
             |worker: &PodWorker| worker.pod().spec.requests().get(resource.name()).map(|request| request.value());
         let mut candidates: Vec<Candidate<&PodWorker>> = self
@@ -72,7 +79,7 @@ impl Pods for PodManager {
             .map(|worker| Candidate {
                 pod: worker,
                 priority: worker.pod().spec.priority.unwrap_or(0),
-                usage: used_by(worker.uid(), usage).iter().map(|(_, used)| used).sum(),
+                usage: used_by(worker.uid(), usage).iter().map(|(_, used)| used).sum::<i64>().max(least),
                 request: request(worker).unwrap_or(0),
             })
             .collect();

@@ -6,13 +6,13 @@
 //! these events are lower than in a real cluster.
 
 use clustersim_base::{Duration, Name};
-use clustersim_objects::{Condition, Conditions, Key, Node, Uid};
+use clustersim_objects::{Condition, Conditions, Key, Node, Probe, Uid};
 use clustersim_protocol::wire::container::{ProbeKind, RuntimeError};
-use clustersim_protocol::wire::{InvolvedObject, ObjectEvent};
+use clustersim_protocol::wire::{Hindrance, InvolvedObject, ObjectEvent};
 
 use super::Env;
 use super::images::{Ensure, PULL_QPS_EXCEEDED, PullRequest};
-use super::pod_worker::{PodWorker, Stop, Waiting};
+use super::pod_worker::{PodWorker, Sandbox, Stop, Waiting};
 
 /// The conditions of a node, with the reasons of their events: if the condition doesn't hold, and
 /// if it does.
@@ -88,7 +88,7 @@ impl PodWorker {
             }
             Ensure::Held(waiting, _) => {
                 if *waiting == Waiting::ErrImageNeverPull {
-                    let message = format!("Container image \"{image}\" is not present with pull policy of Never");
+                    let message = self.waiting_message(index, *waiting);
                     self.container_event(index, true, "ErrImageNeverPull", message, env);
                 } else {
                     self.container_event(index, false, "BackOff", format!("Back-off pulling image \"{image}\""), env);
@@ -134,7 +134,9 @@ impl PodWorker {
                     if done == "created" { ("Created", "Container created") } else { ("Started", "Container started") };
                 self.container_event(index, false, reason, message, env);
             }
-            Err(_) => self.container_event(index, true, "Failed", "Error: the container runtime failed", env),
+            Err(error) => {
+                self.container_event(index, true, "Failed", format!("Error: {}", runtime_failure(error)), env)
+            }
         }
     }
 
@@ -174,13 +176,40 @@ impl PodWorker {
     }
 
     /// Reports a failed probe.
-    pub fn unhealthy(&self, index: u16, kind: ProbeKind, env: &mut Env) {
-        let is_http = self.probe_spec(index, kind).is_some_and(|probe| probe.http_get.is_some());
+    pub fn unhealthy(&self, index: u16, kind: ProbeKind, hindrance: Option<&Hindrance>, env: &mut Env) {
+        let Some(probe) = self.probe_spec(index, kind) else { return };
         // The simulated containers give no output. A server that isn't healthy answers with 503.
-        let output = if is_http { "HTTP probe failed with statuscode: 503" } else { "" };
+        let output = if matches!(hindrance, Some(Hindrance::ProbeTimedOut { .. })) {
+            self.timed_out(index, probe)
+        } else if probe.http_get.is_some() {
+            "HTTP probe failed with statuscode: 503".to_owned()
+        } else {
+            String::new()
+        };
         let message = format!("{} probe failed: {output}", probe_name(kind));
         self.container_event(index, true, "Unhealthy", message, env);
     }
+
+    /// The output of an `httpGet` or `grpc` probe that got no answer in time (k/k `pkg/probe`).
+    fn timed_out(&self, index: u16, probe: &Probe) -> String {
+        let (Some(get), Sandbox::Running(ip)) = (&probe.http_get, self.sandbox) else {
+            return format!("timeout: health rpc did not complete within {}s", probe.timeout_seconds.unwrap_or(1));
+        };
+        let text = |field: &str| get.get(field).and_then(|value| value.as_str());
+        let named = self.spec(index).0.ports.iter().find(|port| Some(port.name.as_str()) == text("port"));
+        let port = named.map(|port| u64::from(port.container_port)).or_else(|| get.get("port")?.as_u64());
+        let (scheme, path) = (text("scheme").unwrap_or("http").to_lowercase(), text("path").unwrap_or_default());
+        format!(
+            "Get \"{scheme}://{ip}:{}/{}\": context deadline exceeded (Client.Timeout exceeded while awaiting headers)",
+            port.unwrap_or_default(),
+            path.trim_start_matches('/')
+        )
+    }
+}
+
+/// Why the container runtime could not create or start something.
+pub(super) fn runtime_failure(error: RuntimeError) -> &'static str {
+    if error == RuntimeError::NoSpace { error.words() } else { "the container runtime failed" }
 }
 
 fn probe_name(kind: ProbeKind) -> &'static str {

@@ -128,6 +128,8 @@ struct StatusLoop {
     tries: u32,
     /// The status may differ from the one last sent.
     changed: bool,
+    /// Why the node has last come under pressure.
+    pressure_cause: Cause,
     /// The Node may have changed without the informer's knowledge, because a request failed or the
     /// kubelet was paused. The next pass reads it from the API server first.
     asks: bool,
@@ -184,6 +186,7 @@ impl Heartbeat {
                 report_after: Duration::ZERO,
                 tries: 0,
                 changed: false,
+                pressure_cause: Cause::NONE,
                 asks: false,
                 stale: false,
                 waits_for_runtime: false,
@@ -253,7 +256,8 @@ impl Heartbeat {
     }
 
     /// The node has come under pressure, or no longer is.
-    pub fn pressure_changed(&mut self, env: &Env) {
+    pub fn pressure_changed(&mut self, cause: Cause, env: &Env) {
+        self.status.pressure_cause = cause;
         self.status.changed = true;
         if self.status.next != Time::NEVER {
             self.status.next = self.status.next.min(self.regular_pass(env.now, env));
@@ -435,6 +439,8 @@ impl Heartbeat {
             env.out.because(Cause::HEARTBEAT);
         } else if node.is_ready() != known.is_ready() {
             env.out.because(env.runtime.cause(env.now));
+        } else if node.status.conditions.is_true("DiskPressure") && !known.status.conditions.is_true("DiskPressure") {
+            env.out.because(self.status.pressure_cause);
         }
         self.status.report_after =
             if changes { self.after_change(env) } else { env.config.node_status_report_frequency };

@@ -6,6 +6,7 @@ use clustersim_protocol::wire::container::{ContainerOp, ImageGc, ImagesRemoved};
 
 use super::Env;
 use super::pod_manager::PodManager;
+use super::pod_worker::{PodWorker, Stage};
 
 /// `ImageGCPeriod` in k/k `pkg/kubelet/kubelet.go`.
 const PERIOD: Duration = Duration::from_secs(300);
@@ -24,13 +25,18 @@ impl PodManager {
         }
     }
 
-    /// The disk is full. The kubelet removes all unused images, as its eviction manager does.
+    /// The disk is too full. The kubelet removes all unused images.
     pub(super) fn reclaim_image_disk(&self, env: &mut Env) {
         self.remove_images(ImageGc { high_percent: 0, low_percent: 0, ..env.config.image_gc }, env);
     }
 
     fn remove_images(&self, policy: ImageGc, env: &mut Env) {
-        let specs = self.workers.values().map(|worker| &worker.pod().spec);
+        // The containers of evicted pods are removed at once, and those of all ended pods when the
+        // disk is full (`eviction_manager.go`, reclaimNodeLevelResources).
+        let is_removed = |worker: &PodWorker| {
+            worker.stage == Stage::Terminated && (policy.high_percent == 0 || worker.failure.is_some())
+        };
+        let specs = self.workers.values().filter(|worker| !is_removed(worker)).map(|worker| &worker.pod().spec);
         let containers = specs.flat_map(|spec| spec.init_containers.iter().chain(&spec.containers));
         let in_use = containers.map(|container| container.image.clone()).collect();
         env.out.container(ContainerOp::RemoveImages { policy, in_use });

@@ -9,6 +9,7 @@ use clustersim_objects::{Lease, LeaseSpec, Meta, Node, PodStatus, Shared, Stored
 use clustersim_protocol::wire::container::{ContainerInfo, Exit, NewContainer, PodIdentity, SandboxInfo};
 
 use super::eviction::Pressure;
+use super::gates::Gates;
 use super::heartbeat::{lease_owner, set_conditions};
 use super::images::Images;
 use super::pod_worker::{Observed, PodWorker, State};
@@ -96,6 +97,9 @@ impl RunningPod {
             record.observed = if record.state == State::Exited { Observed::Exited } else { Observed::Running };
             record.started = record.state == State::Running;
             record.ready = record.started;
+        }
+        if self.worker.gates != Gates::Absent {
+            self.worker.gates = Gates::Set;
         }
         self.worker.status(at)
     }

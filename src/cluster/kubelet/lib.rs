@@ -6,9 +6,10 @@
 //! - `heartbeat`: registration, Lease and node status.
 //! - `pod_manager`: passes each input to the right pod worker.
 //! - `pod_worker`: runs one pod, with `pod_status`, `probes` and `volumes`.
+//! - `unstartable`, `gates`: why a pod's spec keeps it from starting, or from being ready.
 //! - `events`: what the kubelet reports about its pods and its node.
 //! - `images`, `admission`, `backoff`, `oom`: shared by the pods of the node.
-//! - `eviction`, `shutdown`: end pods when the node lacks memory or its machine shuts down.
+//! - `eviction`, `shutdown`: end pods when the node lacks a resource or its machine shuts down.
 //! - `preemption`: makes room for critical pods.
 //! - `static_pods`: starts the pods of manifests on the node.
 //! - `runtime_health`: how the kubelet reacts to a container runtime that does not respond.
@@ -33,7 +34,7 @@
 //! - A pod has at most one status patch or delete request in progress.
 //!
 //! Not modelled: the time that mounting takes, in-place changes of a running pod's spec, hooks
-//! other than a preStop sleep, readiness gates.
+//! other than a preStop sleep.
 
 mod admission;
 mod backoff;
@@ -41,6 +42,7 @@ mod counted;
 mod ending;
 mod events;
 pub mod eviction;
+mod gates;
 mod heartbeat;
 mod image_gc;
 mod images;
@@ -57,6 +59,7 @@ mod references;
 mod runtime_health;
 pub mod shutdown;
 mod static_pods;
+mod unstartable;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -70,6 +73,7 @@ use clustersim_protocol::wire::api::{Body, Scope, Verb};
 use clustersim_protocol::wire::container::{ContainerEvent, ImageGc};
 use clustersim_protocol::wire::{Actor, Address, ClientMessage, Input, NodeId, Outbox};
 pub use counted::Beat;
+pub use gates::GateDelays;
 pub use heartbeat::Rhythm;
 use heartbeat::{Heartbeat, LeaseCall};
 pub use initial_state::{RunningPod, listed_images, node_lease, ready_node, run};
@@ -133,6 +137,11 @@ pub struct Config {
     /// Whether pods wait for the ConfigMaps and Secrets that they refer to, as those of a real
     /// kubelet do. Otherwise all of them are assumed to exist. Default false.
     pub strict_references: bool,
+    /// No container starts with a lower memory limit, in bytes. Default 6 MiB, which Docker Engine
+    /// requires because runc fails with less (moby/moby issue 41167).
+    pub least_memory_limit: i64,
+    /// When the readiness gates of pods are set. Default: never.
+    pub gates: GateDelays,
     /// The nodes of an imported cluster, with the pressure that each reported. It lasts, because
     /// its cause is unknown.
     pub imported_nodes: Arc<SortedMap<Name, eviction::Pressure>>,
@@ -170,6 +179,8 @@ impl Default for Config {
             node_sync_period: Duration::from_secs(1),
             version: KubernetesVersion::default(),
             strict_references: false,
+            least_memory_limit: 6 << 20,
+            gates: GateDelays::default(),
             imported_nodes: Arc::default(),
         }
     }
@@ -429,14 +440,16 @@ impl Actor for Kubelet {
                     *shutdown = Some(Box::new(shutdown::Shutdown::new(pods, &env)));
                 }
                 ContainerEvent::UsageHigh => evictions.usage_high(&env),
-                ContainerEvent::Usage { usage } => {
-                    if evictions.observed(&usage, pods, &mut env) {
+                ContainerEvent::Usage { usage, disk } => {
+                    if evictions.observed(&usage, disk, pods, &mut env) {
                         env.pressure = evictions.pressure();
-                        heartbeat.pressure_changed(&env);
+                        heartbeat.pressure_changed(evictions.cause(), &env);
                     }
                 }
                 other => {
+                    let cause = env.out.cause();
                     if pods.container_event(other, &mut env) {
+                        evictions.images_changed(cause, &env);
                         heartbeat.status_changed(&env);
                     }
                 }

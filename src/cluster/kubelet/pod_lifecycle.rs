@@ -12,13 +12,16 @@ use clustersim_objects::{Conditions, Object, Pod, PodStatus, Stored};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Verb};
 use clustersim_protocol::wire::container::{ContainerId, ContainerOp, Exit, ProbeKind, RuntimeError};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::{ApiError, ObjectEvent};
+use clustersim_protocol::wire::{ApiError, Hindrance, ObjectEvent};
 use smallvec::SmallVec;
 
 use super::admission::PodFailure;
 use super::backoff::sync_retry;
+use super::events::runtime_failure;
+use super::gates::Gates;
 use super::images::Ensure;
 use super::pod_manager::Shared;
+use super::pod_probes::Probed;
 use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, Stop, Waiting, active_until, pod_of};
 use super::{Env, Token, pod_key};
 
@@ -48,6 +51,7 @@ impl PodWorker {
         if self.stage == Stage::Terminating {
             self.continue_termination(shared, env);
         }
+        self.advance_gates(env);
         self.report(env);
     }
 
@@ -134,15 +138,22 @@ impl PodWorker {
                 }
                 for kind in timed_out {
                     let id = self.id(index);
-                    self.probed(&id, kind, false, Time::ZERO, shared, env);
+                    self.probed(
+                        &id,
+                        kind,
+                        Probed { success: false, holds_until: Time::ZERO, hindrance: None },
+                        shared,
+                        env,
+                    );
                 }
             }
         }
     }
 
     fn send_probe(&mut self, index: u16, kind: ProbeKind, env: &mut Env) {
-        let timeout = self.record(index).probe(kind).expect("a probe that is sent has a worker").timeout;
-        env.out.container(ContainerOp::Probe { container: self.id(index), probe: kind, timeout });
+        let probe = self.record(index).probe(kind).expect("a probe that is sent has a worker");
+        let (timeout, is_request) = (probe.timeout, probe.is_request);
+        env.out.container(ContainerOp::Probe { container: self.id(index), probe: kind, timeout, is_request });
     }
 
     /// The container runtime no longer responds, so no probe result is known in advance.
@@ -184,7 +195,7 @@ impl PodWorker {
             Sandbox::Stopping => return,
             Sandbox::None if self.pending_volumes.is_some() => return self.request_next_volume_object(env),
             Sandbox::None => {
-                if self.retry_at == Time::NEVER {
+                if self.retry_at == Time::NEVER && !self.fails_for_pod_memory(env) {
                     self.run_sandbox(env);
                 }
                 return;
@@ -263,8 +274,11 @@ impl PodWorker {
                 self.sandbox = Sandbox::Running(ip);
                 self.schedule_relist(shared, env);
             }
-            Err(_) => {
-                let message = "Failed to create pod sandbox: the container runtime failed";
+            Err(error) => {
+                if error == RuntimeError::NoSpace {
+                    self.record_hindrance_once(None, Hindrance::DiskFull, env);
+                }
+                let message = format!("Failed to create pod sandbox: {}", runtime_failure(error));
                 env.event(ObjectEvent::warning(&self.stored, "FailedCreatePodSandBox", message));
                 self.retry_at = sync_retry(env.now, env.stream);
             }
@@ -279,13 +293,22 @@ impl PodWorker {
         }
         record.begin_attempt();
         record.waiting = Waiting::Creating;
+        if self.fails_for_image_name(index, env) {
+            return;
+        }
         let (container, _) = self.spec(index);
         let image = shared.images.ensure(self.uid(), self.pod(), index, container, self.cause, env);
         self.image_checked(index, &image, env);
         match image {
             Ensure::Present => self.create(index, env),
             Ensure::Queued => self.operation = Operation::Pull(index),
-            Ensure::Held(waiting, until) => self.hold(index, waiting, until),
+            Ensure::Held(waiting, until) => {
+                if waiting == Waiting::ErrImageNeverPull {
+                    let image = self.spec(index).0.image.clone();
+                    self.record_hindrance_once(Some(index), Hindrance::ImageNeverPulled { image }, env);
+                }
+                self.hold(index, waiting, until);
+            }
         }
     }
 
@@ -311,6 +334,9 @@ impl PodWorker {
     }
 
     fn create(&mut self, index: u16, env: &mut Env) {
+        if self.fails_for_user(index, env) {
+            return;
+        }
         if !env.config.strict_references || !self.request_reference(index, 0, env) {
             self.create_configured(index, env);
         }
@@ -322,7 +348,7 @@ impl PodWorker {
         env.out.container(ContainerOp::Create { container: self.id(index), from });
     }
 
-    pub fn created(&mut self, id: &ContainerId, result: Result<(), RuntimeError>, env: &mut Env) {
+    pub fn created(&mut self, id: &ContainerId, result: Result<(), RuntimeError>, shared: &Shared, env: &mut Env) {
         if self.operation != Operation::Create(id.index) {
             return;
         }
@@ -330,11 +356,15 @@ impl PodWorker {
         self.runtime_answered(id.index, "created", result, env);
         match result {
             _ if self.stage != Stage::Sync => self.record(id.index).state = State::Absent,
+            Ok(()) if self.fails_for_memory(id.index, shared, env) => {}
             Ok(()) => {
                 self.operation = Operation::Start(id.index);
                 env.out.container(ContainerOp::Start { container: id.clone() });
             }
-            Err(_) => {
+            Err(error) => {
+                if error == RuntimeError::NoSpace {
+                    self.record_hindrance_once(Some(id.index), Hindrance::DiskFull, env);
+                }
                 let until = sync_retry(env.now, env.stream);
                 self.hold(id.index, Waiting::CreateContainerError, until);
             }
@@ -428,6 +458,10 @@ impl PodWorker {
         self.adopt_version(stored, shared, env);
         // An own report is in progress, or will be sent soon anyway.
         if self.reporting || self.report_at != Time::NEVER || pod_of(&was).status == self.pod().status {
+            return;
+        }
+        // The readiness of a pod with gates is corrected at once (NeedToReconcilePodReadiness).
+        if self.gates != Gates::Absent {
             return;
         }
         self.correction =

@@ -15,6 +15,7 @@ use smallvec::SmallVec;
 
 use super::admission::{Admitted, Place, REJECTED};
 use super::images::{Images, PULL_QPS_EXCEEDED, PullRequest};
+use super::pod_probes::Probed;
 use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, pod_of};
 use super::preemption::Preemption;
 use super::static_pods::{StaticPods, is_mirror, is_static};
@@ -393,7 +394,7 @@ impl PodManager {
                     env.out.because(cause);
                     self.pull_ended(&request, result.err().map(RuntimeError::words), env);
                 }
-                if result == Err(RuntimeError::NoSpace) {
+                if result == Err(RuntimeError::NoSpace) && env.config.has_image_disk {
                     self.reclaim_image_disk(env);
                 }
                 return new;
@@ -422,7 +423,9 @@ impl PodManager {
                 self.with_worker(&pod, env, |worker, shared, env| worker.sandbox_running(result, shared, env));
             }
             ContainerEvent::Created { container, result } => {
-                self.with_worker(&container.pod, env, |worker, _, env| worker.created(&container, result, env));
+                self.with_worker(&container.pod, env, |worker, shared, env| {
+                    worker.created(&container, result, shared, env)
+                });
             }
             ContainerEvent::Started { container, result } => {
                 self.with_worker(&container.pod, env, |worker, shared, env| {
@@ -432,9 +435,9 @@ impl PodManager {
             ContainerEvent::SandboxStopped { pod } => {
                 self.with_worker(&pod, env, |worker, _, _| worker.sandbox = Sandbox::None);
             }
-            ContainerEvent::Probed { container, probe, success, holds_until } => {
+            ContainerEvent::Probed { container, probe, success, holds_until, hindrance } => {
                 self.with_worker(&container.pod, env, |worker, shared, env| {
-                    worker.probed(&container, probe, success, holds_until, shared, env)
+                    worker.probed(&container, probe, Probed { success, holds_until, hindrance }, shared, env)
                 });
             }
             // `Kubelet::step` handles events about the whole machine.

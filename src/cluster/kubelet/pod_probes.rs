@@ -2,6 +2,7 @@
 //! (k/k `pkg/kubelet/prober`).
 
 use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::container::{ContainerId, ProbeKind};
 use clustersim_protocol::wire::fact::What;
 
@@ -9,6 +10,13 @@ use super::Env;
 use super::pod_manager::{Deferred, Shared};
 use super::pod_worker::{ContainerRecord, PodWorker, State, Stop};
 use super::probes::{ProbeWorker, initial_delay};
+
+/// The result of a probe, as in `ContainerEvent::Probed`.
+pub(super) struct Probed {
+    pub success: bool,
+    pub holds_until: Time,
+    pub hindrance: Option<Hindrance>,
+}
 
 impl PodWorker {
     /// Each sync probes a container that is not ready yet, and its period counts from then
@@ -99,23 +107,26 @@ impl PodWorker {
         }
     }
 
-    pub fn probed(
-        &mut self,
-        id: &ContainerId,
-        kind: ProbeKind,
-        success: bool,
-        holds_until: Time,
-        shared: &mut Shared,
-        env: &mut Env,
-    ) {
+    pub fn probed(&mut self, id: &ContainerId, kind: ProbeKind, result: Probed, shared: &mut Shared, env: &mut Env) {
+        let Probed { success, holds_until, hindrance } = result;
         if !success && self.probed_container(id).is_some() {
-            self.unhealthy(id.index, kind, env);
+            self.unhealthy(id.index, kind, hindrance.as_ref(), env);
         }
         let Some(record) = self.probed_container(id) else { return };
         let holds_until = if env.runtime.is_unresponsive() { Time::ZERO } else { holds_until };
         let Some(changed) = record.probe(kind).map(|probe| probe.answered(env.now, success, holds_until)) else {
             return;
         };
+        // Readiness starts as failed, so a slow start-up changes no verdict.
+        let delays_readiness = kind == ProbeKind::Readiness && !record.ready;
+        match hindrance {
+            Some(by) if changed => {
+                record.is_hindered = true;
+                self.record_hindrance(Some(id.index), by, env);
+            }
+            Some(by) if delays_readiness => self.record_hindrance_once(Some(id.index), by, env),
+            Some(_) | None => {}
+        }
         if !changed {
             return;
         }

@@ -7,7 +7,8 @@ use clustersim_objects::{Condition, Conditions, ContainerState, ContainerStatus,
 use clustersim_protocol::wire::container::Exit;
 use smallvec::SmallVec;
 
-use super::pod_worker::{ContainerRecord, LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
+use super::pod_worker::{LOST_EXIT_CODE, Observed, PodWorker, Sandbox, Stage, Waiting};
+use super::unstartable::START_ERROR_CODE;
 
 const ID_SCHEME: &str = "containerd://";
 
@@ -190,7 +191,13 @@ impl PodWorker {
             reason(initialized, "ContainersNotInitialized"),
             now,
         ));
-        conditions.set(Condition::new("Ready", ready, reason(ready, "ContainersNotReady"), now));
+        let pod_ready = match self.check_gates(conditions, now).filter(|_| ready) {
+            Some(unset) => {
+                Condition { message: unset.into(), ..Condition::new("Ready", false, "ReadinessGatesNotReady", now) }
+            }
+            None => Condition::new("Ready", ready, reason(ready, "ContainersNotReady"), now),
+        };
+        conditions.set(pod_ready);
         conditions.set(Condition::new("ContainersReady", ready, reason(ready, "ContainersNotReady"), now));
         // The kubelet puts its own conditions first (k/k `pkg/kubelet/kubelet_pods.go`,
         // generateAPIPodStatus).
@@ -209,7 +216,7 @@ impl PodWorker {
     fn container_status(&self, index: u16, initializing: bool) -> ContainerStatus {
         let (container, _) = self.spec(index);
         let record = &self.containers[usize::from(index)];
-        let (state, last_state) = self.states(record, initializing);
+        let (state, last_state) = self.states(index, initializing);
         let succeeded = matches!(state, ContainerState::Terminated { exit_code: 0, .. });
         let running = record.observed == Observed::Running;
         // A new attempt counts only after a relist has observed it.
@@ -245,7 +252,8 @@ impl PodWorker {
     }
 
     /// The fields `state` and `lastState` of a container status.
-    fn states(&self, record: &ContainerRecord, initializing: bool) -> (ContainerState, Option<ContainerState>) {
+    fn states(&self, index: u16, initializing: bool) -> (ContainerState, Option<ContainerState>) {
+        let record = &self.containers[usize::from(index)];
         let last = || record.last.as_ref().map(|(started_at, exit)| terminated(*started_at, exit));
         let (state, last) = match (record.observed, &record.exit, &record.last) {
             (Observed::Running, ..) => {
@@ -260,10 +268,10 @@ impl PodWorker {
             }
             (Observed::Exited, Some(exit), _) => (terminated(record.started_at, exit), last()),
             (Observed::Restarting, _, Some((started_at, exit))) => (terminated(*started_at, exit), None),
-            _ => (
-                ContainerState::Waiting { reason: record.waiting.reason(initializing).into(), message: "".into() },
-                last(),
-            ),
+            _ => {
+                let message = self.waiting_message(index, record.waiting).into();
+                (ContainerState::Waiting { reason: record.waiting.reason(initializing).into(), message }, last())
+            }
         };
         match state {
             // A container whose end is not known when its worker terminates counts as failed
@@ -290,6 +298,7 @@ fn terminated(started_at: Option<Time>, exit: &Exit) -> ContainerState {
     let reason = match (exit.oom_killed, exit.code) {
         (true, _) => "OOMKilled",
         (false, 0) => "Completed",
+        (false, START_ERROR_CODE) if started_at.is_none() => "StartError",
         (false, _) => "Error",
     };
     ContainerState::Terminated {

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Name, Revision, Time};
 use clustersim_objects::imported::UNHEALTHY;
-use clustersim_objects::pod::{PodIp, RestartPolicy};
+use clustersim_objects::pod::{PodIp, ResourceList, RestartPolicy};
 use clustersim_objects::{Container, ContainerState, Object, Pod, Stored, Uid};
 use clustersim_protocol::wire::container::{ContainerId, Exit, NewContainer, PodIdentity, ProbeKind};
 use clustersim_protocol::wire::usage::Resource;
 
 use super::admission::PodFailure;
 use super::backoff::Backoff;
+use super::gates::Gates;
 use super::probes::ProbeWorker;
 use super::static_pods::is_static;
 use super::volumes::PendingVolumes;
@@ -44,6 +45,9 @@ pub(super) struct PodWorker {
     pub operation: Operation,
     /// A container was started, and no relist has followed yet.
     pub has_started: bool,
+    /// Why the sandbox cannot be created has been recorded.
+    pub is_hindered: bool,
+    pub gates: Gates,
     /// When a sandbox that failed is created again.
     pub retry_at: Time,
     /// Time of the next relist, if it has something new to observe; otherwise `NEVER`.
@@ -116,6 +120,8 @@ pub(super) struct ContainerRecord {
     /// `started` of the container status: the startup probe has succeeded, or there is none.
     pub started: bool,
     pub ready: bool,
+    /// A hindrance of this attempt has been recorded.
+    pub is_hindered: bool,
     pub stop: Stop,
     pub probes: Vec<ProbeWorker>,
 }
@@ -149,6 +155,7 @@ pub(super) enum Waiting {
     ErrImagePull,
     ImagePullBackOff,
     ErrImageNeverPull,
+    InvalidImageName,
     CreateContainerConfigError,
     CreateContainerError,
     RunContainerError,
@@ -165,6 +172,7 @@ impl Waiting {
             Waiting::ErrImagePull => "ErrImagePull",
             Waiting::ImagePullBackOff => "ImagePullBackOff",
             Waiting::ErrImageNeverPull => "ErrImageNeverPull",
+            Waiting::InvalidImageName => "InvalidImageName",
             Waiting::CreateContainerConfigError => "CreateContainerConfigError",
             Waiting::CreateContainerError => "CreateContainerError",
             Waiting::RunContainerError => "RunContainerError",
@@ -187,6 +195,10 @@ pub(super) enum Stop {
 /// `ContainerStatusUnknown`).
 pub(super) const LOST_EXIT_CODE: i32 = 137;
 
+/// A lower CPU limit acts like this one: the kernel's smallest quota is 1 ms in 100 ms
+/// (`cm/helpers_linux.go`, MinQuotaPeriod).
+const LEAST_CPU_LIMIT_MILLI: u64 = 10;
+
 impl ContainerRecord {
     fn new() -> ContainerRecord {
         ContainerRecord {
@@ -201,6 +213,7 @@ impl ContainerRecord {
             backoff: Backoff::default(),
             started: false,
             ready: false,
+            is_hindered: false,
             stop: Stop::No,
             probes: Vec::new(),
         }
@@ -230,6 +243,7 @@ impl ContainerRecord {
             let exit = self.exit.take().expect("an exited container has an exit code");
             self.last = Some((self.started_at.take(), exit));
             self.attempt += 1;
+            self.is_hindered = false;
             self.observed = Observed::Restarting;
         }
         self.state = State::Starting;
@@ -299,6 +313,8 @@ impl PodWorker {
             containers,
             operation: Operation::None,
             has_started: false,
+            is_hindered: false,
+            gates: Gates::of(pod),
             retry_at: Time::NEVER,
             relist_at: Time::NEVER,
             grace_until: Time::NEVER,
@@ -390,10 +406,12 @@ impl PodWorker {
         // Without a limit of its own, a container may still use no more than the pod.
         let storage_limit =
             oom::limit(&spec.resources.limits, Resource::Storage).or_else(|| oom::pod_storage_limit(self.pod()));
-        let cpu = spec.resources.limits.get("cpu").filter(|limit| !limit.is_zero());
-        let cpu_milli = cpu.map(|limit| limit.milli_value().unsigned_abs());
+        let cpu = |list: &ResourceList| Some(list.get("cpu")?.milli_value().unsigned_abs()).filter(|milli| *milli > 0);
+        let limit = cpu(&spec.resources.limits).or_else(|| cpu(&self.pod().spec.resources.as_ref()?.limits));
+        let cpu_milli = limit.map(|limit| limit.max(LEAST_CPU_LIMIT_MILLI));
+        let cpu_request_milli = cpu(&spec.resources.requests).unwrap_or(0);
         let (image, name) = (spec.image.clone(), spec.name.clone());
-        NewContainer { image, name, init, memory, storage_limit, cpu_milli }
+        NewContainer { image, name, init, memory, storage_limit, cpu_milli, cpu_request_milli }
     }
 
     /// When this worker next needs to be woken. While the sync loop is `blocked`, the pod's active
@@ -419,6 +437,7 @@ impl PodWorker {
             .min(self.report_at)
             .min(correction.unwrap_or(Time::NEVER))
             .min(settled)
+            .min(self.gates.deadline())
             .min(active)
     }
 

@@ -27,6 +27,8 @@ pub(super) struct ProbeWorker {
     pub timeout: Duration,
     /// An `exec` probe, which the container runtime runs.
     exec: bool,
+    /// An `httpGet` or `grpc` probe, which the container's server answers like other requests.
+    pub is_request: bool,
     /// The container has no port with the name that the probe gives. Upstream tries at each tick
     /// and discards the result (`worker.go`, doProbe), so the probe never has one.
     without_port: bool,
@@ -71,6 +73,7 @@ impl ProbeWorker {
             period,
             timeout: timeout(probe),
             exec: probe.exec.is_some(),
+            is_request: probe.http_get.is_some() || probe.grpc.is_some(),
             without_port: probe.unknown_port(container).is_some(),
             earliest: Time::NEVER,
             times_out: Time::NEVER,

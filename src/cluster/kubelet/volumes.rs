@@ -4,8 +4,9 @@
 //! exist, if the kubelet checks them (`references`).
 //!
 //! For each claim, the kubelet reads the claim, its volume, the driver and the attachment from the
-//! API. If one of them is not ready, it reads it again with back-off. Mounting takes no time. Once
-//! the pod has a sandbox, its volumes are not checked again.
+//! API. If one of them is not ready, it reads it again every second. Only a missing ConfigMap or
+//! Secret and a failed request are retried with back-off. Mounting takes no time. Once the pod has
+//! a sandbox, its volumes are not checked again.
 
 use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::{CsiDriver, Key, Kind, Object, Pod, Stored, VolumeAttachment};
@@ -18,6 +19,10 @@ use super::{Env, Token};
 /// Back-off between reads: starts at 500 ms and doubles up to 2 min 2 s (`exponentialbackoff`).
 const BACKOFF: Duration = Duration::from_millis(500);
 const BACKOFF_MAX: Duration = Duration::from_secs(122);
+/// The time between two looks at a claim or attachment that is not ready. Upstream looks at its
+/// cached Node every 100 ms, without back-off (`operation_generator.go`,
+/// GenerateVerifyControllerAttachedVolumeFunc). A look is a request here, so it is less frequent.
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 /// A sync waits for the volumes for this time, reports that it failed, and starts again
 /// (`volume_manager.go`, podAttachAndMountTimeout).
 const SYNC_TIMEOUT: Duration = Duration::from_secs(123);
@@ -164,10 +169,12 @@ impl PodWorker {
                 self.pending_volumes = None;
             }
         } else {
-            pending_volumes.retry_at = env.now + pending_volumes.backoff;
-            pending_volumes.backoff = (pending_volumes.backoff * 2).min(BACKOFF_MAX);
             let key = pending_volumes.next_key();
-            if missing && key.kind() != Kind::PersistentVolumeClaim && matches!(pending_volumes.step, Step::Claim) {
+            let is_data = key.kind() != Kind::PersistentVolumeClaim && matches!(pending_volumes.step, Step::Claim);
+            let longest = if answered && !is_data { POLL_PERIOD } else { BACKOFF_MAX };
+            pending_volumes.retry_at = env.now + pending_volumes.backoff.min(longest);
+            pending_volumes.backoff = (pending_volumes.backoff * 2).min(longest);
+            if missing && is_data {
                 self.report_missing(&key, env);
             } else if pending_volumes.report_at <= env.now {
                 pending_volumes.report_at = env.now + SYNC_TIMEOUT;

@@ -561,7 +561,12 @@ impl Runtime for DockerRuntime {
         match op {
             // What real containers use is not measured, so real runs have no evictions.
             ContainerOp::Usage => {
-                self.shared.answer(node, asked, cause, ContainerEvent::Usage { usage: Default::default() });
+                self.shared.answer(
+                    node,
+                    asked,
+                    cause,
+                    ContainerEvent::Usage { usage: Default::default(), disk: Default::default() },
+                );
             }
             ContainerOp::List => self.task(move |shared| {
                 let listed = shared.list(node);
@@ -608,7 +613,7 @@ impl Runtime for DockerRuntime {
                 shared.stop_sandbox(&pod);
                 shared.answer(node, asked, cause, ContainerEvent::SandboxStopped { pod });
             }),
-            ContainerOp::Probe { container, probe, timeout } => {
+            ContainerOp::Probe { container, probe, timeout, .. } => {
                 self.probe(node, asked, cause, container, probe, timeout)
             }
         }

@@ -34,8 +34,13 @@ impl DockerRuntime {
             (sandbox.map(|sandbox| sandbox.info.ip), made, container)
         };
         let (limit, port) = (Span::from_nanos(timeout.nanos()), HEALTH_PORT + id.index);
-        let event =
-            move |success| ContainerEvent::Probed { container: id, probe: kind, success, holds_until: Time::ZERO };
+        let event = move |success| ContainerEvent::Probed {
+            container: id,
+            probe: kind,
+            success,
+            holds_until: Time::ZERO,
+            hindrance: None,
+        };
         let own = made.as_ref().is_none_or(|(_, payload)| *payload);
         if let (false, Some(command), Some((name, _))) =
             (own, container.as_ref().and_then(|one| command(one, kind)), made)

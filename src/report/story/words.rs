@@ -194,6 +194,8 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
         What::ProbeFailed { container, probe } => {
             once(format!("failed the {probe} probe of its container {container}"))
         }
+        What::Hindered { container, by } if container.is_empty() => once(format!("was held up: {by}")),
+        What::Hindered { container, by } => once(format!("had its container {container} held up: {by}")),
 
         What::Decided { text } => once(format!("reported: {text}")),
         What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {

@@ -29,8 +29,13 @@ const QUEUE: u32 = 4096;
 pub type Count = fn(Quantity) -> i64;
 
 impl Lowering<'_> {
-    /// The keys of the result are those of [`plan::Plan::behaviours`].
-    pub fn behaviours(&mut self, written: &SortedMap<String, file::Behaviour>) -> BTreeMap<Name, plan::Behaviour> {
+    /// The keys of the result are those of [`plan::Plan::behaviours`]. `gates` receives the delays
+    /// of readiness gates under the same keys.
+    pub fn behaviours(
+        &mut self,
+        written: &SortedMap<String, file::Behaviour>,
+        gates: &mut SortedMap<Name, Option<Duration>>,
+    ) -> BTreeMap<Name, plan::Behaviour> {
         let mut behaviours = BTreeMap::new();
         for (name, behaviour) in written {
             let path = at("behaviours", name);
@@ -41,6 +46,10 @@ impl Lowering<'_> {
             if has_one_server(&known) {
                 count_cpu_of_requests(&mut lowered);
             }
+            gates.extend(key.clone().zip(behaviour.readiness_gates).map(|(key, written)| match written {
+                file::Gates::Never => (key, None),
+                file::Gates::After(delay) => (key, Some(delay.0)),
+            }));
             if let Some(key) = key
                 && behaviours.insert(key, lowered).is_some()
             {
@@ -155,6 +164,7 @@ impl Lowering<'_> {
             concurrency: requests(written.concurrency, u32::MAX),
             queue: requests(written.queue, QUEUE),
             cpu_share_milli: share,
+            queues_probes: written.probes != Some(file::Probes::Separate),
         }
     }
 

@@ -4,7 +4,7 @@
 
 use clustersim_base::SortedSet;
 use clustersim_manifest::{Concern, Warning, short};
-use clustersim_objects::{Container, Key, Object, PodSpec, Reference};
+use clustersim_objects::{Container, Key, Object, PodSpec, Reference, image_reference};
 use clustersim_simulator::engine::plan::Step;
 use clustersim_simulator::models::images::ImageCatalog;
 
@@ -16,7 +16,7 @@ use crate::file;
 const MOST: usize = 10;
 
 /// 1 MiB, the smallest plausible amount of memory.
-const LITTLE_MEMORY: i64 = 1 << 20;
+pub(super) const LITTLE_MEMORY: i64 = 1 << 20;
 
 /// A probable mistake in an object's manifest.
 pub(super) struct Doubt {
@@ -64,11 +64,12 @@ impl Lowering<'_> {
         unplaced
     }
 
-    /// Amounts of memory that are too small to be meant, and of CPU that are too large.
+    /// Amounts of memory that are too small to be meant, amounts of CPU that are too large, and
+    /// containers that cannot start.
     fn odd_amounts(&self) -> Vec<Doubt> {
         let odd = |(key, object): (&Key, &std::sync::Arc<Object>)| {
             let spec = object.pod_spec()?;
-            let message = tiny_memory(spec).or_else(|| many_cores(spec))?;
+            let message = tiny_memory(spec).or_else(|| many_cores(spec)).or_else(|| unstartable(spec))?;
             Some(Doubt::mistake(key, format!("{}: {message}", Reference::to(key))))
         };
         self.written_objects().filter_map(odd).collect()
@@ -100,6 +101,10 @@ impl Lowering<'_> {
             }
             let path = at(&at(&format!("steps[{index}]"), "setImage"), "image");
             let image = short(&set.image);
+            if let Err(error) = image_reference::check(&set.image) {
+                self.warn(Concern::Mistake, &path, format!("no container can start from {image}: {error}"));
+                continue;
+            }
             let message = format!(
                 "{image} is assumed to exist in the registry (cluster.images.list.<image>.missing: true denies it)"
             );
@@ -110,6 +115,17 @@ impl Lowering<'_> {
 
 pub fn containers(spec: &PodSpec) -> impl Iterator<Item = &Container> {
     spec.init_containers.iter().chain(&spec.containers)
+}
+
+fn unstartable(spec: &PodSpec) -> Option<String> {
+    containers(spec).find_map(|container| {
+        let why = match image_reference::check(&container.image) {
+            Err(error) => format!("its image is {} ({error})", short(&container.image)),
+            Ok(()) if spec.breaks_non_root_policy(container) => "runAsNonRoot forbids runAsUser 0".to_owned(),
+            Ok(()) => return None,
+        };
+        Some(format!("the container {} cannot start: {why}", container.name))
+    })
 }
 
 fn tiny_memory(spec: &PodSpec) -> Option<String> {

@@ -5,7 +5,8 @@ use clustersim_containers::build::files::digest_texts;
 use clustersim_containers::build::{DEFAULT_PLATFORM, image_file};
 use clustersim_manifest::short;
 use clustersim_objects::image_reference;
-use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_protocol::wire::usage::Resource;
+use clustersim_simulator::engine::plan::{Action, Fault, Plan};
 use clustersim_simulator::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
 use clustersim_simulator::models::images::ImageCatalog;
 use serde_json::{Value, json};
@@ -19,13 +20,17 @@ const LIST: &str = "cluster.images.list";
 /// The most layers of an image, as in Docker Engine. It also limits chains of base images.
 const MAX_LAYERS: usize = 125;
 
-/// Whether kubelets have to watch their disks. They don't if all images of the run together stay
-/// below the threshold of the smallest disk, or if the cluster is imported: a dump does not show
-/// how much space images take.
+/// Whether kubelets have to watch their disks. They don't if only images take space, and all of
+/// them together stay below the thresholds of the smallest disk. Nor do they if the cluster is
+/// imported: a dump does not show how much space images take.
 pub fn can_fill_a_disk(plan: &Plan) -> bool {
     let catalog = &plan.images;
     if catalog.disk.is_some() || plan.imported.is_some() {
         return catalog.disk.is_some();
+    }
+    let fills = plan.faults.iter().any(|planned| matches!(planned.fault, Fault::DiskFull(_)));
+    if fills || plan.behaviours.values().any(|behaviour| behaviour.uses(Resource::Storage)) {
+        return true;
     }
     let (mut objects, mut set, mut total) = (Vec::from_iter(&plan.workload), Vec::new(), 0);
     for step in &plan.steps {
@@ -45,7 +50,9 @@ pub fn can_fill_a_disk(plan: &Plan) -> bool {
     for index in names.into_iter().map(|name| catalog.index(name)).chain(pushed) {
         total += index.blobs().map(|blob| u128::from(blob.unpacked)).sum::<u128>();
     }
-    let percent = u128::from(plan.timings.kubelet.image_gc.high_percent);
+    let (image_gc, eviction) = (&plan.timings.kubelet.image_gc, &plan.timings.kubelet.eviction);
+    let kept_free = eviction.hard_images_per_mille.max(eviction.hard_storage_per_mille).div_ceil(10);
+    let percent = u128::from(image_gc.high_percent.min(100u64.saturating_sub(kept_free)));
     plan.nodes.iter().filter_map(|node| node.shape.disk()).any(|disk| total * 100 >= u128::from(disk) * percent)
 }
 

@@ -12,6 +12,7 @@ use clustersim_simulator::engine::plan::Timings;
 use serde_json::Value;
 
 use super::cluster::{DEFAULT_REGION, Parts, Spot};
+use super::doubts::{LITTLE_MEMORY, containers};
 use super::{Lowering, short};
 use crate::file;
 
@@ -70,6 +71,11 @@ impl Lowering<'_> {
         }
         timings.kubelet.imported_nodes =
             Arc::new(nodes.iter().map(|node| (node.meta.name.clone(), pressure(node))).collect());
+        // The container runtime of this cluster can start what runs in it.
+        let ready = objects.iter().filter_map(|object| object.as_pod()).filter(|pod| pod.is_ready());
+        let limits = ready.flat_map(|pod| containers(&pod.spec)).filter_map(|container| container.memory_limit());
+        let least = &mut timings.kubelet.least_memory_limit;
+        *least = limits.map(|limit| limit.value()).filter(|bytes| *bytes >= LITTLE_MEMORY).fold(*least, i64::min);
         timings.controllers.imported_at = Some(self.start);
         Imported { objects, knowledge: written.knowledge.clone() }
     }

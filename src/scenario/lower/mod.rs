@@ -13,6 +13,7 @@ mod etcd;
 mod expectation_words;
 mod expectations;
 pub(super) mod faults;
+mod gates;
 mod images;
 mod imported;
 mod kubelet;
@@ -192,7 +193,9 @@ impl Lowering<'_> {
         let mut steps = self.steps(&scenario.steps);
         let written_steps = steps.len();
         let replay = self.replay(scenario, cluster, &mut parts);
-        let mut behaviours = self.behaviours(&scenario.behaviours);
+        let mut gates = SortedMap::new();
+        let mut behaviours = self.behaviours(&scenario.behaviours, &mut gates);
+        timings.kubelet.gates = self.gates(gates, imported.is_some());
         steps.extend(replay.steps);
         for (pod, behaviour) in replay.behaviours {
             behaviours.entry(pod).or_insert(behaviour);

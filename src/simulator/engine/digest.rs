@@ -14,7 +14,7 @@
 
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::{Address, Member, NodeId, Replica, Server};
+use clustersim_protocol::wire::{Address, Hindrance, Member, NodeId, Replica, Server};
 
 use super::record::Entry;
 
@@ -91,6 +91,24 @@ impl Writer<'_> {
             Subject::Actor(address) => self.number(1u8).address(*address),
             Subject::Place(name) => self.number(2u8).text(name),
             Subject::Run => self.number(3u8),
+        }
+    }
+
+    fn hindrance(&mut self, hindrance: &Hindrance) -> &mut Self {
+        match hindrance {
+            // `error` only explains the name.
+            Hindrance::InvalidImageName { image, error: _ } => self.number(0u8).text(image),
+            Hindrance::ImageNeverPulled { image } => self.number(1u8).text(image),
+            Hindrance::RunsAsRoot => self.number(2u8),
+            Hindrance::MemoryLimitTooLow { limit } => self.number(3u8).text(limit),
+            Hindrance::ReadinessGate { gate } => self.number(4u8).text(gate),
+            Hindrance::ProbeTimedOut { waiting } => self.number(5u8).number(*waiting),
+            Hindrance::ProbeRefused => self.number(6u8),
+            Hindrance::CpuLimit { limit_milli, needs, takes } => {
+                self.number(7u8).number(*limit_milli).number(needs.nanos()).number(takes.nanos())
+            }
+            Hindrance::BusyNode { starts } => self.number(8u8).number(*starts),
+            Hindrance::DiskFull => self.number(9u8),
         }
     }
 
@@ -175,6 +193,7 @@ fn what(out: &mut Writer, what: &What) {
         // `out_of_memory` only explains the exit code.
         What::ContainerExited { container, code, out_of_memory: _ } => out.number(31u8).text(container).signed(*code),
         What::ProbeFailed { container, probe } => out.number(32u8).text(container).text(probe),
+        What::Hindered { container, by } => out.number(70u8).text(container).hindrance(by),
         What::Decided { text } => out.number(33u8).text(text),
         What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             out.number(40u8).text(metric).text(current).text(target);

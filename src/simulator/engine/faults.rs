@@ -150,7 +150,7 @@ pub struct DiskStall {
 }
 
 /// The disk is full: an etcd member exits at its next write, and a worker node can neither pull an
-/// image nor create a container.
+/// image nor create a container. Its kubelet reports `DiskPressure` and evicts pods.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DiskFull {
     pub on: Machines,

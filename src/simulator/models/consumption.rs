@@ -72,6 +72,18 @@ impl Consumption {
         std::iter::once((Resource::Memory, self.memory.read_pages(now))).chain(others).collect()
     }
 
+    /// The bytes of local storage that all containers use.
+    pub fn storage(&self, now: Time) -> u64 {
+        let storage = self.others.iter().find(|(resource, _)| *resource == Resource::Storage);
+        storage.map_or(0, |(_, storage)| storage.total(now))
+    }
+
+    /// Sets how many bytes of the local storage are not available to containers.
+    pub fn reserve_storage(&mut self, now: Time, bytes: u64) {
+        let storage = self.others.iter_mut().filter(|(resource, _)| *resource == Resource::Storage);
+        storage.for_each(|(_, storage)| storage.reserve(now, bytes));
+    }
+
     /// Gives an alarm when a level is exceeded, or now if one already is.
     pub fn watch(&mut self, now: Time) {
         self.all().for_each(|one| one.watch(now));

@@ -15,9 +15,11 @@
 //!
 //! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
 
+mod disk;
 mod images;
 mod past;
 mod pause;
+mod probes;
 
 use std::sync::Arc;
 
@@ -26,20 +28,23 @@ use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::{
-    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, NewContainer, PodIdentity, ProbeKind, RuntimeError,
-    SandboxInfo,
+    ContainerEvent, ContainerId, ContainerInfo, ContainerOp, Exit, NewContainer, PodIdentity, RuntimeError,
+    SandboxInfo, names,
 };
 use clustersim_protocol::wire::usage::Resource;
 pub use past::Past;
+pub use probes::Probe;
 
 use super::consumption::Consumption;
 use super::distribution::Distribution;
 use super::image_store::ImageStore;
+use super::images::Defect;
 use super::memory::{Shortage, UsageLimits};
 use super::presets;
 use super::registry::Registry;
 use super::shared_daemon::{Sharing, Verb};
-use super::workload::{Role, Workloads, names};
+use super::start_ups::{StartUps, throttled};
+use super::workload::{Life, Role, Workloads};
 
 /// How long a container runtime takes for each operation. The defaults are in `presets`.
 #[derive(Clone, Debug, PartialEq)]
@@ -109,11 +114,12 @@ pub struct ContainerEngine {
     workers: [Time; presets::DAEMON_PARALLELISM],
     frozen: Option<Time>,
     pause: pause::PauseState,
-    /// Whether the disk is full, so that nothing can be written.
-    full: bool,
+    /// The fault that has filled the disk, so that nothing can be written.
+    full: Option<Cause>,
     /// The speed of the machine's cores, in thousandths.
     speed_milli: u64,
     usage: Consumption,
+    start_ups: StartUps,
 }
 
 #[derive(Clone, Copy)]
@@ -133,6 +139,8 @@ struct Container {
     oom_killed: bool,
     /// Its CPU limit in thousandths of a core.
     cpu_milli: Option<u64>,
+    cpu_request_milli: u64,
+    defect: Option<Defect>,
 }
 
 /// The container that answers requests to a pod.
@@ -149,6 +157,8 @@ struct Process {
     ready_at: Time,
     /// See [`super::workload::Behaviour::alive_after`].
     alive_after: Option<Duration>,
+    /// Set if its start-up may be slowed down. It then replaces `alive_after`.
+    computing: Option<Box<probes::Computing>>,
     stops_after: Duration,
     stop_code: i32,
     /// The planned end of the process: its time, the exit code, and the number of the pending
@@ -175,11 +185,13 @@ enum Pending {
     Start(Requester, ContainerId),
     Remove(Requester, ContainerId),
     StopSandbox(Requester, Uid),
-    Probe(Requester, ContainerId, ProbeKind),
+    Probe(Requester, Box<Probe>),
     End(ContainerId),
     /// Answers a stop of a container that is not running.
     NotRunning(Requester, ContainerId),
     Usage(Requester),
+    /// Tells the kubelet that this fault has filled the disk.
+    Alarm(Cause),
 }
 
 /// A machine's block of pod addresses: a /24 of 10.0.0.0/8, selected by the machine's number, in
@@ -240,15 +252,22 @@ impl ContainerEngine {
             workers: [Time::ZERO; presets::DAEMON_PARALLELISM],
             frozen: None,
             pause: pause::PauseState::default(),
-            full: false,
+            full: None,
             speed_milli: 1000,
             usage: Consumption::new(&[]),
+            start_ups: StartUps::new(u64::MAX),
         }
     }
 
     /// Sets how much of each resource the containers may use. Without this there is no limit.
     pub fn with_limits(self, limits: &[(Resource, UsageLimits)]) -> ContainerEngine {
         ContainerEngine { usage: Consumption::new(limits), ..self }
+    }
+
+    /// Sets the cores that containers share while they start up, in thousandths. Without this there
+    /// is no limit.
+    pub fn with_cores(self, cores_milli: u64) -> ContainerEngine {
+        ContainerEngine { start_ups: StartUps::new(cores_milli), ..self }
     }
 
     /// Accepts a request from incarnation `asked` of the kubelet.
@@ -262,6 +281,7 @@ impl ContainerEngine {
             ContainerOp::List => {
                 // A kubelet that starts learns whether a resource is short.
                 self.usage.watch(now);
+                self.report_full_disk(now);
                 let takes = self.times.probe.sample(&mut self.stream);
                 let at = now + self.stretch(takes);
                 self.push(now, at, Pending::List(requester));
@@ -286,12 +306,8 @@ impl ContainerEngine {
             ContainerOp::StopSandbox { pod } => {
                 self.queue(now, Verb::Stop, Pending::StopSandbox(requester, pod));
             }
-            ContainerOp::Probe { container, probe, timeout } => {
-                // A healthy program always answers within the timeout. Otherwise a slow draw could
-                // break the promise that a probe's result holds until a certain time.
-                let takes = self.times.probe.sample(&mut self.stream);
-                let takes = self.stretch(takes).min(timeout);
-                self.push(now, now + takes, Pending::Probe(requester, container, probe));
+            ContainerOp::Probe { container, probe, timeout, .. } => {
+                self.probe(now, asked, cause, Probe { container, kind: probe, timeout, turn: None });
             }
         }
     }
@@ -360,12 +376,6 @@ impl ContainerEngine {
         }
     }
 
-    /// Sets whether the machine's disk is full. While it is, pulls fail, and no sandbox or
-    /// container can be created.
-    pub fn set_full(&mut self, full: bool) {
-        self.full = full;
-    }
-
     /// Sets the speed of the machine's cores for operations that begin from now on. 1000 is the
     /// normal speed.
     pub fn set_speed_milli(&mut self, speed_milli: u64) {
@@ -388,6 +398,7 @@ impl ContainerEngine {
         self.begun.clear();
         self.pause.reset();
         self.usage.clear();
+        self.start_ups.clear();
         self.workers.fill(Time::ZERO);
         self.frozen = None;
     }
@@ -403,6 +414,7 @@ impl ContainerEngine {
         let Some(since) = self.frozen.take() else { return };
         let frozen_for = now.since(since);
         self.usage.thawed(now, frozen_for);
+        self.start_ups.thawed(since, frozen_for);
         self.pending = std::mem::take(&mut self.pending)
             .into_iter()
             .map(|((at, number), what)| ((at + frozen_for, number), what))
@@ -411,6 +423,7 @@ impl ContainerEngine {
         for process in self.containers.values_mut().filter_map(|container| container.process.as_mut()) {
             if process.ready_at > since {
                 process.ready_at += frozen_for;
+                process.computing.iter_mut().for_each(|computing| computing.began += frozen_for);
             }
             if let Some((at, ..)) = &mut process.end {
                 *at += frozen_for;
@@ -468,54 +481,6 @@ impl ContainerEngine {
                 is_meant.then_some((identity, id))
             },
         )
-    }
-
-    /// Adds a pod that is already running when the run starts. `containers` lists its init
-    /// containers first. Those that run to completion have done so. Returns the pod's address.
-    pub fn place(
-        &mut self,
-        at: Time,
-        pod: &Uid,
-        identity: &PodIdentity,
-        containers: &[NewContainer],
-        past: Option<&Past>,
-        workloads: &mut Workloads,
-    ) -> Option<PodIp> {
-        let ip = past.and_then(|past| past.ip).or_else(|| self.addresses.take(&self.by_ip))?;
-        self.add_sandbox(pod.clone(), identity.clone(), ip);
-        for (index, from) in containers.iter().enumerate() {
-            let NewContainer { name, image, init, .. } = from;
-            let attempt = past.map_or(0, |past| past.containers[index].container.attempt);
-            let id = ContainerId { pod: pod.clone(), index: index as u16, attempt };
-            self.images.preload(image, 0);
-            let mut container = Container::new(from, Cause::NONE);
-            if *init {
-                container.exit = Some(Exit { code: 0, oom_killed: false, at });
-            }
-            self.containers.insert(id.clone(), container);
-            if *init {
-                let (stops_after, stop_code) = (Duration::ZERO, 0);
-                let process = Process {
-                    started_at: at,
-                    ready_at: at,
-                    alive_after: None,
-                    stops_after,
-                    stop_code,
-                    end: None,
-                    kill: None,
-                };
-                self.containers.get_mut(&id).expect("just inserted").process = Some(process);
-            } else {
-                self.usage.created(&id, from, workloads.usage(identity, name));
-                self.begin_process(at, &id, workloads);
-                let process = self.containers.get_mut(&id).and_then(|container| container.process.as_mut());
-                process.expect("just begun").ready_at = at;
-            }
-        }
-        if let Some(past) = past {
-            self.backdate(past);
-        }
-        Some(ip)
     }
 
     /// Gives the daemon an operation. The time it takes is drawn from the verb's distribution.
@@ -610,23 +575,38 @@ impl ContainerEngine {
         self.sandboxes.insert(pod.clone(), SandboxInfo { pod, identity, ip });
     }
 
-    fn begin_process(&mut self, now: Time, id: &ContainerId, workloads: &mut Workloads) {
+    /// Starts a process with as much CPU as it would use. Returns what was drawn for it.
+    fn begin_process(&mut self, now: Time, id: &ContainerId, workloads: &mut Workloads) -> Life {
         let container = self.containers.get_mut(id).expect("a container is created before it is started");
-        let init = container.init;
+        let (init, limit, defect) = (container.init, container.cpu_milli, container.defect);
         let role = Role { index: id.index, name: &container.name, init };
-        let life = workloads.life(&self.sandboxes[&id.pod].identity, role, id.attempt);
+        let identity = &self.sandboxes[&id.pod].identity;
+        let life = workloads.life(identity, role, id.attempt);
+        let life = if let Some(defect) = defect { life.with_defect(defect) } else { life };
+        let cpu = init.then(|| workloads.usage(identity, role.name).cpu.as_ref()).flatten();
         let (ready_after, stops_after) = (self.stretch(life.ready_after), self.stretch(life.stops_after));
-        let (ready_at, stop_code) = (now + ready_after, life.stop_code);
+        let (ready_at, stop_code) = (if defect.is_some() { Time::NEVER } else { now + ready_after }, life.stop_code);
         let alive_after = life.alive_after.map(|after| self.stretch(after));
-        let process = Process { started_at: now, ready_at, alive_after, stops_after, stop_code, end: None, kill: None };
+        let process = Process {
+            started_at: now,
+            ready_at,
+            alive_after,
+            computing: None,
+            stops_after,
+            stop_code,
+            end: None,
+            kill: None,
+        };
         self.containers.get_mut(id).expect("the container exists").process = Some(process);
         self.usage.started(now, id);
         if let Some((after, code)) = life.exits_after {
-            // An init container computes, so it takes longer on a slow machine. The running time of
-            // other programs does not depend on the machine's speed.
+            // An init container computes, so it takes longer on a slow machine or under a CPU
+            // limit. The running time of other programs depends on neither.
+            let after = cpu.map_or(after, |cpu| throttled(cpu, after, limit).0);
             let after = if init { self.stretch(after) } else { after };
             self.end_at(id, now + after, code);
         }
+        life
     }
 
     fn complete(
@@ -642,13 +622,19 @@ impl ContainerEngine {
             Pending::Reply(requester, event) => answers.push(requester.answer(*event)),
             Pending::RunSandbox(requester, pod, identity) => {
                 let present = self.sandboxes.get(&pod).map(|sandbox| sandbox.ip);
-                let has_space = !self.full;
-                let fresh = || has_space.then(|| self.addresses.take(&self.by_ip)).flatten();
-                let result = present.or_else(fresh).ok_or(RuntimeError::Engine);
+                let result = match (present, self.full) {
+                    (Some(ip), _) => Ok(ip),
+                    (None, Some(_)) => Err(RuntimeError::NoSpace),
+                    (None, None) => self.addresses.take(&self.by_ip).ok_or(RuntimeError::Engine),
+                };
                 if let (None, Ok(ip)) = (present, result) {
                     self.add_sandbox(pod.clone(), *identity, ip);
                 }
-                answers.push(requester.answer(ContainerEvent::SandboxRunning { pod, result }));
+                answers.push(self.answer_write(
+                    requester,
+                    result.err(),
+                    ContainerEvent::SandboxRunning { pod, result },
+                ));
             }
             Pending::Create(requester, container, from) => {
                 let result = self.create(requester, &container, &from);
@@ -656,7 +642,7 @@ impl ContainerEngine {
                     let usage = workloads.usage(&self.sandboxes[&container.pod].identity, &from.name);
                     self.usage.created(&container, &from, usage);
                 }
-                answers.push(requester.answer(ContainerEvent::Created { container, result }));
+                answers.push(self.answer_write(requester, result.err(), ContainerEvent::Created { container, result }));
             }
             Pending::Start(requester, container) => {
                 let present =
@@ -664,7 +650,13 @@ impl ContainerEngine {
                 let result = match present {
                     Some(present) if present.process.is_none() => {
                         present.cause = requester.cause;
-                        self.begin_process(now, &container, workloads);
+                        let name = present.name.clone();
+                        let life = self.begin_process(now, &container, workloads);
+                        if life.ready_after > Duration::ZERO
+                            && let Some(cpu) = &workloads.usage(&self.sandboxes[&container.pod].identity, &name).cpu
+                        {
+                            self.compute_start_up(now, &container, &life, cpu);
+                        }
                         Ok(())
                     }
                     _ => Err(RuntimeError::Engine),
@@ -689,12 +681,12 @@ impl ContainerEngine {
                 }
                 answers.push(requester.answer(ContainerEvent::SandboxStopped { pod }));
             }
-            Pending::Probe(requester, container, probe) => {
-                let (success, holds_until) = self.probe(now, &container, probe);
-                answers.push(requester.answer(ContainerEvent::Probed { container, probe, success, holds_until }));
-            }
+            Pending::Probe(requester, probe) => answers.push(requester.answer(self.answer_probe(now, *probe))),
+            Pending::Alarm(cause) => answers.push(Answer { asked: None, cause, event: ContainerEvent::UsageHigh }),
             Pending::Usage(requester) => {
-                answers.push(requester.answer(ContainerEvent::Usage { usage: self.usage.read(now) }));
+                self.count_images(now);
+                let (usage, disk) = (self.usage.read(now), self.disk_usage());
+                answers.push(requester.answer(ContainerEvent::Usage { usage, disk }));
             }
             Pending::End(id) => {
                 let end = self.containers.get(&id).and_then(|container| container.process.as_ref()?.end);
@@ -720,7 +712,10 @@ impl ContainerEngine {
     /// Creates a container and removes the previous attempt's exited container. The kubelet's
     /// garbage collection also keeps one exited container for each container.
     fn create(&mut self, requester: Requester, id: &ContainerId, from: &NewContainer) -> Result<(), RuntimeError> {
-        if self.full || !self.sandboxes.contains_key(&id.pod) || self.images.size(&from.image).is_none() {
+        if self.full.is_some() {
+            return Err(RuntimeError::NoSpace);
+        }
+        if !self.sandboxes.contains_key(&id.pod) || self.images.size(&from.image).is_none() {
             return Err(RuntimeError::Engine);
         }
         let older = self.of(&id.pod).filter(|(other, _)| other.index == id.index && other.attempt < id.attempt);
@@ -729,7 +724,8 @@ impl ContainerEngine {
         for id in dead {
             self.containers.remove(&id);
         }
-        self.containers.insert(id.clone(), Container::new(from, requester.cause));
+        let defect = self.images.defect(&from.image).filter(|_| !from.init);
+        self.containers.insert(id.clone(), Container { defect, ..Container::new(from, requester.cause) });
         Ok(())
     }
 
@@ -738,23 +734,11 @@ impl ContainerEngine {
         let exit = Exit { code, oom_killed: container.oom_killed && code == KILLED, at: now };
         assert!(container.exit.is_none(), "{id:?} exits twice");
         container.exit = Some(exit);
+        let cause = container.cause;
         self.usage.ended(now, &id);
-        answers.push(Answer {
-            asked: None,
-            cause: container.cause,
-            event: ContainerEvent::Exited { container: id, exit },
-        });
-    }
-
-    /// The current result of a probe, and the time until which it cannot change.
-    fn probe(&self, now: Time, id: &ContainerId, kind: ProbeKind) -> (bool, Time) {
-        let running = self.containers.get(id).filter(|container| container.runs());
-        let Some(process) = running.and_then(|container| container.process.as_ref()) else {
-            return (false, Time::NEVER);
-        };
-        let early = process.alive_after.filter(|_| kind != ProbeKind::Readiness);
-        let from = early.map_or(process.ready_at, |after| process.ready_at.min(process.started_at + after));
-        if now < from { (false, from) } else { (true, process.end.map_or(Time::NEVER, |(at, ..)| at)) }
+        let ends = self.start_ups.abort(now, &id);
+        self.move_start_ups(ends);
+        answers.push(Answer { asked: None, cause, event: ContainerEvent::Exited { container: id, exit } });
     }
 
     fn list(&self) -> ContainerEvent {
@@ -773,9 +757,19 @@ impl ContainerEngine {
 
 impl Container {
     fn new(from: &NewContainer, cause: Cause) -> Container {
-        let NewContainer { name, init, cpu_milli, .. } = from;
-        let (name, init, cpu_milli) = (name.clone(), *init, *cpu_milli);
-        Container { name, init, cause, process: None, exit: None, oom_killed: false, cpu_milli }
+        let NewContainer { init, cpu_milli, cpu_request_milli, .. } = *from;
+        let name = from.name.clone();
+        Container {
+            name,
+            init,
+            cause,
+            process: None,
+            exit: None,
+            oom_killed: false,
+            cpu_milli,
+            cpu_request_milli,
+            defect: None,
+        }
     }
 
     fn runs(&self) -> bool {

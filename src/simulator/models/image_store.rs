@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use clustersim_base::{Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::{is_same, repository};
-use clustersim_protocol::wire::container::{ImageGc, ImagesRemoved, RuntimeError};
+use clustersim_protocol::wire::container::{DiskUsage, ImageGc, ImagesRemoved, RuntimeError};
 
 use super::image_manifest::{ChainId, Manifest};
-use super::images::ImageCatalog;
+use super::images::{Defect, ImageCatalog};
 
 /// The image store of one container runtime.
 pub struct ImageStore {
@@ -15,6 +15,8 @@ pub struct ImageStore {
     platform: Name,
     /// In bytes. `None`: unlimited.
     disk: Option<u64>,
+    /// The bytes that other files take on the disk.
+    files: u64,
     /// By name, as written in manifests.
     images: SortedMap<Name, StoredImage>,
 }
@@ -32,7 +34,8 @@ struct StoredImage {
 impl ImageStore {
     /// A store with the catalog's preloaded images. `platform` is that of the node.
     pub fn new(catalog: &Arc<ImageCatalog>, platform: Name) -> ImageStore {
-        let mut store = ImageStore { catalog: catalog.clone(), platform, disk: catalog.disk, images: SortedMap::new() };
+        let (disk, images) = (catalog.disk, SortedMap::new());
+        let mut store = ImageStore { catalog: catalog.clone(), platform, disk, files: 0, images };
         catalog.preloaded.iter().for_each(|image| store.preload(image, catalog.size(image)));
         store
     }
@@ -40,6 +43,22 @@ impl ImageStore {
     /// Sets the size of the disk in bytes, unless the catalog has one.
     pub fn or_disk(self, disk: Option<u64>) -> ImageStore {
         ImageStore { disk: self.disk.or(disk), ..self }
+    }
+
+    /// The space that the images take, if their disk is limited.
+    pub fn usage(&self) -> DiskUsage {
+        let images = self.disk.map_or(0, |_| self.used(None));
+        DiskUsage { images, image_capacity: self.disk, is_shared: self.is_shared(), is_full: false }
+    }
+
+    /// Whether the images are on the node's local storage, and not on a disk of their own.
+    fn is_shared(&self) -> bool {
+        self.disk.is_some() && self.catalog.disk.is_none()
+    }
+
+    /// Sets how many bytes of the node's local storage other files take.
+    pub fn set_files(&mut self, bytes: u64) {
+        self.files = if self.is_shared() { bytes } else { 0 };
     }
 
     /// Adds an image that is there at the start, unless the store has it. `size` is its compressed
@@ -50,6 +69,10 @@ impl ImageStore {
             let size = manifest.as_ref().map_or(size, |manifest| manifest.size());
             StoredImage { size, manifest, pulled: None, last_used: Time::ZERO }
         });
+    }
+
+    pub fn defect(&self, image: &str) -> Option<Defect> {
+        self.catalog.broken.get(image).copied()
     }
 
     pub fn platform(&self) -> &Name {
@@ -91,7 +114,7 @@ impl ImageStore {
     /// Adds a pulled image and returns its size. If its tag has moved, the earlier image stays on
     /// the disk without a tag.
     pub fn add(&mut self, now: Time, image: &Name, manifest: Arc<Manifest>) -> Result<u64, RuntimeError> {
-        if self.disk.is_some_and(|disk| self.used(Some(&manifest)) > disk) {
+        if self.disk.is_some_and(|disk| self.used(Some(&manifest)).saturating_add(self.files) > disk) {
             return Err(RuntimeError::NoSpace);
         }
         let (size, earlier) = (manifest.size(), self.manifest(image).filter(|old| old.id() != manifest.id()));
@@ -118,9 +141,9 @@ impl ImageStore {
         let Some(disk) = self.disk else { return removed };
         let threshold = |percent: u64| (u128::from(disk) * u128::from(percent) / 100) as u64;
         let before = self.used(None);
-        (removed.used, removed.capacity) = (before, disk);
-        if before >= threshold(policy.high_percent) {
-            removed.wanted = before.saturating_sub(threshold(policy.low_percent));
+        (removed.used, removed.capacity) = (before.saturating_add(self.files).min(disk.max(before)), disk);
+        if removed.used >= threshold(policy.high_percent) {
+            removed.wanted = removed.used.saturating_sub(threshold(policy.low_percent));
         }
         unused.order();
         let mut freed = 0;

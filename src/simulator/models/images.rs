@@ -10,6 +10,16 @@ use super::presets;
 use super::registry::credentials::Credentials;
 use super::registry::log::ImageBuild;
 
+/// How the program of an image fails, whatever the behaviour of its workload says. It answers no
+/// request and passes no readiness probe. Init containers are not affected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Defect {
+    /// It exits with code 1 one second after each start.
+    Crashes,
+    /// It keeps running, and passes its liveness and startup probes.
+    NeverReady,
+}
+
 /// The images of the registry and the speed of pulls.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ImageCatalog {
@@ -25,6 +35,8 @@ pub struct ImageCatalog {
     pub default_size: u64,
     /// Images that don't exist in the registry. Pulling them fails.
     pub missing: Vec<Name>,
+    /// Images whose program does not work, by their exact names in pods.
+    pub broken: SortedMap<Name, Defect>,
     /// Images that every node has at the start of a run.
     pub preloaded: Vec<Name>,
     /// The images with known layers at the start. A tag that is pushed later has an empty index.
@@ -131,6 +143,7 @@ impl Default for ImageCatalog {
             sizes: SortedMap::new(),
             default_size: presets::IMAGE_SIZE,
             missing: Vec::new(),
+            broken: SortedMap::new(),
             preloaded: Vec::new(),
             tags: Tags::default(),
             servers: Vec::new(),

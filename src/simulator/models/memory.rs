@@ -42,6 +42,8 @@ impl UsageLimits {
 /// The memory of a machine.
 pub struct Memory {
     limits: UsageLimits,
+    /// What something else takes, so that the alarm comes that much earlier.
+    reserved: u64,
     /// The containers whose use is known.
     containers: SortedMap<ContainerId, User>,
     /// Whether the kubelet still has to learn that the alarm level is exceeded.
@@ -94,7 +96,7 @@ pub enum Shortage {
 impl Memory {
     pub fn new(limits: UsageLimits) -> Memory {
         let (next, counted_at) = (Time::NEVER, Time::NEVER);
-        Memory { limits, containers: SortedMap::new(), armed: true, next, counted_at }
+        Memory { limits, reserved: 0, containers: SortedMap::new(), armed: true, next, counted_at }
     }
 
     /// A container has been created. It uses memory after its start.
@@ -170,7 +172,7 @@ impl Memory {
 
     /// The machine has lost power.
     pub fn clear(&mut self) {
-        *self = Memory::new(self.limits);
+        *self = Memory { reserved: self.reserved, ..Memory::new(self.limits) };
     }
 
     pub fn deadline(&self) -> Time {
@@ -191,7 +193,7 @@ impl Memory {
             self.containers.remove(&victim);
             found.push(Shortage::Killed(victim));
         }
-        if self.armed && (self.total(now) > self.limits.alarm || self.is_own_limit_exceeded(now)) {
+        if self.armed && (self.total(now) > self.alarm() || self.is_own_limit_exceeded(now)) {
             self.armed = false;
             found.push(Shortage::Alarm);
         }
@@ -221,14 +223,25 @@ impl Memory {
         running.max_by_key(|(_, user)| score(user)).map(|(id, _)| id.clone())
     }
 
-    fn total(&self, now: Time) -> u64 {
+    /// Sets how much something other than the containers takes.
+    pub fn reserve(&mut self, now: Time, amount: u64) {
+        self.reserved = amount;
+        self.plan(now);
+    }
+
+    fn alarm(&self) -> u64 {
+        self.limits.alarm.saturating_sub(self.reserved)
+    }
+
+    /// What all containers use together.
+    pub fn total(&self, now: Time) -> u64 {
         self.containers.values().fold(0, |total, user| total.saturating_add(user.at(now)))
     }
 
     fn plan(&mut self, now: Time) {
         let own = self.containers.values().filter_map(|user| user.will_exceed_own_limit(now));
         let own = own.filter(|_| self.armed || self.limits.most.is_some()).min().unwrap_or(Time::NEVER);
-        let alarm = if self.armed { self.limits.alarm } else { u64::MAX };
+        let alarm = if self.armed { self.alarm() } else { u64::MAX };
         self.next = own.min(self.total_exceeds(alarm.min(self.limits.most.unwrap_or(u64::MAX)), now));
     }
 

@@ -20,4 +20,5 @@ pub mod presets;
 pub mod registry;
 pub mod server;
 pub mod shared_daemon;
+pub mod start_ups;
 pub mod workload;

@@ -10,7 +10,8 @@
 //! A pod that has begun a request completes it even if the client no longer waits, because most
 //! servers notice a closed connection only when they write the answer.
 
-use std::collections::VecDeque;
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
 
 use clustersim_base::{Cause, Duration, SortedMap, Time};
 use clustersim_objects::pod::PodIp;
@@ -26,6 +27,8 @@ pub struct Serving {
     /// The share of its service time in which a request uses a core, in thousandths. In the rest,
     /// it waits for something else, such as a database.
     pub cpu_share_milli: u64,
+    /// Whether `httpGet` and `grpc` probes wait for their turn like other requests.
+    pub queues_probes: bool,
 }
 
 /// How many requests a pod can answer.
@@ -48,6 +51,18 @@ pub struct Request {
 /// The pod rejects a request because too many others wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Overloaded;
+
+/// When a pod answers a probe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Turn {
+    /// After this time, and after this many requests that came earlier.
+    After { wait: Duration, ahead: u32 },
+    /// The queue is full.
+    Refused,
+}
+
+/// The service time of a probe (our choice).
+const PROBE_TAKES: Duration = Duration::from_millis(1);
 
 /// The pods of one machine that have a capacity.
 #[derive(Clone, Debug)]
@@ -147,6 +162,30 @@ impl Servers {
         Ok(())
     }
 
+    /// When a pod would answer a probe that arrives now, if its requests keep their speed. A wait
+    /// that is longer than `timeout` is not computed in full. The probe delays no request.
+    pub fn turn(&self, now: Time, pod: PodIp, timeout: Duration) -> Turn {
+        let Some(server) = self.busy.get(&pod) else { return Turn::After { wait: Duration::ZERO, ahead: 0 } };
+        let (serving, rate) = (server.capacity.serving, u128::from(server.rate.max(1)));
+        let progress = server.progress + u128::from(now.since(self.advanced_to).nanos()) * rate;
+        let mut begins = progress;
+        if server.active.len() >= serving.concurrency.max(1) as usize {
+            if server.waiting.len() >= serving.queue as usize {
+                return Turn::Refused;
+            }
+            let too_late = progress + u128::from(timeout.nanos()) * rate;
+            let mut free: BinaryHeap<_> = server.active.keys().map(|(done, _)| Reverse(*done)).collect();
+            for request in &server.waiting {
+                let Some(mut first) = free.peek_mut().filter(|first| first.0 <= too_late) else { break };
+                first.0 += u128::from(request.takes.nanos()) * MILLIONTHS;
+            }
+            begins = free.peek().map_or(progress, |first| first.0);
+        }
+        let left = begins.saturating_sub(progress) + u128::from(PROBE_TAKES.nanos()) * MILLIONTHS;
+        let wait = Duration::from_nanos(u64::try_from(left.div_ceil(rate)).unwrap_or(u64::MAX));
+        Turn::After { wait, ahead: (server.active.len() + server.waiting.len()) as u32 }
+    }
+
     /// Appends the requests whose answers are ready, and begins those that have waited for them.
     pub fn wake(&mut self, now: Time, answered: &mut Vec<Request>) {
         self.advance(now);
@@ -214,7 +253,10 @@ mod tests {
     const POD: PodIp = PodIp(1);
 
     fn capacity(concurrency: u32, cpu_milli: Option<u64>) -> Capacity {
-        Capacity { serving: Serving { concurrency, queue: u32::MAX, cpu_share_milli: 1000 }, cpu_milli }
+        Capacity {
+            serving: Serving { concurrency, queue: u32::MAX, cpu_share_milli: 1000, queues_probes: true },
+            cpu_milli,
+        }
     }
 
     fn request(number: u64, takes: Duration) -> Request {
@@ -280,7 +322,7 @@ mod tests {
     #[test]
     fn a_full_queue_rejects_requests() {
         let mut servers = Servers::new(1);
-        let serving = Serving { concurrency: 1, queue: 1, cpu_share_milli: 1000 };
+        let serving = Serving { concurrency: 1, queue: 1, cpu_share_milli: 1000, queues_probes: true };
         let capacity = Capacity { serving, cpu_milli: None };
         let mut ask = |at: u64, number: u64| {
             let mut answered = Vec::new();
@@ -295,9 +337,20 @@ mod tests {
     }
 
     #[test]
+    fn a_probe_gets_the_first_worker_that_is_free_after_all_waiting_requests() {
+        let (mut servers, second) = (Servers::new(4), Duration::from_secs(1));
+        for (number, seconds) in (0..).zip([1, 4, 2, 3]) {
+            let request = request(number, second * seconds);
+            servers.request(Time::ZERO, POD, capacity(2, None), request, &mut Vec::new()).unwrap();
+        }
+        let wait = Duration::from_millis(3_501);
+        assert_eq!(servers.turn(Time::from_millis(500), POD, second * 10), Turn::After { wait, ahead: 4 });
+    }
+
+    #[test]
     fn a_request_that_mostly_waits_needs_little_cpu() {
         let mut servers = Servers::new(4);
-        let serving = Serving { concurrency: 100, queue: 0, cpu_share_milli: 100 };
+        let serving = Serving { concurrency: 100, queue: 0, cpu_share_milli: 100, queues_probes: true };
         let half_a_core = Capacity { serving, cpu_milli: Some(500) };
         let mut answered = Vec::new();
         let mut ends = |count: u64| {

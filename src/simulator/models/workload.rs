@@ -9,11 +9,12 @@ use std::collections::BTreeMap;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Map, Name, SortedMap, Stream};
-use clustersim_protocol::wire::container::PodIdentity;
+use clustersim_protocol::wire::container::{PodIdentity, names};
 use clustersim_protocol::wire::usage::{Resource, Usage};
 
 use super::container_engine::Answering;
 use super::distribution::Distribution;
+use super::images::Defect;
 use super::presets;
 use super::server::{Capacity, Serving};
 
@@ -112,12 +113,12 @@ pub struct Life {
     pub stop_code: i32,
 }
 
-/// The names by which a scenario refers to a workload: its own, and that of the CronJob that
-/// created it. Its Jobs are called `NAME-NUMBER`. The number is a Unix time in minutes.
-pub fn names(workload: &str) -> impl Iterator<Item = &str> {
-    let is_number = |suffix: &str| suffix.starts_with('-') && suffix.bytes().skip(1).all(|byte| byte.is_ascii_digit());
-    let parts = workload.len().checked_sub("-12345678".len()).and_then(|at| workload.split_at_checked(at));
-    std::iter::once(workload).chain(parts.filter(|(_, suffix)| is_number(suffix)).map(|(name, _)| name))
+impl Life {
+    /// The life of the same container if its program has this defect. It has no start-up to finish.
+    pub fn with_defect(self, defect: Defect) -> Life {
+        let exits_after = (defect == Defect::Crashes).then_some((Duration::from_secs(1), 1));
+        Life { ready_after: Duration::ZERO, alive_after: Some(Duration::ZERO), exits_after, ..self }
+    }
 }
 
 /// The behaviours of a run's workloads, and the numbers of their pods.

@@ -6,6 +6,7 @@ use clustersim_objects::pod::{PodIp, pull_secrets};
 use clustersim_objects::{Key, Pod, Uid};
 use serde::{Deserialize, Serialize};
 
+use crate::wire::hindrance::Hindrance;
 use crate::wire::usage::Resource;
 
 /// One run of a container of a pod. `index` counts the init containers first, then the app
@@ -60,6 +61,8 @@ pub enum ContainerOp {
         container: ContainerId,
         probe: ProbeKind,
         timeout: Duration,
+        /// Whether the container's server has to answer it: `httpGet` and `grpc`.
+        is_request: bool,
     },
     /// Reads what each running container uses. The kubelet reads it from the kernel, so that a
     /// paused runtime does not matter.
@@ -136,6 +139,22 @@ pub struct NewContainer {
     /// The CPU limit in thousandths of a core. `None`: only the machine limits the container.
     #[serde(default)]
     pub cpu_milli: Option<u64>,
+    /// The CPU request in thousandths of a core, by which containers share busy cores.
+    #[serde(default)]
+    pub cpu_request_milli: u64,
+}
+
+/// What takes space on a machine's disk, apart from the files of containers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct DiskUsage {
+    /// The bytes of all images. 0 if their disk is unlimited.
+    pub images: u64,
+    /// The size of the disk for images in bytes. `None`: unlimited.
+    pub image_capacity: Option<u64>,
+    /// Whether the files of containers are on the same disk as the images.
+    pub is_shared: bool,
+    /// Something else has taken all space that was left.
+    pub is_full: bool,
 }
 
 /// How much of each resource the containers of a machine use.
@@ -177,6 +196,14 @@ impl PodIdentity {
         };
         PodIdentity { namespace: meta.namespace.clone(), pod: meta.name.clone(), workload }
     }
+}
+
+/// The names by which a scenario refers to a workload: its own, and that of the CronJob that
+/// created it. Its Jobs are called `NAME-NUMBER`. The number is a Unix time in minutes.
+pub fn names(workload: &str) -> impl Iterator<Item = &str> {
+    let is_number = |suffix: &str| suffix.starts_with('-') && suffix.bytes().skip(1).all(|byte| byte.is_ascii_digit());
+    let parts = workload.len().checked_sub("-12345678".len()).and_then(|at| workload.split_at_checked(at));
+    std::iter::once(workload).chain(parts.filter(|(_, suffix)| is_number(suffix)).map(|(name, _)| name))
 }
 
 /// The probes of a container, as in its pod's specification.
@@ -230,6 +257,8 @@ pub enum ContainerEvent {
         probe: ProbeKind,
         success: bool,
         holds_until: Time,
+        /// Why the probe failed, if the program itself is not the reason.
+        hindrance: Option<Hindrance>,
     },
     /// The runtime no longer answers requests; only probes that the kubelet makes itself still get
     /// answers. A real kubelet notices this by polling. The modelled kubelet receives this event
@@ -250,6 +279,7 @@ pub enum ContainerEvent {
     /// left out.
     Usage {
         usage: ContainersUsage,
+        disk: DiskUsage,
     },
     ImagesRemoved(ImagesRemoved),
 }
@@ -301,7 +331,7 @@ pub enum RuntimeError {
     Unauthorized,
     /// The image does not exist for the node's platform.
     NoPlatform,
-    /// The image does not fit on the node's disk.
+    /// The image does not fit on the node's disk, or the disk is full.
     NoSpace,
 }
 

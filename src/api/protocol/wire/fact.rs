@@ -10,6 +10,7 @@ use clustersim_objects::Key;
 use serde::{Deserialize, Serialize};
 
 use super::address::{Address, Member};
+use super::hindrance::Hindrance;
 
 /// Something that happened to a subject.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -202,6 +203,12 @@ pub enum What {
         container: Name,
         probe: Name,
     },
+    /// A container does not start, or fails a probe, for a reason outside of its program.
+    Hindered {
+        /// Empty if the whole pod is concerned.
+        container: Name,
+        by: Hindrance,
+    },
 
     // A controller's decision that is not a write.
     Decided {
@@ -355,6 +362,7 @@ impl What {
             What::ContainerStarted { .. } => "ContainerStarted",
             What::ContainerExited { .. } => "ContainerExited",
             What::ProbeFailed { .. } => "ProbeFailed",
+            What::Hindered { .. } => "Hindered",
             What::Decided { .. } => "Decided",
             What::Autoscaled { .. } => "Autoscaled",
             What::Traffic { .. } => "Traffic",
@@ -426,6 +434,8 @@ impl fmt::Display for What {
                 write!(f, "container {container} exited with {code}{}", out_of_memory_text(out_of_memory.as_deref()))
             }
             What::ProbeFailed { container, probe } => write!(f, "{probe} probe of container {container} failed"),
+            What::Hindered { container, by } if container.is_empty() => by.fmt(f),
+            What::Hindered { container, by } => write!(f, "container {container}: {by}"),
             What::Decided { text } => f.write_str(text),
             What::Autoscaled { metric, current, target, replicas, wanted, .. } => {
                 let current = if current.is_empty() { "unknown" } else { current };

@@ -14,6 +14,7 @@ pub mod codec;
 pub mod container;
 pub mod etcd;
 pub mod fact;
+pub mod hindrance;
 pub mod history;
 pub mod object_event;
 pub mod raft;
@@ -26,6 +27,7 @@ pub use actor::{
 pub use address::{Address, MachineId, Member, NodeId, Replica, Server};
 pub use api::{ApiError, ApiRequest, ApiResponse};
 pub use fact::{Fact, What};
+pub use hindrance::Hindrance;
 pub use object_event::{InvolvedObject, ObjectEvent};
 use serde::{Deserialize, Serialize};
 

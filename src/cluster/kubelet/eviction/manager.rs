@@ -5,14 +5,14 @@
 //! limits of local storage allow. The simulated container runtime reports when that changes, and
 //! the next pass follows from there. While the node is under pressure, every pass takes place.
 //!
-//! Only the usage of containers whose behaviour states it is observed. Nothing else on the machine
-//! uses any memory, storage or processes, and images take no space.
+//! Only the usage of containers whose behaviour states it is observed. Apart from that, only images
+//! and the fault `diskFull` take space on the disk.
 
 use std::collections::BTreeMap;
 
 use clustersim_base::{Cause, Duration, Time};
 use clustersim_objects::Uid;
-use clustersim_protocol::wire::container::{ContainerOp, ContainersUsage};
+use clustersim_protocol::wire::container::{ContainerOp, ContainersUsage, DiskUsage};
 use clustersim_protocol::wire::usage::Resource;
 
 use super::{Observation, Observations, Pressure, Pressures, Settings, Signal, Threshold};
@@ -32,6 +32,9 @@ const BYTES_PER_THREAD: i64 = 8 * 16_384;
 /// The highest process number on 64-bit machines (`include/linux/threads.h`, PID_MAX_LIMIT).
 const MOST_PIDS: i64 = 4 << 20;
 
+/// The size of a full disk whose node reports none: the default of a scenario's nodes.
+const ASSUMED_DISK: i64 = 100 << 30;
+
 /// The eviction loop of a kubelet.
 pub(crate) struct EvictionManager {
     /// Passes happen at this time and every period after it.
@@ -41,6 +44,8 @@ pub(crate) struct EvictionManager {
     next: Time,
     /// The last evicted pod, and until when the loop waits for its end.
     evicted: Option<(Uid, Time)>,
+    /// The pass has removed unused images, and reads the usage a second time.
+    has_reclaimed: bool,
     cause: Cause,
 }
 
@@ -48,6 +53,9 @@ pub(crate) struct EvictionManager {
 pub(crate) trait Pods {
     /// Whether nothing is left of this pod on the node.
     fn is_gone(&self, pod: &Uid) -> bool;
+
+    /// Removes the images that no pod needs.
+    fn remove_unused_images(&self, env: &mut Env);
 
     /// Evicts all pods that use more local storage than their limits allow. Returns the last one.
     fn evict_over_limit(&mut self, usage: &ContainersUsage, env: &mut Env) -> Option<Uid>;
@@ -66,7 +74,7 @@ impl Settings {
     /// How much of a resource the containers of a node may use at all, and how much until a
     /// threshold is met. `u64::MAX` if there is no limit.
     pub fn limits(&self, shape: &NodeShape, resource: Resource) -> (u64, u64) {
-        let observed = self.observe(shape, &ContainersUsage::new());
+        let observed = self.observe(shape, &ContainersUsage::new(), DiskUsage::default());
         let left = self.thresholds().into_iter().filter_map(|threshold| {
             let observation = observed.get(&threshold.signal).filter(|_| threshold.signal.resource() == resource)?;
             Some(observation.available - threshold.quantity(observation.capacity))
@@ -78,7 +86,7 @@ impl Settings {
     }
 
     /// What is left on a node whose containers use this much.
-    fn observe(&self, shape: &NodeShape, usage: &ContainersUsage) -> Observations {
+    fn observe(&self, shape: &NodeShape, usage: &ContainersUsage, disk: DiskUsage) -> Observations {
         let amount =
             |list: &BTreeMap<_, clustersim_objects::Quantity>, name: &str| list.get(name).map(|one| one.value());
         let observation = |resource: Resource, capacity: i64| {
@@ -94,9 +102,19 @@ impl Settings {
             observed.insert(Signal::AllocatableMemoryAvailable, observation(Resource::Memory, for_pods));
             observed.insert(Signal::PidAvailable, observation(Resource::Pids, pids));
         }
-        if let Some(capacity) = amount(&shape.capacity, "ephemeral-storage") {
-            observed.insert(Signal::NodeFsAvailable, observation(Resource::Storage, capacity));
+        let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
+        let without = |Observation { available, capacity }, bytes: u64| {
+            let available = if disk.is_full { 0 } else { available.saturating_sub(signed(bytes)).max(0) };
+            Observation { available, capacity }
+        };
+        if let Some(capacity) = amount(&shape.capacity, "ephemeral-storage").or(disk.is_full.then_some(ASSUMED_DISK)) {
+            let images = if disk.is_shared { disk.images } else { 0 };
+            observed.insert(Signal::NodeFsAvailable, without(observation(Resource::Storage, capacity), images));
             observed.insert(Signal::NodeFsInodesFree, observation(Resource::Inodes, capacity / BYTES_PER_INODE));
+        }
+        if let Some(capacity) = disk.image_capacity.map(signed) {
+            observed
+                .insert(Signal::ImageFsAvailable, without(Observation { available: capacity, capacity }, disk.images));
         }
         observed
     }
@@ -116,6 +134,7 @@ impl EvictionManager {
             pressures: Pressures::default(),
             next: Time::NEVER,
             evicted: None,
+            has_reclaimed: false,
             cause: Cause::NONE,
         }
     }
@@ -129,9 +148,28 @@ impl EvictionManager {
         self.pressures.reported
     }
 
-    /// The containers have begun to use more than a threshold or their own limits allow.
+    /// Why the node is short of a resource.
+    pub fn cause(&self) -> Cause {
+        self.cause
+    }
+
+    /// The disk is full, or the containers have begun to use more than a threshold or their own
+    /// limits allow.
     pub fn usage_high(&mut self, env: &Env) {
-        self.cause = env.out.cause();
+        let earlier = if self.pressures.is_over() { Cause::NONE } else { self.cause };
+        self.cause = env.out.cause().or(earlier);
+        self.plan_pass(env);
+    }
+
+    /// The node has other images, which may leave too little of their disk.
+    pub fn images_changed(&mut self, cause: Cause, env: &Env) {
+        if env.config.has_image_disk && self.pressures.is_over() && self.next == Time::NEVER {
+            self.cause = cause;
+            self.plan_pass(env);
+        }
+    }
+
+    fn plan_pass(&mut self, env: &Env) {
         if self.next == Time::NEVER {
             // A pass that takes place now has read what the containers use already.
             self.next = (env.now + Duration::from_nanos(1)).next_tick(self.origin, PERIOD);
@@ -158,18 +196,25 @@ impl EvictionManager {
     }
 
     /// Completes a pass. Returns whether the reported pressure has changed.
-    pub fn observed(&mut self, usage: &ContainersUsage, pods: &mut impl Pods, env: &mut Env) -> bool {
+    pub fn observed(&mut self, usage: &ContainersUsage, disk: DiskUsage, pods: &mut impl Pods, env: &mut Env) -> bool {
         let before = self.pressures.reported;
         let settings = &env.config.eviction;
-        let observed = settings.observe(env.shape, usage);
+        let observed = settings.observe(env.shape, usage, disk);
         let acting = self.pressures.observe(settings, &observed, env.now);
         env.out.because(self.cause);
         // Pods beyond their own limits come first, and may relieve the node.
         let over_limit = pods.evict_over_limit(usage, env);
         let acting = acting.filter(|_| over_limit.is_none());
-        if let Some(threshold) = &acting {
-            let resource = threshold.signal.resource().name();
-            env.node_event(true, "EvictionThresholdMet", format!("Attempting to reclaim {resource}"));
+        let has_reclaimed = std::mem::take(&mut self.has_reclaimed);
+        if let Some(resource) = acting.filter(|_| !has_reclaimed).map(|threshold| threshold.signal.resource()) {
+            env.node_event(true, "EvictionThresholdMet", format!("Attempting to reclaim {}", resource.name()));
+            // No pod is evicted if the removal of images is enough (reclaimNodeLevelResources).
+            if resource == Resource::Storage && env.config.has_image_disk {
+                pods.remove_unused_images(env);
+                env.out.container(ContainerOp::Usage);
+                self.has_reclaimed = true;
+                return self.pressures.reported != before;
+            }
         }
         let evicted = over_limit.or_else(|| pods.evict(&acting?, &observed, usage, env));
         self.next = if let Some(pod) = evicted {

@@ -22,7 +22,9 @@ pub struct Settings {
     /// Evict while a smaller share than this of the node's local storage is available, in
     /// thousandths. 0 switches it off. Default 100.
     pub hard_storage_per_mille: u64,
-    /// The same for the inodes of that file system. Default 50.
+    /// Evict while images leave a smaller share than this of their disk. Default 150.
+    pub hard_images_per_mille: u64,
+    /// The same for the inodes of the local storage. Default 50.
     pub hard_inodes_per_mille: u64,
     /// Evict while fewer process numbers than this are available. Default 0: off.
     pub hard_pids: u64,
@@ -42,6 +44,7 @@ impl Default for Settings {
         Settings {
             hard_memory: 100 << 20,
             hard_storage_per_mille: 100,
+            hard_images_per_mille: 150,
             hard_inodes_per_mille: 50,
             hard_pids: 0,
             soft_memory: 0,
@@ -69,6 +72,7 @@ impl Settings {
         let share = |per_mille: u64| Amount::Share(i64::try_from(per_mille).unwrap_or(1000) * 1_000_000);
         let others = [
             Threshold::hard(Signal::NodeFsAvailable, share(self.hard_storage_per_mille)),
+            Threshold::hard(Signal::ImageFsAvailable, share(self.hard_images_per_mille)),
             Threshold::hard(Signal::NodeFsInodesFree, share(self.hard_inodes_per_mille)),
             Threshold::hard(Signal::PidAvailable, amount(self.hard_pids)),
         ];

@@ -10,8 +10,8 @@ impl Written for DiskFull {
 
     const ABOUT: &'static str = "\
         Nothing more can be written to the disks. An etcd member exits, and starts again when the \
-        fault ends. Worker nodes can neither pull images nor create containers. The kubelet's \
-        evictions for DiskPressure are not modelled.";
+        fault ends. Worker nodes can neither pull images nor create containers. They report \
+        DiskPressure, and evict all pods that are not critical, one by one.";
 
     const EXAMPLES: &'static [&'static str] = &["{ at: 4m, for: 1m, diskFull: { nodes: [worker-2] } }"];
 

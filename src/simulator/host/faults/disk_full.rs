@@ -10,12 +10,18 @@ use crate::host::sim::holds::Hold;
 
 impl Effect for DiskFull {
     fn begin(&self, host: &mut SimHost, change: Change<'_>) {
-        host.full_disks.insert(change.fault, change.cause);
+        let Change { now, fault, cause, queue } = change;
+        host.full_disks.insert(fault, cause);
         for machine in &self.on {
-            host.machine(*machine).disk.fill(change.fault);
+            host.machine(*machine).disk.fill(fault);
+            let is_powered = host.machine(*machine).powered;
             if let Some(runtime) = host.runtimes.get_mut(machine) {
-                runtime.set_full(true);
+                runtime.set_full(Some(cause));
+                if is_powered {
+                    runtime.report_full_disk(now);
+                }
             }
+            host.arm_runtime(*machine, queue);
         }
     }
 
@@ -25,9 +31,10 @@ impl Effect for DiskFull {
         for machine in &self.on {
             let disk = &mut host.machine(*machine).disk;
             disk.end_fill(fault);
-            let is_full = !disk.filled_by().is_empty();
+            let other = disk.filled_by().first().copied();
+            let still_full = other.map(|other| host.full_disks.get(&other).copied().unwrap_or_default());
             if let Some(runtime) = host.runtimes.get_mut(machine) {
-                runtime.set_full(is_full);
+                runtime.set_full(still_full);
             }
             for address in host.processes_on(*machine) {
                 if host.process(address).holds.end(now, fault, Hold::Down) {

@@ -179,7 +179,8 @@ impl SimHost {
                 (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
             };
             let limits: Vec<_> = used.iter().copied().map(limits).collect();
-            (node.machine, runtime.with_limits(&limits))
+            let cores = node.shape.capacity.get("cpu").map_or(u64::MAX, |cpu| cpu.milli_value().unsigned_abs());
+            (node.machine, runtime.with_limits(&limits).with_cores(cores))
         };
         SimHost {
             machines: machines::all(&plan, seed),
@@ -438,9 +439,13 @@ impl Host for SimHost {
                 if matches!(*op, clustersim_protocol::wire::container::ContainerOp::List) {
                     self.report_silent_runtime(now, machine, incarnation, queue);
                 }
+                let queued = self.queued_probe(now, machine, &op);
                 let runtime =
                     self.runtimes.get_mut(&machine).expect("the machine of a kubelet has a container runtime");
-                runtime.request(now, incarnation, cause, *op, &mut self.registry);
+                match queued {
+                    Some((probe, load)) => runtime.probe(now, incarnation, load.or(cause), probe),
+                    None => runtime.request(now, incarnation, cause, *op, &mut self.registry),
+                }
                 self.begin_shared_work(now, machine, queue);
                 self.arm_runtime(machine, queue);
                 self.arm_registry(queue);

@@ -9,6 +9,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Name, Revision, Time};
 use clustersim_objects::{Condition, Object, Phase, Stored};
 use clustersim_protocol::wire::Outbox;
+use clustersim_protocol::wire::container::names;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_scheduler::study::timed::{FixedDelays, Happening, Timed, TimedPod};
 
@@ -16,7 +17,6 @@ use super::{Progress, Run};
 use crate::engine::Actors;
 use crate::engine::plan::{Action, Plan};
 use crate::engine::record::Record;
-use crate::models::workload::names;
 
 pub fn play(mut plan: Plan, delays: FixedDelays, progress: &mut dyn FnMut(Progress)) -> Record {
     let pods = take_pods(&mut plan);

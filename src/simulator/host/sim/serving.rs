@@ -4,6 +4,7 @@
 use clustersim_base::{Cause, Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
 
 use super::SimHost;
@@ -12,7 +13,8 @@ use crate::engine::Queue;
 use crate::engine::event::HostEvent;
 use crate::engine::plan::Traffic;
 use crate::engine::record::Overload;
-use crate::models::server::{Capacity, Request};
+use crate::models::container_engine::Probe;
+use crate::models::server::{Capacity, Request, Turn};
 
 /// If the load of a pod grows by more than this factor, in thousandths, its capacity matters (our
 /// choice).
@@ -48,6 +50,24 @@ impl SimHost {
             self.served(now, conn, HttpResponse::Unavailable, cause, queue);
         }
         self.arm_servers(id, queue);
+    }
+
+    /// If the operation is a probe that waits among the requests of its container: the probe with
+    /// its turn, and why the pod is too busy for it.
+    pub(super) fn queued_probe(&mut self, now: Time, id: MachineId, op: &ContainerOp) -> Option<(Probe, Cause)> {
+        let ContainerOp::Probe { container, probe, timeout, is_request: true } = op else { return None };
+        let runtime = self.runtimes.get(&id).filter(|_| self.workloads.has_limits())?;
+        let (probed, ip) = runtime.receiver(container)?;
+        self.workloads.capacity(probed).filter(|capacity| capacity.serving.queues_probes)?;
+        // Only one container of a pod gets its requests.
+        let answering = runtime.serving_once_resumed(ip, now, &self.workloads);
+        let turn = match answering.is_some_and(|answering| answering.container == probed.container) {
+            true => self.machines[id.0 as usize].servers.turn(now, ip, *timeout),
+            false => Turn::After { wait: Duration::ZERO, ahead: 0 },
+        };
+        let is_in_time = matches!(turn, Turn::After { wait, .. } if wait <= *timeout);
+        let load = if is_in_time { Cause::NONE } else { self.machine(id).slowed_by().or(self.cause_of_load(ip)) };
+        Some((Probe { container: container.clone(), kind: *probe, timeout: *timeout, turn: Some(turn) }, load))
     }
 
     /// A client closes a connection. If its request is still at the pod, it has timed out.

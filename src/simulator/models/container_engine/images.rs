@@ -24,13 +24,15 @@ impl ContainerEngine {
 
     /// Takes the result of a pull from the registry.
     pub fn pulled(&mut self, now: Time, pull: &PullResult, registry: &mut Registry, answers: &mut Vec<Answer>) {
+        self.count_files(now);
         let store = |manifest| match self.full {
-            true => Err(RuntimeError::Engine),
-            false => self.images.add(now, &pull.image, manifest),
+            Some(_) => Err(RuntimeError::NoSpace),
+            None => self.images.add(now, &pull.image, manifest),
         };
         let result = pull.result.clone().and_then(store).inspect_err(|error| registry.log_failure(pull, *error));
         for requester in self.pulling.remove(&pull.image).unwrap_or_default() {
-            answers.push(requester.answer(ContainerEvent::Pulled { image: pull.image.clone(), result }));
+            let event = ContainerEvent::Pulled { image: pull.image.clone(), result };
+            answers.push(self.answer_write(requester, result.err(), event));
         }
     }
 
@@ -42,6 +44,7 @@ impl ContainerEngine {
         in_use: &SortedSet<Name>,
         registry: &mut Registry,
     ) {
+        self.count_files(now);
         let removed = self.images.collect(now, policy, in_use);
         registry.log_removals(now, self.machine, &removed);
         self.push(now, now, Pending::Reply(from, Box::new(ContainerEvent::ImagesRemoved(removed))));

@@ -1,10 +1,12 @@
-//! What the container runtime of an imported node has from before the run.
+//! What the container runtime of a node has from before the run.
 
-use clustersim_base::{Duration, Name};
+use clustersim_base::{Cause, Duration, Name, Time};
+use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
-use clustersim_protocol::wire::container::ContainerInfo;
+use clustersim_protocol::wire::container::{ContainerId, ContainerInfo, Exit, NewContainer, PodIdentity};
 
-use super::{Addresses, ContainerEngine};
+use super::{Addresses, Container, ContainerEngine, Process};
+use crate::models::workload::Workloads;
 
 /// The history of a running pod.
 pub struct Past {
@@ -17,6 +19,55 @@ pub struct Past {
 }
 
 impl ContainerEngine {
+    /// Adds a pod that is already running when the run starts. `containers` lists its init
+    /// containers first. Those that run to completion have done so. Returns the pod's address.
+    pub fn place(
+        &mut self,
+        at: Time,
+        pod: &Uid,
+        identity: &PodIdentity,
+        containers: &[NewContainer],
+        past: Option<&Past>,
+        workloads: &mut Workloads,
+    ) -> Option<PodIp> {
+        let ip = past.and_then(|past| past.ip).or_else(|| self.addresses.take(&self.by_ip))?;
+        self.add_sandbox(pod.clone(), identity.clone(), ip);
+        for (index, from) in containers.iter().enumerate() {
+            let NewContainer { name, image, init, .. } = from;
+            let attempt = past.map_or(0, |past| past.containers[index].container.attempt);
+            let id = ContainerId { pod: pod.clone(), index: index as u16, attempt };
+            self.images.preload(image, 0);
+            let mut container = Container::new(from, Cause::NONE);
+            if *init {
+                container.exit = Some(Exit { code: 0, oom_killed: false, at });
+            }
+            self.containers.insert(id.clone(), container);
+            if *init {
+                let (stops_after, stop_code) = (Duration::ZERO, 0);
+                let process = Process {
+                    started_at: at,
+                    ready_at: at,
+                    alive_after: None,
+                    computing: None,
+                    stops_after,
+                    stop_code,
+                    end: None,
+                    kill: None,
+                };
+                self.containers.get_mut(&id).expect("just inserted").process = Some(process);
+            } else {
+                self.usage.created(&id, from, workloads.usage(identity, name));
+                self.begin_process(at, &id, workloads);
+                let process = self.containers.get_mut(&id).and_then(|container| container.process.as_mut());
+                process.expect("just begun").ready_at = at;
+            }
+        }
+        if let Some(past) = past {
+            self.backdate(past);
+        }
+        Some(ip)
+    }
+
     /// Gives new pods the addresses of another block.
     pub fn use_block(&mut self, block: u32) {
         self.addresses = Addresses::of(block);
@@ -28,7 +79,7 @@ impl ContainerEngine {
     }
 
     /// Gives the containers of a pod that was just placed their real times.
-    pub(super) fn backdate(&mut self, past: &Past) {
+    fn backdate(&mut self, past: &Past) {
         for info in &past.containers {
             let container = self.containers.get_mut(&info.container).expect("the pod was placed with these attempts");
             container.exit = info.exit;

@@ -165,6 +165,7 @@ impl Pending {
             | Pending::Reply(..)
             | Pending::Probe(..)
             | Pending::Usage(_)
+            | Pending::Alarm(_)
             | Pending::End(_)
             | Pending::NotRunning(..) => false,
         }
@@ -172,6 +173,6 @@ impl Pending {
 
     /// Whether the daemon carries out this operation.
     fn is_done_by_daemon(&self) -> bool {
-        !matches!(self, Pending::Probe(..) | Pending::Usage(_) | Pending::End(_))
+        !matches!(self, Pending::Probe(..) | Pending::Usage(_) | Pending::Alarm(_) | Pending::End(_))
     }
 }

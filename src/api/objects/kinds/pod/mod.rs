@@ -10,6 +10,7 @@ mod ports;
 mod pull_secrets;
 mod references;
 mod spec;
+mod start;
 mod status;
 mod validation;
 mod without_effect;

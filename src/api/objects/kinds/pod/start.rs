@@ -1,0 +1,49 @@
+//! The fields of a pod spec that decide whether its containers can start, and whether it is ready.
+
+use serde_json::Value;
+
+use super::{Container, PodSpec, ResourceList};
+use crate::quantity::Quantity;
+
+impl PodSpec {
+    /// The types of the conditions that must be true for the pod to be ready.
+    pub fn readiness_gates(&self) -> impl Iterator<Item = &str> {
+        let gates = self.rest.get("readinessGates").and_then(Value::as_array);
+        gates.into_iter().flatten().filter_map(|gate| gate["conditionType"].as_str())
+    }
+
+    /// `os.name`: the operating system that the pod needs.
+    pub fn os(&self) -> Option<&str> {
+        self.rest.get("os")?["name"].as_str()
+    }
+
+    /// Whether the container has `runAsNonRoot` and the user 0. Each field of its own security
+    /// context overrides that of the pod.
+    pub fn breaks_non_root_policy(&self, container: &Container) -> bool {
+        let field = |name: &str| {
+            let contexts = [&container.rest, &self.rest].into_iter().filter_map(|rest| rest.get("securityContext"));
+            contexts.map(|context| &context[name]).find(|value| !value.is_null())
+        };
+        field("runAsNonRoot").is_some_and(|value| *value == true) && field("runAsUser").is_some_and(|user| *user == 0)
+    }
+
+    /// The memory limit of the cgroup around all containers. There is one if the pod or each of its
+    /// containers has a limit (k/k `pkg/kubelet/cm/helpers_linux.go`, ResourceConfigForPod).
+    pub fn pod_memory_limit(&self) -> Option<Quantity> {
+        let of_pod = self.resources.as_ref().and_then(|resources| memory(&resources.limits));
+        let mut containers = self.init_containers.iter().chain(&self.containers);
+        let is_limited = of_pod.is_some() || containers.all(|container| container.memory_limit().is_some());
+        if is_limited { memory(&self.limits()) } else { None }
+    }
+}
+
+impl Container {
+    /// `None` if the container has no memory limit, or a limit of 0.
+    pub fn memory_limit(&self) -> Option<Quantity> {
+        memory(&self.resources.limits)
+    }
+}
+
+fn memory(limits: &ResourceList) -> Option<Quantity> {
+    limits.get("memory").copied().filter(|limit| !limit.is_zero())
+}

@@ -1,0 +1,63 @@
+//! Why a container does not start, or why a running one fails its probes.
+
+use std::fmt;
+
+use clustersim_base::{Duration, Name};
+use clustersim_objects::Quantity;
+use serde::{Deserialize, Serialize};
+
+/// What keeps a container from starting or from being ready, apart from its own program.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Hindrance {
+    /// The name of the image cannot be parsed.
+    InvalidImageName { image: Name, error: Name },
+    /// The image is not on the node, and its pull policy is `Never`.
+    ImageNeverPulled { image: Name },
+    /// The container has `runAsNonRoot` and the user 0.
+    RunsAsRoot,
+    /// The container runtime cannot start a process within this memory limit.
+    MemoryLimitTooLow { limit: Name },
+    /// The containers are ready, but nothing sets the condition of this readiness gate.
+    ReadinessGate { gate: Name },
+    /// A probe timed out behind this many requests, which the pod was answering or had queued.
+    ProbeTimedOut { waiting: u32 },
+    /// The pod refused a probe because its queue was full.
+    ProbeRefused,
+    /// The start-up `needs` this time without a CPU limit, and `takes` that time with it.
+    CpuLimit { limit_milli: u64, needs: Duration, takes: Duration },
+    /// The start-up is slow because this many containers start at once on the node.
+    BusyNode { starts: u32 },
+    /// Nothing can be written to the node's disk.
+    DiskFull,
+}
+
+impl fmt::Display for Hindrance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Hindrance::InvalidImageName { image, error } => write!(f, "the image name {image} is not valid ({error})"),
+            Hindrance::ImageNeverPulled { image } => {
+                write!(f, "the image {image} is not on the node, and its imagePullPolicy is Never")
+            }
+            Hindrance::RunsAsRoot => f.write_str("runAsNonRoot forbids runAsUser 0"),
+            Hindrance::MemoryLimitTooLow { limit } => {
+                write!(f, "the memory limit of {limit} is too low to start a container")
+            }
+            Hindrance::ReadinessGate { gate } => write!(f, "nothing sets the readiness gate {gate}"),
+            Hindrance::ProbeTimedOut { waiting } => {
+                let requests = if *waiting == 1 { "request" } else { "requests" };
+                write!(f, "the probe timed out in the queue, behind {waiting} {requests}")
+            }
+            Hindrance::ProbeRefused => f.write_str("the probe was refused because the queue was full"),
+            Hindrance::CpuLimit { limit_milli, needs, takes } => {
+                let limit = Quantity::from_milli(i64::try_from(*limit_milli).unwrap_or(i64::MAX));
+                let (needs, takes) = (needs.as_secs_f64(), takes.as_secs_f64());
+                write!(f, "the CPU limit of {limit} throttles the start-up from {needs:.1} s to {takes:.1} s")
+            }
+            Hindrance::BusyNode { starts: 0 | 1 } => f.write_str("the start-up needs more cores than the node has"),
+            Hindrance::BusyNode { starts } => {
+                write!(f, "{starts} containers that start at once share the node's cores")
+            }
+            Hindrance::DiskFull => f.write_str("the node's disk is full"),
+        }
+    }
+}

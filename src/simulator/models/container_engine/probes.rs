@@ -1,0 +1,139 @@
+//! When the processes of a container runtime have started up, and how they answer probes.
+
+use clustersim_base::{Cause, Duration, Incarnation, Time};
+use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::Hindrance;
+use clustersim_protocol::wire::container::{ContainerEvent, ContainerId, ProbeKind};
+use clustersim_protocol::wire::usage::Level;
+
+use super::{Answering, ContainerEngine, Pending, Requester};
+use crate::models::server::Turn;
+use crate::models::start_ups::{StartUp, throttled};
+use crate::models::workload::Life;
+
+/// The smallest CPU weight of a cgroup (k/k `pkg/kubelet/cm/helpers_linux.go`, MinShares).
+const LEAST_WEIGHT: u64 = 2;
+
+/// A probe that the kubelet has sent.
+pub struct Probe {
+    pub container: ContainerId,
+    pub kind: ProbeKind,
+    pub timeout: Duration,
+    /// Set if the probe waits in the queue of the container's requests.
+    pub turn: Option<Turn>,
+}
+
+/// The start-up of a process whose use of the CPU is known.
+pub(super) struct Computing {
+    /// When it began, plus the time for which the machine was frozen since.
+    pub began: Time,
+    ready: Stage,
+    /// Until liveness and startup probes succeed.
+    alive: Stage,
+    /// The most containers that have started up together with it on busy cores.
+    starts: u32,
+}
+
+/// The time from the start of a process until a kind of probe succeeds.
+#[derive(Clone, Copy)]
+struct Stage {
+    /// With as much CPU as it would use.
+    needs: Duration,
+    /// Under its limit, on an idle machine.
+    takes: Duration,
+}
+
+impl ContainerEngine {
+    /// Accepts a probe from incarnation `asked` of the kubelet.
+    pub fn probe(&mut self, now: Time, asked: Incarnation, cause: Cause, probe: Probe) {
+        // A healthy program always answers within the timeout. Otherwise a slow draw could break
+        // the promise that a probe's result holds until a certain time.
+        let takes = self.times.probe.sample(&mut self.stream);
+        let waits = if let Some(Turn::After { wait, .. }) = probe.turn { wait } else { Duration::ZERO };
+        let takes = (self.stretch(takes) + waits).min(probe.timeout);
+        self.push(now, now + takes, Pending::Probe(Requester { incarnation: asked, cause }, Box::new(probe)));
+    }
+
+    /// A container as the receiver of requests, and the address of its pod.
+    pub fn receiver(&self, id: &ContainerId) -> Option<(Answering<'_>, PodIp)> {
+        let (container, sandbox) = (self.containers.get(id)?, self.sandboxes.get(&id.pod)?);
+        let answering =
+            Answering { pod: &sandbox.identity, container: &container.name, cpu_milli: container.cpu_milli };
+        Some((answering, sandbox.ip))
+    }
+
+    /// Slows down the start-up of a process that has just begun and uses this much CPU.
+    pub(super) fn compute_start_up(&mut self, now: Time, id: &ContainerId, life: &Life, cpu: &Level) {
+        let (limit, request) = self.containers.get(id).map_or((None, 0), |it| (it.cpu_milli, it.cpu_request_milli));
+        let stage = |span: Duration| {
+            let (takes, demand_milli) = throttled(cpu, span, limit);
+            (Stage { needs: self.stretch(span), takes: self.stretch(takes) }, demand_milli)
+        };
+        let (ready, demand_milli) = stage(life.ready_after);
+        let alive = life.alive_after.filter(|after| *after < life.ready_after).map_or(ready, |after| stage(after).0);
+        let Some(process) = self.containers.get_mut(id).and_then(|it| it.process.as_mut()) else { return };
+        process.ready_at = now + ready.takes;
+        process.computing = Some(Box::new(Computing { began: now, ready, alive, starts: 0 }));
+        if demand_milli > 0 {
+            let weight = request.max(LEAST_WEIGHT);
+            let start_up = StartUp { container: id.clone(), left: ready.takes, demand_milli, weight };
+            let ends = self.start_ups.begin(now, start_up);
+            self.move_start_ups(ends);
+        }
+    }
+
+    /// Sets when processes that share busy cores will be ready.
+    pub(super) fn move_start_ups(&mut self, ends: Vec<(ContainerId, Time)>) {
+        let starts = ends.len() as u32;
+        for (id, at) in ends {
+            let Some(process) = self.containers.get_mut(&id).and_then(|it| it.process.as_mut()) else { continue };
+            let Some(computing) = &mut process.computing else { continue };
+            computing.starts = computing.starts.max(starts);
+            process.ready_at = at;
+        }
+    }
+
+    pub(super) fn answer_probe(&self, now: Time, probe: Probe) -> ContainerEvent {
+        let Probe { container, kind, timeout, turn } = probe;
+        let (mut success, mut holds_until, mut hindrance) = self.health(now, &container, kind);
+        if let Some(turn) = turn.filter(|_| success) {
+            hindrance = match turn {
+                Turn::After { wait, ahead } => (wait > timeout).then_some(Hindrance::ProbeTimedOut { waiting: ahead }),
+                Turn::Refused => Some(Hindrance::ProbeRefused),
+            };
+            // The next result depends on requests that have not arrived yet.
+            (success, holds_until) = (hindrance.is_none(), Time::ZERO);
+        }
+        ContainerEvent::Probed { container, probe: kind, success, holds_until, hindrance }
+    }
+
+    /// Whether the program passes a probe, the time until which that cannot change, and the
+    /// hindrance without which it would pass.
+    fn health(&self, now: Time, id: &ContainerId, kind: ProbeKind) -> (bool, Time, Option<Hindrance>) {
+        let running = self.containers.get(id).filter(|container| container.runs());
+        let Some((container, process)) = running.and_then(|container| Some((container, container.process.as_ref()?)))
+        else {
+            return (false, Time::NEVER, None);
+        };
+        let healthy = (true, process.end.map_or(Time::NEVER, |(at, ..)| at), None);
+        let Some(Computing { began, ready, alive, starts }) = process.computing.as_deref() else {
+            let early = process.alive_after.filter(|_| kind != ProbeKind::Readiness);
+            let from = early.map_or(process.ready_at, |after| process.ready_at.min(process.started_at + after));
+            return if now < from { (false, from, None) } else { healthy };
+        };
+        let Stage { needs, takes } = *if kind == ProbeKind::Readiness { ready } else { alive };
+        // Busy cores slow down all of a start-up alike.
+        let from = *began + process.ready_at.since(*began).scale(takes.nanos(), ready.takes.nanos().max(1));
+        if now >= from {
+            healthy
+        } else if now < *began + needs {
+            (false, *began + needs, None)
+        } else if now < *began + takes {
+            let limit_milli = container.cpu_milli.unwrap_or_default();
+            (false, *began + takes, Some(Hindrance::CpuLimit { limit_milli, needs, takes }))
+        } else {
+            // The start-up ends earlier if another container exits.
+            (false, Time::ZERO, Some(Hindrance::BusyNode { starts: *starts }))
+        }
+    }
+}
