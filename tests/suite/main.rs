@@ -48,6 +48,7 @@ mod stories;
 mod summaries;
 mod swarm;
 mod sweep;
+mod templates;
 mod tidy;
 mod traffic;
 mod whatif;

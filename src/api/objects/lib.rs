@@ -34,6 +34,7 @@ pub mod selector;
 pub mod served_kinds;
 pub mod service;
 pub mod shared;
+mod template;
 mod text;
 pub mod validation;
 pub mod volume;

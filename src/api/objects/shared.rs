@@ -30,6 +30,12 @@ impl Rest {
         Arc::make_mut(self.0.get_or_insert_default()).insert(key.to_owned(), value);
     }
 
+    pub fn remove(&mut self, key: &str) {
+        let Some(mut fields) = self.0.take() else { return };
+        Arc::make_mut(&mut fields).remove(key);
+        self.0 = (!fields.is_empty()).then_some(fields);
+    }
+
     /// Sets a field if it is absent.
     pub fn default_to(&mut self, key: &str, value: impl FnOnce() -> serde_json::Value) {
         if self.get(key).is_none() {

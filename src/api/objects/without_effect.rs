@@ -33,7 +33,7 @@ impl WithoutEffect {
     }
 
     pub(super) fn template(&mut self, template: &PodTemplate, at: &str) {
-        self.rest_except(&template.meta.rest, &format!("{at}.metadata"), &["creationTimestamp", "name"]);
+        self.rest_except(&template.meta.rest, &format!("{at}.metadata"), &["creationTimestamp", "name", "finalizers"]);
         self.pod_spec(&template.spec, &format!("{at}.spec"));
     }
 }

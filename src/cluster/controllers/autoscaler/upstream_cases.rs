@@ -32,6 +32,25 @@ fn upstream_cases() {
     check("hpa", &kinds);
 }
 
+#[test]
+fn the_first_size_and_recent_proposals_keep_a_workload_from_shrinking() {
+    let pod = json!({"request": 200, "usage": 100});
+    let mut case = json!({
+        "min": 1, "max": 5, "replicas": 4, "pods": [pod, pod, pod],
+        "metrics": [{"type": "resource", "name": "cpu", "utilization": 100}],
+        "want": {"replicas": 4, "conditions": {
+            "AbleToScale": "ScaleDownStabilized", "ScalingActive": "ValidMetricFound",
+            "ScalingLimited": "DesiredWithinRange",
+        }},
+    });
+    assert_eq!(reconcile(&case), Ok(()));
+    case["history"] = json!([[10, 600], [4, 60]]);
+    assert_eq!(reconcile(&case), Ok(()));
+    case["history"] = json!([[10, 600], [3, 60]]);
+    case["want"] = json!({"replicas": 3, "conditions": {"AbleToScale": "SucceededRescale"}});
+    assert_eq!(reconcile(&case), Ok(()));
+}
+
 /// Upstream's tests use shorter periods than the defaults.
 fn settings() -> Settings {
     Settings {
@@ -164,7 +183,7 @@ fn play(case: &Value, metrics: &[Value]) -> Decision {
     autoscaler.spec.metrics = metrics.iter().map(spec_of).collect();
     autoscaler.spec.behavior = behavior(case);
     let replicas = case["replicas"].as_u64().expect("a number");
-    let mut memory = match case.get("history") {
+    let mut memory = match case["history"].as_array() {
         None => Memory::new(replicas, NOW),
         Some(_) => Memory { proposals: changes(case, "history"), ..Memory::default() },
     };

@@ -27,6 +27,20 @@ fn upstream_cases() {
     );
 }
 
+#[test]
+fn after_very_many_missed_runs_the_latest_one_starts_unless_its_deadline_has_passed() {
+    let mut case = json!({
+        "schedule": "@every 1h", "startingDeadlineSeconds": 10, "created": "2016-05-19T09:01:00Z",
+        "lastScheduleTime": "2016-05-19T10:01:00Z", "now": "2016-05-26T10:00:00Z",
+        "want": {"recent": "2016-05-26T09:01:00Z", "missed": "many",
+            "create": false, "active": 0, "recheckAfter": 60.1},
+    });
+    assert_eq!((recent_missed(&case), sync(&case)), (Ok(()), Ok(())));
+    case["startingDeadlineSeconds"] = json!(1_000_000);
+    case["want"] = json!({"create": true, "active": 1, "recheckAfter": 60.1, "tooManyMissed": true});
+    assert_eq!(sync(&case), Ok(()));
+}
+
 fn sync(case: &Value) -> Result<(), String> {
     let mut cron_job = cron_job(case);
     let mut job = Job { meta: Meta::named("default", "earlier"), ..Job::default() };
@@ -52,7 +66,8 @@ fn sync(case: &Value) -> Result<(), String> {
 fn recent_missed(case: &Value) -> Result<(), String> {
     let cron_job = cron_job(case);
     let schedule = cron_job.schedule().ok_or("the schedule is invalid")?;
-    let missed = Missed::of(&cron_job, &cron_job.status, &schedule, time(&case["now"]), true);
+    // These cases count all missed runs. The kind `sync` tests the starting deadline.
+    let missed = Missed::of(&cron_job, &cron_job.status, &schedule, time(&case["now"]), false);
     let want = &case["want"];
     let Some(missed) = missed else { return expect("an error", true, want["error"].clone()) };
     expect(

@@ -34,6 +34,9 @@ pub enum Update {
     /// The node counts against `maxSurge` or `maxUnavailable`.
     Busy,
     Now(Action),
+    /// The old pod is not available. It is deleted now, and the node counts against
+    /// `maxUnavailable`. Otherwise each further bad template would take one more node's pod.
+    Unavailable(Action),
     /// The node is updated when the limit allows it.
     Candidate(Action),
     /// The node gets no new pod. It loses the old one when enough others are available.
@@ -136,6 +139,7 @@ impl Rules<'_> {
                     Update::Now(delete(old))
                 }
             }
+            ([], [old]) if !self.surges && !self.is_available(old) => Update::Unavailable(delete(old)),
             ([], [old]) => {
                 let action = if self.surges { Action::Create } else { delete(old) };
                 if self.is_available(old) { Update::Candidate(action) } else { Update::Now(action) }

@@ -6,7 +6,7 @@ use clustersim_objects::node::taints;
 use clustersim_objects::scheduling::{NodeAffinity, NodeSelector, NodeSelectorTerm, TolerationOperator};
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{
-    DaemonSet, Kind, Meta, Node, OwnerReference, Pod, PodSpec, Requirement, Shared, TaintEffect, Toleration,
+    DaemonSet, Kind, Meta, Node, OwnerReference, Pod, PodSpec, Requirement, TaintEffect, Toleration,
 };
 
 use super::super::history::REVISION_LABEL;
@@ -59,7 +59,7 @@ pub fn tolerations(spec: &PodSpec) -> Vec<Toleration> {
 /// matter.
 pub fn eligibility(spec: &PodSpec, tolerations: &[Toleration], node: &Node) -> Eligibility {
     let name = &node.meta.name;
-    let is_named = spec.rest.get("nodeName").is_none_or(|wanted| *wanted == **name);
+    let is_named = spec.rest.get("nodeName").is_none_or(|wanted| *wanted == **name || *wanted == "");
     if !is_named || !spec.selects_node(name, &node.meta.labels) {
         return Eligibility::Never;
     }
@@ -86,23 +86,19 @@ pub fn target(pod: &Pod) -> Option<&Name> {
 
 /// A new pod for a node. The scheduler places it there because of its node affinity.
 pub fn new_pod(set: &DaemonSet, node: &Name, hash: &Name) -> Pod {
-    let template = &set.spec.template;
-    let mut meta = Meta {
+    let mut pod = set.spec.template.pod(Meta {
         generate_name: format!("{}-", set.meta.name).into(),
         namespace: set.meta.namespace.clone(),
-        labels: template.meta.labels.clone(),
-        annotations: template.meta.annotations.clone(),
         owner_references: vec![OwnerReference::controller(Kind::DaemonSet, &set.meta)].into(),
         ..Meta::default()
-    };
-    meta.labels.update(|labels| drop(labels.insert(REVISION_LABEL.into(), hash.clone())));
-    let mut spec = Shared::clone(&template.spec);
-    spec.update(|spec| {
+    });
+    pod.meta.labels.update(|labels| drop(labels.insert(REVISION_LABEL.into(), hash.clone())));
+    pod.spec.update(|spec| {
         spec.tolerations = tolerations(spec);
         let field = Requirement { key: NODE_NAME.into(), operator: Operator::In, values: vec![node.clone()] };
         let term = NodeSelectorTerm { match_fields: vec![field], ..NodeSelectorTerm::default() };
         let affinity = spec.affinity.get_or_insert_default().node_affinity.get_or_insert_with(NodeAffinity::default);
         affinity.required = Some(NodeSelector { node_selector_terms: vec![term] });
     });
-    Pod { meta, spec, ..Pod::default() }
+    pod
 }

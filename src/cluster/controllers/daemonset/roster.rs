@@ -192,6 +192,10 @@ impl Roster {
             Update::Nothing => {}
             Update::Busy => entry.counts.busy = 1,
             Update::Now(action) => drop(results.to_update.insert(node.clone(), action)),
+            Update::Unavailable(action) => {
+                entry.counts.busy = 1;
+                results.to_update.insert(node.clone(), action);
+            }
             Update::Candidate(action) => drop(results.candidates.insert(node.clone(), action)),
             Update::Spare(action) => drop(results.spares.insert(node.clone(), action)),
         }

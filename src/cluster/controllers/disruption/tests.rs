@@ -138,10 +138,13 @@ fn play_status(case: &serde_json::Value) -> Result<(), String> {
         owners.push(set.meta.clone());
         cache.put(Stored::new(clustersim_base::Revision(1), clustersim_base::Cause::NONE, Arc::new(Object::from(set))));
     }
+    if owners.is_empty() {
+        owners.push(owner(0).0);
+    }
     let count = |name: &str| case[name].as_u64().unwrap_or(0);
     let ready = count("readyPods");
     let pods: Vec<Pod> = (0..ready + count("unreadyPods"))
-        .map(|number| pod(&format!("pod-{number}"), number < ready, &owners[number as usize % owners.len()]))
+        .map(|number| pod(&format!("p{}", number + 1), number < ready, &owners[number as usize % owners.len()]))
         .collect();
     let (status, _) = status_of_pods(now, &budget, &pods.iter().collect::<Vec<_>>(), &cache);
     let want = &case["want"];

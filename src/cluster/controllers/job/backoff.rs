@@ -59,7 +59,8 @@ pub fn finished_at(pod: &Pod) -> Time {
     let sidecars = pod.status.init_container_statuses.iter().filter(|status| {
         pod.spec.init_containers.iter().any(|container| container.name == status.name && container.is_sidecar())
     });
-    let ends: Option<Vec<Time>> = pod.status.container_statuses.iter().chain(sidecars).map(end_of).collect();
+    // As upstream, the end of the sidecars counts even if another container has no end.
+    let last = latest_end(latest_end(None, pod.status.container_statuses.iter()), sidecars);
     let not_ready = || {
         let ready = pod.status.conditions.get("Ready")?;
         ready.last_transition_time.filter(|_| ready.status == ConditionStatus::False)
@@ -68,8 +69,12 @@ pub fn finished_at(pod: &Pod) -> Time {
         let grace = Duration::from_secs(pod.meta.deletion_grace_period_seconds.unwrap_or(0));
         pod.meta.deletion_timestamp.map(|at| at - grace)
     };
-    let last = ends.and_then(|ends| ends.into_iter().max());
     last.or_else(not_ready).or_else(deletion).or(pod.meta.creation_timestamp).unwrap_or(Time::ZERO)
+}
+
+/// The latest of `since` and the ends of the containers. `None` if one of them has no end.
+fn latest_end<'a>(since: Option<Time>, mut containers: impl Iterator<Item = &'a ContainerStatus>) -> Option<Time> {
+    containers.try_fold(since, |latest, container| Some(latest.max(Some(end_of(container)?))))?
 }
 
 fn end_of(container: &ContainerStatus) -> Option<Time> {

@@ -364,7 +364,7 @@ impl<'a> Sync<'a> {
             let second = if first.kind == "SuccessCriteriaMet" { "Complete" } else { "Failed" };
             let end = following(second, &first, self.now);
             if first.kind != "Failed" && !status.conditions.is_true(&first.kind) {
-                status.conditions.push(first);
+                status.conditions.set(first);
             }
             end
         });

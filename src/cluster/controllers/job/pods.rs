@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use clustersim_base::{Name, Order, SortedMap, Time};
 use clustersim_objects::job::PodReplacementPolicy;
-use clustersim_objects::{Conditions, Container, Job, Key, Kind, Meta, OwnerReference, Phase, Pod, Shared};
+use clustersim_objects::{Conditions, Container, Job, Key, Kind, Meta, OwnerReference, Phase, Pod};
 use serde_json::json;
 
 use super::backoff::{INDEX_FAILURES, INDEX_IGNORED_FAILURES};
@@ -110,24 +110,18 @@ pub fn deletion_order(mut pods: Vec<JobPod>) -> Vec<JobPod> {
 /// New pods with these indexes. `replaced` has the failed pods that they replace, if the Job counts
 /// failures per index.
 pub fn new_pods(job: &Job, indexes: &[Option<u64>], replaced: &SortedMap<u64, &Pod>) -> Vec<Pod> {
-    let template = &job.spec.template;
-    let mut spec = Shared::clone(&template.spec);
-    if job.is_indexed() {
-        spec.update(|spec| spec.containers.iter_mut().chain(&mut spec.init_containers).for_each(add_variable));
+    let mut pod = job.spec.template.pod(Meta {
+        generate_name: format!("{}-", job.meta.name).into(),
+        namespace: job.meta.namespace.clone(),
+        owner_references: vec![OwnerReference::controller(Kind::Job, &job.meta)].into(),
+        ..Meta::default()
+    });
+    if !is_tracked(&pod.meta) {
+        pod.meta.finalizers.push(Name::new(FINALIZER));
     }
-    let pod = Pod {
-        meta: Meta {
-            generate_name: format!("{}-", job.meta.name).into(),
-            namespace: job.meta.namespace.clone(),
-            labels: template.meta.labels.clone(),
-            annotations: template.meta.annotations.clone(),
-            finalizers: vec![Name::new(FINALIZER)].into(),
-            owner_references: vec![OwnerReference::controller(Kind::Job, &job.meta)].into(),
-            ..Meta::default()
-        },
-        spec,
-        ..Pod::default()
-    };
+    if job.is_indexed() {
+        pod.spec.update(|spec| spec.containers.iter_mut().chain(&mut spec.init_containers).for_each(add_variable));
+    }
     let with_index = |index: &Option<u64>| match index {
         Some(index) => indexed(job, &pod, *index, replaced.get(index).copied()),
         None => pod.clone(),

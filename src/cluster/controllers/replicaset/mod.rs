@@ -23,7 +23,7 @@ use clustersim_base::{Duration, Time};
 use clustersim_objects::workload::ReplicaSetStatus;
 use clustersim_objects::{
     Condition, Conditions, Key, Kind, List, Meta, Node, Object, OwnerReference, Pod, ReplicaSet, ReplicationController,
-    Shared, Stored,
+    Stored,
 };
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Reason, Verb};
@@ -422,23 +422,15 @@ fn read<T: Managed>(stored: &Stored) -> Cow<'_, ReplicaSet> {
     T::read(&stored.object).expect(KEYS)
 }
 
-/// A new pod of this ReplicaSet, or of the object of another `kind` that was read as one. Its
-/// labels and spec share memory with the template.
+/// A new pod of this ReplicaSet, or of the object of another `kind` that was read as one.
 fn new_pod(kind: Kind, set: &ReplicaSet) -> Pod {
-    let template = &set.spec.template;
-    Pod {
-        meta: Meta {
-            // The API server appends five random characters, after cutting long names to 58.
-            generate_name: format!("{}-", set.meta.name).into(),
-            namespace: set.meta.namespace.clone(),
-            labels: template.meta.labels.clone(),
-            annotations: template.meta.annotations.clone(),
-            owner_references: vec![OwnerReference::controller(kind, &set.meta)].into(),
-            ..Meta::default()
-        },
-        spec: Shared::clone(&template.spec),
-        ..Pod::default()
-    }
+    set.spec.template.pod(Meta {
+        // The API server appends five random characters, after cutting long names to 58.
+        generate_name: format!("{}-", set.meta.name).into(),
+        namespace: set.meta.namespace.clone(),
+        owner_references: vec![OwnerReference::controller(kind, &set.meta)].into(),
+        ..Meta::default()
+    })
 }
 
 /// Sends a status update. Returns false if the status has not changed.

@@ -4,7 +4,7 @@
 use clustersim_base::{KubernetesVersion, Order, Time};
 use clustersim_objects::pod::{ClaimVolume, Volume};
 use clustersim_objects::workload::{PodManagementPolicy, SetStrategyKind, StatefulSetStatus};
-use clustersim_objects::{ControllerRevision, Kind, Meta, OwnerReference, Phase, Pod, Shared, StatefulSet};
+use clustersim_objects::{ControllerRevision, Kind, Meta, OwnerReference, Phase, Pod, StatefulSet};
 use serde_json::json;
 
 use super::super::history::{self, REVISION_LABEL};
@@ -212,22 +212,18 @@ fn versioned_pod(set: &StatefulSet, ordinal: u64, revisions: &Revisions) -> Pod 
 
 /// A new pod with its fixed name, its host name and the volumes for its claims.
 pub(super) fn new_pod(set: &StatefulSet, ordinal: u64, revision: &ControllerRevision) -> Pod {
-    let template = revision.template();
     let name = format!("{}-{ordinal}", set.meta.name);
-    let mut meta = Meta {
+    let mut pod = revision.template().pod(Meta {
         generate_name: format!("{}-", set.meta.name).into(),
-        labels: template.meta.labels.clone(),
-        annotations: template.meta.annotations.clone(),
         owner_references: vec![OwnerReference::controller(Kind::StatefulSet, &set.meta)].into(),
         ..Meta::named(&set.meta.namespace, &name)
-    };
-    meta.labels.update(|labels| {
+    });
+    pod.meta.labels.update(|labels| {
         labels.insert("apps.kubernetes.io/pod-index".into(), ordinal.to_string().into());
-        labels.insert("statefulset.kubernetes.io/pod-name".into(), meta.name.clone());
+        labels.insert("statefulset.kubernetes.io/pod-name".into(), pod.meta.name.clone());
         labels.insert(REVISION_LABEL.into(), revision.meta.name.clone());
     });
-    let mut spec = Shared::clone(&template.spec);
-    spec.update(|spec| {
+    pod.spec.update(|spec| {
         spec.rest.insert("hostname", json!(name));
         if !set.spec.service_name.is_empty() {
             spec.rest.insert("subdomain", json!(set.spec.service_name));
@@ -243,5 +239,5 @@ pub(super) fn new_pod(set: &StatefulSet, ordinal: u64, revision: &ControllerRevi
         volumes.append(&mut spec.volumes);
         spec.volumes = volumes;
     });
-    Pod { meta, spec, ..Pod::default() }
+    pod
 }

@@ -215,8 +215,9 @@ fn a_new_template_frees_a_stuck_parallel_update_only_before_1_35() {
 fn play_max_unavailable_steps(case: &Value) -> Result<(), String> {
     let mut model = updating(case);
     for (number, step) in case["want"]["syncs"].as_array().expect("a case has steps").iter().enumerate() {
-        if let Some(ready) = step["ready"].as_array() {
-            let set = &model.set;
+        // A pod that runs but is not ready counts like one that is pending.
+        if step.get("podsAfter").is_none() {
+            let (set, ready) = (&model.set, step["ready"].as_array().cloned().unwrap_or_default());
             let is_meant = |pod: &Pod| ready.iter().any(|ordinal| ordinal.as_u64() == set.ordinal_of(&pod.meta.name));
             model.pods.iter_mut().filter(|pod| is_meant(pod)).for_each(set_ready);
             continue;

@@ -15,6 +15,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Map, Name, Order, Revision, SortedMap, Term, Time};
 use clustersim_controllers::{Dependents, SteadyState, disruption, endpoint_slice, steady_states, volumes};
 use clustersim_etcd::EtcdMember;
+use clustersim_kubelet::InitialAdmission;
 use clustersim_objects::volume::KINDS as VOLUME_KINDS;
 use clustersim_objects::{Condition, Conditions, Key, Kind, List, Node, Object, Pod, PodsByLabel, Stored};
 use clustersim_protocol::client::Cache;
@@ -280,9 +281,13 @@ impl Start<'_> {
         let nodes: Map<&Name, &NodePlan> = self.plan.nodes.iter().map(|node| (&node.shape.name, node)).collect();
         // Pods with equal conditions share one list.
         let mut last = List::default();
+        // A pod that its kubelet would refuse stays pending, and is refused when the run begins.
+        let mut admissions: Map<Name, InitialAdmission> = Map::default();
         for ((pod, _), node) in self.pods.iter_mut().zip(placements) {
             if let Some(node) = node
                 && let Some(planned) = nodes.get(&node)
+                && (pod_of(pod).node.is_none()
+                    || admissions.entry(node).or_default().admits(pod_of(pod), &planned.shape))
             {
                 run(pod, planned, self.at, host);
                 let conditions = &mut pod_mut(pod).status.conditions;

@@ -6,7 +6,7 @@ use crate::without_effect::WithoutEffect;
 impl WithoutEffect {
     /// Adds the fields without effect. `at` is the path of the spec.
     pub fn pod_spec(&mut self, spec: &PodSpec, at: &str) {
-        self.rest_except(&spec.rest, at, &["imagePullSecrets"]);
+        self.rest_except(&spec.rest, at, &["imagePullSecrets", "nodeName"]);
         for (index, volume) in spec.volumes.iter().enumerate() {
             let at = format!("{at}.volumes[{index}]");
             // Volumes with these sources are ready immediately.
