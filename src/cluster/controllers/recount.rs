@@ -1,8 +1,8 @@
 //! Checks what controllers keep between syncs.
 //!
-//! The ReplicaSet, DaemonSet, disruption and EndpointSlice controllers update their results pod by
-//! pod, because reading all pods in each sync takes quadratic time. A *recount* computes the same
-//! result from the informer cache and compares the two.
+//! The ReplicaSet, StatefulSet, DaemonSet, disruption and EndpointSlice controllers update their
+//! results pod by pod, because reading all pods in each sync takes quadratic time. A *recount*
+//! computes the same result from the informer cache and compares the two.
 
 use std::fmt::{Debug, Display};
 

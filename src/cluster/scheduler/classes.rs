@@ -5,6 +5,9 @@
 //! Topology spreading and inter-pod affinity need to know how many matching pods run on which node.
 //! With classes, this takes one match per class (about one per ReplicaSet) and one step per node
 //! with such pods, instead of one match per pod. Indexes skip most classes that cannot match.
+//!
+//! Each pod of a StatefulSet or Indexed Job has labels of its own, and so its own class. Topology
+//! spreading, which concerns nearly all pods, counts them in a *merged* class without these labels.
 
 use clustersim_base::{Map, Name, SortedMap, SortedSet, stable_hash};
 use clustersim_objects::scheduling::{PodAffinity, PodAffinityTerm};
@@ -14,6 +17,10 @@ use super::nodes::Slot;
 
 /// Stands for the namespaces that a term selects by their labels. No namespace has this name.
 const ANY_NAMESPACE: &str = "*";
+
+/// The labels that differ between the pods of one template.
+const INDIVIDUAL: [&str; 3] =
+    ["statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index", "batch.kubernetes.io/job-completion-index"];
 
 /// A pod affinity or anti-affinity term, after resolving its namespaces.
 #[derive(Clone, Debug)]
@@ -117,6 +124,7 @@ pub struct ClassKey {
     pub labels: Shared<Labels>,
     pub terminating: bool,
     affinity: u64,
+    is_merged: bool,
 }
 
 impl ClassKey {
@@ -126,7 +134,16 @@ impl ClassKey {
             labels: pod.meta.labels.clone(),
             terminating: pod.meta.is_deleting(),
             affinity: if has_pod_affinity { stable_hash(&pod.spec.affinity) } else { 0 },
+            is_merged: false,
         }
+    }
+
+    /// The key without the [`INDIVIDUAL`] labels. `None` if there are none.
+    fn merged(&self) -> Option<ClassKey> {
+        INDIVIDUAL.iter().find(|label| self.labels.contains_key(**label))?;
+        let mut labels = self.labels.clone();
+        labels.update(|labels| labels.retain(|label, _| !INDIVIDUAL.contains(&label.as_str())));
+        Some(ClassKey { labels, affinity: 0, is_merged: true, ..self.clone() })
     }
 }
 
@@ -137,6 +154,8 @@ pub struct Class {
     /// Affinity terms. `None` if the pods have no affinity or anti-affinity to other pods.
     pub terms: Option<Terms>,
     pub nodes: SortedMap<Slot, u32>,
+    /// The merged class that also counts these pods.
+    merged: Option<ClassId>,
 }
 
 /// Index of a class. It is reused after the class becomes empty.
@@ -147,7 +166,10 @@ pub type ClassId = u32;
 pub struct Classes {
     classes: Vec<Class>,
     by_key: Map<ClassKey, ClassId>,
+    /// Without the merged classes.
     by_label: LabelIndex<ClassId>,
+    /// With the merged classes in place of their parts.
+    merged_by_label: LabelIndex<ClassId>,
     /// The classes with affinity terms, by the selector of each term.
     by_term: SelectorIndex<ClassId>,
     free: Vec<ClassId>,
@@ -160,12 +182,21 @@ impl Classes {
         self.by_label.candidates(namespace, selector.required()).map(|id| &self.classes[*id as usize])
     }
 
+    /// Like [`Classes::candidates`], but with merged classes if the selector can't tell their pods
+    /// apart.
+    pub fn merged_candidates(&self, namespace: &Name, selector: &LabelSelector) -> impl Iterator<Item = &Class> {
+        let mut labels = selector.match_labels.keys().chain(selector.match_expressions.iter().map(|it| &it.key));
+        let is_individual = labels.any(|label| INDIVIDUAL.contains(&label.as_str()));
+        let index = if is_individual { &self.by_label } else { &self.merged_by_label };
+        index.candidates(namespace, selector.required()).map(|id| &self.classes[*id as usize])
+    }
+
     /// The classes that a term of the pod to be placed may match, each once. For a term with a
     /// namespace selector, these are all classes.
     pub fn candidates_of(&self, term: &Term) -> Vec<&Class> {
         let Some(selector) = &term.selector else { return Vec::new() };
         if term.namespace_selector.is_some() {
-            return self.classes.iter().filter(|class| !class.nodes.is_empty()).collect();
+            return self.classes.iter().filter(|class| !class.nodes.is_empty() && !class.key.is_merged).collect();
         }
         term.namespaces.iter().flat_map(|namespace| self.candidates(namespace, selector)).collect()
     }
@@ -185,26 +216,36 @@ impl Classes {
 
     pub fn add(&mut self, pod: &Pod, has_pod_affinity: bool, slot: Slot) -> ClassId {
         let key = ClassKey::of(pod, has_pod_affinity);
-        let id = match self.by_key.get(&key) {
-            Some(id) => *id,
-            None => {
-                let terms = has_pod_affinity.then(|| Terms::of(pod.spec.affinity.as_ref(), &pod.meta.namespace));
-                let class = Class { key: key.clone(), terms, nodes: SortedMap::new() };
-                let id = self.free.pop().unwrap_or(self.classes.len() as ClassId);
-                self.by_label.insert(&key.namespace, &key.labels, &id);
-                for (namespace, selector) in class.terms.iter().flat_map(Terms::selectors) {
-                    self.by_term.insert(namespace, selector.required(), &id);
-                }
-                if id as usize == self.classes.len() {
-                    self.classes.push(class);
-                } else {
-                    self.classes[id as usize] = class;
-                }
-                self.by_key.insert(key, id);
-                id
-            }
-        };
-        *self.classes[id as usize].nodes.entry(slot).or_insert(0) += 1;
+        let id = self.by_key.get(&key).copied().unwrap_or_else(|| {
+            let merged =
+                key.merged().map(|key| self.by_key.get(&key).copied().unwrap_or_else(|| self.create(key, None, None)));
+            let terms = has_pod_affinity.then(|| Terms::of(pod.spec.affinity.as_ref(), &pod.meta.namespace));
+            self.create(key, terms, merged)
+        });
+        for id in self.classes[id as usize].merged.into_iter().chain([id]) {
+            *self.classes[id as usize].nodes.entry(slot).or_insert(0) += 1;
+        }
+        id
+    }
+
+    fn create(&mut self, key: ClassKey, terms: Option<Terms>, merged: Option<ClassId>) -> ClassId {
+        let id = self.free.pop().unwrap_or(self.classes.len() as ClassId);
+        if !key.is_merged {
+            self.by_label.insert(&key.namespace, &key.labels, &id);
+        }
+        if merged.is_none() {
+            self.merged_by_label.insert(&key.namespace, &key.labels, &id);
+        }
+        for (namespace, selector) in terms.iter().flat_map(Terms::selectors) {
+            self.by_term.insert(namespace, selector.required(), &id);
+        }
+        let class = Class { key: key.clone(), terms, nodes: SortedMap::new(), merged };
+        if id as usize == self.classes.len() {
+            self.classes.push(class);
+        } else {
+            self.classes[id as usize] = class;
+        }
+        self.by_key.insert(key, id);
         id
     }
 
@@ -217,11 +258,47 @@ impl Classes {
         }
         if class.nodes.is_empty() {
             self.by_key.remove(&class.key);
-            self.by_label.remove(&class.key.namespace, &class.key.labels, &id);
+            if !class.key.is_merged {
+                self.by_label.remove(&class.key.namespace, &class.key.labels, &id);
+            }
+            if class.merged.is_none() {
+                self.merged_by_label.remove(&class.key.namespace, &class.key.labels, &id);
+            }
             for (namespace, selector) in class.terms.iter().flat_map(Terms::selectors) {
                 self.by_term.remove(namespace, selector.required(), &id);
             }
             self.free.push(id);
         }
+        if let Some(merged) = class.merged {
+            self.remove(merged, slot);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clustersim_objects::Meta;
+
+    use super::*;
+
+    #[test]
+    fn pods_of_a_stateful_set_are_counted_together_unless_a_selector_names_one() {
+        let label = |name: &str, value: &str| (Name::new(name), Name::new(value));
+        let (mut classes, namespace, slot) = (Classes::default(), Name::new("shop"), Slot(0));
+        let ids = ["db-0", "db-1", "db-2"].map(|name| {
+            let labels = Shared::new(Labels::from([label("app", "db"), label(INDIVIDUAL[0], name)]));
+            classes.add(&Pod { meta: Meta { labels, ..Meta::named("shop", name) }, ..Pod::default() }, false, slot)
+        });
+        let counts = |classes: &Classes, label: (Name, Name)| -> Vec<u32> {
+            let selector = LabelSelector::of(Labels::from([label]));
+            let found = classes.merged_candidates(&namespace, &selector);
+            found.filter(|class| selector.matches(&class.key.labels)).map(|class| class.nodes[&slot]).collect()
+        };
+        assert_eq!(counts(&classes, label("app", "db")), [3]);
+        assert_eq!(counts(&classes, label(INDIVIDUAL[0], "db-1")), [1]);
+        classes.remove(ids[1], slot);
+        assert_eq!(counts(&classes, label("app", "db")), [2]);
+        [ids[0], ids[2]].into_iter().for_each(|id| classes.remove(id, slot));
+        assert!(counts(&classes, label("app", "db")).is_empty());
     }
 }

@@ -1,20 +1,22 @@
 //! Decides which pods of a StatefulSet to create and delete, and its status (k/k
 //! `pkg/controller/statefulset/stateful_set_control.go`).
 
-use clustersim_base::{KubernetesVersion, Order, Time};
+use clustersim_base::{KubernetesVersion, Name};
 use clustersim_objects::pod::{ClaimVolume, Volume};
 use clustersim_objects::workload::{PodManagementPolicy, SetStrategyKind, StatefulSetStatus};
-use clustersim_objects::{ControllerRevision, Kind, Meta, OwnerReference, Phase, Pod, StatefulSet};
+use clustersim_objects::{ControllerRevision, Kind, Meta, OwnerReference, Pod, StatefulSet};
 use serde_json::json;
 
-use super::super::history::{self, REVISION_LABEL};
+use super::super::history::REVISION_LABEL;
 use super::claims::claims;
+use super::roster::{Results, Roster};
 
 /// The result of one sync.
 #[derive(Debug)]
-pub struct Decision<'a> {
+pub struct Decision {
     pub creations: Vec<Pod>,
-    pub deletions: Vec<&'a Pod>,
+    /// The names of pods.
+    pub deletions: Vec<Name>,
     pub status: StatefulSetStatus,
 }
 
@@ -35,155 +37,77 @@ impl Revisions<'_> {
     }
 }
 
-/// Decides on the next step for a StatefulSet. `pods` has all its pods, in any order.
+/// Decides on the next step for a StatefulSet. The roster must be refreshed.
 ///
 /// With the policy `OrderedReady`, a step creates or deletes at most one pod. A pod that is being
 /// deleted blocks its successor until it is gone, so two pods of one name never run at the same
 /// time, even if a node is lost.
-pub fn decide<'a>(
-    set: &StatefulSet,
-    pods: &[&'a Pod],
-    revisions: &Revisions,
-    version: KubernetesVersion,
-    now: Time,
-) -> Decision<'a> {
+pub fn decide(set: &StatefulSet, roster: &Roster, revisions: &Revisions, version: KubernetesVersion) -> Decision {
     let mut decision =
-        Decision { creations: Vec::new(), deletions: Vec::new(), status: status(set, pods, revisions, now) };
-    if !set.meta.is_deleting() {
-        let slots = slots(set, pods);
-        if scale(set, &slots, pods, revisions, now, &mut decision) {
-            let outdated = outdated(set, &slots, revisions, version, now);
-            let outdated: Vec<&Pod> = outdated.into_iter().filter(|pod| !contains(&decision.deletions, pod)).collect();
-            let current = &mut decision.status.current_replicas;
-            *current = current.saturating_sub(outdated.len() as u64);
-            decision.deletions.extend(outdated);
-        }
+        Decision { creations: Vec::new(), deletions: Vec::new(), status: status(set, roster, revisions) };
+    if !set.meta.is_deleting() && scale(set, roster, revisions, &mut decision) {
+        let mut outdated = outdated(set, roster, version);
+        outdated.retain(|ordinal| !roster.results.vacant.contains(ordinal));
+        let current = &mut decision.status.current_replicas;
+        *current = current.saturating_sub(outdated.len() as u64);
+        decision.deletions.extend(outdated.into_iter().filter_map(|ordinal| Some(roster.pod(ordinal)?.name.clone())));
     }
     complete(set, &mut decision.status);
     decision
 }
 
-fn contains(pods: &[&Pod], pod: &Pod) -> bool {
-    pods.iter().any(|other| std::ptr::eq(*other, pod))
-}
-
-/// The pods in the order of their ordinals. `None` if a pod is missing.
-pub(super) fn slots<'a>(set: &StatefulSet, pods: &[&'a Pod]) -> Vec<Option<&'a Pod>> {
-    let ordinals = set.ordinals();
-    let mut slots = vec![None; (ordinals.end - ordinals.start) as usize];
-    for pod in pods {
-        if let Some(ordinal) = set.ordinal_of(&pod.meta.name).filter(|ordinal| ordinals.contains(ordinal)) {
-            slots[(ordinal - ordinals.start) as usize] = Some(*pod);
-        }
-    }
-    slots
-}
-
 /// Replaces missing and finished pods, then deletes those out of range. Returns whether an update
 /// may go on.
-fn scale<'a>(
-    set: &StatefulSet,
-    slots: &[Option<&'a Pod>],
-    pods: &[&'a Pod],
-    revisions: &Revisions,
-    now: Time,
-    decision: &mut Decision<'a>,
-) -> bool {
-    let is_ordered = set.spec.pod_management_policy == PodManagementPolicy::OrderedReady;
-    for (ordinal, slot) in set.ordinals().zip(slots) {
-        let is_settled = match slot {
-            None => {
-                decision.creations.push(versioned_pod(set, ordinal, revisions));
-                false
-            }
-            // Also pods that have succeeded, because that is how pods end when their node restarts.
-            Some(pod) if pod.status.phase.is_terminal() => {
-                if !pod.meta.is_deleting() {
-                    decision.deletions.push(pod);
-                }
-                false
-            }
-            Some(pod) => is_available(set, pod, now),
-        };
-        if is_ordered && !is_settled {
-            return false;
-        }
+fn scale(set: &StatefulSet, roster: &Roster, revisions: &Revisions, decision: &mut Decision) -> bool {
+    let Results { unsettled, vacant, condemned, unavailable, surplus, .. } = &roster.results;
+    let create_or_delete = |ordinal: &u64| match roster.pod(*ordinal) {
+        None => decision.creations.push(versioned_pod(set, *ordinal, revisions)),
+        Some(pod) => decision.deletions.push(pod.name.clone()),
+    };
+    if set.spec.pod_management_policy != PodManagementPolicy::OrderedReady {
+        vacant.iter().chain(surplus.iter().rev()).for_each(create_or_delete);
+        return true;
     }
-
-    let ordinals = set.ordinals();
-    let ordinal = |pod: &Pod| set.ordinal_of(&pod.meta.name).filter(|ordinal| !ordinals.contains(ordinal));
-    let mut condemned: Vec<(u64, &Pod)> = pods.iter().filter_map(|pod| Some((ordinal(pod)?, *pod))).collect();
-    condemned.order_by_key(|(ordinal, _)| std::cmp::Reverse(*ordinal));
-    let first_unavailable =
-        condemned.iter().rfind(|(_, pod)| !is_available(set, pod, now)).map(|(ordinal, _)| *ordinal);
-    for (ordinal, pod) in condemned {
-        let waits = !is_available(set, pod, now) && first_unavailable != Some(ordinal);
-        if !(pod.meta.is_deleting() || (is_ordered && waits)) {
-            decision.deletions.push(pod);
-        }
-        if is_ordered {
-            return false;
-        }
-    }
-    true
+    // The last pod waits if it and an earlier one are not available.
+    let may_go = |last: &&u64| surplus.contains(*last) && !(unavailable.contains(*last) && unavailable.len() > 1);
+    let next = match unsettled.first() {
+        Some(first) => Some(first).filter(|first| vacant.contains(*first)),
+        None => condemned.last().filter(may_go),
+    };
+    next.into_iter().for_each(create_or_delete);
+    unsettled.is_empty() && condemned.is_empty()
 }
 
-fn is_available(set: &StatefulSet, pod: &Pod, now: Time) -> bool {
-    pod.status.phase == Phase::Running && !pod.meta.is_deleting() && pod.is_available(set.spec.min_ready_seconds, now)
-}
-
-/// The pods to delete now, so that they are created again with the new revision.
-pub(super) fn outdated<'a>(
-    set: &StatefulSet,
-    slots: &[Option<&'a Pod>],
-    revisions: &Revisions,
-    version: KubernetesVersion,
-    now: Time,
-) -> Vec<&'a Pod> {
+/// The ordinals of the pods to delete now, so that they are created again with the new revision.
+pub(super) fn outdated(set: &StatefulSet, roster: &Roster, version: KubernetesVersion) -> Vec<u64> {
     let strategy = &set.spec.update_strategy;
     if strategy.kind == SetStrategyKind::OnDelete {
         return Vec::new();
     }
-    let is_available = |slot: &Option<&Pod>| slot.is_some_and(|pod| is_available(set, pod, now));
-    let is_outdated =
-        |pod: &&Pod| !pod.meta.is_deleting() && history::of_pod(&pod.meta) != Some(&revisions.update.meta.name);
+    let Results { unsettled, outdated, .. } = &roster.results;
     let rolling = strategy.rolling_update.clone().unwrap_or_default();
-    let partition = rolling.partition.unwrap_or(0) as usize;
-    let targets = slots.iter().skip(partition).rev();
+    let first = set.ordinals().start.saturating_add(rolling.partition.unwrap_or(0));
+    let targets = outdated.range(first..).rev().copied();
     // Since 1.35, the feature gate MaxUnavailableStatefulSet is on. A pod that isn't available then
     // blocks the update even if a newer template would replace it.
     if rolling.max_unavailable.is_some() || version >= KubernetesVersion::V1_35 {
-        let limit = rolling.max_unavailable.as_ref().and_then(|limit| limit.of(slots.len() as u64, false));
-        let limit = limit.unwrap_or(1).max(1) as usize;
-        let unavailable = slots.iter().filter(|slot| !is_available(slot)).count();
-        let room = limit.saturating_sub(unavailable);
-        return targets.filter_map(|slot| slot.filter(is_outdated)).take(room).collect();
+        let limit = rolling.max_unavailable.as_ref().and_then(|limit| limit.of(set.replicas(), false));
+        let room = (limit.unwrap_or(1).max(1) as usize).saturating_sub(unsettled.len());
+        return targets.take(room).collect();
     }
-    // One pod at a time. A pod that doesn't become available blocks the update.
-    for slot in targets {
-        if let Some(pod) = slot.filter(is_outdated) {
-            return vec![pod];
-        }
-        if !is_available(slot) {
-            break;
-        }
-    }
-    Vec::new()
+    // One pod at a time. A later pod that doesn't become available blocks the update.
+    targets.take(1).filter(|next| unsettled.last().is_none_or(|last| last <= next)).collect()
 }
 
-fn status(set: &StatefulSet, pods: &[&Pod], revisions: &Revisions, now: Time) -> StatefulSetStatus {
-    let count = |test: &dyn Fn(&Pod) -> bool| pods.iter().filter(|pod| test(pod)).count() as u64;
-    let is_ready = |pod: &Pod| pod.status.phase == Phase::Running && pod.is_ready();
-    let has = |pod: &Pod, revision: &ControllerRevision| {
-        !pod.meta.is_deleting() && history::of_pod(&pod.meta) == Some(&revision.meta.name)
-    };
+fn status(set: &StatefulSet, roster: &Roster, revisions: &Revisions) -> StatefulSetStatus {
+    let counts = roster.results.counts;
     StatefulSetStatus {
         observed_generation: set.meta.generation,
-        replicas: pods.len() as u64,
-        ready_replicas: count(&is_ready),
-        available_replicas: count(&|pod| is_ready(pod) && pod.is_available(set.spec.min_ready_seconds, now)),
-        current_replicas: count(&|pod| has(pod, revisions.current)),
-        updated_replicas: count(&|pod| has(pod, revisions.update)),
+        replicas: counts.replicas as u64,
+        ready_replicas: counts.ready as u64,
+        available_replicas: counts.available as u64,
+        current_replicas: counts.current as u64,
+        updated_replicas: counts.updated as u64,
         current_revision: revisions.current.meta.name.clone(),
         update_revision: revisions.update.meta.name.clone(),
         collision_count: 0,

@@ -13,6 +13,7 @@
 mod claims;
 mod decision;
 mod events;
+mod roster;
 #[cfg(test)]
 mod tests;
 
@@ -20,12 +21,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_base::planted::Bug;
-use clustersim_base::{Duration, KubernetesVersion, Time};
+use clustersim_base::{Duration, KubernetesVersion, Name, Time};
 use clustersim_objects::workload::StatefulSetStatus;
 use clustersim_objects::{ControllerRevision, Key, Kind, Object, Pod, StatefulSet, Stored};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Verb};
-pub use decision::{Decision, Revisions, decide};
+use decision::{Decision, Revisions, decide};
+use roster::{Roster, Rosters};
 
 use super::history::{self, Owner};
 use super::ownership::{self, Orphans};
@@ -40,6 +42,7 @@ pub struct StatefulSetController {
     version: KubernetesVersion,
     /// Pods and ControllerRevisions without a controller.
     orphans: Orphans,
+    rosters: Rosters,
 }
 
 /// The requests that a sync is waiting for.
@@ -59,12 +62,12 @@ pub enum Progress {
 
 impl StatefulSetController {
     pub fn new(workers: usize, version: KubernetesVersion) -> StatefulSetController {
-        StatefulSetController { workers, version, orphans: Orphans::default() }
+        StatefulSetController { workers, version, orphans: Orphans::default(), rosters: Rosters::default() }
     }
 
     /// Decides and sends the first requests. `written` is the revision that this sync has written.
     fn act(
-        &self,
+        &mut self,
         now: Time,
         stored: &Stored,
         written: Option<&Stored>,
@@ -74,20 +77,20 @@ impl StatefulSetController {
         let set = stateful_set(stored);
         let all = history::revisions(&set.meta.uid, written, cache);
         let Some(revisions) = Revisions::of(set, &all) else { return SyncResult::Retry };
-        let claim = ownership::claim(&stored.object, cache, &self.orphans, |pod| is_member(set, pod));
-        let pods: Vec<&Pod> = claim.pods.iter().map(|(_, pod)| *pod).collect();
-        let decision = decide(set, &pods, &revisions, self.version, now);
-        let mut steps = steps(set, &pods, &decision, cache);
+        let roster = self.rosters.refreshed((&stored.key, set), &revisions, cache, now, &mut out.recounts);
+        let decision = decide(set, roster, &revisions, self.version);
+        let mut steps = steps(set, roster, &decision, cache);
         if out.planted.has(Bug::OverduePodForced) {
-            let is_overdue = |pod: &&&Pod| pod.meta.deletion_timestamp.is_some_and(|at| at < now);
-            let force = |pod: &&Pod| Verb::Delete {
+            let pods = cache.controlled_by(&set.meta.uid, Kind::Pod).filter_map(|(_, pod)| pod.object.as_pod());
+            let is_overdue = |pod: &&Pod| pod.meta.deletion_timestamp.is_some_and(|at| at < now);
+            let force = |pod: &Pod| Verb::Delete {
                 key: Key::pod(&pod.meta.namespace, &pod.meta.name),
                 options: DeleteOptions { grace_period_seconds: Some(0), ..DeleteOptions::default() },
             };
-            steps.push_front(pods.iter().filter(is_overdue).map(force).collect());
+            steps.push_front(pods.filter(is_overdue).map(force).collect());
             steps.retain(|step: &Vec<Verb>| !step.is_empty());
         }
-        work(&stored.key, steps, decision.status, cache, out)
+        work(&stored.key, steps, decision.status, &mut self.rosters, cache, out)
     }
 }
 
@@ -113,19 +116,27 @@ impl Controller for StatefulSetController {
         match change.object() {
             Object::Pod(_) => {
                 self.orphans.observe(change);
+                self.rosters.pod_changed(change);
                 ownership::queue_owners(Kind::StatefulSet, change, cache, items);
             }
             Object::ControllerRevision(_) => self.orphans.observe(change),
             // A claim that is being deleted blocks the creation of its pod. Upstream tries again
             // with back-off.
             Object::PersistentVolumeClaim(claim) if change.new.is_none() => {
+                self.rosters.claim_changed(&change.key);
                 for (key, _) in cache.list_in(Kind::StatefulSet, &claim.meta.namespace) {
                     if claims::pod_of(key.name(), &claim.meta.name).is_some() {
                         items.add(key.clone());
                     }
                 }
             }
-            Object::StatefulSet(_) => items.add(change.key.clone()),
+            Object::PersistentVolumeClaim(_) => self.rosters.claim_changed(&change.key),
+            Object::StatefulSet(_) => {
+                if change.new.is_none() {
+                    self.rosters.forget(&change.key);
+                }
+                items.add(change.key.clone());
+            }
             _ => {}
         }
     }
@@ -136,17 +147,17 @@ impl Controller for StatefulSetController {
         if set.meta.is_deleting() {
             return SyncResult::Done;
         }
-        let claim = ownership::claim(&stored.object, cache, &self.orphans, |pod| is_member(set, pod));
-        let mut adopt = claim.adopt;
+        let is_member = |pod: &Pod| set.ordinal_of(&pod.meta.name).is_some();
+        let mut adopt = ownership::adoptable(&set.meta, &set.spec.selector, cache, &self.orphans, is_member);
         adopt.extend(ownership::orphaned_revisions(&set.meta.namespace, &set.spec.selector, cache, &self.orphans));
         if !adopt.is_empty() {
             out.send(Verb::Get { key: key.clone(), fresh: true });
             return SyncResult::Await(Progress::Adopting(adopt));
         }
-        if !claim.release.is_empty() {
-            for pod in claim.release {
-                out.send(ownership::release(pod, &set.meta.uid));
-            }
+        for pod in self.rosters.of(key, set, cache).results.strays.iter().filter_map(|pod| cache.get(pod)) {
+            out.send(ownership::release(pod, &set.meta.uid));
+        }
+        if out.sent() > 0 {
             return SyncResult::Await(Progress::Claiming);
         }
         if let Some(missing) = history::missing(&owner(set), &history::revisions(&set.meta.uid, None, cache)) {
@@ -178,8 +189,8 @@ impl Controller for StatefulSetController {
                     events::report(set, &sent, answers, out);
                 }
                 match answers.all_ok_or_gone() {
-                    true => work(key, steps, status, cache, out),
-                    false => finish(key, status, true, cache, out),
+                    true => work(key, steps, status, &mut self.rosters, cache, out),
+                    false => finish(key, status, true, &mut self.rosters, cache, out),
                 }
             }
             Progress::Finishing { failed: true } => SyncResult::Retry,
@@ -190,10 +201,6 @@ impl Controller for StatefulSetController {
 
 fn stateful_set(stored: &Stored) -> &StatefulSet {
     stored.object.as_stateful_set().expect("the key is that of a StatefulSet")
-}
-
-fn is_member(set: &StatefulSet, pod: &Pod) -> bool {
-    set.ordinal_of(&pod.meta.name).is_some()
 }
 
 fn owner(set: &StatefulSet) -> Owner<'_> {
@@ -207,7 +214,7 @@ fn owner(set: &StatefulSet) -> Owner<'_> {
 
 /// The requests for a decision. Each step waits for the previous one: claims come before their
 /// pods, and pods are created in growing batches.
-fn steps(set: &StatefulSet, pods: &[&Pod], decision: &Decision, cache: &Cache) -> VecDeque<Vec<Verb>> {
+fn steps(set: &StatefulSet, roster: &mut Roster, decision: &Decision, cache: &Cache) -> VecDeque<Vec<Verb>> {
     let mut steps = VecDeque::new();
     let ordinal = |pod: &Pod| set.ordinal_of(&pod.meta.name).expect("a pod of a StatefulSet has an ordinal");
     let missing = |pod: &Pod| {
@@ -217,7 +224,9 @@ fn steps(set: &StatefulSet, pods: &[&Pod], decision: &Decision, cache: &Cache) -
     };
 
     let mut of_claims = Vec::new();
-    for pod in pods {
+    for number in std::mem::take(&mut roster.unchecked) {
+        let pod = roster.pod(number).and_then(|pod| cache.pod(&Key::pod(&set.meta.namespace, &pod.name)));
+        let (Some(pod), before) = (pod, of_claims.len()) else { continue };
         for stored in claims::keys(set, ordinal(pod)).filter_map(|key| cache.get(&key)) {
             let claim = stored.object.as_persistent_volume_claim().expect("the key is that of a claim");
             if let Some(changed) = claims::with_owner(claim, set, &pod.meta, ordinal(pod)) {
@@ -227,6 +236,9 @@ fn steps(set: &StatefulSet, pods: &[&Pod], decision: &Decision, cache: &Cache) -
         }
         if pod.node.is_none() && pod.is_active() {
             of_claims.extend(missing(pod));
+        }
+        if of_claims.len() > before {
+            roster.unchecked.insert(number);
         }
     }
     steps.push_back(of_claims);
@@ -241,10 +253,8 @@ fn steps(set: &StatefulSet, pods: &[&Pod], decision: &Decision, cache: &Cache) -
         (creations, batch) = (later, (2 * batch).min(MAX_BATCH));
     }
 
-    let delete = |pod: &&Pod| Verb::Delete {
-        key: Key::pod(&pod.meta.namespace, &pod.meta.name),
-        options: DeleteOptions::default(),
-    };
+    let delete =
+        |pod: &Name| Verb::Delete { key: Key::pod(&set.meta.namespace, pod), options: DeleteOptions::default() };
     steps.push_back(decision.deletions.iter().map(delete).collect());
     steps.retain(|step| !step.is_empty());
     steps
@@ -255,10 +265,11 @@ fn work(
     key: &Key,
     mut steps: VecDeque<Vec<Verb>>,
     status: StatefulSetStatus,
+    rosters: &mut Rosters,
     cache: &Cache,
     out: &mut Requests<Key>,
 ) -> SyncResult<Progress> {
-    let Some(step) = steps.pop_front() else { return finish(key, status, false, cache, out) };
+    let Some(step) = steps.pop_front() else { return finish(key, status, false, rosters, cache, out) };
     for verb in &step {
         out.send(verb.clone());
     }
@@ -270,6 +281,7 @@ fn finish(
     key: &Key,
     status: StatefulSetStatus,
     failed: bool,
+    rosters: &mut Rosters,
     cache: &Cache,
     out: &mut Requests<Key>,
 ) -> SyncResult<Progress> {
@@ -279,9 +291,9 @@ fn finish(
     if set.spec.min_ready_seconds > 0 && status.available_replicas != set.replicas() {
         out.enqueue_after(key.clone(), Duration::from_secs(set.spec.min_ready_seconds));
     }
-    for old in excess_revisions(set, &status, &history::revisions(&set.meta.uid, None, cache), |name| {
-        cache.controlled_by(&set.meta.uid, Kind::Pod).any(|(_, pod)| history::of_pod(pod.object.meta()) == Some(name))
-    }) {
+    let in_use = &rosters.of(key, set, cache).results.revisions;
+    let has_pods = |name: &Name| in_use.contains_key(&Some(name.clone()));
+    for old in excess_revisions(set, &status, &history::revisions(&set.meta.uid, None, cache), has_pods) {
         out.send(Verb::Delete { key: old, options: DeleteOptions::default() });
     }
     if set.status != status {
@@ -300,7 +312,7 @@ fn excess_revisions(
     set: &StatefulSet,
     status: &StatefulSetStatus,
     revisions: &[ControllerRevision],
-    has_pods: impl Fn(&clustersim_base::Name) -> bool,
+    has_pods: impl Fn(&Name) -> bool,
 ) -> Vec<Key> {
     let is_live = |revision: &ControllerRevision| {
         let name = &revision.meta.name;
@@ -328,9 +340,10 @@ const STEADY_STATE: SteadyState = SteadyState {
     finished: |set, dependents, now| {
         let set = stateful_set(set);
         let revision = history::new(&owner(set), 1);
-        let pods: Vec<&Pod> = dependents.pods.iter().map(|(_, pod)| *pod).collect();
         let revisions = Revisions { current: &revision, update: &revision };
-        StatefulSet { status: decide(set, &pods, &revisions, KubernetesVersion::default(), now).status, ..set.clone() }
+        let mut roster = Roster::new(set, dependents.pods.iter().map(|(_, pod)| *pod));
+        roster.refresh(&revisions, now);
+        StatefulSet { status: decide(set, &roster, &revisions, KubernetesVersion::default()).status, ..set.clone() }
             .into()
     },
 };

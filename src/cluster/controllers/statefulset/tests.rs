@@ -4,7 +4,7 @@ use clustersim_test_support::upstream_cases::{check, expect};
 use serde_json::{Value, json};
 
 use super::claims::ClaimOwner;
-use super::decision::{outdated, slots};
+use super::decision::outdated;
 use super::*;
 use crate::adapter::Adapter;
 use crate::testing::World;
@@ -53,6 +53,12 @@ impl Model {
         model
     }
 
+    fn roster(&self, revisions: &Revisions) -> Roster {
+        let mut roster = Roster::new(&self.set, &self.pods);
+        roster.refresh(revisions, NOW);
+        roster
+    }
+
     /// One sync. Returns whether it has changed anything.
     fn sync(&mut self) -> bool {
         if let Some((revision, _)) = history::missing(&owner(&self.set), &self.revisions) {
@@ -61,9 +67,8 @@ impl Model {
         }
         let revisions = Revisions::of(&self.set, &self.revisions).expect("a revision was recorded");
         let pods: Vec<&Pod> = self.pods.iter().collect();
-        let Decision { creations, deletions, status } =
-            decide(&self.set, &pods, &revisions, KubernetesVersion::default(), NOW);
-        let deleted: Vec<_> = deletions.iter().map(|pod| pod.meta.name.clone()).collect();
+        let Decision { creations, deletions: deleted, status } =
+            decide(&self.set, &self.roster(&revisions), &revisions, KubernetesVersion::default());
         let has_pods = |name: &_| pods.iter().any(|pod| history::of_pod(&pod.meta) == Some(name));
         let excess = excess_revisions(&self.set, &status, &self.revisions, has_pods);
         let changed = !creations.is_empty() || !deleted.is_empty() || status != self.set.status;
@@ -191,8 +196,7 @@ fn play_max_unavailable(case: &Value) -> Result<(), String> {
     }
     let new = history::new(&owner(&model.set), 2);
     let revisions = Revisions { current: &model.revisions[0], update: &new };
-    let pods: Vec<&Pod> = model.pods.iter().collect();
-    let deleted = outdated(&model.set, &slots(&model.set, &pods), &revisions, KubernetesVersion::default(), NOW);
+    let deleted = outdated(&model.set, &model.roster(&revisions), KubernetesVersion::default());
     expect("deleted", deleted.len(), case["want"]["deleted"].clone())
 }
 
@@ -203,10 +207,9 @@ fn a_new_template_frees_a_stuck_parallel_update_only_before_1_35() {
     model.pods[2].status.phase = Phase::Pending;
     let new = history::new(&owner(&model.set), 2);
     let revisions = Revisions { current: &model.revisions[0], update: &new };
-    let pods: Vec<&Pod> = model.pods.iter().collect();
     let deleted = |version| {
-        let deletions = decide(&model.set, &pods, &revisions, version, NOW).deletions;
-        deletions.iter().map(|pod| pod.meta.name.to_string()).collect::<Vec<_>>()
+        let deletions = decide(&model.set, &model.roster(&revisions), &revisions, version).deletions;
+        deletions.iter().map(ToString::to_string).collect::<Vec<_>>()
     };
     assert_eq!(deleted(KubernetesVersion::V1_34), ["web-2"]);
     assert_eq!(deleted(KubernetesVersion::V1_35), [""; 0]);
@@ -266,6 +269,28 @@ fn a_pod_that_is_being_deleted_is_replaced_only_when_it_is_gone() {
     world.store(&lost, None);
     world.run_until_idle();
     assert_ne!(uid(&world), before);
+}
+
+#[test]
+fn a_scale_down_in_order_waits_while_the_last_pod_and_an_earlier_surplus_one_are_not_ready() {
+    let mut model = Model::new(set(&json!({"replicas": 4})));
+    model.set.spec.replicas = Some(1);
+    [2, 3].into_iter().for_each(|ordinal| model.pods[ordinal].status.phase = Phase::Pending);
+    model.sync();
+    assert_eq!(model.ordinals(), [0, 1, 2, 3]);
+    set_ready(&mut model.pods[2]);
+    model.sync();
+    assert_eq!(model.ordinals(), [0, 1, 2]);
+}
+
+#[test]
+fn a_deleted_claim_of_a_pending_pod_is_created_again() {
+    let templates = json!([{"metadata": {"name": "my-data"}, "spec": {"accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": "1Gi"}}}}]);
+    let (mut world, _) = world(&json!({"volumeClaimTemplates": templates}));
+    world.store(&Key::new(Kind::PersistentVolumeClaim, "default", "my-data-web-0"), None);
+    world.run_until_idle();
+    assert_eq!(world.cache.count(Kind::PersistentVolumeClaim), 1);
 }
 
 #[test]

@@ -143,7 +143,7 @@ impl Constraint<'_> {
     fn counted(&self, cycle: Cycle<'_>, mut found: impl FnMut(Slot, i64)) {
         let Some(selector) = self.selector.as_ref().filter(|selector| !selector.is_empty()) else { return };
         let exists = &cycle.snapshot.nodes().columns().exists;
-        for class in cycle.snapshot.classes().candidates(cycle.pod.namespace(), selector) {
+        for class in cycle.snapshot.classes().merged_candidates(cycle.pod.namespace(), selector) {
             if !class.key.terminating && selector.matches(&class.key.labels) {
                 for (slot, count) in &class.nodes {
                     // Pods may be bound to a node that no longer exists.
