@@ -89,6 +89,10 @@ pub struct Whatif {
     /// The most virtual time from the first change on. Runs end earlier once they are steady.
     #[arg(long, value_name = "T", default_value = "30m", value_parser = |text: &str| time(text, 1))]
     until: Duration,
+    /// Simulate every heartbeat, and the run without the change even if the cluster is idle. This
+    /// is slower, and gives the same answer.
+    #[arg(long)]
+    exact: bool,
     /// The share of a Service's requests that may fail in any minute. One request always may.
     #[arg(long, value_name = "PERCENT", default_value = "0.1%", value_parser = share)]
     max_failed: f64,
@@ -261,6 +265,7 @@ impl Whatif {
             recursive: self.recursive,
             namespace: self.namespace.clone(),
             accepted: self.accept.clone(),
+            exact: self.exact,
             sets: self.set.clone(),
             force: self.drain_force,
             surge: self.surge,

@@ -52,6 +52,7 @@ mod templates;
 mod tidy;
 mod traffic;
 mod whatif;
+mod whatif_cost;
 mod workloads;
 
 // Shared by the modules above.

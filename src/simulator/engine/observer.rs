@@ -89,6 +89,15 @@ struct Ancestry {
     workload: Option<u32>,
 }
 
+/// What has changed in a period. A key may occur more than once.
+#[derive(Default)]
+pub struct Changes {
+    /// Each new version of an object, and the last version of each deleted one.
+    pub objects: Vec<Stored>,
+    /// The top-level workloads whose numbers of pods may have changed.
+    pub workloads: Vec<Key>,
+}
+
 /// Tracks the committed state of all objects and records facts about its changes.
 #[derive(Default)]
 pub struct Observer {
@@ -117,6 +126,8 @@ pub struct Observer {
     revision: Revision,
     /// The numbers of the [`Observer::touched`] workloads.
     touched: Vec<u32>,
+    /// `None` unless they are collected.
+    changes: Option<Changes>,
 }
 
 impl Observer {
@@ -161,6 +172,9 @@ impl Observer {
             }
             let commit = Commit { at, revision: applied.revision, cause: applied.cause };
             let new = stored(&key, event);
+            if let Some(changes) = &mut self.changes {
+                changes.objects.extend(new.as_ref().or_else(|| self.truth.get(&key)).cloned());
+            }
             if key.kind() == Kind::Pod {
                 self.change_pod(commit, &key, new, recorder, out).into_iter().flatten().for_each(|it| touched.push(it));
             } else if let Some(workload) = self.change_other(commit, &key, new, recorder, out) {
@@ -172,7 +186,20 @@ impl Observer {
         for &number in &touched {
             self.retally(at, number, Cause::revision(applied.revision), recorder, out);
         }
+        if let Some(changes) = &mut self.changes {
+            changes.workloads.extend(touched.iter().map(|number| self.workloads[*number as usize].key.clone()));
+        }
         self.touched = touched;
+    }
+
+    /// Collects changes from now on, apart from those of Leases.
+    pub fn collect_changes(&mut self) {
+        self.changes.get_or_insert_default();
+    }
+
+    /// Returns and clears the collected changes.
+    pub fn take_changes(&mut self) -> Changes {
+        self.changes.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// The workloads that the last [`Observer::committed`] has changed, in key order. Their

@@ -31,6 +31,8 @@ pub struct Question {
     pub namespace: Option<String>,
     /// The names of the unknowns that don't make the verdict unsure.
     pub accepted: Vec<String>,
+    /// Whether every heartbeat and every run without the changes is simulated.
+    pub exact: bool,
     /// Changes of the scenario, as `PATH=VALUE`.
     pub sets: Vec<String>,
     /// Whether drains delete pods without a controller.

@@ -2,12 +2,12 @@
 //! workload, over time. A pod on a lost node is not ready, whatever the control plane believes.
 //! The gauge of a drained node has the pods that the drain must evict.
 
-use clustersim_base::{Duration, Map, Name, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Map, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_controllers::deployment;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
-use clustersim_objects::{IntOrPercent, Key, Kind, Object, Pod, Stored};
-use clustersim_simulator::engine::observer::Observer;
+use clustersim_objects::{IntOrPercent, Key, Kind, LabelIndex, Labels, Object, Pod, Shared, Stored};
+use clustersim_simulator::engine::observer::{Changes, Observer, Tally};
 use clustersim_simulator::engine::plan::{Action, Drain};
 
 use super::experiment::Experiment;
@@ -28,8 +28,6 @@ pub struct Level {
 #[derive(Clone, Debug, Default)]
 pub struct Gauge {
     pub levels: Vec<(Time, Level)>,
-    /// When the level was last set.
-    seen: Time,
 }
 
 /// The times in which an object had too few pods.
@@ -48,6 +46,12 @@ pub struct Dip {
 impl Gauge {
     pub fn last(&self) -> Level {
         self.levels.last().map(|(_, level)| *level).unwrap_or_default()
+    }
+
+    /// The gauge of a run that ends earlier. `None` if the object does not exist by then.
+    pub fn until(&self, end: Time) -> Option<Gauge> {
+        let levels: Vec<_> = self.levels.iter().copied().take_while(|(at, _)| *at <= end).collect();
+        (!levels.is_empty()).then_some(Gauge { levels })
     }
 
     /// Each level with its beginning and its end.
@@ -76,36 +80,139 @@ impl Gauge {
         if self.levels.is_empty() || self.last() != level {
             self.levels.push((now, level));
         }
-        self.seen = now;
     }
 }
 
 /// By the key of the Service, budget, workload or node.
 pub type Gauges = SortedMap<Key, Gauge>;
 
-/// The state that one reading leaves for the next.
+type Objects = SortedMap<Key, Stored>;
+
+/// The state that one reading leaves for the next, which then looks only at what has changed.
+#[derive(Default)]
 pub struct Readings {
-    /// The ready, wanted and needed pods of each object.
-    last: Vec<(Key, [u64; 3])>,
+    /// Whether the other fields cover all objects.
+    is_complete: bool,
     lost_nodes: SortedSet<Name>,
-    /// The pods that were ready when their node was lost.
-    dead: Vec<Key>,
-    /// The drains of the changes.
-    drains: Vec<Drain>,
+    /// The pods that were ready when their node was lost, and still count as ready.
+    dead: Map<Key, DeadPod>,
+    dead_by_label: LabelIndex<Key>,
+    /// Their number, by workload.
+    dead_of: Map<Key, u64>,
+    /// The ready endpoints by Service and EndpointSlice.
+    endpoints: Map<Key, Map<Key, u64>>,
+    /// The Service of each EndpointSlice.
+    services: Map<Key, Key>,
+    /// The drains of the changes by node, each with the pods that it must evict.
+    drains: Map<Name, (Drain, Set<Key>)>,
+}
+
+struct DeadPod {
+    workload: Key,
+    labels: Shared<Labels>,
 }
 
 impl Readings {
     pub fn new(experiment: &Experiment) -> Readings {
         let steps = experiment.changes.iter().flat_map(|change| &change.steps);
-        let drains = steps.flat_map(|step| drains(experiment.action(*step))).cloned().collect();
-        Readings { last: Vec::new(), lost_nodes: SortedSet::new(), dead: Vec::new(), drains }
+        let drains = steps.flat_map(|step| drains(experiment.action(*step)));
+        let drains = drains.map(|drain| (drain.node.clone(), (drain.clone(), Set::default()))).collect();
+        Readings { drains, ..Readings::default() }
     }
 
     /// Notes that these nodes have no power from now on.
     pub fn lose(&mut self, nodes: &SortedSet<Name>, observer: &Observer) {
-        let pods = state::pods(observer).filter(|(_, pod)| is_dead(pod, nodes));
-        self.dead = pods.map(|(key, _)| key.clone()).collect();
-        self.lost_nodes = nodes.clone();
+        for (key, pod) in state::pods(observer) {
+            if is_dead(pod, nodes) && !self.dead.contains_key(key) {
+                let workload = observer.workload_of_pod(key).unwrap_or(key).clone();
+                *self.dead_of.entry(workload.clone()).or_default() += 1;
+                self.dead_by_label.insert(key.namespace(), &pod.meta.labels, key);
+                self.dead.insert(key.clone(), DeadPod { workload, labels: pod.meta.labels.clone() });
+            }
+        }
+        (self.lost_nodes, self.is_complete) = (nodes.clone(), false);
+    }
+
+    /// Adds the levels that the `changes` since the last reading have brought. `before` has the
+    /// objects before the first change.
+    pub fn read(&mut self, gauges: &mut Gauges, changes: &Changes, now: Time, observer: &Observer, before: &Objects) {
+        let mut affected = changes.workloads.clone();
+        changes.objects.iter().for_each(|stored| self.note(stored, observer, &mut affected));
+        if !std::mem::replace(&mut self.is_complete, true) {
+            observer.objects().values().for_each(|stored| self.note(stored, observer, &mut affected));
+        }
+        for key in affected {
+            if let Some([ready, wanted, needed]) = self.level(&key, observer, before) {
+                gauges.entry(key).or_default().set(now, ready, wanted, needed);
+            } else if let Some(gauge) = gauges.get_mut(&key) {
+                // The clients of a deleted Service still need it.
+                let needed = if key.kind() == Kind::Service { gauge.last().needed } else { 0 };
+                gauge.set(now, 0, needed, needed);
+            }
+        }
+    }
+
+    /// Takes in a changed or deleted object, and adds the keys of the gauges that depend on it.
+    fn note(&mut self, Stored { key, object, .. }: &Stored, observer: &Observer, affected: &mut Vec<Key>) {
+        if let Some(seen) = object.as_pod() {
+            let pod = || state::get(observer, key).and_then(Object::as_pod);
+            if self.dead.contains_key(key)
+                && !pod().is_some_and(|pod| is_dead(pod, &self.lost_nodes))
+                && let Some(DeadPod { workload, labels }) = self.dead.remove(key)
+            {
+                // The status of its budget follows.
+                self.dead_by_label.remove(key.namespace(), &labels, key);
+                *self.dead_of.entry(workload).or_default() -= 1;
+            }
+            if let Some((drain, pods)) = seen.node.as_ref().and_then(|node| self.drains.get_mut(node)) {
+                let goes = |pod: &Pod| pod.node == seen.node && !pod.status.phase.is_terminal() && drain.deletes(pod);
+                _ = if pod().is_some_and(goes) { pods.insert(key.clone()) } else { pods.remove(key) };
+                affected.push(Key::node(&drain.node));
+            }
+        } else if key.kind() == Kind::EndpointSlice {
+            if let Some(service) = self.services.remove(key) {
+                self.endpoints.entry(service.clone()).or_default().remove(key);
+                affected.push(service);
+            }
+            let Some(slice) = state::get(observer, key).and_then(Object::as_endpoint_slice) else { return };
+            let Some(service) = slice.meta.label(SERVICE_NAME_LABEL) else { return };
+            let ready = slice.endpoints.iter().filter(|endpoint| endpoint.conditions.ready);
+            let ready = ready.filter(|it| it.node_name.as_ref().is_none_or(|node| !self.lost_nodes.contains(node)));
+            let service = Key::new(Kind::Service, key.namespace(), service);
+            self.endpoints.entry(service.clone()).or_default().insert(key.clone(), ready.count() as u64);
+            self.services.insert(key.clone(), service.clone());
+            affected.push(service);
+        } else {
+            affected.push(key.clone());
+        }
+    }
+
+    /// The ready, wanted and needed pods of an object. `None` if it is gone, or has no gauge.
+    fn level(&self, key: &Key, observer: &Observer, before: &Objects) -> Option<[u64; 3]> {
+        let object = state::get(observer, key)?;
+        if let Some(service) = object.as_service() {
+            let needed = u64::from(!service.spec.selector.is_empty() && service.spec.kind != "ExternalName");
+            return Some([self.endpoints.get(key).map_or(0, |slices| slices.values().sum()), needed, needed]);
+        }
+        if let Some(budget) = object.as_pod_disruption_budget() {
+            let selectors = budget.spec.selector.iter();
+            let dead = selectors.flat_map(|it| self.dead_by_label.candidates(key.namespace(), it.required()));
+            let (dead, status) = (dead.filter(|pod| budget.selects(&self.dead[*pod].labels)).count(), &budget.status);
+            let healthy = status.current_healthy.saturating_sub(dead as u64);
+            return Some([healthy, status.expected_pods, status.desired_healthy]);
+        }
+        if let Some(node) = object.as_node() {
+            let pods = self.drains.get(&node.meta.name)?.1.len() as u64;
+            return Some([pods, if node.spec.unschedulable { 0 } else { pods }, 0]);
+        }
+        if !state::keeps_pods_running(object) {
+            return None;
+        }
+        let Tally { ready, wanted, .. } = observer.tally(key);
+        let ready = ready.saturating_sub(self.dead_of.get(key).copied().unwrap_or(0));
+        let is_updated = || before.get(key).is_some_and(|old| !state::same_template(&old.object, object));
+        let rolls = ready < wanted && is_updated() && object.rollout().is_some_and(|it| it.is_update);
+        Some([ready, wanted, if rolls { wanted.saturating_sub(max_unavailable(object, wanted)) } else { 0 }])
     }
 }
 
@@ -119,72 +226,6 @@ pub fn drains(action: &Action) -> Vec<&Drain> {
         return replacement.pairs.iter().map(|pair| &pair.drain).collect();
     }
     if let Action::Drain(drain) = action { vec![drain] } else { Vec::new() }
-}
-
-/// Adds the levels that differ from the `last` ones. `before` has the objects before the change.
-pub fn read(gauges: &mut Gauges, kept: &mut Readings, now: Time, observer: &Observer, before: &SortedMap<Key, Stored>) {
-    let Readings { last, lost_nodes, dead, drains } = kept;
-    let pod =
-        |key: &Key| state::get(observer, key).filter(|it| it.as_pod().is_some_and(|pod| is_dead(pod, lost_nodes)));
-    dead.retain(|key| pod(key).is_some());
-    let (mut dead_of_workload, mut dead_in) = (Map::<&Key, u64>::default(), Map::<&str, Vec<&Object>>::default());
-    for key in dead.iter() {
-        *dead_of_workload.entry(observer.workload_of_pod(key).unwrap_or(key)).or_default() += 1;
-        dead_in.entry(key.namespace()).or_default().extend(pod(key));
-    }
-    let mut readings = Vec::with_capacity(last.len());
-    let mut set =
-        |key: &Key, ready: u64, wanted: u64, needed: u64| readings.push((key.clone(), [ready, wanted, needed]));
-    let mut endpoints: Map<(&str, &str), u64> = Map::default();
-    for slice in state::all(observer, Kind::EndpointSlice).filter_map(|(_, object)| object.as_endpoint_slice()) {
-        let Some(service) = slice.meta.label(SERVICE_NAME_LABEL) else { continue };
-        let ready = slice.endpoints.iter().filter(|endpoint| endpoint.conditions.ready);
-        let ready = ready.filter(|it| it.node_name.as_ref().is_none_or(|node| !lost_nodes.contains(node))).count();
-        *endpoints.entry((slice.meta.namespace.as_str(), service.as_str())).or_default() += ready as u64;
-    }
-    for (key, object) in state::all(observer, Kind::Service) {
-        let Some(service) = object.as_service() else { continue };
-        let needed = u64::from(!service.spec.selector.is_empty() && service.spec.kind != "ExternalName");
-        set(key, endpoints.get(&(key.namespace(), key.name())).copied().unwrap_or(0), needed, needed);
-    }
-    for (key, object) in state::all(observer, Kind::PodDisruptionBudget) {
-        let Some(status) = object.as_pod_disruption_budget().map(|budget| &budget.status) else { continue };
-        let dead = dead_in.get(key.namespace()).into_iter().flatten().filter(|pod| state::covers(object, pod)).count();
-        set(key, status.current_healthy.saturating_sub(dead as u64), status.expected_pods, status.desired_healthy);
-    }
-    for drain in drains.iter() {
-        let Some(node) = state::node(observer, &drain.node) else { continue };
-        // Only one node is cordoned at a time, as a rule. The others keep their first count.
-        let key = Key::node(&drain.node);
-        let known = gauges.get(&key).filter(|_| !node.spec.unschedulable).map(|gauge| gauge.last().ready);
-        let pods =
-            || state::pods(observer).filter(|(_, pod)| pod.node.as_ref() == Some(&drain.node) && drain.deletes(pod));
-        let pods = known.unwrap_or_else(|| pods().count() as u64);
-        set(&key, pods, if node.spec.unschedulable { 0 } else { pods }, 0);
-    }
-    for (key, object) in state::workloads(observer) {
-        let mut tally = observer.tally(key);
-        tally.ready = tally.ready.saturating_sub(dead_of_workload.get(key).copied().unwrap_or(0));
-        let is_updated = || before.get(key).is_some_and(|old| !state::same_template(&old.object, object));
-        let rolls = tally.ready < tally.wanted && is_updated() && object.rollout().is_some_and(|it| it.is_update);
-        let needed = if rolls { tally.wanted.saturating_sub(max_unavailable(object, tally.wanted)) } else { 0 };
-        set(key, tally.ready, tally.wanted, needed);
-    }
-    let has_same_keys = readings.iter().map(|(key, _)| key).eq(last.iter().map(|(key, _)| key));
-    for (index, (key, numbers @ [ready, wanted, needed])) in readings.iter().enumerate() {
-        if !has_same_keys || last[index].1 != *numbers {
-            gauges.entry(key.clone()).or_default().set(now, *ready, *wanted, *needed);
-        }
-    }
-    *last = readings;
-    if has_same_keys {
-        return;
-    }
-    // The clients of a deleted Service still need it.
-    for (key, gauge) in gauges.iter_mut().filter(|(_, gauge)| gauge.seen != now) {
-        let needed = if key.kind() == Kind::Service { gauge.last().needed } else { 0 };
-        gauge.set(now, 0, needed, needed);
-    }
 }
 
 /// How many pods the strategy of a workload allows to be missing in a roll-out.

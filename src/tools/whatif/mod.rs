@@ -41,6 +41,7 @@ mod state;
 mod system;
 pub mod text;
 mod trial;
+mod unchanged;
 mod unknown;
 mod webhooks;
 
@@ -56,7 +57,7 @@ use clustersim_simulator::engine::steps::pods_left;
 use experiment::Experiment;
 pub use play::Unplayable;
 use play::{Measured, Player};
-pub use runs::answer;
+pub use runs::{answer, answers};
 
 /// Both runs of a seed, at their end.
 struct Comparison<'c> {

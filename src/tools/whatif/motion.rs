@@ -1,11 +1,11 @@
 //! Whether a cluster is steady. Silence alone does not show that: a pod may need minutes to start,
 //! and pods stay on a lost node for five minutes.
 
-use clustersim_base::{Name, SortedSet};
+use clustersim_base::{Map, Name, SortedSet};
 use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::node::taints::UNREACHABLE;
-use clustersim_objects::{Key, Phase, Pod, Taint, TaintEffect, Uid};
-use clustersim_simulator::engine::observer::Observer;
+use clustersim_objects::{Key, Kind, Node, Object, Phase, Pod, Stored, Taint, TaintEffect, Uid};
+use clustersim_simulator::engine::observer::{Changes, Observer};
 
 use super::state;
 
@@ -18,15 +18,68 @@ pub enum Motion {
     Moving,
 }
 
-/// The motion of the whole cluster, apart from the `ignored` pods. `lost` are nodes without power.
-pub fn of_cluster(observer: &Observer, lost: &SortedSet<Name>, ignored: &SortedSet<Uid>) -> Motion {
-    let is_unnoticed = lost.iter().any(|name| state::node(observer, name).is_some_and(|node| node.is_ready()));
-    let mut tallies = state::workloads(observer).map(|(key, _)| observer.tally(key));
-    if is_unnoticed || tallies.any(|tally| tally.available < tally.ready) {
-        return Motion::Moving;
+/// The objects that may be in motion. An object that is found still stays out until it changes, or
+/// until a node comes, goes or changes its state.
+#[derive(Default)]
+pub struct Restless {
+    /// Whether `pods` and `workloads` have all that are not still.
+    is_complete: bool,
+    pods: SortedSet<Key>,
+    workloads: SortedSet<Key>,
+    nodes: Map<Key, NodeState>,
+}
+
+/// What the motion of a node's pods depends on: whether it is ready, and its taints.
+type NodeState = (bool, Vec<Taint>);
+
+fn state_of(node: &Node) -> NodeState {
+    (node.is_ready(), node.spec.taints.to_vec())
+}
+
+impl Restless {
+    pub fn note(&mut self, changes: &Changes, observer: &Observer) {
+        self.workloads.extend(changes.workloads.iter().cloned());
+        for Stored { key, .. } in &changes.objects {
+            if key.kind() == Kind::Pod {
+                self.pods.insert(key.clone());
+            } else if key.kind() == Kind::Node {
+                self.is_complete &= self.nodes.get(key) == state::node(observer, key.name()).map(state_of).as_ref();
+            }
+        }
     }
-    let pods = state::pods(observer).filter(|(_, pod)| !ignored.contains(&pod.meta.uid));
-    pods.map(|(key, pod)| of_pod(observer, key, pod)).max().unwrap_or(Motion::Still)
+
+    /// The motion of the whole cluster, apart from the `ignored` pods. `lost` are nodes without
+    /// power.
+    pub fn motion(&mut self, observer: &Observer, lost: &SortedSet<Name>, ignored: &SortedSet<Uid>) -> Motion {
+        if lost.iter().any(|name| state::node(observer, name).is_some_and(Node::is_ready)) {
+            return Motion::Moving;
+        }
+        if !std::mem::replace(&mut self.is_complete, true) {
+            self.pods = state::pods(observer).map(|(key, _)| key.clone()).collect();
+            self.workloads = state::workloads(observer).map(|(key, _)| key.clone()).collect();
+            let nodes = state::all(observer, Kind::Node);
+            self.nodes = nodes.filter_map(|(key, it)| Some((key.clone(), state_of(it.as_node()?)))).collect();
+        }
+        self.workloads.retain(|key| {
+            let tally = observer.tally(key);
+            tally.available < tally.ready && state::get(observer, key).is_some_and(state::keeps_pods_running)
+        });
+        let mut motion = if self.workloads.is_empty() { Motion::Still } else { Motion::Moving };
+        let mut still = Vec::new();
+        for key in &self.pods {
+            let pod = state::get(observer, key).and_then(Object::as_pod);
+            let pod = pod.filter(|pod| !pod.status.phase.is_terminal() && !ignored.contains(&pod.meta.uid));
+            match pod.map_or(Motion::Still, |pod| of_pod(observer, key, pod)) {
+                Motion::Still => still.push(key.clone()),
+                other => motion = motion.max(other),
+            }
+            if motion == Motion::Moving {
+                break;
+            }
+        }
+        still.iter().for_each(|key| _ = self.pods.remove(key));
+        motion
+    }
 }
 
 pub fn of_pod(observer: &Observer, key: &Key, pod: &Pod) -> Motion {

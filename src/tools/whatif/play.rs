@@ -9,15 +9,15 @@ use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::Options;
-use clustersim_simulator::engine::observer::Observer;
+use clustersim_simulator::engine::observer::{Changes, Observer};
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::recorder::Recorder;
 use clustersim_simulator::host::sim::Run;
 
 use super::experiment::{Experiment, PlannedChange, targets};
-use super::gauges::{self, Gauges, Readings};
-use super::motion::{self, Motion};
-use super::requests::RequestLog;
+use super::gauges::{Gauges, Readings};
+use super::motion::{self, Motion, Restless};
+use super::requests::{self, RequestLog, Requests};
 use super::{control_plane, state};
 
 /// The longest wait for a steady cluster before the first change.
@@ -44,7 +44,7 @@ pub enum Unplayable {
 }
 
 /// What is measured in both runs.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Measured {
     /// When the first change began, or would have.
     pub begin: Time,
@@ -74,16 +74,17 @@ pub struct Touched {
 pub struct Player<'e> {
     experiment: &'e Experiment,
     run: Run,
-    /// The Service of each client.
-    services: Vec<Key>,
+    /// The requests of each client, in each second since the first change.
+    requests: Vec<Vec<Requests>>,
+    /// The end of the last second in which a request has failed.
+    last_failure: Option<Time>,
     /// The number of facts that were read.
     read: usize,
     /// The facts that the changes have caused.
     effects: Set<FactId>,
     /// The pods that were not steady before the change.
     ignored: SortedSet<Uid>,
-    /// The last fact about any object, and the last motion.
-    last_fact: Time,
+    restless: Restless,
     last_motion: Time,
     /// The losses with a time of their own that have not begun.
     timed: Vec<(Time, &'e PlannedChange)>,
@@ -114,17 +115,39 @@ pub struct Player<'e> {
 }
 
 impl<'e> Player<'e> {
-    /// Simulates until the first change can begin.
-    pub fn steady(experiment: &'e Experiment, plan: Plan) -> Result<Player<'e>, Unplayable> {
-        let run = Run::new(plan, Options::default());
+    /// Simulates until the first change can begin, and lets `rest` go on. If heartbeats were counted
+    /// that should have been simulated, both start again.
+    pub fn simulate<T>(
+        experiment: &'e Experiment,
+        plan: &Plan,
+        rest: &dyn Fn(&mut Player<'e>) -> Result<T, Unplayable>,
+    ) -> Result<(Player<'e>, T), Unplayable> {
+        let mut exact = experiment.question.exact;
+        loop {
+            let mut player = Player::steady(experiment, plan.clone(), exact)?;
+            let result = rest(&mut player);
+            if exact || !player.run.engine.counting.is_void() {
+                return Ok((player, result?));
+            }
+            exact = true;
+        }
+    }
+
+    fn steady(experiment: &'e Experiment, plan: Plan, exact: bool) -> Result<Player<'e>, Unplayable> {
+        let mut run = Run::new(plan, Options::default());
+        if !exact {
+            run.count_heartbeats(experiment.changes.iter().filter(|change| change.loss.is_some()).count());
+        }
+        run.engine.actors.observer.collect_changes();
         let mut player = Player {
             experiment,
-            services: run.engine.actors.traffic_services(),
+            requests: vec![Vec::new(); run.plan.traffic.len()],
+            last_failure: None,
             run,
             read: 0,
             effects: Set::default(),
             ignored: SortedSet::new(),
-            last_fact: Time::ZERO,
+            restless: Restless::default(),
             last_motion: experiment.ready_at,
             timed: Vec::new(),
             readings: Readings::new(experiment),
@@ -173,16 +196,22 @@ impl<'e> Player<'e> {
         self.before.get(key).map(|stored| &*stored.object)
     }
 
+    /// Whether a request has failed since the cluster came to rest.
+    pub fn requests_have_failed(&self) -> bool {
+        self.last_failure.is_some_and(|at| at + CALM.scale(1, 2) >= self.now())
+    }
+
     /// The actions that have begun.
     pub fn actions(&self) -> impl DoubleEndedIterator<Item = &'e Action> {
         self.steps.keys().map(|step| self.experiment.action(*step))
     }
 
     /// Simulates the run without the changes.
-    pub fn leave_alone(mut self, end: Time) -> Result<Measured, Unplayable> {
+    pub fn leave_alone(&mut self, end: Time) -> Result<(), Unplayable> {
+        self.run.engine.counting.expect_no_further_faults();
         self.run_until(end)?;
         self.end_measuring();
-        Ok(self.measured)
+        Ok(())
     }
 
     /// Simulates the run with the changes. After a command that fails or does not end, no other
@@ -247,12 +276,17 @@ impl<'e> Player<'e> {
                 self.unhealthy.push(format!("{} (Pending in the dump, but runs here)", path_name(&key)));
             }
         }
-        gauges::read(&mut self.measured.gauges, &mut self.readings, now, observer, &self.before);
+        self.readings.read(&mut self.measured.gauges, &Changes::default(), now, observer, &self.before);
     }
 
     fn end_measuring(&mut self) {
         let (now, observer) = (self.now(), self.run.engine.actors.observer());
         self.measured.end = now;
+        for (service, requests) in self.run.engine.actors.traffic_services().into_iter().zip(&self.requests) {
+            if !requests.is_empty() {
+                requests::add(self.measured.requests.entry(service).or_default(), requests);
+            }
+        }
         for (key, stored) in &self.before {
             let is_bare = stored.object.meta().controller().is_none();
             let Some(old) = stored.object.as_pod().filter(|pod| is_bare && pod.is_active()) else { continue };
@@ -272,7 +306,7 @@ impl<'e> Player<'e> {
         let machines = fault.fault.target().machines().cloned().unwrap_or_default();
         let nodes = self.experiment.plan.nodes.iter().filter(|node| machines.contains(&node.machine));
         self.lost_nodes.extend(nodes.map(|node| node.shape.name.clone()));
-        self.run.engine.add_fault(control_plane::fault(&self.experiment.plan, fault, &self.lost_nodes));
+        self.run.add_fault(control_plane::fault(&self.experiment.plan, fault, &self.lost_nodes));
         self.readings.lose(&self.lost_nodes, self.run.engine.actors.observer());
         for (key, pod) in state::pods(self.run.engine.actors.observer()) {
             if pod.node.as_ref().is_some_and(|node| self.lost_nodes.contains(node)) {
@@ -309,17 +343,16 @@ impl<'e> Player<'e> {
     /// Whether nothing changes any more, so that a step would wait for ever.
     fn is_stuck(&mut self, step: u32) -> bool {
         let (now, experiment) = (self.now(), self.experiment);
-        let delay =
-            if let Action::ReplaceNodes(it) = experiment.action(step) { it.provisioning } else { Duration::ZERO };
+        let delay = experiment.action(step).provisioning();
         let since = self.last_motion.max(self.last_effect).max(experiment.own_end.unwrap_or(Time::ZERO));
         if now < since + delay + CALM_WITH_RETRIES || !self.timed.is_empty() {
             return false;
         }
         // The end of a Job may make room, or release a budget. The Jobs of a dump never end.
-        let observer = self.observer();
+        let observer = self.run.engine.actors.observer();
         let owners = || state::pods(observer).filter_map(|(key, _)| observer.workload_of_pod(key));
         let has_jobs = owners().any(|owner| owner.kind().is_finite()) && experiment.plan.imported.is_none();
-        let moves = has_jobs || motion::of_cluster(observer, &self.lost_nodes, &self.ignored) == Motion::Moving;
+        let moves = has_jobs || self.restless.motion(observer, &self.lost_nodes, &self.ignored) == Motion::Moving;
         if moves {
             self.last_motion = now;
         }
@@ -333,7 +366,7 @@ impl<'e> Player<'e> {
             self.run_until((self.now() + CHECK).min(limit))?;
             let (now, observer) = (self.now(), self.run.engine.actors.observer());
             self.goals.retain(|key| !has_its_pods(observer, key, now));
-            let motion = motion::of_cluster(observer, &self.lost_nodes, &self.ignored);
+            let motion = self.restless.motion(observer, &self.lost_nodes, &self.ignored);
             if motion == Motion::Moving {
                 self.last_motion = self.last_motion.max(now);
             }
@@ -372,17 +405,10 @@ impl<'e> Player<'e> {
             self.read_fact();
             self.read += 1;
         }
-        // The status of a budget changes without a fact, shortly after one. So further readings
-        // follow a fact, at growing intervals for five seconds.
-        let ticks = now.since(self.last_fact).as_millis() / TICK.as_millis();
-        if now > self.measured.begin && matches!(ticks, 0 | 1 | 4 | 8 | 19) {
-            gauges::read(
-                &mut self.measured.gauges,
-                &mut self.readings,
-                now,
-                self.run.engine.actors.observer(),
-                &self.before,
-            );
+        let (changes, observer) = (self.run.engine.actors.observer.take_changes(), self.run.engine.actors.observer());
+        self.restless.note(&changes, observer);
+        if now > self.measured.begin {
+            self.readings.read(&mut self.measured.gauges, &changes, now, observer, &self.before);
         }
         Ok(())
     }
@@ -391,8 +417,11 @@ impl<'e> Player<'e> {
         let entry = &self.run.engine.recorder.facts()[self.read];
         let (subject, what, begin) = (&entry.fact.subject, &entry.fact.what, self.measured.begin);
         if let (Subject::Actor(Address::Traffic(client)), What::Traffic { until, sent, ok, .. }) = (subject, what) {
+            if ok < sent {
+                self.last_failure = Some(*until);
+            }
             if *until > begin {
-                let seconds = self.measured.requests.entry(self.services[*client as usize].clone()).or_default();
+                let seconds = &mut self.requests[*client as usize];
                 let second = (until.since(begin).as_secs() as usize).saturating_sub(1);
                 seconds.resize(seconds.len().max(second + 1), Default::default());
                 seconds[second].sent += sent;
@@ -400,7 +429,6 @@ impl<'e> Player<'e> {
             }
             return;
         }
-        self.last_fact = entry.at;
         let mut end_step = |step: &u32, result: Result<(), Name>| {
             self.steps.get_mut(step).map(|known| known.get_or_insert(result)).is_some()
         };

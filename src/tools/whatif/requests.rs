@@ -51,7 +51,7 @@ pub fn end_after_failures(plan: &mut Plan, with: &Measured) {
     }
     for source in &mut plan.traffic {
         let last = with.requests.get(&source.service).and_then(|all| all.iter().rposition(|it| it.failed > 0));
-        source.end = with.begin + Duration::from_secs(last.unwrap_or(0) as u64 + 62);
+        source.end = with.begin + Duration::from_secs(last.map_or(0, |last| last as u64 + 62));
     }
 }
 
@@ -74,6 +74,12 @@ pub struct Requests {
 /// The requests to each Service, in each second since the first change.
 pub type RequestLog = SortedMap<Key, Vec<Requests>>;
 
+/// Adds the requests of one more client, second by second.
+pub fn add(all: &mut Vec<Requests>, more: &[Requests]) {
+    all.iter_mut().zip(more).for_each(|(all, more)| *all = sum(&[*all, *more]));
+    all.extend_from_slice(more.get(all.len()..).unwrap_or_default());
+}
+
 pub fn sum(seconds: &[Requests]) -> Requests {
     let add = |sum: Requests, more: &Requests| Requests {
         sent: sum.sent.saturating_add(more.sent),
@@ -85,10 +91,16 @@ pub fn sum(seconds: &[Requests]) -> Requests {
 /// The requests of the 60 seconds with the most failures that the run without the change lacks.
 /// Minutes in which they are harm come first. Also returns whether they are.
 pub fn worst_minute(with: &[Requests], without: &[Requests], max_failed: f64) -> Option<(bool, Requests)> {
-    let minutes = with.windows(with.len().clamp(1, 60)).enumerate().map(|(from, minute)| {
-        let anyway = sum(without.get(from..without.len().min(from + 60)).unwrap_or_default()).failed;
-        let Requests { sent, failed } = sum(minute);
-        let failed = failed.saturating_sub(anyway);
+    let length = with.len().clamp(1, 60);
+    // The sums up to each second: sent, failed, and failed without the change.
+    let mut sums = vec![[0; 3]];
+    for (second, requests) in with.iter().enumerate() {
+        let ([sent, failed, anyway], more) = (sums[second], without.get(second).map_or(0, |it| it.failed));
+        sums.push([sent + u64::from(requests.sent), failed + u64::from(requests.failed), anyway + u64::from(more)]);
+    }
+    let minutes = sums.iter().zip(sums.iter().skip(length)).map(|(from, until)| {
+        let count = |index: usize| u32::try_from(until[index] - from[index]).unwrap_or(u32::MAX);
+        let (sent, failed) = (count(0), count(1).saturating_sub(count(2)));
         (failed > 1 && f64::from(failed) > max_failed * f64::from(sent), Requests { sent, failed })
     });
     minutes.max_by_key(|(is_harm, minute)| (*is_harm, minute.failed))

@@ -3,33 +3,54 @@
 use std::cell::OnceCell;
 
 use clustersim_simulator::engine::ending;
+use clustersim_simulator::engine::plan::Plan;
 use rayon::prelude::*;
 
 use super::answer::{Answer, SeedResult};
 use super::experiment::Experiment;
 use super::play::{Player, Unplayable};
-use super::{Comparison, requests, state};
+use super::unchanged::{self, SharedRun};
+use super::{Comparison, state};
 use crate::sweep::STACK;
 use crate::sweep::plan::Seeds;
 
 /// Simulates all seeds on `jobs` threads. The answer does not depend on their number.
 pub fn answer(experiment: &Experiment, seeds: Seeds, jobs: usize) -> Result<Answer, Unplayable> {
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).stack_size(STACK).build();
-    let pool = pool.expect("the system gives as many threads as it has cores");
-    let seeds: Vec<u64> = seeds.iter().collect();
-    let results: Vec<_> = pool.install(|| seeds.par_iter().map(|seed| compare(experiment, *seed)).collect());
-    Ok(Answer::new(experiment, results.into_iter().collect::<Result<_, _>>()?))
+    // A trial within a comparison stays on its thread. While it waited for another pool, the thread
+    // would begin further comparisons, and keep all their runs in memory.
+    if jobs == 1 && rayon::current_thread_index().is_some() {
+        let results = seeds.iter().map(|seed| compare(experiment, seed, &SharedRun::new(1)));
+        return Ok(Answer::new(experiment, results.collect::<Result<_, _>>()?));
+    }
+    Ok(answers(std::slice::from_ref(experiment), seeds, jobs, &|| {})?.remove(0))
 }
 
-fn compare(experiment: &Experiment, seed: u64) -> Result<SeedResult, Unplayable> {
-    let mut plan = experiment.plan.clone();
-    plan.seed = seed;
-    let mut with = Player::steady(experiment, plan.clone())?;
-    with.make_changes()?;
-    if experiment.has_test_traffic && experiment.own_end.is_none() {
-        requests::end_after_failures(&mut plan, &with.measured);
-    }
-    let without = Player::steady(experiment, plan)?.leave_alone(with.now())?;
+/// Answers several questions, in their order. The experiments must have the same plan, base and
+/// limit, and differ only in their changes. `done` is called once per question and seed.
+pub fn answers(
+    experiments: &[Experiment],
+    seeds: Seeds,
+    jobs: usize,
+    done: &(dyn Fn() + Sync),
+) -> Result<Vec<Answer>, Unplayable> {
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).stack_size(STACK).build();
+    let pool = pool.expect("the system gives as many threads as it has cores");
+    let seeds: Vec<(u64, SharedRun)> = seeds.iter().map(|seed| (seed, SharedRun::new(experiments.len()))).collect();
+    let answer = |experiment: &Experiment| {
+        let compare = |(seed, shared): &(u64, SharedRun)| compare(experiment, *seed, shared).inspect(|_| done());
+        let results: Vec<_> = seeds.par_iter().map(compare).collect();
+        Ok(Answer::new(experiment, results.into_iter().collect::<Result<_, _>>()?))
+    };
+    pool.install(|| experiments.par_iter().map(answer).collect::<Vec<_>>()).into_iter().collect()
+}
+
+fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<SeedResult, Unplayable> {
+    let plan = Plan { seed, ..experiment.plan.clone() };
+    let (with, start) = Player::simulate(experiment, &plan, &|player| {
+        let start = unchanged::Start::of(experiment, player);
+        player.make_changes().map(|()| start)
+    })?;
+    let without = start.measure(experiment, plan, &with.measured, shared)?;
     let (end, recorder) = (with.observer(), with.recorder());
     let ending = ending::of(with.now(), end, recorder.facts(), recorder.event_objects.all());
     let pods = with.owners.iter().filter_map(|(pod, owner)| Some((owner, state::get(end, pod).or(with.old(pod))?)));

@@ -29,8 +29,13 @@ pub fn pods(observer: &Observer) -> impl Iterator<Item = (&Key, &Pod)> {
 /// The workloads that keep pods running and belong to no Deployment.
 pub fn workloads(observer: &Observer) -> impl Iterator<Item = (&Key, &Object)> {
     let kinds = Kind::MODELLED.into_iter().filter(|kind| kind.is_workload() && !kind.is_finite());
-    let objects = kinds.flat_map(move |kind| all(observer, kind));
-    objects.filter(|(_, object)| object.meta().controller().is_none_or(|owner| owner.kind != "Deployment"))
+    kinds.flat_map(move |kind| all(observer, kind)).filter(|(_, object)| keeps_pods_running(object))
+}
+
+/// Whether an object is one of the [`workloads`].
+pub fn keeps_pods_running(object: &Object) -> bool {
+    let is_top = || object.meta().controller().is_none_or(|owner| owner.kind != "Deployment");
+    object.kind().is_workload() && !object.kind().is_finite() && is_top()
 }
 
 /// Whether a Service or a budget selects this pod, or the pods of this workload.

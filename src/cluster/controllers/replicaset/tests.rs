@@ -1,5 +1,5 @@
 use clustersim_objects::workload::ReplicaSetSpec;
-use clustersim_objects::{LabelSelector, Labels, Phase};
+use clustersim_objects::{LabelSelector, Labels, Phase, Shared};
 
 use super::deletion_order::Rule;
 use super::*;

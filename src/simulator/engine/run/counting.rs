@@ -40,6 +40,8 @@ pub struct Counting {
     from: Time,
     /// The future instants at which faults begin or end, latest first.
     fault_edges: Vec<Time>,
+    /// The number of faults that may still begin at any time. Nothing is counted before the last.
+    unplanned_faults: usize,
     /// The times around faults, in order. See [`eventful`].
     eventful: Arc<[Range<Time>]>,
     /// Nodes whose Lease another client has read or written. Their renewals are simulated.
@@ -65,6 +67,7 @@ impl Counting {
         Counting {
             from: Time::NEVER,
             fault_edges: Vec::new(),
+            unplanned_faults: 0,
             eventful: Arc::new([Time::ZERO..Time::NEVER]),
             shared_leases: Set::default(),
             shared_nodes: Map::default(),
@@ -100,6 +103,32 @@ impl Counting {
         Counting { from, fault_edges, eventful, planted, has_slack, ..Counting::none() }
     }
 
+    /// Like [`Counting::of`], for a run to which `faults` are added at times that are not known yet.
+    /// Statuses are never counted then, because a fault needs those of the minutes before it. The
+    /// same holds if a step without a time deletes a Node.
+    pub fn of_open_plan(plan: &Plan, faults: usize) -> Counting {
+        let mut counting = Counting { unplanned_faults: faults, ..Counting::of(plan) };
+        if faults > 0 || plan.steps.iter().any(|step| step.at == Time::NEVER && deletes_node(step)) {
+            counting.eventful = Counting::none().eventful;
+        }
+        counting
+    }
+
+    /// One of the faults of [`Counting::of_open_plan`] begins. It does not end.
+    pub fn fault_added(&mut self, fault: &FaultPlan, plan: &Plan) {
+        // Renewals that are being counted can't be taken back in time.
+        self.is_void |= self.unplanned_faults == 0 && self.from != Time::NEVER;
+        self.unplanned_faults = self.unplanned_faults.saturating_sub(1);
+        if fault.may_hit_control_plane(plan) {
+            self.from = Time::NEVER;
+        }
+    }
+
+    /// None of the remaining faults of [`Counting::of_open_plan`] will begin.
+    pub fn expect_no_further_faults(&mut self) {
+        self.unplanned_faults = 0;
+    }
+
     /// The number of heartbeats that were counted so far.
     pub fn counted(&self) -> u64 {
         self.counted
@@ -129,7 +158,7 @@ impl Counting {
 
     /// Whether a renewal may be counted. The next one would be over at `until`.
     pub(super) fn allows_renewal(&mut self, node: &str, now: Time, until: Time) -> bool {
-        now >= self.from && until < self.next_fault_edge(now) && !self.shares_lease(node)
+        now >= self.from && self.unplanned_faults == 0 && until < self.next_fault_edge(now) && !self.shares_lease(node)
     }
 
     /// Whether a status that is sent now and over at `until` may be counted.
@@ -264,6 +293,10 @@ impl Counting {
     }
 }
 
+fn deletes_node(step: &Step) -> bool {
+    matches!(&step.action, Action::Delete { key, .. } if key.kind() == Kind::Node)
+}
+
 /// The times in which node statuses and bookmarks are simulated: before `from`, around each fault,
 /// and after the deletion of a Node, whose kubelet then loses its connections again and again.
 fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
@@ -272,8 +305,7 @@ fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
     let lead = kubelet.node_status_report_frequency + kubelet.node_status_update_frequency * 2;
     let lead = lead.max(plan.timings.apiserver.bookmark_period * 2);
     let before = |at: Time| Time::from_nanos(at.nanos().saturating_sub(lead.nanos()));
-    let deletes_node = |step: &&Step| matches!(&step.action, Action::Delete { key, .. } if key.kind() == Kind::Node);
-    let deletions = plan.steps.iter().filter(deletes_node).map(|step| before(step.at)..Time::NEVER);
+    let deletions = plan.steps.iter().filter(|step| deletes_node(step)).map(|step| before(step.at)..Time::NEVER);
     let around = |fault: &FaultPlan| {
         let is_final = matches!(fault.fault, Fault::Kill(_) | Fault::PowerLoss(_) | Fault::KubeletDown(_))
             || matches!(fault.fault.ends(), Ends::AtOnce);

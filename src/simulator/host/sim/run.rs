@@ -6,7 +6,7 @@ use clustersim_base::{Duration, Time};
 
 use super::SimHost;
 use crate::engine::audit::Audit;
-use crate::engine::plan::{Initial, Plan};
+use crate::engine::plan::{FaultPlan, Initial, Plan};
 use crate::engine::record::{Counts, ImageLog, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
 use crate::engine::run::{Counting, Gate};
 use crate::engine::{self, Cluster, Engine, Options, ending, steps};
@@ -37,7 +37,7 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     }
     if !(options.exact || options.check_full || options.shuffle_ties.is_some() || plan.nodes.is_empty()) {
         let mut run = Run::new(plan.clone(), options);
-        run.engine.count_heartbeats(Counting::of(&run.plan));
+        run.count_heartbeats(0);
         run.play(progress);
         if !run.engine.counting.is_void() {
             return run.finish();
@@ -48,7 +48,8 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     run.finish()
 }
 
-/// A run that can be paused and inspected at any instant. It simulates every heartbeat.
+/// A run that can be paused and inspected at any instant. It simulates every heartbeat, unless
+/// [`Run::count_heartbeats`] is called.
 pub struct Run {
     pub plan: Arc<Plan>,
     pub engine: Engine<Cluster, SimHost>,
@@ -88,6 +89,18 @@ impl Run {
         self.play(progress);
         let audit = self.engine.audit.take().unwrap_or_default();
         (self.finish(), audit)
+    }
+
+    /// Counts heartbeats where that has the same effect. Call this before the first event, with the
+    /// number of later calls of [`Run::add_fault`]. The run may become [void](Counting::is_void).
+    pub fn count_heartbeats(&mut self, faults: usize) {
+        self.engine.count_heartbeats(Counting::of_open_plan(&self.plan, faults));
+    }
+
+    /// Lets a fault begin now that the plan does not have. It does not end.
+    pub fn add_fault(&mut self, fault: FaultPlan) {
+        self.engine.counting.fault_added(&fault, &self.plan);
+        self.engine.add_fault(fault);
     }
 
     /// Lets a step of the plan begin now. Its own time must be [`Time::NEVER`].

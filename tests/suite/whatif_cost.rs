@@ -1,0 +1,60 @@
+//! `sim whatif` counts heartbeats, and skips or shares the run without the change. No answer may
+//! depend on that.
+
+use std::path::Path;
+
+use clustersim_base::Time;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::host::sim::Run;
+
+use crate::cli::{complaints, printed, sim_in};
+use crate::runs::for_each;
+
+const CRON_JOB: &str = r#"--set workload[3]={"manifest":{"apiVersion":"batch/v1","kind":"CronJob","metadata":{"name":"tidy"},"spec":{"schedule":"@every\u00201m","jobTemplate":{"spec":{"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"a","image":"a:1"}]}}}}}}}"#;
+
+#[test]
+fn answers_equal_those_of_exact_runs() {
+    let questions = [
+        "small.yaml --lose zone/b".to_owned(),
+        "small.yaml --drain worker-1 --lose node/worker-2@20s --delete node/worker-2".to_owned(),
+        "small.yaml --replace-nodes pool=general --set initial=empty".to_owned(),
+        // The stalls cause an election, so the runs are void and start again.
+        r#"small.yaml --lose zone/b --set cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#
+            .to_owned(),
+        // Containers fail in both runs, but not before the change.
+        r#"small.yaml --delete pdb/web --set behaviours={"web":{"exitsAfter":{"constant":"50s"}}}"#.to_owned(),
+        format!("small.yaml --restart deploy/web {CRON_JOB}"),
+        "tiny-dump.yaml --complete --lose node/head".to_owned(),
+    ];
+    for_each(&questions, |question: &String| {
+        let [usual, exact] = ["", "--exact"].map(|flag| {
+            let line = format!("whatif --json --no-output --seeds 1..=1 --until 7m {question} {flag}");
+            let output = sim_in(Path::new("tests/whatif"), &line.split_whitespace().collect::<Vec<_>>());
+            assert!(printed(&output).contains("verdict"), "{line}: {}", complaints(&output));
+            printed(&output).to_owned()
+        });
+        assert_eq!(usual, exact, "{question}");
+    });
+}
+
+#[test]
+fn heartbeats_are_counted_after_the_last_added_fault_without_changing_a_fact() {
+    let source = clustersim_scenario::find("tests/whatif/small.yaml").unwrap_or_else(|error| panic!("{error}"));
+    let loss = r#"faults=[{"at":"1m","powerLoss":{"nodes":["worker-1"]}}]"#.to_owned();
+    let mut plan = clustersim_scenario::load(&source, &[loss]).unwrap_or_else(|errors| panic!("{}", errors[0])).plan;
+    let fault = plan.faults.remove(0);
+    let simulate = |announced: Option<usize>| {
+        let mut run = Run::new(plan.clone(), Options::default());
+        announced.into_iter().for_each(|faults| run.count_heartbeats(faults));
+        run.engine.run_until(Time::from_secs(33));
+        let counted_before = run.engine.counting.counted();
+        run.add_fault(fault.clone());
+        run.engine.run_until(Time::from_secs(420));
+        let counting = &run.engine.counting;
+        ((counted_before > 0, counting.counted() > 50, counting.is_void()), run.finish().digest)
+    };
+    let (exact, counted, surprised) = (simulate(None), simulate(Some(1)), simulate(Some(0)));
+    assert_eq!((exact.0, counted.0), ((false, false, false), (false, true, false)));
+    assert_eq!(counted.1, exact.1);
+    assert_eq!(surprised.0, (true, false, true), "a fault that was not announced voids the run");
+}
