@@ -67,7 +67,7 @@ impl Wanted<'_> {
         let mut loaded = plain.load(&[])?;
         let nodes: Vec<_> = loaded.plan.first_nodes().collect();
         let mut assumptions = vec![format!(
-            "the manifests run alone on {} with {} (--nodes, --node-size)",
+            "the manifests start on an empty cluster of {} with {} (--nodes, --node-size)",
             count(nodes.len(), "node"),
             sizes_and_zones(&loaded.plan, &nodes)
         )];

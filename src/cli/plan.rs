@@ -1,15 +1,22 @@
-//! `sim plan`: finds how many more nodes a scenario needs, and what helps where more nodes don't.
+//! `sim plan`: finds how many more nodes a cluster needs, and what helps where more nodes don't.
 
 use clap::Args;
 use clustersim_base::Duration;
-use clustersim_base::text::printable;
-use clustersim_base::words::plain_count;
+use clustersim_base::text::{printable, printable_lines};
+use clustersim_base::words::{listed, plain_count};
+use clustersim_objects::node::labels::ZONE;
+use clustersim_report::model::path_name;
 use clustersim_scenario::loss::Lose;
-use clustersim_scenario::{InputError, Loaded, Source};
-use clustersim_tools::sizing::{Answer, Effect, Found, Search, Trial};
+use clustersim_scenario::{InputError, Loaded, plain};
+use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_tools::sizing::assumptions::Assumed;
+use clustersim_tools::sizing::{Answer, Effect, Found, Group, Groups, Search, Trial, main_group};
 use clustersim_tools::sweep::plan::{Seeds, quoted};
+use clustersim_tools::whatif::change::Change;
 use serde::Serialize;
 
+use super::cluster::{Cluster, Wanted};
+use super::plain::node_size;
 use super::{Outcome, memory, print_errors, print_out, whole};
 
 /// The end of the help.
@@ -17,6 +24,9 @@ const HELP: &str = "\
 Simulates the scenario, including its faults, with 0, 1, 2, 4, ... more nodes, until every pod has a node at the end. \
 Then searches between the last two numbers for the smallest one. A number counts only if it is sufficient with all \
 seeds.
+
+The nodes of a dump form pools, by the provider's labels or else by size, labels and taints. New nodes are copies, \
+spread over the zones of their pool. Plain manifests start with three nodes, as with sim run.
 
 If an expectation fails although everything fits, the search goes on, up to four times the nodes. If more nodes don't \
 help, it tries other changes: servers that sleep before they end (preStop), and one more replica where a disruption \
@@ -26,19 +36,23 @@ Exit status: 0 with this number of nodes everything fits and all expectations ho
 scenario or the command line is wrong.
 
 Examples:
+  sim plan dump.yaml --complete --lose zone
+  sim plan dump.yaml --scale shop/deployment/api=40
+  sim plan k8s/ --node-size cpu=8,memory=32Gi --lose node
   sim plan zone-outage --group worker
   sim plan my.yaml --lose node --set 'workload[deployment/web].spec.replicas=60'";
 
 /// The number of seeds by default.
 const SEEDS: u64 = 5;
 
-/// Find how many more nodes a scenario needs, so that all pods fit and all expectations hold.
+/// Find how many more nodes a cluster needs, so that all pods fit and all expectations hold.
 #[derive(Args)]
 #[command(after_help = HELP)]
 pub struct Plan {
-    /// A scenario file, or the name of a shipped scenario (see `sim list`).
+    /// A dump of a cluster (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
     scenario: String,
-    /// The node group to add nodes to. Default: the first group.
+    /// The group or pool to add nodes to; for a dump also a node or a label selector. Default: the
+    /// pools of a dump that help, or else the first group.
     #[arg(long)]
     group: Option<String>,
     /// The maximum number of nodes to add. Default: 1024, and for expectations four times the nodes
@@ -56,6 +70,21 @@ pub struct Plan {
     /// node.
     #[arg(long, value_name = "node|zone|N", value_parser = Lose::parse)]
     lose: Option<Lose>,
+    /// First set the number of replicas of [NAMESPACE/]KIND/NAME. Can be repeated.
+    #[arg(long, value_name = "OBJECT=N", value_parser = Change::scale)]
+    scale: Vec<Change>,
+    /// Every kind was exported: the cluster has no objects of kinds that the dump lacks.
+    #[arg(long)]
+    complete: bool,
+    /// The resources of new nodes, or of all nodes for plain manifests: cpu=8,memory=32Gi.
+    #[arg(long, value_name = "RESOURCES", value_parser = node_size)]
+    node_size: Option<serde_json::Value>,
+    /// The number of nodes that plain manifests start with. Default: 3.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    nodes: Option<u64>,
+    /// Also read the subfolders of a folder with manifests.
+    #[arg(long, short = 'R')]
+    recursive: bool,
     /// Change a field of the scenario: duration=2m. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
@@ -92,6 +121,8 @@ struct JsonTrial<'t> {
     /// The other changes to the scenario.
     changes: Vec<&'t str>,
     sets: Vec<&'t str>,
+    /// The additional nodes, in the order of `groups`.
+    added: &'t [u64],
 }
 
 #[derive(Serialize)]
@@ -109,6 +140,7 @@ struct JsonFound<'a> {
     name: &'a str,
     /// The first seed.
     seed: u64,
+    /// The group that gets the most nodes.
     group: &'a str,
     /// `None` if there is no number with which everything fits and all expectations hold.
     more: Option<u64>,
@@ -118,23 +150,75 @@ struct JsonFound<'a> {
     more_to_fit: Option<u64>,
     /// The other changes that helped, as settings.
     helps: Vec<&'a str>,
+    /// The groups that may grow.
+    groups: Vec<JsonGroup<'a>>,
+    /// The workloads that no number of nodes helps. The groups then grow for the others.
+    beyond_help: Vec<String>,
+    /// What is not known, and may need more nodes.
+    unknown: &'a [String],
+    assumptions: &'a [String],
+}
+
+#[derive(Serialize)]
+struct JsonGroup<'a> {
+    name: &'a str,
+    nodes: u64,
+    /// `None` if no number is sufficient.
+    more: Option<u64>,
 }
 
 impl Plan {
     pub fn run(self) -> Outcome {
-        let played = clustersim_scenario::find(&self.scenario)
-            .map_err(|error| vec![error])
-            .and_then(|source| self.search(&source));
-        match played {
-            Ok(outcome) => outcome,
-            Err(errors) => print_errors(&errors),
-        }
+        self.cluster().and_then(|cluster| self.search(cluster)).unwrap_or_else(|errors| print_errors(&errors))
     }
 
-    fn search(&self, source: &Source) -> Result<Outcome, Vec<InputError>> {
-        let loaded = clustersim_scenario::load(source, &self.set)?;
+    fn cluster(&self) -> Result<Cluster, Vec<InputError>> {
+        let (named, node_size) = (self.scenario.as_str(), self.node_size.as_ref());
+        let wanted = Wanted {
+            named,
+            complete: self.complete,
+            recursive: self.recursive,
+            namespace: None,
+            nodes: self.nodes,
+            node_size,
+        };
+        wanted.read().or_else(|errors| {
+            // The loader has the better words for a scenario that is too wrong to be recognised.
+            let is_text = [".yaml", ".yml", ".json"].iter().any(|ending| named.ends_with(ending));
+            if !is_text || self.nodes.is_some() || plain::names_manifests(named) {
+                return Err(errors);
+            }
+            let source = clustersim_scenario::find(named).map_err(|error| vec![error])?;
+            Ok(Cluster { source, warnings: Vec::new(), manifests: None })
+        })
+    }
+
+    fn search(&self, Cluster { source, warnings, manifests }: Cluster) -> Result<Outcome, Vec<InputError>> {
+        let mut sets = self.set.clone();
+        let mut loaded = clustersim_scenario::load(&source, &sets)?;
         loaded.needs_cluster("add nodes to").map_err(|error| vec![error])?;
-        let (at, group, count) = self.group(&loaded).map_err(|error| vec![error])?;
+        if !self.scale.is_empty() {
+            sets.extend(
+                clustersim_tools::sizing::scaling::settings(&loaded, &self.scale).map_err(|error| vec![error])?,
+            );
+            loaded = clustersim_scenario::load(&source, &sets)?;
+        }
+        let capacity = self.node_size.clone().filter(|_| manifests.is_none());
+        let groups = Groups::new(&loaded, self.group.as_deref(), capacity).map_err(|error| vec![error])?;
+        if self.lose == Some(Lose::Zone) && !loaded.plan.nodes.iter().any(|node| node.shape.labels.contains_key(ZONE)) {
+            let error = InputError::new("--lose", None, "", "the cluster has no zones".to_owned());
+            return Err(vec![error.expecting(format!("nodes with the label {ZONE}"))]);
+        }
+        if self.node_size.is_some() {
+            let grown = [sets.clone(), groups.settings(&vec![1; groups.all.len()])].concat();
+            let of_flag =
+                |error| InputError { file: "--node-size".to_owned(), place: None, path: String::new(), ..error };
+            clustersim_scenario::load(&source, &grown)
+                .map_err(|all| all.into_iter().map(of_flag).collect::<Vec<_>>())?;
+        }
+        for warning in warnings {
+            eprintln!("warning: {}", printable(&warning));
+        }
         let first = self.seed.unwrap_or(loaded.plan.seed);
         let seeds = match &self.seeds {
             Some(seeds) => Seeds::parse(seeds).map_err(|error| vec![error])?,
@@ -142,64 +226,59 @@ impl Plan {
             None => Seeds { first, count: SEEDS.min((u64::MAX - first).saturating_add(1)) },
         };
         let search = Search {
-            source,
-            sets: self.set.clone(),
-            group: (at, count),
+            source: &source,
+            sets,
+            groups,
             most: self.most,
             seeds,
             lose: self.lose,
             memory: memory::available(),
         };
+        let groups = &search.groups.all;
         let found = search.run(&mut |trial| {
             if !self.json {
-                print_out(&line(trial));
+                print_out(&line(trial, groups));
             }
         })?;
+        let mut assumed = search.assumed(&loaded.plan, &found, self.complete);
+        if let Some(manifests) = manifests {
+            assumed.assumptions.extend(manifests.assumptions);
+            assumed.gaps.extend(manifests.gaps.into_iter().map(|gap| gap.summary));
+        }
         if self.json {
-            let found = json(&found, &loaded, &group, seeds);
+            let found = json(&found, &loaded, groups, &assumed, seeds);
             print_out(&(serde_json::to_string_pretty(&found).expect("plain data") + "\n"));
         } else {
-            print_out(&self.conclusion(&found, &group, count));
+            let text = self.conclusion(&found, groups, !assumed.gaps.is_empty()) + &reservations(&assumed);
+            print_out(&printable_lines(&text));
         }
         Ok(if found.answer.more().is_some() { Outcome::Held } else { Outcome::Failed })
     }
 
-    /// The index, the name and the size of the group that gets more nodes.
-    fn group(&self, loaded: &Loaded) -> Result<(usize, String, u64), InputError> {
-        let resolved: serde_json::Value = serde_json::from_str(&loaded.resolved).expect("a resolved scenario is JSON");
-        let groups: Vec<(&str, u64)> = resolved["cluster"]["nodes"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|group| (group["name"].as_str().unwrap_or("worker"), group["count"].as_u64().unwrap_or(0)))
-            .collect();
-        if groups.is_empty() {
-            let message = format!("\"{}\" has no node group: there is nothing to add nodes to", loaded.plan.name);
-            return Err(InputError::new("scenario", None, "", message)
-                .expecting("a scenario with \"nodes\" in its \"cluster\""));
-        }
-        let wanted = self.group.as_deref();
-        match groups.iter().position(|(name, _)| wanted.is_none_or(|wanted| wanted == *name)) {
-            Some(at) => Ok((at, groups[at].0.to_owned(), groups[at].1)),
-            None => {
-                let wanted = wanted.unwrap_or_default();
-                let names = groups.iter().map(|(name, _)| *name);
-                let error = InputError::new("--group", None, "", format!("there is no group \"{wanted}\""));
-                let error = error.expecting(format!("one of {}", names.clone().collect::<Vec<_>>().join(", ")));
-                Err(error.suggesting(wanted, names))
-            }
-        }
-    }
-
     /// The last lines: the answer, and what helps instead of more nodes.
-    fn conclusion(&self, found: &Found, group: &str, count: u64) -> String {
+    fn conclusion(&self, found: &Found, groups: &[Group], has_gaps: bool) -> String {
+        let group = listed(&groups.iter().map(|group| group.name.as_str()).collect::<Vec<_>>());
+        let count: u64 = groups.iter().map(|group| group.nodes).sum();
+        let each = if groups.len() > 1 { " in each" } else { "" };
+        let needed = || {
+            let unless = if has_gaps { ", as far as is known" } else { "" };
+            let growing = groups.iter().zip(&found.added).filter(|(_, more)| **more > 0);
+            let needs = |(it, more): (&Group, &u64)| {
+                format!("{}: {more} more needed, {} in all{unless}\n", it.name, it.nodes + more)
+            };
+            match (growing.map(needs).collect::<String>(), count) {
+                (lines, _) if !lines.is_empty() => lines,
+                (_, 0) => format!("no worker node is needed{unless}\n"),
+                (_, 1) => format!("{group}: 1 node is enough{unless}\n"),
+                _ => format!("{group}: {count} nodes are enough{unless}\n"),
+            }
+        };
         let mut text = match found.answer {
-            Answer::Enough { more: 0 } => format!("{group}: {count} nodes are enough\n"),
-            Answer::Enough { more } => format!("{group}: {more} more needed, {} in all\n", count + more),
-            Answer::TooFew { most, is_hopeless: false } => format!("{group}: {most} more are not enough\n"),
+            Answer::Enough { .. } => needed(),
+            Answer::TooFew { most, is_hopeless: false } => format!("{group}: {most} more{each} are not enough\n"),
             Answer::TooFew { most, is_hopeless: true } => {
                 format!(
-                    "{group}: {most} more are not enough, and more don't help: they take none of the waiting pods\n"
+                    "{group}: {most} more{each} are not enough, and more don't help: they take none of the waiting pods\n"
                 )
             }
             Answer::OnlyFits { more, tried, effect, .. } => {
@@ -223,10 +302,19 @@ impl Plan {
                 "to survive the loss of a zone, each pod needs nodes that it may use in at least two zones\n",
             );
         }
-        if let (Some(lose), Some(more)) = (self.lose, found.answer.more_to_fit()) {
-            let trial = found.trials.iter().find(|trial| trial.more == more && trial.remedies.is_empty());
+        if !found.beyond_help.is_empty() {
+            let names = clustersim_report::text::listed(found.beyond_help.iter().map(path_name));
+            let rest = match found.added.iter().all(|more| *more == 0) {
+                true => "no other workload needs more nodes\n".to_owned(),
+                false => format!("for the other workloads:\n{}", needed()),
+            };
+            text.push_str(&format!("more nodes don't help {names}; {rest}"));
+        }
+        if let (Some(lose), Some(_)) = (self.lose, found.answer.more_to_fit()) {
+            let trial = found.trials.iter().find(|trial| trial.added == found.added && trial.remedies.is_empty());
+            let lost = trial.map(|trial| trial.lost.iter().cloned().collect::<Vec<_>>().join(", "));
             let lost =
-                trial.map_or_else(String::new, |trial| trial.lost.iter().cloned().collect::<Vec<_>>().join(", "));
+                lost.filter(|lost| !lost.is_empty()).unwrap_or_else(|| "none, since no node has a pod".to_owned());
             text.push_str(&format!("everything also fits after the loss of {} (tried: {lost})\n", lose.words()));
         }
         if let Answer::OnlyFits { best, .. } = found.answer {
@@ -234,6 +322,15 @@ impl Plan {
         }
         text
     }
+}
+
+/// What is not known, and what is assumed.
+fn reservations(assumed: &Assumed) -> String {
+    let block = |(title, entries): (&str, &Vec<String>)| {
+        let line = |(number, entry)| format!("{:1$} {entry}\n", if number == 0 { title } else { "" }, title.len());
+        entries.iter().enumerate().map(line).collect::<String>()
+    };
+    [("Unknown:", &assumed.gaps), ("Assumed:", &assumed.assumptions)].map(block).concat()
 }
 
 /// What helps instead of more nodes, as settings to repeat it with, and what doesn't.
@@ -269,9 +366,11 @@ fn waiting(pods: usize) -> String {
 }
 
 /// A trial in one line.
-fn line(trial: &Trial) -> String {
+fn line(trial: &Trial, groups: &[Group]) -> String {
     let mut parts = Vec::new();
-    let because = |why: &Option<String>| why.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
+    let because = |why: &Option<String>| {
+        why.as_ref().map_or_else(String::new, |why| format!(" ({})", Obstacle::unschedulable(why)))
+    };
     if trial.waiting > 0 {
         parts.push(format!("{}{}", waiting(trial.waiting), because(&trial.why)));
     } else if trial.holds() {
@@ -290,10 +389,22 @@ fn line(trial: &Trial) -> String {
         parts.push(format!("{} did not hold: {first}{runs}", trial.failed.len()));
     }
     let changes = if trial.remedies.is_empty() { String::new() } else { format!("with {}: ", changes(trial)) };
-    format!("{}\n", printable(&format!("+{} ({} nodes): {changes}{}", trial.more, trial.nodes, parts.join("; "))))
+    let growing = groups.iter().zip(&trial.added).filter(|(_, more)| **more > 0);
+    let more = match groups.len() > 1 && trial.more > 0 {
+        true => growing.map(|(group, more)| format!("+{more} {}", group.name)).collect::<Vec<_>>().join(", "),
+        false => format!("+{}", trial.more),
+    };
+    let nodes = plain_count(trial.nodes as usize, "node");
+    format!("{}\n", printable(&format!("{more} ({nodes}): {changes}{}", parts.join("; "))))
 }
 
-fn json<'a>(found: &'a Found, loaded: &'a Loaded, group: &'a str, seeds: Seeds) -> JsonFound<'a> {
+fn json<'a>(
+    found: &'a Found,
+    loaded: &'a Loaded,
+    groups: &'a [Group],
+    assumed: &'a Assumed,
+    seeds: Seeds,
+) -> JsonFound<'a> {
     let probe = |trial: &'a Trial| JsonTrial {
         more: trial.more,
         nodes: trial.nodes,
@@ -312,6 +423,13 @@ fn json<'a>(found: &'a Found, loaded: &'a Loaded, group: &'a str, seeds: Seeds) 
             .collect(),
         changes: trial.remedies.iter().map(|remedy| remedy.what.as_str()).collect(),
         sets: trial.remedies.iter().flat_map(|remedy| &remedy.sets).map(String::as_str).collect(),
+        added: &trial.added,
+    };
+    let is_answered = found.answer.more_to_fit().is_some() || !found.beyond_help.is_empty();
+    let group = |(group, more): (&'a Group, &u64)| JsonGroup {
+        name: &group.name,
+        nodes: group.nodes,
+        more: is_answered.then_some(*more),
     };
     let best = match found.answer {
         Answer::OnlyFits { best, .. } => best.map(|best| &found.trials[best]),
@@ -321,7 +439,7 @@ fn json<'a>(found: &'a Found, loaded: &'a Loaded, group: &'a str, seeds: Seeds) 
         format: 1,
         name: &loaded.plan.name,
         seed: seeds.first,
-        group,
+        group: &groups[main_group(&found.added)].name,
         more: found.answer.more(),
         probes: found.trials.iter().map(probe).collect(),
         seeds: seeds.count,
@@ -332,5 +450,9 @@ fn json<'a>(found: &'a Found, loaded: &'a Loaded, group: &'a str, seeds: Seeds) 
             .flat_map(|remedy| &remedy.sets)
             .map(String::as_str)
             .collect(),
+        groups: groups.iter().zip(&found.added).map(group).collect(),
+        beyond_help: found.beyond_help.iter().map(path_name).collect(),
+        unknown: &assumed.gaps,
+        assumptions: &assumed.assumptions,
     }
 }

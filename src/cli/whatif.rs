@@ -1,10 +1,10 @@
 //! `sim whatif`: what a change does to a cluster.
 
 use std::ffi::OsString;
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
-use clap::{ArgMatches, Args};
+use clap::{ArgMatches, Args, ValueEnum};
 use clustersim_base::text::printable;
 use clustersim_base::{Duration, Order};
 use clustersim_report::files::{make_folder, write_whole};
@@ -15,8 +15,10 @@ use clustersim_simulator::engine;
 use clustersim_tools::sweep::plan::{Seeds, quoted};
 use clustersim_tools::whatif::answer::{Answer, Verdict};
 use clustersim_tools::whatif::change::Change;
+use clustersim_tools::whatif::each::{self, Survey, table};
 use clustersim_tools::whatif::experiment::{Experiment, Question};
 use clustersim_tools::whatif::{self, Unplayable, advice, markdown, picture, text};
+use indicatif::{ProgressBar, ProgressStyle};
 
 use super::cluster::Wanted;
 use super::plain::node_size;
@@ -24,7 +26,8 @@ use super::{Outcome, memory, print_errors, print_out, saved, whole};
 
 /// The end of the help.
 const HELP: &str = "\
-OBJECT is [NAMESPACE/]KIND/NAME. Changes can be repeated. They run in their order, each once the cluster is steady.
+OBJECT is [NAMESPACE/]KIND/NAME. Changes can be repeated. They run in their order, each once the cluster is steady. \
+With --each, they come first in each question.
 
 Verdicts, the gravest first:
   BLOCKED   a change misses its own goal: a drain, a roll-out or a scale-up does not finish
@@ -36,15 +39,20 @@ Exit status: 0 no harm found; 1 harm or blocked; 2 the input or the command line
 or the machine lacks memory; 4 unsure.
 
 Examples:
+  sim whatif dump.yaml --each node
   sim whatif dump.yaml --drain worker-1
   sim whatif dump.yaml --scale shop/deployment/search=2 --replace-nodes pool=general
   sim whatif cluster.yaml --base old/ --apply new/ --markdown report.md
+  sim whatif dump.yaml --add-nodes pool=general=2 --taint worker-1=repair:NoExecute
+  sim whatif k8s/ --bad-image deployment/web=crash
   helm template . | sim whatif cluster.yaml --apply -
 
 To get a dump: sim import --help";
 
 /// The number of seeds by default.
 const SEEDS: u64 = 5;
+/// By default, `--each` takes fewer seeds if it would need more than this many runs.
+const MOST_RUNS: u64 = 100;
 /// The longest `--until`: a week.
 const LONGEST: Duration = Duration::from_secs(7 * 86_400);
 const PICTURE: &str = "whatif.png";
@@ -54,7 +62,7 @@ const PICTURE: &str = "whatif.png";
 /// Simulates the same seeds with and without the change. Prints a verdict, the gravest harm with
 /// its cause, what to do instead, and what was assumed.
 #[derive(Args)]
-#[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]")]
+#[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]\n       sim whatif <CLUSTER> --each <WHAT> [CHANGE]... [OPTIONS]")]
 pub struct Whatif {
     /// A dump of a cluster (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
     cluster: String,
@@ -70,6 +78,9 @@ pub struct Whatif {
     /// Every kind was exported: the cluster has no objects of kinds that the dump lacks.
     #[arg(long)]
     complete: bool,
+    /// With --each: what happens to each node or zone. Default: nodes are drained, zones are lost.
+    #[arg(long, value_name = "HOW", requires = "each")]
+    by: Option<By>,
     /// Let drains delete pods without a controller, as `kubectl drain --force` does.
     #[arg(long)]
     drain_force: bool,
@@ -97,6 +108,7 @@ pub struct Whatif {
     #[arg(long, value_name = "PERCENT", default_value = "0.1%", value_parser = share)]
     max_failed: f64,
     /// The seeds of the runs: 0..5 means 0 to 4. Default: five seeds, from that of the scenario on.
+    /// With --each, fewer for more than 20 questions.
     #[arg(long, value_name = "A..B")]
     seeds: Option<String>,
     /// Run with this seed only.
@@ -134,6 +146,9 @@ pub struct Whatif {
 #[group(required = true, multiple = true)]
 #[command(next_help_heading = "Changes")]
 struct Changes {
+    /// Drain each node, lose each zone or restart each workload, and rank the weak points.
+    #[arg(long, value_name = "WHAT")]
+    each: Option<Each>,
     /// Apply manifests, as client-side `kubectl apply -f` does.
     #[arg(long, value_name = "FILE|DIR|-")]
     apply: Vec<String>,
@@ -146,6 +161,9 @@ struct Changes {
     /// Roll out another image.
     #[arg(long, value_name = "OBJECT[:CONTAINER]=IMAGE", value_parser = Change::set_image)]
     set_image: Vec<Change>,
+    /// Roll out an image that can't be pulled (the default), crashes, or never gets ready.
+    #[arg(long, value_name = "OBJECT[:CONTAINER][=missing|crash|unready]", value_parser = Change::bad_image)]
+    bad_image: Vec<Change>,
     /// Replace all pods, as `kubectl rollout restart` does.
     #[arg(long, value_name = "OBJECT")]
     restart: Vec<String>,
@@ -174,6 +192,24 @@ struct Changes {
     lose: Vec<Loss>,
 }
 
+#[derive(Clone, Copy, ValueEnum)]
+enum Each {
+    #[value(alias = "nodes")]
+    Node,
+    #[value(alias = "zones")]
+    Zone,
+    #[value(alias = "workloads")]
+    Workload,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum By {
+    Drain,
+    #[value(alias = "lose")]
+    Loss,
+    Restart,
+}
+
 impl Changes {
     /// In the order of the command line.
     fn in_order(&self, matches: &ArgMatches) -> Vec<Change> {
@@ -183,6 +219,7 @@ impl Changes {
             ("delete", each(&self.delete, Change::Delete)),
             ("scale", self.scale.clone()),
             ("set_image", self.set_image.clone()),
+            ("bad_image", self.bad_image.clone()),
             ("restart", each(&self.restart, Change::Restart)),
             ("drain", each(&self.drain, Change::Drain)),
             ("replace_nodes", each(&self.replace_nodes, Change::ReplaceNodes)),
@@ -219,20 +256,67 @@ impl Whatif {
     /// `matches` are those of the whole command line, and `words` is its text.
     pub fn run(self, matches: &ArgMatches, words: &[OsString]) -> Outcome {
         let changes = self.changes.in_order(matches.subcommand_matches("whatif").expect("this is the verb"));
-        let answer = match self.prepare(changes).map_err(|errors| print_errors(&errors)).and_then(play) {
-            Ok(answer) => answer,
-            Err(outcome) => return outcome,
-        };
+        let prepared = self.prepare(changes).map_err(|errors| print_errors(&errors));
+        let verdict = prepared.and_then(|prepared| match self.changes.each {
+            Some(each) => self.ask_each(each, prepared, words),
+            None => self.ask_one(prepared, words),
+        });
+        match verdict {
+            Ok(Verdict::Blocked | Verdict::Harm) => Outcome::Failed,
+            Ok(Verdict::Unsure) if !self.allow_unsure => Outcome::Unsure,
+            Ok(Verdict::Unsure | Verdict::NoHarmFound) => Outcome::Held,
+            Err(outcome) => outcome,
+        }
+    }
+
+    fn ask_one(&self, prepared: (Experiment, Seeds), words: &[OsString]) -> Result<Verdict, Outcome> {
+        let answer = play(prepared)?;
         let json = serde_json::to_string_pretty(&answer).expect("an answer is plain data") + "\n";
         print_out(&if self.json { json.clone() } else { text::text(&answer, self.verbose) });
-        if let Err(outcome) = self.append_report(&answer, words).and_then(|()| self.write_folder(&answer, &json)) {
-            return outcome;
+        self.append_report(&|| markdown::markdown(&answer, &command(words)))?;
+        self.write_folder(&answer, &json, "Both runs")?;
+        Ok(answer.verdict)
+    }
+
+    fn ask_each(
+        &self,
+        each: Each,
+        (common, mut seeds): (Experiment, Seeds),
+        words: &[OsString],
+    ) -> Result<Verdict, Outcome> {
+        let each = match each {
+            Each::Node => each::Each::Node,
+            Each::Zone => each::Each::Zone,
+            Each::Workload => each::Each::Workload,
+        };
+        let by = self.by.map(|by| match by {
+            By::Drain => each::By::Drain,
+            By::Loss => each::By::Loss,
+            By::Restart => each::By::Restart,
+        });
+        let survey = Survey::new(common, each, by).map_err(|error| print_errors(&[error]))?;
+        let questions = survey.questions() as u64;
+        if self.seeds.is_none() {
+            seeds.count = seeds.count.min(MOST_RUNS / questions).max(1);
         }
-        match answer.verdict {
-            Verdict::Blocked | Verdict::Harm => Outcome::Failed,
-            Verdict::Unsure if !self.allow_unsure => Outcome::Unsure,
-            Verdict::Unsure | Verdict::NoHarmFound => Outcome::Held,
+        let runs = questions.saturating_mul(seeds.count);
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let jobs = cores.min(fitting(&survey.common, runs)?);
+        let bar = if std::io::stderr().is_terminal() { ProgressBar::new(runs) } else { ProgressBar::hidden() };
+        let style = ProgressStyle::with_template("{bar:40} {pos} of {len} runs, {eta} left");
+        bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+        bar.tick();
+        let ranking = survey.run(seeds, jobs, &|| bar.inc(1));
+        bar.finish_and_clear();
+        let ranking = ranking.map_err(unplayable)?;
+        let json = serde_json::to_string_pretty(&ranking).expect("a ranking is plain data") + "\n";
+        print_out(&if self.json { json.clone() } else { table::text(&ranking, self.verbose) });
+        let written = self.append_report(&|| table::markdown(&ranking, &command(words)));
+        let written = written.and_then(|()| self.write_folder(&ranking.gravest, &json, "The gravest case"));
+        if !self.json {
+            print_out(&table::last_line(&ranking));
         }
+        written.map(|()| ranking.verdict)
     }
 
     fn prepare(&self, changes: Vec<Change>) -> Result<(Experiment, Seeds), Vec<InputError>> {
@@ -285,17 +369,17 @@ impl Whatif {
         Ok((experiment, seeds.unwrap_or(Seeds { first, count })))
     }
 
-    fn append_report(&self, answer: &Answer, words: &[OsString]) -> Result<(), Outcome> {
+    fn append_report(&self, report: &dyn Fn() -> String) -> Result<(), Outcome> {
         let Some(path) = &self.markdown else { return Ok(()) };
-        let report = markdown::markdown(answer, &command(words));
         let file = std::fs::OpenOptions::new().append(true).create(true).open(path);
-        file.and_then(|mut file| file.write_all(report.as_bytes())).map_err(|error| {
+        file.and_then(|mut file| file.write_all(report().as_bytes())).map_err(|error| {
             eprintln!("error: {}: cannot be written: {error}", path.display());
             Outcome::Lacking
         })
     }
 
-    fn write_folder(&self, answer: &Answer, json: &str) -> Result<(), Outcome> {
+    /// `title` introduces the path of the picture.
+    fn write_folder(&self, answer: &Answer, json: &str, title: &str) -> Result<(), Outcome> {
         if self.no_output {
             return Ok(());
         }
@@ -305,34 +389,44 @@ impl Whatif {
             .and_then(|()| write_whole(&folder, PICTURE, |path| picture::draw(answer).save(path)));
         saved(written.map(|()| None))?;
         if !self.json {
-            print_out(&format!("Both runs: {}\n", folder.join(PICTURE).display()));
+            print_out(&format!("{title}: {}\n", folder.join(PICTURE).display()));
         }
         Ok(())
     }
 }
 
-/// Simulates as many seeds at a time as cores and memory allow.
-fn play((experiment, seeds): (Experiment, Seeds)) -> Result<Answer, Outcome> {
+/// How many of these pairs of runs fit into the memory at the same time: at least one.
+fn fitting(experiment: &Experiment, runs: u64) -> Result<usize, Outcome> {
     let needed = engine::memory::estimate(&experiment.plan).max(1).saturating_mul(2);
-    let fitting = memory::available().map_or(seeds.count, |available| seeds.count.min(available / needed));
+    let fitting = memory::available().map_or(runs, |available| runs.min(available / needed));
     if fitting == 0 {
         eprintln!("error: the two runs need about {}, more memory than is available", super::run::mebibytes(needed));
         return Err(Outcome::Lacking);
     }
+    Ok(usize::try_from(fitting).unwrap_or(usize::MAX))
+}
+
+/// Simulates as many seeds at a time as cores and memory allow.
+fn play((experiment, seeds): (Experiment, Seeds)) -> Result<Answer, Outcome> {
+    let fitting = fitting(&experiment, seeds.count)?;
     // With one thread per core, the last of five seeds would leave all other cores idle.
-    let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(SEEDS as usize).min(fitting as usize);
+    let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(SEEDS as usize).min(fitting);
     let answer = whatif::answer(&experiment, seeds, jobs).and_then(|mut answer| {
         advice::try_first(&experiment, &mut answer)?;
         advice::try_others(&experiment, &mut answer)?;
         Ok(answer)
     });
-    answer.map_err(|error| match error {
+    answer.map_err(unplayable)
+}
+
+fn unplayable(error: Unplayable) -> Outcome {
+    match error {
         Unplayable::Base(error) => print_errors(&[InputError::new("--base", None, "", error)]),
         Unplayable::Violation(violation) => {
             eprintln!("error: a broken invariant: {violation}");
             Outcome::Failed
         }
-    })
+    }
 }
 
 /// The command line without the options that only choose outputs.

@@ -64,8 +64,8 @@ fn usual_name(node: &NodePlan) -> &str {
 }
 
 /// The nodes that `count` new ones are copies of. Each new node goes to the zone that has the
-/// fewest, and is like the most common node there. `nodes` must not be empty.
-pub fn models<'n>(nodes: &[&'n NodePlan], count: usize) -> Vec<&'n NodePlan> {
+/// fewest open nodes, and is like the most common node there. `nodes` must not be empty.
+pub fn models<'n>(nodes: &[&'n NodePlan], count: usize, is_open: &dyn Fn(&Name) -> bool) -> Vec<&'n NodePlan> {
     let identifying = identifying_labels(nodes);
     let shapes: Vec<Shape> = nodes.iter().map(|node| Shape::of(node, &identifying)).collect();
     let mut alike: SortedMap<&Shape, usize> = SortedMap::new();
@@ -81,7 +81,8 @@ pub fn models<'n>(nodes: &[&'n NodePlan], count: usize) -> Vec<&'n NodePlan> {
         });
         usual.expect("a zone has a node").0
     };
-    let mut zones: Vec<(usize, &NodePlan)> = zones.values().map(|nodes| (nodes.len(), model(nodes))).collect();
+    let open = |nodes: &[(&NodePlan, &Shape)]| nodes.iter().filter(|(node, _)| is_open(&node.shape.name)).count();
+    let mut zones: Vec<(usize, &NodePlan)> = zones.values().map(|nodes| (open(nodes), model(nodes))).collect();
     let next = |_| {
         let (size, model) = zones.iter_mut().min_by_key(|(size, _)| *size).expect("there are nodes to copy");
         *size += 1;

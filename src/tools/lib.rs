@@ -3,6 +3,7 @@
 
 pub mod minimize;
 pub mod regress;
+mod room;
 pub mod sizing;
 pub mod sweep;
 pub mod two_samples;

@@ -5,7 +5,7 @@ use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_clients::operator::{Addition, NodePair, Replacement, TaintChange};
 use clustersim_manifest::InputError;
 use clustersim_objects::node::labels;
-use clustersim_objects::{Kind, Quantity};
+use clustersim_objects::{Key, Kind, Quantity};
 use clustersim_protocol::wire::{MachineId, NodeId};
 use clustersim_simulator::engine::plan::{Action, Drain, Machine, NodePlan};
 
@@ -77,7 +77,11 @@ impl Lowering<'_> {
             (pool.map_or("worker", |pool| &pool.name).to_owned(), as_worker(model, &peers.copied().collect::<Vec<_>>()))
         };
         let mut copies: SortedMap<&Name, (String, NodePlan)> = SortedMap::new();
-        let models = pools::models(&selected, written.count as usize).into_iter();
+        let is_open = |name: &Name| {
+            let dumped = self.objects.get(&Key::node(name)).filter(|_| self.is_imported(&Key::node(name)));
+            dumped.and_then(|object| object.as_node()).is_none_or(|node| node.is_ready() && !node.spec.unschedulable)
+        };
+        let models = pools::models(&selected, written.count as usize, &is_open).into_iter();
         let models: Vec<(String, NodePlan)> =
             models.map(|model| copies.entry(&model.shape.name).or_insert_with(|| copy(model)).clone()).collect();
         let like = written.selector.clone().unwrap_or_else(|| models[0].0.clone());

@@ -3,24 +3,31 @@
 //! The nodes lose power when the scenario has ended, and their Node objects are deleted. So their
 //! pods are replaced within two minutes, those of StatefulSets too. Nothing else is judged then.
 //!
-//! Nodes of the same zone and size differ only in their pods. So only the fullest of them is lost.
+//! Not every loss is simulated. Of the nodes with the same zone and size, the fullest is lost. For
+//! the others, the scheduler alone places their pods on the rest, and the worst of these losses are
+//! simulated, too: a node with little load may have the only pod that fits nowhere else.
 
 use clustersim_base::{Duration, Order, SortedMap, SortedSet};
 use clustersim_manifest::InputError;
-use clustersim_report::model::Model;
+use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_scenario::Source;
 use clustersim_scenario::loss::Lose;
 use clustersim_scenario::units::format_duration;
+use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
 
-use super::trial::waiting;
-use crate::sweep;
+use super::waiting::{self, Waiting};
+use crate::room::Room;
 
 /// How long the run goes on after the loss. The garbage collector deletes pods without a node up to
 /// 60 s after it (kube-controller-manager `podgc/gc_controller.go`: 40 s of quarantine, and a pass
 /// every 20 s).
 const AFTER: Duration = Duration::from_secs(180);
+/// The most losses that are simulated because the scheduler alone finds no node for some pod.
+const SUSPECTS: usize = 4;
 
 /// What happened after the loss of some nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -31,21 +38,33 @@ pub struct Loss {
     pub waiting: usize,
     /// The scheduler's message about one of them.
     pub why: Option<String>,
+    /// The workloads of these pods.
+    pub short: Vec<Key>,
 }
 
-/// Simulates the scenario again for each loss. `source` has all settings, and `record` is its run.
-pub fn play(lose: Lose, source: &Source, record: &Record) -> Result<Vec<Loss>, Vec<InputError>> {
+/// Simulates the scenario again for each loss. `source` has all settings. `record` is the run of
+/// its `plan`, at whose end some pods were `waiting` already.
+pub(super) fn play(
+    lose: Lose,
+    source: &Source,
+    plan: Plan,
+    record: &Record,
+    waiting: &Waiting,
+) -> Result<Vec<Loss>, Vec<InputError>> {
     let seed = record.scenario.seed;
     let mut losses = Vec::new();
-    for (name, nodes) in victims(lose, record) {
+    for (name, nodes) in victims(lose, plan, record) {
         let mut sets = settings(source, record, &nodes);
         sets.push(format!("seed={seed}"));
-        let loss = match sweep::play(clustersim_scenario::load(source, &sets)?.plan) {
-            Ok(record) => {
-                let (waiting, why) = waiting(&Model::new(&record));
-                Loss { nodes: name, waiting, why }
+        let loss = match waiting::simulate(clustersim_scenario::load(source, &sets)?.plan) {
+            Ok((_, after)) => {
+                let new = after.since(waiting);
+                Loss { nodes: name, waiting: new.pods(), why: new.why(), short: new.workloads().cloned().collect() }
             }
-            Err(words) => Loss { nodes: name, waiting: 1, why: Some(format!("the simulator panicked: {words}")) },
+            Err(words) => {
+                let why = Some(format!("the simulator panicked: {words}"));
+                Loss { nodes: name, waiting: 1, why, short: Vec::new() }
+            }
         };
         losses.push(loss);
     }
@@ -72,7 +91,7 @@ fn settings(source: &Source, record: &Record, nodes: &[&str]) -> Vec<String> {
 
 /// The nodes to lose, each set with its name. Sets without pods are left out: their loss moves
 /// nothing.
-fn victims(lose: Lose, record: &Record) -> Vec<(String, Vec<&str>)> {
+fn victims(lose: Lose, plan: Plan, record: &Record) -> Vec<(String, Vec<&str>)> {
     let Some(sample) = record.samples.last() else { return Vec::new() };
     let nodes = record.scenario.nodes.iter().zip(sample.nodes.iter());
     let mut nodes: Vec<_> = nodes.collect();
@@ -96,12 +115,66 @@ fn victims(lose: Lose, record: &Record) -> Vec<(String, Vec<&str>)> {
         Lose::Nodes(count) => count,
     };
     let fullest: Vec<&str> = nodes.iter().map(|(node, _)| &*node.name).collect();
-    let mut sets: SortedSet<Vec<&str>> = SortedSet::new();
-    for mut nodes in std::iter::once(fullest).chain(classes.into_values()) {
-        nodes.truncate(count);
-        nodes.order();
-        sets.insert(nodes);
-    }
+    let mut sets: SortedSet<Vec<&str>> =
+        std::iter::once(&fullest).chain(classes.values()).map(|nodes| first(count, nodes.iter().copied())).collect();
     sets.retain(has_pods);
+    // Each node, with the fullest ones of its class, or of all. Empty nodes may hold the spare room.
+    let around = classes.values().flat_map(|class| class.iter().map(move |node| (*node, class)));
+    let around = around.flat_map(|(node, class)| {
+        let others = [
+            class.iter().chain(&fullest).copied().take(2 * count).collect(),
+            fullest[..count.min(fullest.len())].to_vec(),
+        ];
+        let emptiest = fullest.iter().rev().copied().take(count).collect();
+        others
+            .into_iter()
+            .chain([emptiest])
+            .map(move |others: Vec<&str>| first(count, std::iter::once(node).chain(others)))
+    });
+    let others: SortedSet<Vec<&str>> = around.filter(|nodes| has_pods(nodes) && !sets.contains(nodes)).collect();
+    if !others.is_empty() {
+        sets.extend(suspects(plan, record, others));
+    }
     sets.into_iter().map(|nodes| (nodes.join(" and "), nodes)).collect()
+}
+
+/// The first `count` different nodes, in the order of their names.
+fn first<'r>(count: usize, nodes: impl Iterator<Item = &'r str>) -> Vec<&'r str> {
+    let mut seen = SortedSet::new();
+    let mut nodes: Vec<&str> = nodes.filter(|node| seen.insert(*node)).take(count).collect();
+    nodes.order();
+    nodes
+}
+
+/// The sets of nodes whose pods the scheduler alone can't place on the others at the end of the
+/// run. Sets with other workloads than those before them come first, and then the worst.
+fn suspects<'r>(plan: Plan, record: &Record, sets: SortedSet<Vec<&'r str>>) -> Vec<Vec<&'r str>> {
+    let (config, duration) = (plan.timings.scheduler.clone(), record.scenario.end.since(plan.start));
+    let mut run = Run::new(Plan { duration, ..plan }, Options::default());
+    run.engine.run_until(record.scenario.end);
+    let observer = run.engine.actors.observer();
+    let room = Room::of(observer, &config);
+    let owner = |pod: &Pod| observer.workload_of_pod(&Key::pod(&pod.meta.namespace, &pod.meta.name));
+    let moves = |pod: &&Pod| {
+        pod.meta
+            .controller()
+            .is_some_and(|it| ![Kind::DaemonSet, Kind::Node].iter().any(|kind| it.kind == *kind.name()))
+    };
+    let mut found = Vec::new();
+    for lost in sets {
+        let is_lost = |pod: &&Pod| pod.node.as_ref().is_some_and(|node| lost.contains(&node.as_str()));
+        let pods: Vec<&Pod> =
+            room.pods.iter().filter_map(|it| Object::as_pod(it)).filter(is_lost).filter(moves).collect();
+        let left: Vec<_> =
+            room.nodes.iter().filter(|node| !lost.contains(&node.meta().name.as_str())).cloned().collect();
+        let unplaced: Vec<Option<&Key>> = room.unplaced(&pods, &left).into_iter().map(owner).collect();
+        if !unplaced.is_empty() {
+            found.push((unplaced, lost));
+        }
+    }
+    found.order_by_key(|(unplaced, _)| std::cmp::Reverse(unplaced.len()));
+    let mut seen = SortedSet::new();
+    let (new, known): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|(unplaced, _)| unplaced.iter().filter(|owner| seen.insert(**owner)).count() > 0);
+    new.into_iter().chain(known).take(SUSPECTS).map(|(_, lost)| lost).collect()
 }

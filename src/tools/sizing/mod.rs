@@ -7,16 +7,26 @@
 //! 2. Do all expectations hold then? If not, more nodes may help, for example because a node that
 //!    fails then has fewer pods. If they don't, the search tries other changes ([`remedy`]).
 //!
+//! If several groups may grow, the search first adds nodes to all of them, and then takes back
+//! those that don't help. If some workloads never fit, it also answers for the others.
+//!
 //! A [`Trial`] simulates one number of nodes with several seeds. A number counts only if it is
 //! sufficient with all of them.
 
+pub mod assumptions;
+pub mod groups;
 pub mod loss;
 pub mod remedy;
+pub mod scaling;
 pub mod trial;
+mod waiting;
 
+use clustersim_base::SortedSet;
 use clustersim_manifest::InputError;
+use clustersim_objects::Key;
 use clustersim_scenario::Source;
 use clustersim_scenario::loss::Lose;
+pub use groups::{Group, Groups};
 pub use remedy::Remedy;
 pub use trial::Trial;
 
@@ -35,9 +45,9 @@ pub struct Search<'s> {
     pub source: &'s Source,
     /// Settings as `PATH=VALUE`.
     pub sets: Vec<String>,
-    /// The index of the group that gets more nodes, and their number in the scenario.
-    pub group: (usize, u64),
-    /// The most nodes to add; `None` for the defaults.
+    /// The groups that may get more nodes.
+    pub groups: Groups,
+    /// The most nodes to add to a group; `None` for the defaults.
     pub most: Option<u64>,
     pub seeds: Seeds,
     pub lose: Option<Lose>,
@@ -50,13 +60,18 @@ pub struct Found {
     /// In the order in which they were simulated.
     pub trials: Vec<Trial>,
     pub answer: Answer,
+    /// The additional nodes of each group. With [`Answer::TooFew`], the last ones that were tried,
+    /// or those for the workloads that are not `beyond_help`.
+    pub added: Vec<u64>,
+    /// The workloads with pods that no number of nodes gives a node, if all others get theirs.
+    pub beyond_help: SortedSet<Key>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Answer {
     /// Everything fits, and all expectations hold, with this many more nodes.
     Enough { more: u64 },
-    /// Some pods wait for a node even with `most` more. `is_hopeless`: more nodes of this group
+    /// Some pods wait for a node even with `most` more in each group. `is_hopeless`: further nodes
     /// take none of them.
     TooFew { most: u64, is_hopeless: bool },
     /// Everything fits with `more` nodes, but something else fails, and more nodes don't help.
@@ -102,48 +117,123 @@ impl Answer {
 impl Search<'_> {
     /// Searches. `watch` is called after each trial.
     pub fn run(&self, watch: &mut dyn FnMut(&Trial)) -> Result<Found, Vec<InputError>> {
-        let mut played = Played { search: self, trials: Vec::new(), watch };
+        let added = vec![0; self.groups.all.len()];
+        let mut played = Played { search: self, trials: Vec::new(), added, beyond_help: SortedSet::new(), watch };
         let answer = played.answer()?;
-        Ok(Found { trials: played.trials, answer })
+        Ok(Found { trials: played.trials, answer, added: played.added, beyond_help: played.beyond_help })
     }
+}
+
+/// The index of the group that gets the most nodes. Of equal ones, it is the first.
+pub fn main_group(added: &[u64]) -> usize {
+    (0..added.len()).rev().max_by_key(|group| added[*group]).unwrap_or(0)
 }
 
 /// The trials so far. Each number of nodes is simulated once.
 struct Played<'a, 's> {
     search: &'a Search<'s>,
     trials: Vec<Trial>,
+    /// See [`Found`].
+    added: Vec<u64>,
+    beyond_help: SortedSet<Key>,
     watch: &'a mut dyn FnMut(&Trial),
 }
 
 impl Played<'_, '_> {
     /// Simulates a trial and returns its index.
-    fn play(&mut self, more: u64, remedies: &[Remedy]) -> Result<usize, Vec<InputError>> {
-        let known = self.trials.iter().position(|trial| trial.more == more && trial.remedies == remedies);
+    fn play_with(&mut self, added: &[u64], remedies: &[Remedy]) -> Result<usize, Vec<InputError>> {
+        let known = self.trials.iter().position(|trial| trial.added == added && trial.remedies == remedies);
         if let Some(known) = known {
             return Ok(known);
         }
-        let trial = self.search.play(more, remedies)?;
+        let trial = self.search.play(added, remedies)?;
         (self.watch)(&trial);
         self.trials.push(trial);
         Ok(self.trials.len() - 1)
     }
 
+    /// The same with `more` nodes in all. Those beyond `added` go to the main group.
+    fn play(&mut self, more: u64, remedies: &[Remedy]) -> Result<usize, Vec<InputError>> {
+        let mut added = self.added.clone();
+        added[main_group(&self.added)] += more - self.added.iter().sum::<u64>();
+        self.play_with(&added, remedies)
+    }
+
     fn answer(&mut self) -> Result<Answer, Vec<InputError>> {
-        let most = self.search.most.unwrap_or(MOST);
-        let (mut last, mut is_hopeless) = (0, false);
-        let fits = least(0, most, &mut |more| {
-            let trial = self.play(more, &[])?;
-            let (first, trial) = (&self.trials[0], &self.trials[trial]);
-            last = more;
-            if trial.everything_fits() {
-                return Ok::<Verdict, Vec<InputError>>(Verdict::Enough);
+        if let Some(too_few) = self.fit(&SortedSet::new())? {
+            if matches!(too_few, Answer::TooFew { is_hopeless: true, .. }) {
+                let last = self.play_with(&self.added.clone(), &[])?;
+                let short = self.trials[last].short.clone();
+                if !short.is_empty() && self.fit(&short)?.is_none() {
+                    self.beyond_help = short;
+                }
             }
-            is_hopeless = more >= WITHOUT_EFFECT && trial.lacking() >= first.lacking() && trial.placed <= first.placed;
-            Ok(if is_hopeless { Verdict::Hopeless } else { Verdict::TooFew })
-        })?;
-        let Some(more) = fits else { return Ok(Answer::TooFew { most: last, is_hopeless }) };
+            return Ok(too_few);
+        }
+        let more = self.added.iter().sum();
         let trial = self.play(more, &[])?;
         if self.trials[trial].holds() { Ok(Answer::Enough { more }) } else { self.for_expectations(more, trial) }
+    }
+
+    /// Sets `added` to the fewest nodes on which all but the `excused` workloads fit. If there is
+    /// no such number, returns [`Answer::TooFew`].
+    fn fit(&mut self, excused: &SortedSet<Key>) -> Result<Option<Answer>, Vec<InputError>> {
+        let (groups, most) = (self.added.len(), self.search.most.unwrap_or(MOST));
+        // New nodes that are lost again can't help.
+        let lost = if let Some(Lose::Nodes(count)) = self.search.lose { count as u64 - 1 } else { 0 };
+        let (mut last, mut is_hopeless) = (0, false);
+        let fits = least(0, most, &mut |more| {
+            let trial = self.play_with(&vec![more; groups], &[])?;
+            let trial = &self.trials[trial];
+            last = more;
+            if trial.fits_without(excused) {
+                return Ok::<Verdict, Vec<InputError>>(Verdict::Enough);
+            }
+            let half =
+                self.trials.iter().find(|other| other.added == vec![more / 2; groups]).unwrap_or(&self.trials[0]);
+            is_hopeless =
+                more >= WITHOUT_EFFECT + 2 * lost && trial.lacking() >= half.lacking() && trial.placed <= half.placed;
+            Ok(if is_hopeless { Verdict::Hopeless } else { Verdict::TooFew })
+        })?;
+        self.added = vec![fits.unwrap_or(last); groups];
+        if fits.is_none() {
+            return Ok(Some(Answer::TooFew { most: last, is_hopeless }));
+        }
+        if groups > 1 {
+            self.take_back(excused)?;
+        }
+        Ok(None)
+    }
+
+    /// Reduces `added` group by group, beginning with the least preferred one. If one group can
+    /// take the place of the others without more nodes, only it grows.
+    fn take_back(&mut self, excused: &SortedSet<Key>) -> Result<(), Vec<InputError>> {
+        let mut added = self.added.clone();
+        let mut is_enough = |added: &[u64]| {
+            let trial = self.play_with(added, &[])?;
+            Ok::<bool, Vec<InputError>>(self.trials[trial].fits_without(excused))
+        };
+        for group in (0..added.len()).rev() {
+            let most = added[group];
+            let fewest = least(0, most, &mut |more| {
+                added[group] = more;
+                is_enough(&added).map(|is| if is { Verdict::Enough } else { Verdict::TooFew })
+            })?;
+            added[group] = fewest.unwrap_or(most);
+        }
+        let growing: Vec<usize> = (0..added.len()).filter(|group| added[*group] > 0).collect();
+        let total: u64 = added.iter().sum();
+        for group in growing.iter().filter(|_| growing.len() > 1) {
+            let alone = |more: u64| (0..added.len()).map(|it| if it == *group { more } else { 0 }).collect::<Vec<_>>();
+            if is_enough(&alone(total))? {
+                let judge =
+                    &mut |more| is_enough(&alone(more)).map(|is| if is { Verdict::Enough } else { Verdict::TooFew });
+                added = alone(least(added[*group], total, judge)?.unwrap_or(total));
+                break;
+            }
+        }
+        self.added = added;
+        Ok(())
     }
 
     /// Everything fits with `more` nodes, but not everything holds in that trial.
@@ -169,6 +259,8 @@ impl Played<'_, '_> {
             })
         })?;
         if let Some(more) = enough {
+            let trial = self.play(more, &[])?;
+            self.added = self.trials[trial].added.clone();
             return Ok(Answer::Enough { more });
         }
         let best = self.with_remedies(more, trial)?;

@@ -11,15 +11,18 @@ use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
 
 use super::loss::{self, Loss};
+use super::waiting::{self, Waiting};
 use super::{Remedy, Search};
 use crate::sweep;
 
 /// The results of a number of nodes, with all seeds.
 #[derive(Default)]
 pub struct Trial {
-    /// The number of additional nodes, and that of all nodes in the group.
+    /// The number of additional nodes, and that of all nodes in the groups that may grow.
     pub more: u64,
     pub nodes: u64,
+    /// The additional nodes of each group.
+    pub added: Vec<u64>,
     /// The other changes to the scenario.
     pub remedies: Vec<Remedy>,
     pub runs: usize,
@@ -27,6 +30,10 @@ pub struct Trial {
     pub waiting: usize,
     /// The scheduler's message about one of them.
     pub why: Option<String>,
+    /// The workloads, and pods without one, that lack a node at the end of a run or after a loss.
+    pub short: SortedSet<Key>,
+    /// The other workloads that have not created all their pods.
+    pub uncreated: SortedSet<Key>,
     /// The longest time that a pod waited for room in a run before it got a node.
     pub waited: Duration,
     /// The number of pods with a node, in all runs. Pods of DaemonSets don't count, since each node
@@ -54,6 +61,11 @@ impl Trial {
         self.waiting == 0 && self.losses.is_empty()
     }
 
+    /// The same for all but these workloads.
+    pub fn fits_without(&self, excused: &SortedSet<Key>) -> bool {
+        self.everything_fits() || (!self.short.is_empty() && self.short.is_subset(excused))
+    }
+
     pub fn holds(&self) -> bool {
         self.everything_fits() && self.failed.is_empty()
     }
@@ -72,8 +84,7 @@ impl Trial {
 /// What one run says about the nodes.
 #[derive(Default)]
 struct Run {
-    waiting: usize,
-    why: Option<String>,
+    waiting: Waiting,
     waited: Duration,
     placed: usize,
     losses: Vec<Loss>,
@@ -84,11 +95,10 @@ struct Run {
 }
 
 impl Search<'_> {
-    /// Simulates all seeds with `more` nodes and these changes.
-    pub(super) fn play(&self, more: u64, remedies: &[Remedy]) -> Result<Trial, Vec<InputError>> {
-        let (group, count) = self.group;
+    /// Simulates all seeds with these additional nodes and these changes.
+    pub(super) fn play(&self, added: &[u64], remedies: &[Remedy]) -> Result<Trial, Vec<InputError>> {
         let mut sets = self.sets.clone();
-        sets.push(format!("cluster.nodes[{group}].count={}", count + more));
+        sets.extend(self.groups.settings(added));
         sets.extend(remedies.iter().flat_map(|remedy| remedy.sets.iter().cloned()));
         let loaded = clustersim_scenario::load(self.source, &sets)?;
         let each = memory::estimate(&loaded.plan).max(1);
@@ -103,44 +113,29 @@ impl Search<'_> {
         let runs: Vec<Result<Run, Vec<InputError>>> =
             pool.install(|| seeds.par_iter().map(|seed| self.run_once(&source, *seed)).collect());
         let runs: Vec<Run> = runs.into_iter().collect::<Result<_, _>>()?;
-        Ok(summed(more, count + more, remedies, runs))
+        Ok(summed(added, self.groups.all.iter().map(|group| group.nodes).sum(), remedies, runs))
     }
 
     fn run_once(&self, source: &Source, seed: u64) -> Result<Run, Vec<InputError>> {
         let plan = clustersim_scenario::load(source, &[format!("seed={seed}")])?.plan;
-        let record = match sweep::play(plan) {
-            Ok(record) => record,
+        let (record, waiting) = match waiting::simulate(plan.clone()) {
+            Ok(played) => played,
             Err(words) => {
                 let failed = vec![format!("the simulator panicked: {words}")];
                 return Ok(Run { failed, ..Run::default() });
             }
         };
-        let mut run = Run::of(&record);
-        if let Some(lose) = self.lose.filter(|_| run.waiting == 0) {
-            run.losses = loss::play(lose, source, &record)?;
+        let mut run = Run::of(&record, waiting);
+        if let Some(lose) = self.lose {
+            run.losses = loss::play(lose, source, plan, &record, &run.waiting)?;
         }
         Ok(run)
     }
 }
 
-/// The pods that have no node at the end of a run, and the scheduler's message about one of them.
-pub(super) fn waiting(model: &Model) -> (usize, Option<String>) {
-    let is_waiting =
-        |pod: &&clustersim_report::model::Pod| pod.bound.is_none() && pod.deleted.is_none() && pod.removed.is_none();
-    let waiting: Vec<_> = model.pods.iter().filter(is_waiting).collect();
-    let why = waiting.first().and_then(|pod| {
-        model.record.facts.iter().rev().find_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
-            (Subject::Object(key), What::Unschedulable { message }) if key == pod.key => Some(message.to_string()),
-            _ => None,
-        })
-    });
-    (waiting.len(), why)
-}
-
 impl Run {
-    fn of(record: &Record) -> Run {
+    fn of(record: &Record, waiting: Waiting) -> Run {
         let model = Model::new(record);
-        let (waiting, why) = waiting(&model);
         let is_of_nodes = |workload: usize| model.workloads[workload].key.kind() == Kind::DaemonSet;
         let placed = model.pods.iter().filter(|pod| pod.bound.is_some() && !pod.workload.is_some_and(is_of_nodes));
         let failed_expectations = record.expectations.iter().filter(|verdict| verdict.failed());
@@ -151,7 +146,6 @@ impl Run {
             |traffic: &&clustersim_report::model::Traffic| traffic.buckets.iter().any(|bucket| bucket.failed() > 0);
         Run {
             waiting,
-            why,
             waited: waited(record),
             placed: placed.count(),
             losses: Vec::new(),
@@ -198,16 +192,28 @@ fn hurt(model: &Model) -> SortedSet<String> {
     facts.filter_map(cause).collect()
 }
 
-fn summed(more: u64, nodes: u64, remedies: &[Remedy], runs: Vec<Run>) -> Trial {
-    let mut trial = Trial { more, nodes, remedies: remedies.to_vec(), runs: runs.len(), ..Trial::default() };
+/// `nodes` is their number without the `added` ones.
+fn summed(added: &[u64], nodes: u64, remedies: &[Remedy], runs: Vec<Run>) -> Trial {
+    let more = added.iter().sum();
+    let mut trial = Trial {
+        more,
+        nodes: nodes + more,
+        added: added.to_vec(),
+        remedies: remedies.to_vec(),
+        runs: runs.len(),
+        ..Trial::default()
+    };
     let mut places: SortedMap<String, usize> = SortedMap::new();
     for run in runs {
-        if run.waiting > trial.waiting {
-            (trial.waiting, trial.why) = (run.waiting, run.why);
+        let waiting = run.waiting.pods();
+        if waiting > trial.waiting {
+            (trial.waiting, trial.why) = (waiting, run.waiting.why());
         }
+        trial.short.extend(run.waiting.workloads().chain(run.losses.iter().flat_map(|loss| &loss.short)).cloned());
+        trial.uncreated.extend(run.waiting.uncreated);
         trial.waited = trial.waited.max(run.waited);
         trial.placed += run.placed;
-        trial.unharmed += usize::from(run.waiting == 0 && run.failed.is_empty() && !run.hurt.is_empty());
+        trial.unharmed += usize::from(waiting == 0 && run.failed.is_empty() && !run.hurt.is_empty());
         trial.lost.extend(run.losses.iter().map(|loss| loss.nodes.clone()));
         trial.losses.extend(run.losses.into_iter().filter(|loss| loss.waiting > 0));
         for what in run.failed {

@@ -205,6 +205,9 @@ pub struct Answer {
     pub seeds: Vec<SeedVerdict>,
     /// The seed of the effects and the picture: the first one with the gravest finding.
     pub shown_seed: u64,
+    /// The parts of `assumptions`, to join those of several answers.
+    #[serde(skip)]
+    pub(super) assumed: Vec<Assumption>,
     #[serde(skip)]
     pub(super) runs: [Measured; 2],
 }
@@ -232,7 +235,8 @@ impl Answer {
             steady: result.is_steady,
         });
         let seeds: Vec<SeedVerdict> = seeds.collect();
-        let assumptions = assumptions::sentences(results.iter().flat_map(|result| &result.assumptions));
+        let assumed: Vec<Assumption> = results.iter().flat_map(|result| result.assumptions.clone()).collect();
+        let assumptions = assumptions::sentences(assumed.iter());
         let shown = findings.first().and_then(|first| results.iter().position(|it| it.seed == first.seeds[0]));
         let shown = results.swap_remove(shown.unwrap_or(0));
         Answer {
@@ -246,6 +250,7 @@ impl Answer {
             unhealthy_before: shown.unhealthy,
             effects: shown.effects,
             assumptions,
+            assumed,
             test_traffic: experiment.has_test_traffic,
             limit_seconds: experiment.question.limit.as_secs(),
             seeds,

@@ -27,21 +27,13 @@ impl Comparison<'_> {
     }
 
     fn general(&self) -> Vec<String> {
-        let (experiment, mut all) = (self.experiment, Vec::new());
+        let (experiment, mut all) = (self.experiment, self.about_nodes());
         let (traffic, ends) = (&experiment.plan.traffic, self.with.touched.values().any(|it| !it.ended.is_empty()));
         if ends && (traffic.is_empty() || traffic.iter().any(|source| !source.has_capacity)) {
             all.push("the remaining pods can carry the load".to_owned());
         }
         if ends && experiment.lacks("PodDisruptionBudget") {
             all.push("no workload has a disruption budget that the dump lacks".to_owned());
-        }
-        for action in self.with.actions() {
-            if let Action::ReplaceNodes(replacement) = action {
-                let delay = span(replacement.provisioning);
-                all.push(format!(
-                    "each new node has the zone, labels, taints and size of the old one, and starts in {delay}"
-                ));
-            }
         }
         if !self.with.lost_nodes.is_empty() {
             all.push("lost nodes don't return, and nothing deletes their Node objects".to_owned());
@@ -68,6 +60,7 @@ impl Comparison<'_> {
         let known: SortedSet<&str> = with.before.values().flat_map(|stored| images(&stored.object)).collect();
         let used = with.written.iter().filter_map(|key| state::get(self.end, key)).flat_map(images);
         let new_images = used.filter(|image| !known.contains(image) && !plan.images.is_missing(image));
+        let new_images = new_images.filter(|image| !self.experiment.bad_images.iter().any(|bad| bad.image == **image));
         let is_timed = |key: &Key| {
             let own = self.behaviour(key);
             // An import writes an entry for each workload, with or without a time.

@@ -131,7 +131,7 @@ impl Comparison<'_> {
 
     /// What the changes have done, in a few words each.
     pub(super) fn effects(&self) -> Vec<String> {
-        let (mut effects, mut drained) = (Vec::new(), Vec::new());
+        let (mut effects, mut drained) = (self.effects_on_nodes(), Vec::new());
         for (step, _) in self.with.steps.iter().filter(|(_, result)| **result == Some(Ok(()))) {
             let action = self.experiment.action(*step);
             if let Action::Drain(drain) = action {

@@ -5,6 +5,7 @@ use clustersim_manifest::{InputError, short};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::loss::Loss;
 
+use super::bad_image::Flaw;
 use super::node_changes::Tainting;
 
 /// A change. Objects are written as `[NAMESPACE/]KIND/NAME`.
@@ -21,6 +22,12 @@ pub enum Change {
         object: String,
         container: Option<String>,
         image: String,
+    },
+    /// The roll-out of an image that does not start.
+    BadImage {
+        object: String,
+        container: Option<String>,
+        flaw: Flaw,
     },
     Restart(String),
     /// A node, a group or a label selector.
@@ -61,6 +68,15 @@ impl Change {
         Ok(Change::SetImage { object: object.into(), container: container.map(Into::into), image: image.into() })
     }
 
+    /// Parses `OBJECT[:CONTAINER][=missing|crash|unready]`.
+    pub fn bad_image(text: &str) -> Result<Change, String> {
+        let (target, flaw) = text
+            .split_once('=')
+            .map_or(Ok((text, Flaw::Missing)), |(it, flaw)| Flaw::parse(flaw).map(|flaw| (it, flaw)))?;
+        let (object, container) = target.split_once(':').map_or((target, None), |(object, it)| (object, Some(it)));
+        Ok(Change::BadImage { object: object.into(), container: container.map(Into::into), flaw })
+    }
+
     /// Parses `[SELECTOR=]N`.
     pub fn add_nodes(text: &str) -> Result<Change, String> {
         let (selector, count) = text.rsplit_once('=').map_or((None, text), |(selector, it)| (Some(selector), it));
@@ -81,6 +97,7 @@ impl Change {
         if let Change::Delete(object)
         | Change::Restart(object)
         | Change::Scale { object, .. }
+        | Change::BadImage { object, .. }
         | Change::SetImage { object, .. } = &mut change
             && let (Some(namespace), [word, _]) = (namespace, &object.split('/').collect::<Vec<_>>()[..])
             && !Kind::built_in().any(|kind| !kind.namespaced() && kind.answers_to(word, &[]))
@@ -96,6 +113,7 @@ impl Change {
             Change::Delete(_) => "--delete",
             Change::Scale { .. } => "--scale",
             Change::SetImage { .. } => "--set-image",
+            Change::BadImage { .. } => "--bad-image",
             Change::Restart(_) => "--restart",
             Change::Drain(_) => "--drain",
             Change::ReplaceNodes(_) => "--replace-nodes",
@@ -121,7 +139,7 @@ pub(super) fn object_name(key: &Key) -> String {
 
 /// The object of this name. Without a namespace, it is the one in "default", or else the only one.
 /// `is_valid` accepts the kinds that the change works on.
-pub(super) fn find(
+pub(crate) fn find(
     objects: &SortedMap<Key, &Object>,
     text: &str,
     is_valid: fn(Kind) -> bool,

@@ -1,6 +1,8 @@
 //! Turns a cluster and changes into one plan. The changes are steps and faults without a time, so
 //! the same plan serves the runs with and without them.
 
+use std::cell::LazyCell;
+
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_clients::operator::in_template;
 use clustersim_manifest::{InputError, Syntax, Warning};
@@ -15,12 +17,13 @@ use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPla
 use serde_json::{Value, json};
 
 use super::arrival::Arrival;
+use super::bad_image::BadImage;
 use super::change::{Change, find, wrong};
 use super::play::WARM_UP;
 use super::{node_changes, requests};
 
 /// What the user asks.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Question {
     pub changes: Vec<Change>,
     /// Manifests that are applied in both runs.
@@ -87,6 +90,7 @@ pub struct Experiment {
     pub(super) changes: Vec<PlannedChange>,
     /// The number of the step that applies the base.
     pub(super) base: Option<u32>,
+    pub(super) bad_images: Vec<BadImage>,
     pub(super) knowledge: Knowledge,
     pub(super) arrival: Arrival,
     /// Whether it is a variant of the user's question: see `trial.rs`.
@@ -116,11 +120,14 @@ impl Experiment {
         let mut lowered = || steps.next().expect("each added step is lowered");
         let base = question.base.as_ref().map(|_| add_step(&mut plan, "apply the base", lowered().action));
         let has_test_traffic = plan.traffic.is_empty() && requests::add_test_traffic(&mut plan);
-        let mut changes = Vec::new();
+        let (mut changes, mut bad_images) = (Vec::new(), Vec::new());
         for change in &question.changes {
             let change = &change.in_namespace(question.namespace.as_deref());
             let (description, actions) = actions(&plan, change, question.force, &mut lowered)
                 .map_err(|error| vec![InputError { file: change.flag().to_owned(), ..error }])?;
+            if let Change::BadImage { flaw, .. } = change {
+                bad_images.extend(actions.iter().filter_map(|action| BadImage::register(action, *flaw, &mut plan)));
+            }
             let steps = actions.into_iter().map(|action| add_step(&mut plan, &description, action)).collect();
             let loss = if let Change::Lose(loss) = change { faults.next().map(|it| (loss.clone(), it)) } else { None };
             changes.push(PlannedChange { description, steps, loss });
@@ -135,6 +142,7 @@ impl Experiment {
             question,
             changes,
             base,
+            bad_images,
             knowledge,
             arrival,
             is_trial: false,
@@ -142,6 +150,21 @@ impl Experiment {
             ready_at,
             own_end,
         })
+    }
+
+    /// Adds the steps of a drain, a restart or a loss to the plan, but not the change to the
+    /// question.
+    pub(super) fn plan_further(
+        &mut self,
+        change: &Change,
+        fault: Option<FaultPlan>,
+    ) -> Result<PlannedChange, InputError> {
+        let lowered = &mut || unreachable!("{} needs the lowering of the scenario", change.flag());
+        let (description, actions) = actions(&self.plan, change, self.question.force, lowered)
+            .map_err(|error| InputError { file: "--each".to_owned(), ..error })?;
+        let steps = actions.into_iter().map(|action| add_step(&mut self.plan, &description, action)).collect();
+        let loss = if let Change::Lose(loss) = change { fault.map(|fault| (loss.clone(), fault)) } else { None };
+        Ok(PlannedChange { description, steps, loss })
     }
 
     pub(super) fn action(&self, step: u32) -> &Action {
@@ -228,6 +251,7 @@ impl Added {
                 Change::Delete(_)
                 | Change::Scale { .. }
                 | Change::SetImage { .. }
+                | Change::BadImage { .. }
                 | Change::Restart(_)
                 | Change::Drain(_)
                 | Change::Cordon(_)
@@ -293,7 +317,8 @@ fn actions(
     force: bool,
     lowered: &mut dyn FnMut() -> Step,
 ) -> Result<(String, Vec<Action>), InputError> {
-    let objects: SortedMap<Key, &Object> = plan.manifests().map(|object| (object.key(), object)).collect();
+    let objects: LazyCell<SortedMap<Key, &Object>, _> =
+        LazyCell::new(|| plan.manifests().map(|object| (object.key(), object)).collect());
     let names = |selector: &str| -> Result<Vec<Name>, InputError> {
         Ok(node_changes::select(plan, selector)?.iter().map(|node| node.shape.name.clone()).collect())
     };
@@ -330,6 +355,10 @@ fn actions(
         Change::SetImage { object, container, image } => {
             let key = find(&objects, object, Kind::is_workload)?;
             (format!("set the image of {key} to {image}"), vec![set_image(objects[&key], container.as_deref(), image)?])
+        }
+        Change::BadImage { object, container, flaw } => {
+            let key = find(&objects, object, Kind::has_rollouts)?;
+            flaw.roll_out(objects[&key], container.as_deref())?
         }
         Change::Drain(selector) => {
             let nodes = names(selector)?;

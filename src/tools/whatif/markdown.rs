@@ -49,13 +49,13 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
     format!("\n{}\n\n</details>\n\n", blocks.join("\n\n"))
 }
 
-fn list(title: &str, entries: &[String]) -> Option<String> {
+pub(super) fn list(title: &str, entries: &[String]) -> Option<String> {
     let items: Vec<String> = some(entries, MOST_FOLDED).iter().map(|entry| format!("- {}", escaped(entry))).collect();
     (!items.is_empty()).then(|| format!("**{title}:**\n\n{}", items.join("\n")))
 }
 
 /// One line of text in which nothing is markup.
-fn escaped(text: &str) -> String {
+pub(super) fn escaped(text: &str) -> String {
     let mut escaped = String::new();
     for letter in printable(text).chars() {
         match letter {

@@ -17,10 +17,12 @@ pub mod advice;
 pub mod answer;
 mod arrival;
 mod assumptions;
+mod bad_image;
 mod blocked;
 mod causes;
 pub mod change;
 mod control_plane;
+pub mod each;
 pub mod experiment;
 mod failures;
 mod fields;
@@ -28,6 +30,7 @@ mod gauges;
 mod growth;
 mod harm;
 mod later;
+mod later_pods;
 mod managed;
 pub mod markdown;
 mod motion;
@@ -79,7 +82,9 @@ impl Comparison<'_> {
     fn findings(&self) -> Vec<answer::Finding> {
         let mut blocked = self.blocked();
         blocked.iter_mut().for_each(|finding| finding.gauges.extend(self.holding_a_drain(&finding.subject)));
-        let mut found = [blocked, self.harm(), self.blocking_budgets(), self.unknowns()].concat();
+        let mut found = [blocked, self.harm(), self.blocking_budgets(), self.later_pods(), self.unknowns()].concat();
+        found.extend(self.gaps_in_manifests());
+        self.explain_bad_images(&mut found);
         if !self.experiment.is_trial && found.iter().all(|it| it.class.verdict() > answer::Verdict::Harm) {
             found.extend(self.without_next_pod());
             found.extend(self.hidden_roll_outs());

@@ -10,7 +10,10 @@ use clustersim_report::text::listed;
 use clustersim_scenario::node_selection;
 use clustersim_simulator::engine::plan::{Action, NodePlan, Plan};
 
+use super::answer::{Class, Finding};
+use super::causes::Explanation;
 use super::change::wrong;
+use super::experiment::Gap;
 use super::{Comparison, span};
 
 const FORM: &str = "SELECTOR=KEY[=VALUE]:EFFECT, as in pool=general=dedicated=db:NoSchedule; \
@@ -119,9 +122,9 @@ fn node(plan: &Plan, id: NodeId) -> &NodePlan {
     &plan.nodes[id.0 as usize]
 }
 
-/// The nodes that a selector stands for after the steps that the plan has so far. Added nodes count
-/// only if it matches no other, so that pods can move from the old nodes of a pool to its new ones.
-pub(super) fn select<'p>(plan: &'p Plan, selector: &str) -> Result<Vec<&'p NodePlan>, InputError> {
+/// The nodes after the steps that the plan has so far: the old ones or their successors, and the
+/// added ones.
+pub(super) fn present(plan: &Plan) -> (Vec<&NodePlan>, Vec<&NodePlan>) {
     let (mut nodes, mut added): (Vec<&NodePlan>, Vec<&NodePlan>) = (plan.first_nodes().collect(), Vec::new());
     // The scenario's own steps may come after the changes.
     for step in plan.steps.iter().filter(|step| step.at == clustersim_base::Time::NEVER) {
@@ -135,6 +138,13 @@ pub(super) fn select<'p>(plan: &'p Plan, selector: &str) -> Result<Vec<&'p NodeP
             }
         }
     }
+    (nodes, added)
+}
+
+/// Those of the [`present`] nodes that a selector stands for. Added nodes count only if it matches
+/// no other, so that pods can move from the old nodes of a pool to its new ones.
+pub(super) fn select<'p>(plan: &'p Plan, selector: &str) -> Result<Vec<&'p NodePlan>, InputError> {
+    let (nodes, added) = present(plan);
     node_selection::select(&nodes, selector)
         .or_else(|error| node_selection::select(&added, selector).map_err(|_| error))
 }
@@ -161,6 +171,16 @@ pub fn sizes_and_zones(plan: &Plan, nodes: &[&NodePlan]) -> String {
 }
 
 impl Comparison<'_> {
+    /// The plain manifests whose pods the cluster lacks.
+    pub(super) fn gaps_in_manifests(&self) -> Vec<Finding> {
+        let finding = |gap: &Gap| {
+            let why = Explanation::new("the change may hit these pods, and they may need room");
+            let why = Explanation { instead: gap.instead.clone().map(Into::into), ..why };
+            Finding::new(Class::Unknown, &gap.name, gap.summary.clone(), why).named(&gap.name)
+        };
+        self.experiment.question.manifests.iter().flat_map(|it| &it.gaps).map(finding).collect()
+    }
+
     /// What is assumed about the cluster of plain manifests, and about new nodes.
     pub(super) fn about_nodes(&self) -> Vec<String> {
         let (plan, question) = (&self.experiment.plan, &self.experiment.question);

@@ -1,0 +1,114 @@
+//! What the number of nodes for an imported cluster takes for granted.
+
+use clustersim_base::SortedSet;
+use clustersim_base::words::count;
+use clustersim_objects::node::labels::ZONE;
+use clustersim_objects::{Kind, Object, Pod};
+use clustersim_report::model::path_name;
+use clustersim_report::text::listed;
+use clustersim_scenario::loss::Lose;
+use clustersim_scenario::pools;
+use clustersim_simulator::engine::plan::{NodePlan, Plan};
+
+use super::{Found, Search, groups};
+use crate::whatif::node_changes::sizes_and_zones;
+
+/// The kinds that can change how many nodes the pods need.
+const KINDS: [&str; 7] =
+    ["Pod", "DaemonSet", "Deployment", "StatefulSet", "PersistentVolumeClaim", "PersistentVolume", "LimitRange"];
+
+/// The sentences about a result.
+#[derive(Default)]
+pub struct Assumed {
+    /// What is not known, and may need more nodes.
+    pub gaps: Vec<String>,
+    pub assumptions: Vec<String>,
+}
+
+impl Search<'_> {
+    /// `plan` has no additional nodes. `complete`: every kind was exported.
+    pub fn assumed(&self, plan: &Plan, found: &Found, complete: bool) -> Assumed {
+        let mut assumed = Assumed::default();
+        let Some(imported) = &plan.imported else { return assumed };
+        let (knowledge, objects) = (&imported.knowledge, || imported.objects.iter().map(|object| &**object));
+        let add = |to: &mut Vec<String>, text: &str, names: SortedSet<String>| {
+            to.extend((!names.is_empty()).then(|| text.replace("{}", &listed(names.into_iter()))));
+        };
+        let Assumed { gaps, assumptions } = &mut assumed;
+        let trial = found.trials.iter().find(|trial| trial.added == found.added);
+
+        let has_claims = objects().filter_map(Object::pod_spec).any(|spec| spec.uses_claims());
+        let matters = |kind: &&str| KINDS.contains(kind) && (has_claims || !kind.starts_with("Persistent"));
+        let lacking: SortedSet<String> = knowledge.unknown_kinds(true).filter(matters).map(str::to_owned).collect();
+        let absent = knowledge.unknown_kinds(complete).filter(|kind| matters(kind) && !lacking.contains(*kind));
+        add(
+            assumptions,
+            "the cluster has no {}, as in the dump (--complete states that)",
+            absent.map(str::to_owned).collect(),
+        );
+        add(gaps, "the dump lacks objects of the kind {}", lacking);
+        let volumes = knowledge.assumed.iter().filter(|it| it.kind == "PersistentVolume" && self.lose.is_some());
+        add(
+            gaps,
+            "the dump lacks the volume {}, which could tie a pod to a zone or node",
+            volumes.map(|it| it.name.clone()).collect(),
+        );
+        let pending =
+            objects().filter(|object| object.as_pod().is_some_and(|pod| pod.node.is_none() && pod.is_active()));
+        let pending = pending.map(|pod| path_name(&pod.key()));
+        if found.trials[0].waiting == 0 {
+            add(gaps, "the real scheduler had not placed {}, but the simulated one does", pending.collect());
+        }
+        let uncreated = trial.into_iter().flat_map(|trial| &trial.uncreated);
+        add(gaps, "some pods of {} are never created, and are not counted", uncreated.map(path_name).collect());
+
+        let sets = [self.sets.clone(), self.groups.settings(&found.added)].concat();
+        if let Ok(grown) = clustersim_scenario::load(self.source, &sets) {
+            let own = plan.nodes.len() - plan.first_nodes().count();
+            let new: Vec<&NodePlan> = grown.plan.nodes.iter().filter(|node| node.joins_later).collect();
+            if let Some(new) = new.get(..new.len() - own).filter(|new| !new.is_empty()) {
+                let sizes = sizes_and_zones(&grown.plan, new);
+                assumptions
+                    .push(format!("new nodes have the labels, taints and DaemonSets of their pool, and {sizes}"));
+            }
+        }
+        assumptions.push("pods need what they request, and stay where they run".to_owned());
+        add(
+            assumptions,
+            "nodes that are not Ready are gone: {}",
+            groups::down(plan).iter().map(ToString::to_string).collect(),
+        );
+        let cordoned = objects().filter_map(Object::as_node).filter(|node| node.spec.unschedulable && node.is_ready());
+        add(assumptions, "cordoned nodes stay so: {}", cordoned.map(|node| node.meta.name.to_string()).collect());
+        let scalers = objects().filter(|object| object.kind() == Kind::HorizontalPodAutoscaler);
+        add(
+            assumptions,
+            "no load makes the autoscaler {} add pods (--scale does)",
+            scalers.map(|it| path_name(&it.key())).collect(),
+        );
+        add(assumptions, "{} adds no node", knowledge.node_autoscaler.iter().cloned().collect());
+        if let Some(lose) = self.lose {
+            let heads: Vec<&NodePlan> = plan.first_nodes().filter(|node| pools::is_control_plane(node)).collect();
+            let zone = |node: &NodePlan| node.shape.labels.get(ZONE).cloned();
+            let in_zone =
+                |one: &&NodePlan| heads.iter().filter(|it| zone(it).is_some() && zone(it) == zone(one)).count();
+            let lost = match lose {
+                Lose::Nodes(count) => count.min(heads.len()),
+                Lose::Zone => heads.iter().map(in_zone).max().unwrap_or(0),
+            };
+            if lost > 0 && lost * 2 >= heads.len() {
+                let share = format!("{lost} of its {}", count(heads.len(), "node"));
+                gaps.push(format!("the control plane stops if it loses {share}, and then no pod gets another node"));
+            }
+            assumptions.push("the control plane keeps working, and the objects of lost nodes are deleted".to_owned());
+            let is_bare = |pod: &Pod| pod.is_active() && pod.meta.controller().is_none();
+            let bare = objects().filter(|object| object.as_pod().is_some_and(is_bare));
+            add(
+                assumptions,
+                "lost pods without a controller need no new node: {}",
+                bare.map(|it| path_name(&it.key())).collect(),
+            );
+        }
+        assumed
+    }
+}
