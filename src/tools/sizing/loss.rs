@@ -56,7 +56,7 @@ pub(super) fn play(
     for (name, nodes) in victims(lose, plan, record) {
         let mut sets = settings(source, record, &nodes);
         sets.push(format!("seed={seed}"));
-        let loss = match waiting::simulate(clustersim_scenario::load(source, &sets)?.plan) {
+        let loss = match waiting::simulate(waiting::load(source, &sets)?) {
             Ok((_, after)) => {
                 let new = after.since(waiting);
                 Loss { nodes: name, waiting: new.pods(), why: new.why(), short: new.workloads().cloned().collect() }

@@ -117,7 +117,7 @@ impl Search<'_> {
     }
 
     fn run_once(&self, source: &Source, seed: u64) -> Result<Run, Vec<InputError>> {
-        let plan = clustersim_scenario::load(source, &[format!("seed={seed}")])?.plan;
+        let plan = waiting::load(source, &[format!("seed={seed}")])?;
         let (record, waiting) = match waiting::simulate(plan.clone()) {
             Ok(played) => played,
             Err(words) => {

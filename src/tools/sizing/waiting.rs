@@ -4,6 +4,7 @@ use clustersim_base::{Duration, Map, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::model::{Model, Pod};
+use clustersim_scenario::{InputError, Source};
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 
@@ -23,6 +24,13 @@ pub(super) struct Waiting {
     all: SortedMap<Key, (usize, Option<String>)>,
     /// The other workloads that have not created all their pods.
     pub uncreated: SortedSet<Key>,
+}
+
+/// The plan of a run. Readiness gates without a behaviour are set at once: they need no node.
+pub(super) fn load(source: &Source, sets: &[String]) -> Result<Plan, Vec<InputError>> {
+    let mut plan = clustersim_scenario::load(source, sets)?.plan;
+    plan.timings.kubelet.gates.otherwise = Some(Duration::ZERO);
+    Ok(plan)
 }
 
 /// Simulates a plan. An imported cluster runs for longer if a StatefulSet is still creating pods,

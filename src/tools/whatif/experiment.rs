@@ -134,6 +134,8 @@ impl Experiment {
         }
         let arrival = added.arrival.complete(&mut plan, base, &mut changes);
         plan.expectations.clear();
+        // Readiness gates without a behaviour are reported as unknown.
+        plan.timings.kubelet.gates.otherwise = Some(Duration::ZERO);
         plan.duration = ready_at.since(plan.start) + WARM_UP * 2 + question.limit;
         let knowledge = plan.imported.as_ref().map(|imported| imported.knowledge.clone()).unwrap_or_default();
         Ok(Experiment {
