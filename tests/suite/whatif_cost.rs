@@ -10,6 +10,7 @@ use clustersim_simulator::host::sim::Run;
 use crate::cli::{complaints, printed, sim_in};
 use crate::runs::for_each;
 
+const FAILING: &str = r#"--set behaviours={"web":{"exitsAfter":{"constant":"50s"}}}"#;
 const CRON_JOB: &str = r#"--set workload[3]={"manifest":{"apiVersion":"batch/v1","kind":"CronJob","metadata":{"name":"tidy"},"spec":{"schedule":"@every\u00201m","jobTemplate":{"spec":{"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"a","image":"a:1"}]}}}}}}}"#;
 
 #[test]
@@ -22,8 +23,10 @@ fn answers_equal_those_of_exact_runs() {
         r#"small.yaml --lose zone/b --set cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#
             .to_owned(),
         // Containers fail in both runs, but not before the change.
-        r#"small.yaml --delete pdb/web --set behaviours={"web":{"exitsAfter":{"constant":"50s"}}}"#.to_owned(),
+        format!("small.yaml --delete pdb/web {FAILING}"),
         format!("small.yaml --restart deploy/web {CRON_JOB}"),
+        // These questions share a run without a change, in which containers fail.
+        format!("small.yaml --each node --set cluster.nodes[0].count=4 {FAILING}"),
         "tiny-dump.yaml --complete --lose node/head".to_owned(),
     ];
     for_each(&questions, |question: &String| {

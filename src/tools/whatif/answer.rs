@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::fmt::Display;
 
-use clustersim_base::{Duration, Order, SortedSet};
+use clustersim_base::{Duration, Map, Order, SortedSet};
 use clustersim_objects::Key;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
@@ -268,14 +268,17 @@ impl Answer {
 /// The findings of all seeds, each once. The gravest comes first.
 fn joined(results: &[SeedResult]) -> Vec<Finding> {
     let mut all: Vec<Finding> = Vec::new();
+    // The positions in `all`, by subject.
+    let mut places: Map<&str, Vec<usize>> = Map::default();
     for result in results {
         for finding in &result.findings {
-            let is_same = |known: &&mut Finding| {
-                known.class == finding.class && known.subject == finding.subject && !known.seeds.contains(&result.seed)
-            };
-            match all.iter_mut().find(is_same) {
-                Some(known) => known.seeds.push(result.seed),
-                None => all.push(Finding { seeds: vec![result.seed], ..finding.clone() }),
+            let places = places.entry(&finding.subject).or_default();
+            let is_same = |known: &Finding| known.class == finding.class && !known.seeds.contains(&result.seed);
+            if let Some(place) = places.iter().find(|place| is_same(&all[**place])) {
+                all[*place].seeds.push(result.seed);
+            } else {
+                places.push(all.len());
+                all.push(Finding { seeds: vec![result.seed], ..finding.clone() });
             }
         }
     }

@@ -1,6 +1,5 @@
 //! Why a workload lacks pods, at the end or for a while, and what to do instead.
 
-use clustersim_base::SortedSet;
 use clustersim_base::words::count;
 use clustersim_controllers::job::FINALIZER;
 use clustersim_objects::kinds::deployment::StrategyKind;
@@ -48,10 +47,7 @@ impl Comparison<'_> {
 
     /// The workloads, and pods without one, that a Service or a budget selects or has selected.
     pub(super) fn behind(&self, key: &Key) -> Vec<&Key> {
-        let versions = [state::get(self.end, key), self.with.old(key)];
-        let is_covered = |pod: &Object| versions.iter().flatten().any(|selecting| state::covers(selecting, pod));
-        let owners = self.samples.iter().filter(|(_, pod)| is_covered(pod)).map(|(owner, _)| *owner);
-        owners.collect::<SortedSet<_>>().into_iter().collect()
+        self.coverage.behind(state::get(self.end, key).into_iter().chain(self.with.old(key)))
     }
 
     /// Why a workload lacks pods at the end. `None` if no pod is known to wait for anything.
@@ -243,7 +239,7 @@ impl Comparison<'_> {
     }
 
     pub(super) fn has_budget(&self, workload: &Object) -> bool {
-        state::all(self.end, Kind::PodDisruptionBudget).any(|(_, budget)| state::covers(budget, workload))
+        self.coverage.has(Kind::PodDisruptionBudget, workload)
     }
 
     /// Whether a manifest without `replicas` was applied, and the workload then wanted one pod.

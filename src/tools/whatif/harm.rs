@@ -1,7 +1,7 @@
 //! Finds the harm that the run with the change has and the other one lacks, and smaller dips.
 
 use clustersim_base::words::count;
-use clustersim_base::{Duration, Order};
+use clustersim_base::{Duration, Order, Set};
 use clustersim_manifest::selection::{missing_port, pod_labels, wanted};
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
@@ -67,7 +67,7 @@ impl Comparison<'_> {
             self.with.touched.keys().filter(|key| key.kind().is_finite()).filter_map(|key| self.stopped_job(key)),
         );
         let harm = found.iter().filter(|finding| finding.class < Class::FailedRequests);
-        let harmed: Vec<String> = harm.flat_map(|finding| finding.workloads.clone()).collect();
+        let harmed: Set<String> = harm.flat_map(|finding| finding.workloads.clone()).collect();
         found.retain(|it| it.class != Class::Dip || !it.workloads.iter().all(|name| harmed.contains(name)));
         found
     }
@@ -128,7 +128,7 @@ impl Comparison<'_> {
     fn without_pods(&self, key: &Key, gauge: &Gauge) -> Option<Finding> {
         let dip = self.new_dip(key, gauge, |_| 1)?;
         let object = state::get(self.end, key)?;
-        let is_served = state::all(self.end, Kind::Service).any(|(_, service)| state::covers(service, object));
+        let is_served = self.coverage.has(Kind::Service, object);
         // The pods of a DaemonSet come and go with their nodes.
         if is_served || (key.kind() == Kind::DaemonSet && !self.with.written.contains(key)) {
             return None;

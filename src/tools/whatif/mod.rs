@@ -22,6 +22,7 @@ mod blocked;
 mod causes;
 pub mod change;
 mod control_plane;
+mod coverage;
 pub mod each;
 pub mod experiment;
 mod failures;
@@ -51,12 +52,13 @@ mod webhooks;
 use std::cell::OnceCell;
 
 use clustersim_base::{Duration, SortedSet};
-use clustersim_objects::{Key, Object};
+use clustersim_objects::Key;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::observer::Observer;
 use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::engine::record::Ending;
 use clustersim_simulator::engine::steps::pods_left;
+use coverage::Coverage;
 use experiment::Experiment;
 pub use play::Unplayable;
 use play::{Measured, Player};
@@ -72,8 +74,7 @@ struct Comparison<'c> {
     end: &'c Observer,
     ending: Ending,
     without: &'c Measured,
-    /// The workloads, each with a pod for each set of labels that its pods have or had.
-    samples: Vec<(&'c Key, &'c Object)>,
+    coverage: Coverage<'c>,
     /// Computed when the first Pending pod needs it.
     growth: OnceCell<SortedSet<Key>>,
 }

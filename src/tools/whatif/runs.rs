@@ -6,11 +6,12 @@ use clustersim_simulator::engine::ending;
 use clustersim_simulator::engine::plan::Plan;
 use rayon::prelude::*;
 
+use super::Comparison;
 use super::answer::{Answer, SeedResult};
+use super::coverage::Coverage;
 use super::experiment::Experiment;
 use super::play::{Player, Unplayable};
 use super::unchanged::{self, SharedRun};
-use super::{Comparison, state};
 use crate::sweep::STACK;
 use crate::sweep::plan::Seeds;
 
@@ -53,11 +54,9 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
     let without = start.measure(experiment, plan, &with.measured, shared)?;
     let (end, recorder) = (with.observer(), with.recorder());
     let ending = ending::of(with.now(), end, recorder.facts(), recorder.event_objects.all());
-    let pods = with.owners.iter().filter_map(|(pod, owner)| Some((owner, state::get(end, pod).or(with.old(pod))?)));
-    let mut samples: Vec<_> = pods.collect();
-    samples.dedup_by_key(|(owner, pod)| (*owner, pod.pod_labels()));
+    let coverage = Coverage::of(&with);
     let comparison =
-        Comparison { experiment, seed, samples, with: &with, end, ending, without: &without, growth: OnceCell::new() };
+        Comparison { experiment, seed, coverage, with: &with, end, ending, without: &without, growth: OnceCell::new() };
     let findings = comparison.findings();
     Ok(SeedResult {
         seed,
