@@ -55,7 +55,8 @@ pub fn is_derived(name: &str) -> bool {
 /// Whether the scenario has the objects of this built-in kind.
 pub fn is_kept(kind: Kind) -> bool {
     let is_read = kind.number().is_some() || kind.group() == ADMISSION_GROUP;
-    (is_read && !is_derived(kind.name())) || ["ConfigMap", "Secret"].contains(&kind.name())
+    (is_read && !is_derived(kind.name()))
+        || ["ConfigMap", "Secret", "ServiceAccount", "RuntimeClass"].contains(&kind.name())
 }
 
 /// The kind that the path of a file names: `cluster-resources/pod-disruption-budgets/NS.json`,

@@ -24,6 +24,7 @@ mod owners;
 mod redact;
 mod references;
 mod revisions;
+mod runtime_classes;
 mod signs;
 mod state;
 mod summary;
@@ -128,6 +129,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     owners::complete(&mut state);
     revisions::complete(&mut state);
     references::complete(&mut state);
+    runtime_classes::complete(&mut state);
     health::mark(&mut state);
     health::cross_check(&mut state);
     let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage));

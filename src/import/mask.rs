@@ -17,7 +17,7 @@ const KEPT_WORDS: &str = "\
     default kube system public node lease cluster critical scheduler kubernetes k8s linux windows amd64 \
     arm64 true false yes latest docker library sha256 cpu memory metadata name pod template hash controller revision \
     generation job uid redacted sleep bin bash ash orphan foregroundDeletion role control plane controlplane master \
-    labels annotations";
+    labels annotations privileged baseline restricted";
 
 /// Domains below `kubernetes.io` in which users choose the names.
 const USERS_DOMAINS: [&str; 4] = ["node-role.", "node-restriction.", "container.", "feature."];
@@ -26,7 +26,7 @@ const USERS_DOMAINS: [&str; 4] = ["node-role.", "node-restriction.", "container.
 const LONGEST_NUMBER: usize = 10;
 
 /// Fields that only contain Kubernetes' own vocabulary.
-const KEPT_FIELDS: [&str; 14] = [
+const KEPT_FIELDS: [&str; 17] = [
     "apiVersion",
     "kind",
     "apiGroup",
@@ -41,6 +41,9 @@ const KEPT_FIELDS: [&str; 14] = [
     "admissionReviewVersions",
     "divisor",
     "sizeLimit",
+    "capabilities",
+    "sysctls",
+    "seLinuxOptions",
 ];
 
 /// Fields with maps whose keys users choose.

@@ -222,7 +222,11 @@ fn delete_options(options: &DeleteOptions) -> Value {
 }
 
 fn failure(error: &ApiError) -> Value {
-    let reason = if error.reason == Reason::NamespaceTerminating { Reason::Forbidden } else { error.reason };
+    let reason = match error.reason {
+        Reason::NamespaceTerminating => Reason::Forbidden,
+        Reason::WebhookFailed => Reason::InternalError,
+        reason => reason,
+    };
     json!({
         "kind": "Status",
         "apiVersion": "v1",

@@ -21,6 +21,7 @@ pub use super::file_play::*;
 use super::file_scheduler::SchedulerSettings;
 pub use super::file_trace::*;
 pub use super::file_traffic::*;
+pub use super::file_webhooks::*;
 use super::timings::Timings;
 use super::units::{Amount, Bandwidth, Instant, Probability, Span};
 
@@ -87,6 +88,9 @@ pub struct Scenario {
     /// How containers behave, by the name of their workload or bare Pod.
     #[serde(default)]
     pub behaviours: SortedMap<String, Behaviour>,
+    /// Admission webhooks that are slow or deny requests. Others admit at once when reached.
+    #[serde(default)]
+    pub webhooks: Vec<WebhookBehaviour>,
     /// Clients that send requests to Services.
     #[serde(default)]
     pub traffic: Vec<Traffic>,

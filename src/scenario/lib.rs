@@ -36,6 +36,7 @@ pub mod file_scheduler;
 pub mod file_trace;
 #[doc(hidden)]
 pub mod file_traffic;
+mod file_webhooks;
 mod gzip;
 #[doc(hidden)]
 pub mod loss;

@@ -36,6 +36,7 @@ shipped! {
     "preemption": "a high-priority workload preempts other pods, but respects a PodDisruptionBudget",
     "bad-rollout": "a rollout to an image that does not exist: it stops, and is rolled back",
     "quota-rollout": "a ResourceQuota has no room for the extra pods of a rollout, which stops",
+    "webhook-deadlock": "a drain evicts the only pod of a webhook that covers itself: no pod can be created",
     "registry-outage": "the image registry is down during a scale-up: only nodes with the image start pods",
     "cold-start-storm": "two zones pull a large image at once: one from the registry, one through a mirror",
     "registry-rate-limit": "a scale-up exceeds a registry's rate limit: pods without a pull secret wait",

@@ -186,7 +186,7 @@ overrides! {
     /// Settings of the API servers.
     ApiServerTimings for clustersim_apiserver::Config {
         /// How long a request may take before it fails with status 504. The outcome of a write is
-        /// then unknown. Default 60s.
+        /// then unknown. Default 60s. A write ends after 34s at the latest.
         request_timeout: Span in PERIOD => request_timeout,
         /// How often the API servers compact etcd, to the revision of one interval ago. Default 5m.
         compaction_interval: Span in COMPACTION => compaction_interval,

@@ -53,7 +53,9 @@ mod sweep;
 mod templates;
 mod tidy;
 mod traffic;
+mod webhooks;
 mod whatif;
+mod whatif_admission;
 mod whatif_cost;
 mod workloads;
 

@@ -49,7 +49,10 @@
 - ask: shop --replace-nodes node.cluster.x-k8s.io/pool=general
   verdict: blocked
   says: [drain of general-b-m4t9d, budget shop/search]
-- { ask: webhook --restart shop/deployment/api, verdict: unsure, says: [webhook image-policy decides about new pods in shop] }
+- { ask: webhook --restart shop/deployment/api, verdict: noHarmFound, also: [webhook image-policy admits unchanged pods] }
+- ask: webhook --set-image shop/deployment/api=registry.example.com/api:next
+  verdict: unsure
+  says: [webhook image-policy decides about new pods in shop]
 - { ask: partial --restart shop/deployment/api, verdict: unsure, says: [the dump has no webhooks, --complete] }
 - { ask: shop --restart shop/deployment/api, verdict: noHarmFound }
 - ask: shop --scale media/deployment/thumbs=40

@@ -192,7 +192,10 @@ impl Reader<'_> {
         // Registries check the logins in pull secrets.
         let is_pull_secret =
             node.get("type").and_then(Node::as_str).is_some_and(|it| it.starts_with("kubernetes.io/docker"));
-        if !is_pull_secret && self.kinds.is_first(kind) {
+        let admission =
+            ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "RuntimeClass", "ServiceAccount"];
+        let is_read_by_admission = admission.iter().any(|name| Kind::from_name(name) == Some(kind));
+        if !is_pull_secret && !is_read_by_admission && self.kinds.is_first(kind) {
             let name = kind.qualified_name();
             let has_pods = ["spec.template.spec.containers", "spec.jobTemplate.spec.template.spec.containers"]
                 .iter()

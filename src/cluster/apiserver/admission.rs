@@ -1,8 +1,8 @@
 //! Admission plugins: NamespaceLifecycle, Priority, DefaultTolerationSeconds, DefaultStorageClass
 //! (apiserver `pkg/admission/plugin`, k/k `plugin/pkg/admission`). LimitRanger and ResourceQuota
 //! have files of their own (`limit_ranger`, `quota`). TaintNodesByCondition and
-//! StorageObjectInUseProtection are part of their kinds (`objects::kinds`). Webhooks and service
-//! accounts are not modelled.
+//! StorageObjectInUseProtection are part of their kinds (`objects::kinds`). `new_pods` has
+//! ServiceAccount, RuntimeClass and PodSecurity.
 //!
 //! All pods of a template share one spec, both before and after admission. For that, [`Specs`]
 //! keeps the admitted specs, keyed by the content of the given spec.
@@ -26,7 +26,7 @@ pub const INITIAL_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-publi
 const IMMORTAL_NAMESPACES: [&str; 3] = ["default", "kube-system", "kube-public"];
 /// Maximum number of admitted specs in the memo. When it is full, it is cleared. A cluster has far
 /// fewer templates.
-const MEMO_LIMIT: usize = 4096;
+pub(super) const MEMO_LIMIT: usize = 4096;
 
 /// A spec after admission, with its violations.
 #[derive(Clone)]

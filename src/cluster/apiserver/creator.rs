@@ -5,16 +5,17 @@ use std::borrow::Cow;
 use std::net::Ipv4Addr;
 
 use clustersim_base::{Map, Name, Set, Stream, Time, stable_hash};
-use clustersim_objects::{Key, LimitRange, Meta, Namespace, Object, PriorityClass, StorageClass};
+use clustersim_objects::{Key, Kind, LimitRange, Meta, Namespace, Object, PriorityClass, Shared, StorageClass};
 use clustersim_protocol::wire::ApiError;
 
 use super::admission::{self, INITIAL_NAMESPACES, Specs};
 use super::transaction::{GENERATED_BASE_MAX, SERVICE_ADDRESSES_TAKEN, SERVICE_NETWORK, address_key};
-use super::{Config, limit_ranger, write};
+use super::{Config, limit_ranger, new_pods, runtime_class_kind, runtime_class_of, write};
 
 /// Creates objects at one point in time, in the same way as [`super::ApiServer`]: with name, uid,
-/// timestamp and defaults, admitted and validated. Create PriorityClasses and LimitRanges before
-/// the pods that they concern, and StorageClasses before claims. Quotas don't limit these objects.
+/// timestamp and defaults, admitted and validated. Create PriorityClasses, RuntimeClasses and
+/// LimitRanges before the pods that they concern, and StorageClasses before claims. The objects
+/// were admitted in the past, so quotas, webhooks and Pod Security don't refuse them.
 pub struct Creator {
     config: Config,
     now: Time,
@@ -23,6 +24,7 @@ pub struct Creator {
     global_default: Option<PriorityClass>,
     storage_classes: Vec<StorageClass>,
     limit_ranges: Vec<LimitRange>,
+    runtime_classes: Map<Key, Object>,
     addresses: Set<Name>,
     next_address: u32,
     uids: u64,
@@ -42,6 +44,7 @@ impl Creator {
             global_default: None,
             storage_classes: Vec::new(),
             limit_ranges: Vec::new(),
+            runtime_classes: Map::default(),
             addresses: Set::default(),
             next_address: 1,
             uids: 0,
@@ -88,6 +91,13 @@ impl Creator {
             _ => None,
         };
         let mut object = Cow::Borrowed(with_class.as_ref().unwrap_or(object));
+        if let Object::Pod(pod) = &*object
+            && let Some(class) = runtime_class_of(&pod.spec).and_then(|key| self.runtime_classes.get(&key))
+            && let Ok(Some(spec)) = new_pods::completed(pod, Some(class), &self.config.admission)
+            && let Object::Pod(pod) = object.to_mut()
+        {
+            pod.spec = Shared::new(spec);
+        }
         let in_namespace = |range: &&LimitRange| range.meta.namespace == meta.namespace;
         let ranges: Vec<LimitRange> = self.limit_ranges.iter().filter(in_namespace).cloned().collect();
         if !ranges.is_empty() {
@@ -110,6 +120,9 @@ impl Creator {
             }
             Object::StorageClass(class) => self.storage_classes.push(class.clone()),
             Object::LimitRange(range) => self.limit_ranges.push(range.clone()),
+            Object::Data(data) if Kind::Data(data.kind) == runtime_class_kind() => {
+                self.runtime_classes.insert(created.key(), created.clone());
+            }
             _ => {}
         }
         Ok(created)

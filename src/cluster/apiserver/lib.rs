@@ -7,13 +7,17 @@
 //! `write`, `admission`, `limit_ranger`, `patch` and `eviction`. A new object that a quota counts
 //! is first added to the quota's usage (`quota`).
 //!
+//! New pods also pass `new_pods` with `runtime_class` and `pod_security`, and any write may wait
+//! for [`webhooks`]. `premises` has what these need besides the stored objects, and `refusal` their
+//! errors.
+//!
 //! Lists and watches are served from a watch cache, which one etcd watch per kind keeps up to date
 //! (`watch_cache`, `event_ring`). `watches` handles watch requests, and `watchers` finds the
 //! watches that an event concerns. A consistent list waits until the cache has reached etcd's
 //! revision. Until every kind has been listed, the server is not ready and answers 503.
 //!
 //! Not modelled: authentication and authorization, priority and fairness, server-side apply and
-//! managed fields, dry runs, paged lists, webhooks, node ports.
+//! managed fields, dry runs, paged lists, admission policies, node ports.
 //!
 //! Invariants:
 //! - Each watcher gets the events of a kind once and in the order of their revisions
@@ -28,10 +32,14 @@ mod creator;
 mod event_ring;
 mod eviction;
 mod limit_ranger;
+mod new_pods;
 mod patch;
+mod pod_security;
+mod premises;
 mod quota;
 mod recent_conditions;
 mod refusal;
+mod runtime_class;
 mod server;
 #[cfg(test)]
 mod tests;
@@ -39,20 +47,26 @@ mod transaction;
 mod watch_cache;
 mod watchers;
 mod watches;
+pub mod webhooks;
 mod write;
+
+use std::sync::Arc;
 
 use clustersim_base::Duration;
 use clustersim_base::planted::Planted;
 use clustersim_objects::ServedKinds;
 pub use creator::Creator;
+pub use pod_security::Standard;
+pub use premises::{Amendment, Lookup, Premises, service_account_of};
 pub use refusal::{CallFailure, Refusal};
+pub use runtime_class::{runtime_class_kind, runtime_class_of};
 pub use server::{ApiServer, uid};
 
 /// The settings of an API server. The defaults are those of kube-apiserver.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
     /// When a request times out. The server then answers 504, and the outcome of a write is
-    /// unknown. Default: 60 s.
+    /// unknown. Default: 60 s. A write ends after 34 s at the latest.
     pub request_timeout: Duration,
     /// Time between two compactions of etcd's history. Default: 5 min.
     pub compaction_interval: Duration,
@@ -67,6 +81,8 @@ pub struct Config {
     pub bookmark_period: Duration,
     /// The kinds that the server serves. kube-apiserver has no such setting.
     pub kinds: ServedKinds,
+    /// What admission knows besides the stored objects.
+    pub admission: Arc<Premises>,
     /// A bug, for tests of the checks.
     pub planted: Planted,
 }
@@ -81,6 +97,7 @@ impl Default for Config {
             min_request_timeout: Duration::from_secs(1800),
             bookmark_period: Duration::from_secs(60),
             kinds: ServedKinds::default(),
+            admission: Arc::default(),
             planted: Planted::default(),
         }
     }

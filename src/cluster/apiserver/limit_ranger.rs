@@ -4,7 +4,7 @@
 use clustersim_base::{Name, Order, SortedSet};
 use clustersim_objects::limit_range::{CLAIM, CONTAINER, LimitRangeItem, POD};
 use clustersim_objects::pod::{Container, ResourceList};
-use clustersim_objects::{Labels, LimitRange, Object, Pod, Quantity, Resources};
+use clustersim_objects::{Labels, LimitRange, Object, Pod, PodSpec, Quantity, Resources};
 use clustersim_protocol::wire::ApiError;
 
 use super::admission::forbidden;
@@ -88,7 +88,11 @@ fn check_pod(pod: &Pod, range: &LimitRange) -> Vec<String> {
                     check_amounts(item, &resources.requests, &resources.limits, &mut problems);
                 }
             }
-            POD => check_amounts(item, &pod.spec.requests(), &pod.spec.limits(), &mut problems),
+            POD => {
+                // The overhead does not count.
+                let own = PodSpec { overhead: ResourceList::new(), ..PodSpec::clone(&pod.spec) };
+                check_amounts(item, &own.requests(), &own.limits(), &mut problems);
+            }
             _ => {}
         }
     }

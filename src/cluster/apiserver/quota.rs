@@ -17,7 +17,8 @@ use clustersim_protocol::wire::{ApiError, Outbox};
 
 use super::ApiServer;
 use super::admission::forbidden;
-use super::server::{Token, etcd_error};
+use super::server::Token;
+use super::transaction::write_error;
 use super::{watch_cache, write};
 
 /// Number of repetitions after conflicts (`checkQuotas`).
@@ -146,7 +147,7 @@ impl ApiServer {
                 }
             }
             Ok(other) => unreachable!("etcd answered a transaction with {other:?}"),
-            Err(error) => (charge.error, charge.retries) = (Some(etcd_error(error)), RETRIES),
+            Err(error) => (charge.error, charge.retries) = (Some(write_error(error)), RETRIES),
         }
         let charge = self.charge_of(&namespace);
         if charge.outstanding > 0 {

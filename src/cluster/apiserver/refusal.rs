@@ -5,6 +5,8 @@ use std::fmt;
 
 use clustersim_base::Name;
 use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::ApiError;
+use clustersim_protocol::wire::api::Reason;
 
 /// A refusal by an admission plugin or webhook. `Display` gives the words of kube-apiserver.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -99,6 +101,11 @@ impl fmt::Display for Refusal {
 }
 
 impl Refusal {
+    /// The answer to a write whose time is over.
+    pub(crate) fn write_timeout() -> ApiError {
+        ApiError::new(Reason::Timeout, TIMEOUT)
+    }
+
     /// The refusal with which a message ends, such as that of a `FailedCreate` event. `None` if the
     /// message is about something else.
     pub fn parse(message: &str) -> Option<Refusal> {

@@ -17,14 +17,16 @@ use clustersim_protocol::wire::{
     WorkId,
 };
 
-use super::Config;
 use super::admission::{INITIAL_NAMESPACES, Specs};
 use super::compaction::Compaction;
+use super::new_pods::KnownViolations;
 use super::quota::Quotas;
 use super::recent_conditions::RecentConditions;
 use super::transaction::Write;
 use super::watch_cache::{self, KindCache};
 use super::watchers::{WatcherId, Watchers};
+use super::webhooks::calls::Webhooks;
+use super::{CallFailure, Config};
 
 /// How long a consistent list waits for the cache to reach etcd's revision (upstream
 /// `storage/cacher`, `blockTimeout`, 3 s).
@@ -69,6 +71,8 @@ pub struct ApiServer {
     pub(super) heavy: Map<WorkId, (Asker, Body)>,
     pub(super) writes: Map<u64, Write>,
     pub(super) quotas: Quotas,
+    pub(super) webhooks: Webhooks,
+    pub(super) violations: KnownViolations,
     pub(super) next_number: u64,
     pub(super) specs: Specs,
     pub(super) conditions: RecentConditions,
@@ -113,6 +117,8 @@ pub enum Token {
     Read(u64),
     /// The namespace of a new object, read because the cache doesn't contain it.
     Namespace(u64),
+    /// The ServiceAccount or RuntimeClass of a new pod, read for the same reason.
+    Reference(u64),
     /// The live version of an object that is being written.
     Live(u64),
     Txn(u64),
@@ -134,6 +140,9 @@ pub(super) enum Timer {
     Blocked(Conn),
     Freshness,
     Compaction,
+    /// The timeout of the call of a webhook, and the answer of a slow one.
+    CallEnds(u64),
+    CallAnswered(u64),
 }
 
 impl ApiServer {
@@ -162,6 +171,8 @@ impl ApiServer {
             heavy: Map::default(),
             writes: Map::default(),
             quotas: Quotas::default(),
+            webhooks: Webhooks::default(),
+            violations: KnownViolations::default(),
             next_number: 0,
             specs: Specs::default(),
             conditions: RecentConditions::default(),
@@ -241,6 +252,8 @@ impl Actor for ApiServer {
             }
             Some(Input::Data(conn, ServerMessage::Client(request))) => self.request(now, conn, *request, out),
             Some(Input::Closed(conn, _)) => self.drop_client(conn),
+            Some(Input::Opened(conn)) => self.webhook_dialled(now, conn, true, out),
+            Some(Input::Refused(conn)) => self.webhook_dialled(now, conn, false, out),
             Some(Input::Blocked(conn)) if self.clients.contains(&conn) => {
                 self.blocked_since.insert(conn, now);
                 self.arm(now + BLOCKED_LIMIT, Timer::Blocked(conn));
@@ -336,6 +349,8 @@ impl ApiServer {
                     self.serve_waiting(now, None, out);
                 }
                 Timer::Compaction => self.compaction_turn(now, out),
+                Timer::CallEnds(call) => self.call_due(now, call, Err(CallFailure::NoAnswer), out),
+                Timer::CallAnswered(call) => self.call_due(now, call, Ok(()), out),
             }
         }
     }
@@ -357,6 +372,7 @@ impl ApiServer {
         let state = self.kinds.get_mut(kind);
         state.cache.fill(&range.kvs, revision);
         state.watch = Some(watch);
+        self.configure_webhooks(kind);
         if !self.ready && self.all_filled() {
             self.create_namespaces(now, out);
             self.check_ready(out);
@@ -414,6 +430,7 @@ impl ApiServer {
     fn store_events(&mut self, now: Time, watch: u64, events: &[StoreEvent], out: &mut Outbox) {
         let Some(kind) = self.kind_of(watch) else { return };
         self.dispatch(now, kind, events, out);
+        self.configure_webhooks(kind);
         if kind == Kind::Namespace && !self.ready {
             self.check_ready(out);
         }
@@ -441,6 +458,7 @@ impl ApiServer {
                     Token::Fill(kind) => self.filled(now, kind, result, out),
                     Token::Read(number) => self.read_answered(now, number, result, out),
                     Token::Namespace(number) => self.namespace_answered(now, number, result, out),
+                    Token::Reference(number) => self.reference_answered(now, number, result, out),
                     Token::Live(number) => self.live_answered(now, number, result, out),
                     Token::Txn(number) => self.txn_answered(now, number, result, out),
                     Token::Quota { write, nth } => self.quota_answered(now, write, nth, result, out),

@@ -8,7 +8,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use clustersim_base::{Cause, Name, Revision, Time, shrink_if_sparse};
+use clustersim_base::{Cause, Duration, Name, Revision, Time, shrink_if_sparse};
 use clustersim_objects::{Key, Kind, LimitRange, Object, Stored};
 use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
 use clustersim_protocol::wire::etcd::{
@@ -17,14 +17,18 @@ use clustersim_protocol::wire::etcd::{
 };
 use clustersim_protocol::wire::{ApiError, Outbox};
 
-use super::ApiServer;
 use super::admission;
 use super::eviction::{self, Permission, Stage};
 use super::limit_ranger;
 use super::server::{Asker, Token, etcd_error};
 use super::watch_cache;
+use super::webhooks::calls::access;
 use super::write::{self, Outcome};
+use super::{ApiServer, Refusal, Standard};
 
+/// No write takes longer, whatever the timeout of requests is (upstream
+/// `endpoints/handlers/rest.go`, `requestTimeoutUpperBound`).
+const WRITE_LIMIT: Duration = Duration::from_secs(34);
 /// Maximum number of attempts to apply a patch after conflicts (upstream
 /// `MaxRetryWhenPatchConflicts`).
 const PATCH_TRIES: u32 = 5;
@@ -43,7 +47,7 @@ pub(super) struct Write {
     /// `None` if the server itself makes the write.
     client: Option<Asker>,
     pub cause: Cause,
-    verb: Verb,
+    pub verb: Verb,
     /// The key of the object that the current transaction writes. For a new object with
     /// `generateName`, it is incomplete until the name has been generated.
     pub key: Key,
@@ -57,13 +61,19 @@ pub(super) struct Write {
     chooses_ip: bool,
     /// The next step of an eviction. Unused for other writes.
     stage: Stage,
+    /// Whether the webhooks have been asked.
+    is_reviewed: bool,
+    /// The standard that the namespace of a new pod enforces.
+    standard: Option<Standard>,
+    /// The objects that admission has read from etcd, because the cache lacks them.
+    read: Vec<Stored>,
 }
 
 impl ApiServer {
     pub(super) fn begin_write(&mut self, now: Time, client: Option<Asker>, verb: Verb, out: &mut Outbox) {
         let cause = client.map_or(out.cause(), |client| client.cause);
         let key = write::key_of(&verb).expect("every write has an object");
-        let deadline = now + self.config.request_timeout;
+        let deadline = now + self.config.request_timeout.min(WRITE_LIMIT);
         let is_create = matches!(verb, Verb::Create { .. });
         let number = self.number();
         self.writes.insert(
@@ -79,17 +89,13 @@ impl ApiServer {
                 deletes: false,
                 chooses_ip: false,
                 stage: Stage::Look,
+                is_reviewed: false,
+                standard: None,
+                read: Vec::new(),
             },
         );
         if !is_create {
-            return match self.cached(&key).cloned() {
-                Some(current) => {
-                    // Use the cached key, because its text is shared with the store.
-                    self.writes.get_mut(&number).expect("the write is in progress").key = current.key.clone();
-                    self.mutate(now, number, current, false, out)
-                }
-                None => self.read_live(now, number, out),
-            };
+            return self.mutate_cached(now, number, &key, out);
         }
         if !key.kind().namespaced() || key.namespace().is_empty() {
             return self.create(now, number, out);
@@ -103,10 +109,34 @@ impl ApiServer {
                 Token::Namespace(number),
                 out,
             ),
-            Some(namespace) => match admission::namespace_allows(&key, Some(&namespace.object)) {
-                Ok(()) => self.create(now, number, out),
-                Err(error) => self.refuse(number, error, out),
-            },
+            Some(namespace) => self.create_in(now, number, Some(namespace.object.clone()), out),
+        }
+    }
+
+    fn mutate_cached(&mut self, now: Time, number: u64, key: &Key, out: &mut Outbox) {
+        match self.cached(key).cloned() {
+            Some(current) => {
+                // Use the cached key, because its text is shared with the store.
+                self.writes.get_mut(&number).expect("the write is in progress").key = current.key.clone();
+                self.mutate(now, number, current, false, out)
+            }
+            None => self.read_live(now, number, out),
+        }
+    }
+
+    /// An object from the cache, or one that was read from etcd for this write.
+    pub(super) fn seen(&self, number: u64, key: &Key) -> Option<&Object> {
+        let cached = self.kinds.get(key.kind()).and_then(|kind| kind.cache.get(key));
+        let stored = cached.or_else(|| self.writes[&number].read.iter().find(|stored| stored.key == *key));
+        stored.map(|stored| &*stored.object)
+    }
+
+    /// Continues a write that its webhooks have admitted.
+    pub(super) fn continue_admitted(&mut self, now: Time, number: u64, out: &mut Outbox) {
+        let write = &self.writes[&number];
+        match write.verb {
+            Verb::Create { .. } => self.charge(now, number, out),
+            _ => self.mutate_cached(now, number, &write.key.clone(), out),
         }
     }
 
@@ -117,15 +147,56 @@ impl ApiServer {
         result: Result<Response, EtcdError>,
         out: &mut Outbox,
     ) {
-        let Some(write) = self.writes.get(&number) else { return };
+        let Some(write) = self.writes.get_mut(&number) else { return };
         let namespace = match live(result) {
             Ok(namespace) => namespace,
-            Err(error) => return self.refuse(number, etcd_error(error), out),
+            Err(error) => return self.refuse(number, write_error(error), out),
         };
-        match admission::namespace_allows(&write.key, namespace.as_ref().map(|stored| &*stored.object)) {
-            Ok(()) => self.create(now, number, out),
-            Err(error) => self.refuse(number, error, out),
+        write.read.extend(namespace.clone());
+        self.create_in(now, number, namespace.map(|stored| stored.object), out);
+    }
+
+    fn create_in(&mut self, now: Time, number: u64, namespace: Option<Arc<Object>>, out: &mut Outbox) {
+        let write = self.writes.get_mut(&number).expect("the write is in progress");
+        if let Err(error) = admission::namespace_allows(&write.key, namespace.as_deref()) {
+            return self.refuse(number, error, out);
         }
+        if write.key.kind() == Kind::Pod {
+            write.standard = namespace.and_then(|namespace| Standard::of(&namespace.meta().labels));
+        }
+        self.create_with_references(now, number, out);
+    }
+
+    /// What a new pod names and the server has not seen.
+    fn missing_reference(&self, number: u64) -> Option<(Key, ApiError)> {
+        let Verb::Create { object } = &self.writes[&number].verb else { unreachable!("the write is not a create") };
+        self.missing_for(number, object.as_pod()?)
+    }
+
+    /// A ServiceAccount or RuntimeClass may be so new that only etcd has it.
+    fn create_with_references(&mut self, now: Time, number: u64, out: &mut Outbox) {
+        let Some((key, _)) = self.missing_reference(number) else { return self.create(now, number, out) };
+        self.send(now, number, Operation::Range(Range::one(key.path().clone()).into()), Token::Reference(number), out);
+    }
+
+    pub(super) fn reference_answered(
+        &mut self,
+        now: Time,
+        number: u64,
+        result: Result<Response, EtcdError>,
+        out: &mut Outbox,
+    ) {
+        let Some(write) = self.writes.get_mut(&number) else { return };
+        match live(result) {
+            Err(error) => return self.refuse(number, write_error(error), out),
+            Ok(Some(found)) => write.read.push(found),
+            Ok(None) => {
+                if let Some((_, error)) = self.missing_reference(number) {
+                    return self.refuse(number, error, out);
+                }
+            }
+        }
+        self.create_with_references(now, number, out);
     }
 
     fn create(&mut self, now: Time, number: u64, out: &mut Outbox) {
@@ -135,9 +206,15 @@ impl ApiServer {
                 let write = self.writes.get_mut(&number).expect("the write is in progress");
                 write.key = object.key();
                 write.chooses_ip = chooses_ip;
-                write.object = Some(Arc::new(object));
-                // A service that tries another address was charged before.
-                if write.tries > 0 { self.send_create(now, number, out) } else { self.charge(now, number, out) }
+                let object = write.object.insert(Arc::new(object));
+                // A service that tries another address was admitted and charged before.
+                if write.tries > 0 {
+                    return self.send_create(now, number, out);
+                }
+                let labels = (!self.webhooks.is_empty()).then(|| object.meta().labels.clone());
+                if !labels.is_some_and(|labels| self.call_webhooks(now, number, [&labels; 2], out)) {
+                    self.charge(now, number, out);
+                }
             }
         }
     }
@@ -147,6 +224,12 @@ impl ApiServer {
     fn created(&mut self, now: Time, number: u64) -> Result<(Object, bool), ApiError> {
         let Verb::Create { object } = &self.writes[&number].verb else { unreachable!("the write is not a create") };
         let mut object = object.clone();
+        if let Some(pod) = object.as_pod()
+            && let Some(spec) = self.completed_spec(number, pod)?
+            && let Object::Pod(pod) = Arc::make_mut(&mut object)
+        {
+            pod.spec = spec;
+        }
         let meta = object.meta();
         let name = if meta.name.is_empty() && !meta.generate_name.is_empty() {
             let base: String = meta.generate_name.chars().take(GENERATED_BASE_MAX).collect();
@@ -184,6 +267,9 @@ impl ApiServer {
         let uid = self.new_uid();
         let mut created = write::create(&self.config, &mut self.specs, now, &object, name, uid, priority.as_ref())?;
         limit_ranger::check(&created, &ranges)?;
+        if let Some((pod, standard)) = created.as_pod().zip(self.writes[&number].standard) {
+            self.check_security(pod, standard)?;
+        }
         let mut chooses_ip = false;
         if let Object::Service(service) = &mut created
             && service.spec.cluster_ip.is_empty()
@@ -250,7 +336,7 @@ impl ApiServer {
     ) {
         let Some(write) = self.writes.get(&number) else { return };
         match live(result) {
-            Err(error) => self.refuse(number, etcd_error(error), out),
+            Err(error) => self.refuse(number, write_error(error), out),
             Ok(None) => {
                 let error = ApiError::not_found(&write.key);
                 self.refuse(number, error, out);
@@ -259,8 +345,29 @@ impl ApiServer {
         }
     }
 
+    /// Asks the webhooks about a write to an existing object, once. Returns whether any matches.
+    fn review_change(&mut self, now: Time, number: u64, current: &Stored, out: &mut Outbox) -> bool {
+        let write = self.writes.get_mut(&number).expect("the write is in progress");
+        let is_first = !std::mem::replace(&mut write.is_reviewed, true) && write.stage == Stage::Look;
+        if !is_first || !self.webhooks.cover(access(&write.verb, write.key.kind())) {
+            return false;
+        }
+        let new = match &write.verb {
+            Verb::Update { object, .. } => object.clone(),
+            patch @ Verb::Patch { .. } => match write::mutate(&mut self.specs, now, patch, current) {
+                Ok(Outcome::Put(new) | Outcome::Delete(new)) => new,
+                Ok(Outcome::Unchanged) | Err(_) => current.object.clone(),
+            },
+            _ => current.object.clone(),
+        };
+        self.call_webhooks(now, number, [&new.meta().labels, &current.object.meta().labels], out)
+    }
+
     /// Applies the write to `current` and sends the result to etcd.
     fn mutate(&mut self, now: Time, number: u64, current: Stored, is_live: bool, out: &mut Outbox) {
+        if !self.webhooks.is_empty() && self.review_change(now, number, &current, out) {
+            return;
+        }
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         let outcome = match (&write.verb, write.stage) {
             (Verb::Evict { .. }, Stage::Look) => return self.begin_eviction(now, number, current, is_live, out),
@@ -361,7 +468,7 @@ impl ApiServer {
                 (revision, succeeded, answers)
             }
             Ok(other) => unreachable!("etcd answered a transaction with {other:?}"),
-            Err(error) => return self.refuse(number, etcd_error(error), out),
+            Err(error) => return self.refuse(number, write_error(error), out),
         };
         if succeeded {
             let object = write.object.take().expect("a successful transaction has written an object");
@@ -392,7 +499,7 @@ impl ApiServer {
             (_, None) => Some(ApiError::not_found(&write.key)),
             (Verb::Patch { .. }, Some(_)) if write.tries >= PATCH_TRIES => Some(write::modified(&write.key)),
             (Verb::Evict { .. }, Some(_)) if write.tries >= eviction::BUDGET_TRIES => Some(write::modified(&write.key)),
-            (_, Some(_)) if now >= write.deadline => Some(etcd_error(EtcdError::Timeout)),
+            (_, Some(_)) if now >= write.deadline => Some(Refusal::write_timeout()),
             (_, Some(_)) => None,
         };
         match (error, current) {
@@ -420,6 +527,11 @@ impl ApiServer {
             self.reply(client, cause, body, out);
         }
     }
+}
+
+/// The API error for an error of etcd during a write.
+pub(super) fn write_error(error: EtcdError) -> ApiError {
+    if matches!(error, EtcdError::Timeout) { Refusal::write_timeout() } else { etcd_error(error) }
 }
 
 fn namespace_of(key: &Key) -> Key {

@@ -114,6 +114,7 @@ impl Lowering<'_> {
             ("initial", scenario.initial == file::Initial::Running),
             ("behaviours", !scenario.behaviours.is_empty()),
             ("metrics", !scenario.metrics.is_empty()),
+            ("webhooks", !scenario.webhooks.is_empty()),
             ("etcdClients", !scenario.etcd_clients.is_empty()),
         ];
         for (path, _) in given.into_iter().filter(|(_, given)| *given) {

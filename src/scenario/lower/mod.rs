@@ -1,6 +1,7 @@
 //! Lowers the types of the scenario file to a [`Plan`]: resolves references, and checks times and
 //! limits. An error doesn't stop this. It goes to [`Lowering::error`] with the path of its field.
 
+mod admission;
 mod autoscalers;
 mod behaviours;
 mod builds;
@@ -287,6 +288,7 @@ impl Lowering<'_> {
         if let Some(profile) = self.profile(scenario) {
             profile.apply(&mut plan);
         }
+        plan.timings.apiserver.admission = Arc::new(self.admission(&scenario.webhooks, &plan));
         let mut kinds = ServedKinds::of(plan.manifests());
         if scenario.strict_references {
             // A kubelet can only read objects of kinds that are served.

@@ -257,7 +257,7 @@ impl Lowering<'_> {
 }
 
 /// The fields that need more than the scheduler, and whether the scenario has them.
-fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 11] {
+fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 12] {
     [
         ("workload", !scenario.workload.is_empty()),
         ("imported", scenario.imported.is_some()),
@@ -266,6 +266,7 @@ fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 11] {
         ("behaviours", !scenario.behaviours.is_empty()),
         ("traffic", !scenario.traffic.is_empty()),
         ("metrics", !scenario.metrics.is_empty()),
+        ("webhooks", !scenario.webhooks.is_empty()),
         ("etcdClients", !scenario.etcd_clients.is_empty()),
         ("steps", !scenario.steps.is_empty()),
         ("faults", !scenario.faults.is_empty()),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
+use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::SortedSet;
 use clustersim_base::random::Seed;
 use clustersim_clients::operator::apply;
@@ -117,7 +118,7 @@ impl Lowering<'_> {
             match self.misplaced(&object, again) {
                 None if is_static => placed.objects.push(object),
                 None => {
-                    for violation in self.forbidden_changes(&object) {
+                    for violation in self.forbidden_changes(&object).into_iter().chain(Webhook::violations(&object)) {
                         let path = path.join(&clustersim_manifest::quoted(&violation.path)).as_str().to_owned();
                         let place = place_in(node, path_of_document, &path);
                         self.errors.push(clustersim_manifest::InputError::new(file, place, &path, violation.message));

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+pub use clustersim_apiserver::webhooks::ADMISSION_GROUP;
 use clustersim_base::SortedMap;
 use clustersim_objects::{Key, Object};
 use schemars::JsonSchema;
@@ -18,14 +19,11 @@ pub struct Imported {
 }
 
 impl Imported {
-    /// The webhook configurations and admission policies. They are stored, but never asked.
+    /// The webhook configurations and admission policies.
     pub fn webhooks(&self) -> impl Iterator<Item = &Object> {
         self.objects.iter().map(|object| &**object).filter(|object| object.kind().group() == ADMISSION_GROUP)
     }
 }
-
-/// The API group of webhook configurations and admission policies.
-pub const ADMISSION_GROUP: &str = "admissionregistration.k8s.io";
 
 /// What a dump shows about its cluster besides the objects, and what it leaves unknown.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

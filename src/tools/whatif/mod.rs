@@ -40,6 +40,7 @@ pub mod picture;
 mod play;
 mod references;
 mod requests;
+mod reviewers;
 mod runs;
 mod state;
 mod system;

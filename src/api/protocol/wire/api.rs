@@ -240,6 +240,8 @@ pub enum Reason {
     /// The connection failed before a response arrived; this is not an API status. The outcome of a
     /// write is unknown.
     ConnectionLost,
+    /// 500 because an admission webhook could not be called. Nothing was written.
+    WebhookFailed,
 }
 
 impl Reason {
@@ -253,7 +255,7 @@ impl Reason {
             Reason::Expired => 410,
             Reason::Invalid => 422,
             Reason::TooManyRequests => 429,
-            Reason::InternalError => 500,
+            Reason::InternalError | Reason::WebhookFailed => 500,
             Reason::ServiceUnavailable => 503,
             Reason::Timeout => 504,
             Reason::ConnectionLost => 0,

@@ -384,8 +384,11 @@ impl Operator {
             self.evicted(now, number, pod, &result, out);
             return;
         }
+        // The workload may bring its own webhook, whose pods are still starting.
+        let awaits_webhook =
+            |error: &ApiError| error.reason == Reason::WebhookFailed && task.description == APPLY_WORKLOAD;
         if let Err(error) = &result
-            && is_passing(error)
+            && (is_passing(error) || awaits_webhook(error))
         {
             // The write may have succeeded all the same; the next read will show it.
             task.written = false;

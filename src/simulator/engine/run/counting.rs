@@ -10,6 +10,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Duration, Map, Name, Revision, Set, Time};
 use clustersim_clients::operator::{Action, Step};
@@ -84,6 +85,12 @@ impl Counting {
     /// Counts heartbeats as far as the plan allows it.
     pub fn of(plan: &Plan) -> Counting {
         if plan.heartbeats == Heartbeats::Heavy || !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty() {
+            return Counting::none();
+        }
+        let is_patched =
+            |step: &Step| matches!(&step.action, Action::Patch { key, .. } if Webhook::is_configured_by(key.kind()));
+        let premises = &plan.timings.apiserver.admission;
+        if plan.manifests().any(|object| premises.can_hold_up_heartbeats(object)) || plan.steps.iter().any(is_patched) {
             return Counting::none();
         }
         let settled = |fault: &FaultPlan| match fault.ends() {
