@@ -206,3 +206,21 @@ fn the_program_of_a_broken_image_crashes_or_never_gets_ready() {
         assert!(starts.contains(&facts(&record, is_start).len()) && facts(&record, is_ready).is_empty(), "{defect:?}");
     }
 }
+
+#[test]
+fn only_a_new_node_is_not_ready_at_first() {
+    let reports = |settings: &[&str]| -> Vec<(String, Duration)> {
+        let record = run("api.yaml", settings);
+        let report = |entry: &Entry| {
+            let What::NodeReady { status, .. } = &entry.fact.what else { return None };
+            Some((status.to_string(), entry.at.since(record.scenario.start)))
+        };
+        record.facts.iter().filter_map(report).collect()
+    };
+    let restart = r#"faults=[{"at": "1m", "for": "5s", "kubeletDown": {"nodes": ["worker-1"]}}]"#;
+    let new = reports(&[restart]);
+    let [(first, created), (second, ready)] = &new[..] else { panic!("{new:?}") };
+    assert_eq!([first, second], ["False", "True"]);
+    assert!((220..=400).contains(&ready.saturating_sub(*created).as_millis()), "{new:?}");
+    assert_eq!(reports(&["initial=running", "workloadAt=null"]), [("True".to_owned(), Duration::ZERO)]);
+}

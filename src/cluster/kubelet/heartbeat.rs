@@ -44,6 +44,10 @@ const STATUS_RETRIES: u32 = 5;
 /// has reported it (`fastStatusUpdateOnce`).
 const EARLY: Duration = Duration::from_secs(120);
 const EARLY_PERIOD: Duration = Duration::from_millis(100);
+/// A new Node is not ready until its kubelet has created the CSINode that belongs to it
+/// (`pkg/volume/csi/csi_plugin.go`, initializeCSINode). With the wait for the next check, this
+/// gives the 0.22 to 0.34 s of the recordings.
+const INITIALISATION: Duration = Duration::from_millis(230);
 
 /// The heartbeats of a kubelet: registration, then the Lease and status loops.
 pub(super) struct Heartbeat {
@@ -60,6 +64,9 @@ pub(super) struct Heartbeat {
     lease: LeaseLoop,
     status: StatusLoop,
     runtime_ready: bool,
+    /// When a Node that this kubelet has created may be ready. `NEVER` while it is being created,
+    /// and `ZERO` if it existed before.
+    initialised_at: Time,
     /// The start of the kubelet has been reported, or it was before the run. The latter is the case
     /// for the first kubelet of a node that exists from the beginning.
     pub has_started: bool,
@@ -195,6 +202,7 @@ impl Heartbeat {
                 stream: Box::new(stream),
             },
             runtime_ready: false,
+            initialised_at: Time::ZERO,
             has_started: false,
         }
     }
@@ -293,7 +301,8 @@ impl Heartbeat {
         if self.status.stale {
             return Some("container runtime is down".to_owned());
         }
-        env.runtime.problem(env.now).or_else(|| (!self.runtime_ready).then(String::new))
+        let is_new = || (env.now < self.initialised_at).then(|| "CSINode is not yet initialized".to_owned());
+        env.runtime.problem(env.now).or_else(is_new).or_else(|| (!self.runtime_ready).then(String::new))
     }
 
     /// The informer has received a new version of this node's Node.
@@ -311,7 +320,7 @@ impl Heartbeat {
         }
         env.out.because(Cause::NONE);
         if self.registration.next <= env.now {
-            self.registration.next = Time::NEVER;
+            (self.registration.next, self.initialised_at) = (Time::NEVER, Time::NEVER);
             let node = self.node_object(&Node::default(), &images, env);
             env.send_heartbeat(Verb::Create { object: Arc::new(node.into()) }, Token::Register);
         }
@@ -342,10 +351,11 @@ impl Heartbeat {
                 if !std::mem::replace(&mut self.has_started, true) {
                     starting(&env.shape.name).for_each(|event| env.event(event));
                 }
+                self.initialised_at = self.initialised_at.min(env.now + INITIALISATION);
                 self.reconcile(stored, env);
             }
             Err(error) if error.reason == Reason::AlreadyExists => {
-                self.has_started = true;
+                (self.has_started, self.initialised_at) = (true, Time::ZERO);
                 env.send_heartbeat(Verb::Get { key: self.key.clone(), fresh: true }, Token::Register);
             }
             Ok(None) | Err(_) => {
@@ -405,6 +415,9 @@ impl Heartbeat {
 
     /// The next pass that may have something to report if nothing changes.
     fn later_pass(&self, env: &Env) -> Time {
+        if !self.reported_ready() && self.status.began < self.initialised_at {
+            return self.initialised_at.max(env.now).next_tick(self.booted, EARLY_PERIOD);
+        }
         let next = env.now + Duration::from_nanos(1);
         match env.runtime.status_may_change(env.now) || self.reported_ready() != self.is_ready(env) {
             true => self.regular_pass(next, env),
