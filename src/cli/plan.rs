@@ -8,6 +8,7 @@ use clustersim_objects::node::labels::ZONE;
 use clustersim_report::model::path_name;
 use clustersim_scenario::loss::Lose;
 use clustersim_scenario::{InputError, Loaded, plain};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_tools::sizing::assumptions::Assumed;
 use clustersim_tools::sizing::{Answer, Effect, Found, Group, Groups, Search, Trial, main_group};
 use clustersim_tools::sweep::plan::{Seeds, quoted};
@@ -368,7 +369,7 @@ fn waiting(pods: usize) -> String {
 fn line(trial: &Trial, groups: &[Group]) -> String {
     let mut parts = Vec::new();
     let because = |why: &Option<String>| {
-        why.as_ref().map_or_else(String::new, |why| format!(" ({})", clustersim_report::story::why_unschedulable(why)))
+        why.as_ref().map_or_else(String::new, |why| format!(" ({})", Obstacle::unschedulable(why)))
     };
     if trial.waiting > 0 {
         parts.push(format!("{}{}", waiting(trial.waiting), because(&trial.why)));

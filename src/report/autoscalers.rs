@@ -2,6 +2,7 @@
 //! maximum, and why one could not act.
 
 use clustersim_base::{Order, SortedMap, Time};
+use clustersim_controllers::autoscaler::failure::Failure;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 
@@ -81,7 +82,7 @@ fn words<'r>(model: &Model, key: &&'r Key, it: &Autoscaler) -> Option<(bool, &'r
         let why = about.max_by_key(|event| event.versions().last().map(|version| version.last));
         let otherwise = if it.sizes.1 == 0 { "its target is scaled to 0 replicas" } else { "it has no metrics" };
         let why = why.and_then(|event| event.versions().last()).map_or(otherwise, |it| &it.message);
-        return Some((true, *key, format!("autoscaler {name} cannot act: {}", cause(why))));
+        return Some((true, *key, format!("autoscaler {name} cannot act: {}", Failure::cause_in(why))));
     }
     let (least, most) = it.sizes;
     let seconds = |at: Time| tenths(at.since(model.start));
@@ -93,10 +94,4 @@ fn words<'r>(model: &Model, key: &&'r Key, it: &Autoscaler) -> Option<(bool, &'r
     };
     let sizes = if least == most { most.to_string() } else { format!("{least} to {most}") };
     Some((it.limited_since.is_some(), *key, format!("autoscaler {name}: {sizes} replicas{limited}")))
-}
-
-/// The last part of an error, which names its cause: `failed to get cpu utilization: missing
-/// request for cpu in container main of Pod web-1`.
-fn cause(message: &str) -> &str {
-    message.rsplit_once("first error is: ").map_or(message, |(_, cause)| cause)
 }

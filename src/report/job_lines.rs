@@ -1,5 +1,7 @@
 //! The lines of the summary about Jobs, and about runs of CronJobs that were missed.
 
+use std::cell::OnceCell;
+
 use clustersim_base::Time;
 use clustersim_base::words::{count, grouped};
 use clustersim_objects::Key;
@@ -8,6 +10,7 @@ use clustersim_simulator::engine::record::{MissedRuns, Record};
 use super::Report;
 use super::jobs::{Job, JobResult};
 use super::model::path_name;
+use super::story::{World, never_ran};
 use super::text::{Line, listed, tenths};
 
 /// More Jobs than this share one line.
@@ -26,7 +29,14 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     for missed in &report.model.record.ending.missed_runs {
         add_missed(report, missed, lines);
     }
-    let jobs = &report.jobs;
+    let (jobs, world) = (&report.jobs, OnceCell::new());
+    let why = |job: &Job| {
+        let world = || world.get_or_init(|| World::new(report.model.record, report.model.end));
+        match job.exit_code.is_none().then(|| never_ran(world(), job.key)).flatten() {
+            Some(why) => format!("{}; {why}", job.end.map_or("", |end| end.reason)),
+            None => attempts(job),
+        }
+    };
     if jobs.len() <= FEW {
         for job in jobs {
             let name = path_name(job.key);
@@ -50,14 +60,18 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let (complete, failed) = (with(JobResult::Complete).count(), with(JobResult::Failed).count());
     let mut text = format!("{} of {} are complete", grouped(complete as u64), count(jobs.len(), "Job"));
     if failed > 0 {
-        let names = with(JobResult::Failed).map(|job| format!("{} ({})", path_name(job.key), why(job)));
+        let names = with(JobResult::Failed).enumerate().map(|(place, job)| match place < FEW {
+            true => format!("{} ({})", path_name(job.key), why(job)),
+            // The list only counts these.
+            false => String::new(),
+        });
         text.push_str(&format!(", {} failed: {}", grouped(failed as u64), listed(names)));
     }
     lines.push(Line { at: None, text, grave: failed > 0 });
 }
 
 /// `BackoffLimitExceeded after 7 attempts, the last exit code was 1`
-fn why(job: &Job) -> String {
+fn attempts(job: &Job) -> String {
     let reason = job.end.map_or("", |end| end.reason);
     let mut text = format!("{reason} after {}", count(job.attempts as usize, "attempt"));
     if let Some(code) = job.exit_code {

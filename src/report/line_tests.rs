@@ -23,7 +23,16 @@ fn untimed(record: &Record) -> Vec<String> {
 fn waiting(workload: &Key, pods: u64, state: &str, reason: &str) -> WaitingPods {
     let first = Some(Key::pod("default", &format!("{}-1", workload.name())));
     let (state, reason) = (Name::new(state), Name::new(reason));
-    WaitingPods { workload: Some(workload.clone()), pods, first, state, reason, since: Some(at(9_000)) }
+    WaitingPods {
+        workload: Some(workload.clone()),
+        pods,
+        first,
+        state,
+        reason,
+        since: Some(at(9_000)),
+        lost_node: None,
+        is_outdated: false,
+    }
 }
 
 #[test]
@@ -193,7 +202,8 @@ fn pods_on_several_lost_nodes_share_their_reason() {
     story.replicas(60_000, None, &web, 6, 2, 2);
     let mut record = record(story);
     for node in ["worker-1", "worker-2"] {
-        record.ending.waiting.push(waiting(&web, 2, "not Ready", &format!("{node} is not Ready")));
+        let group = waiting(&web, 2, "not Ready", &format!("{node} is not Ready"));
+        record.ending.waiting.push(WaitingPods { lost_node: Some(node.into()), ..group });
     }
     let line = "default/web: 2 of 6 pods available at the end: 4 pods not Ready since 9.0 s: worker-1 and worker-2 are \
                 not Ready";

@@ -3,16 +3,12 @@
 
 use clustersim_base::SortedMap;
 use clustersim_base::words::count;
+use clustersim_clients::operator::Drain;
 use clustersim_protocol::wire::fact::What;
 
 use super::Report;
 use super::model::{Pod, PodState, path_name};
 use super::text::{Line, listed};
-
-/// Whether the step with this description drains nodes.
-fn drains(description: &str) -> bool {
-    description.starts_with("drain ") || description.starts_with("replace the nodes ")
-}
 
 /// Adds `drain worker-1 deleted 1 pod that nothing creates again: default/tool`.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
@@ -22,7 +18,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
         let Some(deleted) = pod.deleted else { continue };
         let had_ended = pod.states.iter().any(|&(at, state)| state == PodState::Finished && at < deleted.at);
         match model.root(deleted.fact) {
-            What::StepBegan { description, .. } if drains(description) && !had_ended => {
+            What::StepBegan { description, .. } if Drain::is_described_by(description) && !had_ended => {
                 lost.entry(description).or_default().push(pod);
             }
             _ => {}

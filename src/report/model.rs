@@ -376,7 +376,8 @@ impl<'r> Model<'r> {
                     if let What::NodeReady { status, .. } = what {
                         let node = self.node(key);
                         self.nodes[node].ready.push((at, status));
-                        if status != "True" {
+                        // A new node reports NotReady first.
+                        if status != "True" && (status != "False" || self.nodes[node].ready.len() > 1) {
                             self.reactions.push(index);
                         }
                     }

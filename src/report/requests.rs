@@ -7,10 +7,10 @@ use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::{Imbalance, Record};
 
 use super::Report;
-use super::failures::Failures;
+use super::failures::{self, Failures};
 use super::model::Model;
 use super::origin::Origin;
 use super::text::{Line, tenths};
@@ -52,15 +52,21 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
             text.push_str(&format!(", {} retries", grouped(retries)));
         }
         lines.push(Line { at: None, text, grave: false });
-        let mut causes: Vec<(Origin, Failures)> = losses
-            .iter()
-            .filter_map(|row| Some((row.origin, row.requests.filter(|failed| failed.service == service)?)))
-            .collect();
+        let mut causes: Vec<(String, Failures)> = Vec::new();
+        for row in losses.iter() {
+            let Some(failed) = row.requests.filter(|failed| failed.service == service) else { continue };
+            if row.origin == Origin::Unknown {
+                let words = |why: String| if why.is_empty() { why } else { format!("because {why}") };
+                causes.extend(failures::unprompted(model, service).into_iter().map(|(why, it)| (words(why), it)));
+            } else {
+                causes.push((origin(model, row.origin, &failed), failed));
+            }
+        }
         // The sort is stable: equal numbers stay in the order of their causes.
         causes.order_by_key(|(_, failed)| Reverse(failed.requests));
         let more = causes.len().saturating_sub(MOST_CAUSES);
         causes.truncate(MOST_CAUSES);
-        let texts = causes.iter().map(|(origin, failed)| because(model, *origin, failed));
+        let texts = causes.iter().map(|(why, failed)| because(model, why, failed));
         lines.extend(texts.map(|text| Line { at: None, text: format!("  {text}"), grave: false }));
         if more > 0 {
             let text = format!("  ... {} in disruptions.csv", count(more, "more cause"));
@@ -83,7 +89,15 @@ pub(super) fn overload(record: &Record, attempts: &Attempts, service: &Key) -> O
     let counts = [(found.refused, "refused by full queues"), (found.timed_out, "timed out waiting for a busy pod")];
     let words = |(number, what): (u64, &str)| format!("{} {what}", count(number as usize, noun));
     let parts: Vec<String> = counts.into_iter().filter(|(number, _)| *number > 0).map(words).collect();
-    let mut text = format!("its pods were overloaded {when}: {}", parts.join(", "));
+    let who = match found.imbalance.map(|it| (it.busy, it.busy + it.idle)) {
+        None => "its pods were".to_owned(),
+        Some((busy, all)) => format!("{busy} of its {all} pods {}", if busy == 1 { "was" } else { "were" }),
+    };
+    let mut text = format!("{who} overloaded {when}: {}", parts.join(", "));
+    if let Some(Imbalance { idle, requests_of_idle, .. }) = found.imbalance {
+        let (pods, any) = (count(idle as usize, "pod"), if requests_of_idle == 0 { "no" } else { "hardly any" });
+        text.push_str(&format!("; {pods} got {any} request, because the clients keep their connections"));
+    }
     // In tenths.
     let factor = (sent + repeated) * 10 / sent.max(1);
     if factor > 10 {
@@ -125,17 +139,26 @@ impl<'a> Attempts<'a> {
     }
 }
 
-/// `88 failed because of power loss of worker-3, from 121 s to 162 s, up to 9 in one second`.
-fn because(model: &Model, origin: Origin, failed: &Failures) -> String {
-    let second = |at: Time| at.since(model.start).as_secs();
-    let why = match origin {
+/// `because of power loss of worker-3`. Empty if no fault or step is behind the requests.
+fn origin(model: &Model, origin: Origin, failed: &Failures) -> String {
+    match origin {
         Origin::Start if model.traffic[failed.service].sum(|bucket| bucket.ok) == 0 => {
             "and the Service never answered".to_owned()
         }
         Origin::Start => "before the first answer".to_owned(),
         Origin::Fault(_) => format!("because of {}", model.description(origin)),
         Origin::Step(_) => format!("because of the step \"{}\"", model.description(origin)),
-        Origin::Unknown => format!("with no fault or step behind {}", if failed.requests == 1 { "it" } else { "them" }),
+        Origin::Unknown => String::new(),
+    }
+}
+
+/// `88 failed because of power loss of worker-3, from 121 s to 162 s, up to 9 in one second`.
+fn because(model: &Model, why: &str, failed: &Failures) -> String {
+    let second = |at: Time| at.since(model.start).as_secs();
+    let why = match (why, failed.requests) {
+        ("", 1) => "with no fault or step behind it",
+        ("", _) => "with no fault or step behind them",
+        (why, _) => why,
     };
     let requests = grouped(failed.requests);
     if failed.first == failed.last {

@@ -5,6 +5,7 @@ use clustersim_base::words::{count, grouped};
 use clustersim_base::{Map, Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
 use clustersim_simulator::engine::record::Entry;
 
 use super::Report;
@@ -20,6 +21,8 @@ pub(super) struct Restarts<'r> {
     pub restarts: u64,
     /// The exit code before the last restart.
     pub exit_code: Option<i32>,
+    /// Why the kubelet or the runtime ended the container before the last restart, if one did.
+    pub ended_by: Option<Obstacle>,
     /// How often a container was killed because it ran out of memory.
     pub oom_kills: u64,
     /// The memory limit of the first container that was killed. Empty if it has none.
@@ -53,7 +56,8 @@ fn words(it: &Restarts) -> String {
     let restarts = count(it.restarts as usize, "restart");
     if it.oom_kills == 0 {
         let code = it.exit_code.map_or_else(String::new, |code| format!(", the last one after exit code {code}"));
-        return format!("{restarts}{code}");
+        let why = it.ended_by.as_ref().map_or(code, |why| format!(", the last one because {why}"));
+        return format!("{restarts}{why}");
     }
     let place = match it.memory_limit {
         "" => " since its node had no memory left".to_owned(),
@@ -91,10 +95,12 @@ pub(super) fn of<'r>(model: &Model<'r>) -> All<'r> {
                 owners.insert(pod, owner);
             }
             What::ContainerStarted { attempt: 1.., .. } => {
-                let Some(exit_code) = exit_before(model, entry) else { continue };
+                let Some((exit, exit_code)) = exit_before(model, entry) else { continue };
                 let it = all.entry(owners.get(pod).copied().unwrap_or(pod)).or_default();
                 it.restarts += 1;
                 it.exit_code = Some(exit_code);
+                let is_own = |it: &Obstacle| matches!(it, Obstacle::Exits { .. } | Obstacle::OutOfMemory { .. });
+                it.ended_by = Obstacle::of_fact(&model.record.facts, exit).filter(|it| !is_own(it));
             }
             What::ContainerExited { out_of_memory: Some(limit), .. } if !is_from_fault(model, entry) => {
                 let it = all.entry(owners.get(pod).copied().unwrap_or(pod)).or_default();
@@ -109,13 +115,13 @@ pub(super) fn of<'r>(model: &Model<'r>) -> All<'r> {
     all
 }
 
-/// The exit code that led to the start of a container. `None` if a fault ended the container.
-fn exit_before(model: &Model, start: &Entry) -> Option<i32> {
+/// The exit that led to the start of a container, and its code. `None` if a fault caused it.
+fn exit_before<'r>(model: &Model<'r>, start: &Entry) -> Option<(&'r Entry, i32)> {
     let mut next = start.cause;
     while let Some(entry) = next.and_then(|id| model.record.fact(id)) {
         next = entry.cause;
         match entry.fact.what {
-            What::ContainerExited { code, .. } => return Some(code).filter(|_| !is_from_fault(model, entry)),
+            What::ContainerExited { code, .. } => return Some((entry, code)).filter(|_| !is_from_fault(model, entry)),
             What::FaultInjected { .. } | What::FaultEnded { .. } | What::Created { .. } => return None,
             _ => {}
         }
@@ -158,7 +164,7 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>
             }
             What::PodPhase { phase: Phase::Failed, reason, .. } if *reason == "Evicted" => {
                 let Some(node) = bound.get(pod) else { continue };
-                let resource = messages.get(pod).and_then(|message| lacking(message)).unwrap_or("");
+                let resource = messages.get(pod).and_then(|message| Eviction::parse(message).resource).unwrap_or("");
                 let evicted = nodes.entry(node).or_insert_with(|| Evicted { resource, ..Evicted::default() });
                 evicted.pods += 1;
                 evicted.of.insert(path_name(owners.get(pod).copied().unwrap_or(pod)));
@@ -167,11 +173,6 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>
         }
     }
     nodes
-}
-
-/// The resource in `The node was low on resource: memory. Threshold quantity: ...`.
-fn lacking(message: &str) -> Option<&str> {
-    message.split_once("low on resource: ")?.1.split('.').next()
 }
 
 /// `low on memory`. Pods that exceeded a limit of their own have no resource.

@@ -1,11 +1,12 @@
 //! The lines of the summary about roll-outs that were not finished when the run ended, or when
 //! another one replaced them.
 
-use clustersim_base::{SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
-use clustersim_objects::{Deployment, Key, Kind, Object};
+use clustersim_objects::{Change, Deployment, Key, Kind, Object};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::ending::{not_pulled, unschedulable};
+use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_simulator::engine::record::Record;
 
 use super::model::{Model, path_name};
 use super::text::{Line, listed, tenths};
@@ -41,6 +42,51 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
         }
     }
     add_replaced(&report.model, lines);
+    for (set, at, what) in at_once(record, Time::NEVER) {
+        lines.push(Line { at: Some(at), text: format!("{}: {what}", path_name(set)), grave: true });
+    }
+}
+
+/// The updates of DaemonSets that ended more pods at once than `maxUnavailable` allows. The
+/// controller does so with old pods that are not available.
+pub(super) fn at_once(record: &Record, until: Time) -> Vec<(&Key, Time, String)> {
+    let facts = &record.facts[..record.facts.partition_point(|entry| entry.at <= until)];
+    let (mut found, mut counts, mut owners) = (Vec::new(), SortedMap::<&Key, _>::new(), SortedMap::<&Key, &Key>::new());
+    for (index, entry) in facts.iter().enumerate() {
+        let Subject::Object(key) = &entry.fact.subject else { continue };
+        match &entry.fact.what {
+            What::Created { owner: Some(owner), .. } if owner.kind() == Kind::DaemonSet => {
+                owners.extend([(key, owner)])
+            }
+            _ if key.kind() != Kind::DaemonSet => {}
+            What::Replicas { wanted, ready, available, .. } => counts.extend([(key, (*wanted, *ready, *available))]),
+            What::Changed { text, .. } if Change::parse(text) == Change::Template => {
+                let Some(&(wanted, ready, available)) = counts.get(key) else { continue };
+                let Some(set) = record.object(key).and_then(Object::as_daemon_set) else { continue };
+                let most = set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref());
+                let most = most.and_then(|most| most.of(wanted, true)).unwrap_or(1).max(1);
+                let soon = facts[index..].iter().take_while(|later| later.at <= entry.at + Duration::from_secs(5));
+                let ended = soon.filter(|later| match (&later.fact.subject, &later.fact.what) {
+                    (Subject::Object(pod), What::DeletionMarked { .. }) => owners.get(pod) == Some(&key),
+                    _ => false,
+                });
+                let ended = (ended.count() as u64).min(wanted.saturating_sub(available));
+                if ended > most && ready > available {
+                    let (pods, none) = match ended == wanted {
+                        true => (format!("all {ended} pods"), "none was"),
+                        false => (format!("{ended} of {wanted} pods"), "none of them was"),
+                    };
+                    let seconds = set.spec.min_ready_seconds;
+                    let why = format!("{none} available yet under minReadySeconds {seconds}");
+                    let what =
+                        format!("{pods} went at once, because {why}; maxUnavailable protects only available pods");
+                    found.push((key, entry.at, what));
+                }
+            }
+            _ => {}
+        }
+    }
+    found
 }
 
 /// The setting that keeps a workload from replacing the pods of an earlier template: `the
@@ -86,13 +132,14 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         let what = &entry.fact.what;
         if let What::Changed { text, .. } = what {
-            if *text == "template changed" {
+            let change = Change::parse(text);
+            if change == Change::Template {
                 let replaced = going.insert(key, Going { since: entry.at, why: None });
                 let Some(Going { since, why: Some(why) }) = replaced else { continue };
                 let (name, age) = (path_name(key), tenths(entry.at.since(since)));
                 let text = format!("roll-out of {name} replaced after {age} s, before it had finished: {why}");
                 lines.push(Line { at: Some(entry.at), text, grave: true });
-            } else if text.strip_prefix("progress: ") == Some(Deployment::COMPLETE) || *text == "update complete" {
+            } else if matches!(change, Change::Progress(Deployment::COMPLETE) | Change::UpdateComplete) {
                 going.remove(key);
             }
             continue;
@@ -106,9 +153,14 @@ fn add_replaced(model: &Model, lines: &mut Vec<Line>) {
         }
         let Some(rollout) = new_pods.get(key).and_then(|workload| going.get_mut(workload)) else { continue };
         match what {
-            What::PullFailed { image, error } => rollout.why = Some(not_pulled(image, Some(error))),
-            What::Unschedulable { message } => rollout.why = Some(unschedulable(message)),
-            What::ContainerExited { code, .. } if *code != 0 => rollout.why = Some(format!("exit code {code}")),
+            What::PullFailed { .. }
+            | What::Unschedulable { .. }
+            | What::Hindered { .. }
+            | What::ContainerExited { .. } => {
+                let obstacle = Obstacle::of_fact(&model.record.facts, entry);
+                let obstacle = obstacle.filter(|it| !matches!(it, Obstacle::Exits { code: 0, .. }));
+                rollout.why = obstacle.map(|it| it.brief()).or(rollout.why.take());
+            }
             What::PodReady { ready: true, .. } => rollout.why = None,
             _ => {}
         }

@@ -3,6 +3,7 @@
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_objects::Key;
+use clustersim_simulator::engine::ending::{CREATING, NOT_READY, READY, TERMINATING};
 use clustersim_simulator::engine::record::WaitingPods;
 
 use super::model::{Workload, path_name};
@@ -56,13 +57,24 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     }
     // The reasons that no line has yet: of the workloads that share one, and of pods that belong to
     // a Job or to nothing.
+    let described: SortedSet<&Key> =
+        never.iter().chain(&later).map(|it| it.key).chain(unfinished.iter().copied()).collect();
+    let is_held =
+        |group: &WaitingPods| record.ending.held.iter().any(|held| Some(&held.object) == group.first.as_ref());
     let shared = [never, later].into_iter().filter(|workloads| workloads.len() > FEW).flatten();
     let shared: SortedSet<&Key> = shared.map(|workload| workload.key).collect();
     let is_left = |group: &&WaitingPods| match &group.workload {
-        Some(workload) if workload.kind().is_finite() => !is_starting(group, model.end),
-        Some(workload) => shared.contains(workload),
-        None => !is_starting(group, model.end),
+        Some(workload) if workload.kind().is_finite() => is_held(group) || !is_starting(group, model.end),
+        // A workload replaces the pods that its finalizers keep, so it lacks none.
+        Some(workload) => shared.contains(workload) || (is_held(group) && !described.contains(workload)),
+        None => is_held(group) || !is_starting(group, model.end),
     };
+    let waits = waiting::for_volumes(record, model.end);
+    if let Some(wait) = waits.iter().max_by_key(|wait| wait.lasted) {
+        let more =
+            if waits.len() > 1 { format!(" (the longest of {} such waits)", waits.len()) } else { String::new() };
+        lines.push(Line { at: Some(wait.until), text: format!("{} {wait}{more}", path_name(wait.pod)), grave: false });
+    }
     let why = waiting::words(record.ending.waiting.iter().filter(is_left), model.start);
     if !why.is_empty() {
         lines.push(Line::about_the_end(format!("at the end: {why}")));
@@ -72,6 +84,5 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
 /// Whether nothing is known to be wrong with these pods.
 fn is_starting(group: &WaitingPods, end: Time) -> bool {
     let is_late = group.since.is_some_and(|since| end.since(since) > Duration::from_secs(60));
-    !is_late
-        && (group.reason.is_empty() || !matches!(&*group.state, "Pending" | "ImagePullBackOff" | "CrashLoopBackOff"))
+    !is_late && (group.reason.is_empty() || matches!(&*group.state, NOT_READY | READY | TERMINATING | CREATING))
 }

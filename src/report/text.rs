@@ -10,6 +10,7 @@ use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_simulator::engine::ending::NOT_CREATED;
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
 
@@ -336,8 +337,7 @@ fn refused_pods(model: &Model, lines: &mut Vec<Line>) {
     let owners: SortedMap<&Key, &Key> = created.collect();
     let mut seen = SortedSet::new();
     for event in refused() {
-        // Error creating: pods "web-7d4b9c8d5f-x2x4f" is forbidden: exceeded quota: ...
-        let Some((_, why)) = event.created.message.split_once(" is forbidden: ") else { continue };
+        let Some(why) = Obstacle::refused(&event.created.message).map(|it| it.brief()) else { continue };
         let workload = owners.get(&event.about.key).copied().unwrap_or(&event.about.key);
         // The line about missing pods gives the reason if it still holds at the end.
         let is_known = model

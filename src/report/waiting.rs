@@ -1,9 +1,12 @@
 //! The pods that were not available at the end of a run, in words: how many, and why.
 
+use std::fmt;
+
 use clustersim_base::words::count;
-use clustersim_base::{Order, SortedMap, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
-use clustersim_simulator::engine::ending::{IS_NOT_READY, NOT_CREATED};
+use clustersim_simulator::engine::ending::{NOT_CREATED, NOT_READY, NOT_RUNNING, PENDING, READY, TERMINATING};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::{Record, WaitingPods};
 
 use super::model::path_name;
@@ -22,26 +25,26 @@ pub(super) fn of_workload(record: &Record, workload: &Key) -> String {
 /// The same for several groups. The reasons of most pods come first.
 pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> String {
     // Pods of several workloads can wait for the same reason. So can those on several lost nodes.
-    let mut joined: SortedMap<(&str, &str, bool), (WaitingPods, Vec<&str>)> = SortedMap::new();
+    let mut joined: SortedMap<_, (WaitingPods, Vec<Name>)> = SortedMap::new();
     for group in groups {
-        let node = group.reason.split_once(IS_NOT_READY);
-        let key = (group.state.as_str(), node.map_or(group.reason.as_str(), |(_, rest)| rest), node.is_some());
+        let key = (group.state.as_str(), group.lost_node.is_none().then_some(group.reason.as_str()));
         let (known, nodes) =
             joined.entry(key).or_insert_with(|| (WaitingPods { pods: 0, ..group.clone() }, Vec::new()));
         known.pods += group.pods;
         known.since = known.since.min(group.since);
-        nodes.extend(node.map(|(node, _)| node));
+        nodes.extend(group.lost_node.clone());
     }
-    let with_nodes = |((_, rest, _), (group, mut nodes)): ((&str, &str, bool), (WaitingPods, Vec<&str>))| {
+    let with_nodes = |(group, mut nodes): (WaitingPods, Vec<Name>)| {
         nodes.order();
         nodes.dedup();
         if nodes.len() < 2 {
             return group;
         }
-        let nodes = listed(nodes.iter().map(|node| (*node).to_owned()));
-        WaitingPods { reason: format!("{nodes} are not Ready{rest}").into(), ..group }
+        let reason =
+            Obstacle::on_lost_nodes(&listed(nodes.iter().map(Name::to_string)), true, group.state == TERMINATING);
+        WaitingPods { reason: reason.into(), ..group }
     };
-    let mut groups: Vec<WaitingPods> = joined.into_iter().map(with_nodes).collect();
+    let mut groups: Vec<WaitingPods> = joined.into_values().map(with_nodes).collect();
     groups.order_by_key(|group| (group.reason.is_empty(), std::cmp::Reverse(group.pods)));
     let left_out = groups.len().saturating_sub(REASONS);
     let mut parts: Vec<String> = groups.iter().take(REASONS).map(|group| one(group, start)).collect();
@@ -52,6 +55,42 @@ pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> 
     parts.join("; ")
 }
 
+/// A pod that has waited for a volume of another node, and then got it.
+pub(super) struct VolumeWait<'r> {
+    pub pod: &'r Key,
+    pub until: Time,
+    pub lasted: Duration,
+    why: Obstacle,
+}
+
+impl fmt::Display for VolumeWait<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "waited {} s for its volume: {}", tenths(self.lasted), self.why.brief())
+    }
+}
+
+/// The waits that have ended until this time. Those of a usual move between nodes are left out.
+pub(super) fn for_volumes(record: &Record, until: Time) -> Vec<VolumeWait<'_>> {
+    const USUAL: Duration = Duration::from_secs(30);
+    let (mut failed, mut found) = (SortedMap::new(), Vec::new());
+    for event in record.events.iter().take_while(|event| event.first <= until) {
+        if *event.reason == "FailedAttachVolume" {
+            failed.entry(&event.about.uid).or_insert(event);
+        } else if *event.reason == "SuccessfulAttachVolume"
+            && let Some(first) = failed.remove(&event.about.uid).filter(|first| event.first.since(first.first) > USUAL)
+            && let Some(why) = Obstacle::of_warnings(&[(first, &first.created.message)])
+        {
+            found.push(VolumeWait {
+                pod: &event.about.key,
+                until: event.first,
+                lasted: event.first.since(first.first),
+                why,
+            });
+        }
+    }
+    found
+}
+
 fn one(group: &WaitingPods, start: Time) -> String {
     let who = match &group.first {
         Some(pod) if group.pods == 1 && group.workload.is_some() => pod.name().to_owned(),
@@ -59,8 +98,8 @@ fn one(group: &WaitingPods, start: Time) -> String {
         _ => count(group.pods as usize, "pod"),
     };
     let state = match &*group.state {
-        "Pending" | "Terminating" | "Ready" | NOT_CREATED => group.state.to_string(),
-        "not Ready" => match group.since {
+        PENDING | TERMINATING | READY | NOT_CREATED | NOT_RUNNING => group.state.to_string(),
+        NOT_READY => match group.since {
             Some(since) => format!("not Ready since {} s", tenths(since.since(start))),
             None => "not Ready".to_owned(),
         },

@@ -29,6 +29,7 @@ mod manual;
 mod memory;
 mod minimize;
 mod node_troubles;
+mod obstacles;
 mod openb;
 mod oracle;
 mod output;

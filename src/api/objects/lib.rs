@@ -12,6 +12,7 @@
 //! can share the object.
 
 mod by_key;
+mod change;
 pub mod condition;
 pub mod disruption;
 pub mod image_reference;
@@ -42,6 +43,7 @@ pub mod without_effect;
 pub mod workload;
 
 pub use by_key::{ObjectSlots, ObjectsByKey};
+pub use change::Change;
 pub use condition::{Condition, ConditionStatus, Conditions};
 pub use key::Key;
 pub use kinds::{

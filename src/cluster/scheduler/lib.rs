@@ -40,6 +40,7 @@ mod ring;
 mod snapshot;
 pub mod study;
 mod tables;
+mod unschedulable;
 mod volumes;
 
 use std::sync::Arc;
@@ -59,6 +60,7 @@ pub use preemption::{Candidate, CandidateLimits, Nomination, Preemption};
 pub use profile::{Arguments, DEFAULT_SCHEDULER, FILTERS, Profile, ProfileConfig, Profiles, SCORES};
 pub use queue::{ClusterEvent, Delays, QueuedPod, SchedulingQueue};
 pub use snapshot::Snapshot;
+pub use unschedulable::{Unfit, Unschedulable};
 pub use volumes::PodVolumes;
 
 /// Settings of the scheduler. The defaults are those of kube-scheduler.

@@ -140,7 +140,7 @@ const NO_VICTIMS: &str = "No preemption victims found for incoming pod";
 fn eligible(filters: &Filters<'_>, may_help: &[Slot]) -> Result<(), &'static str> {
     let (pod, snapshot) = (filters.cycle.pod, filters.cycle.snapshot);
     if pod.spec().preemption_policy == Some(PreemptionPolicy::Never) {
-        return Err("not eligible due to preemptionPolicy=Never.");
+        return Err(super::unschedulable::NEVER_PREEMPTS);
     }
     let Some(slot) = snapshot.nodes().slot(&pod.pod().status.nominated_node_name) else { return Ok(()) };
     if !may_help.contains(&slot) {

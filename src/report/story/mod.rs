@@ -23,10 +23,10 @@ use clustersim_base::{Duration, FactId, Order, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::{Address, NodeId};
 use clustersim_simulator::engine::record::{Entry, Record};
-use conclusion::World;
-pub use conclusion::scheduling::plain as why_unschedulable;
+pub(crate) use conclusion::{World, never_ran};
 pub use containers::ContainerStories;
 use facts::Line;
+pub(crate) use facts::is_slice;
 use object::Topic;
 use words::{Aspect, Ends};
 
@@ -112,10 +112,13 @@ pub fn explain<'r>(
 ///
 /// If a fault made a pull fail, the chain goes from that pull to the fault.
 pub fn causes<'r>(record: &'r Record, entry: &'r Entry) -> Vec<&'r Entry> {
-    let mut chain = match restart_behind(record, entry) {
-        Some(started) => record.chain(started.id),
-        None => record.chain(entry.id).into_iter().skip(1).collect(),
-    };
+    let mut chain = record.chain(entry.id);
+    if let Some((last, started)) = chain.iter().enumerate().find_map(|(at, it)| Some((at, restart_behind(record, it)?)))
+    {
+        chain.truncate(last + 1);
+        chain.extend(record.chain(started.id));
+    }
+    chain.drain(..chain.len().min(1));
     if ran_for(record, entry).is_some() {
         return Vec::new();
     }

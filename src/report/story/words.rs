@@ -2,7 +2,7 @@
 //! match is exhaustive, so each new kind needs its phrases.
 
 use clustersim_base::{Duration, Name};
-use clustersim_objects::{Key, Kind};
+use clustersim_objects::{Change, Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What, out_of_memory_text};
 use clustersim_simulator::engine::record::{Entry, Record};
@@ -236,15 +236,13 @@ fn limit_of_size(reason: &str) -> &str {
 
 /// The words for a change that the observer describes by a text (`engine::observer`).
 fn changed(text: &str) -> Words {
-    match text {
-        "cordoned" => lasting("was cordoned", Aspect::Cordon, "was cordoned"),
-        "uncordoned" => once("was uncordoned").ending(Ends::One(Aspect::Cordon)),
-        "template changed" => once("got a new pod template"),
-        text if text.starts_with("scaled to ") => once(format!("was {text}")),
-        text => match text.strip_prefix("progress: ") {
-            Some(reason) => once(format!("reported its progress: {reason}")),
-            None => once(format!("changed: {text}")),
-        },
+    match Change::parse(text) {
+        Change::Cordoned => lasting("was cordoned", Aspect::Cordon, "was cordoned"),
+        Change::Uncordoned => once("was uncordoned").ending(Ends::One(Aspect::Cordon)),
+        Change::Template => once("got a new pod template"),
+        Change::ScaledTo(size) => once(format!("was scaled to {size}")),
+        Change::Progress(reason) => once(format!("reported its progress: {reason}")),
+        Change::UpdateComplete | Change::Other(_) => once(format!("changed: {text}")),
     }
 }
 

@@ -190,7 +190,7 @@ impl Lowering<'_> {
                 }
             }
         };
-        Some((format!("drain {}", drain.node), Action::Drain(drain)))
+        Some((format!("{}{}", Drain::DESCRIPTION, drain.node), Action::Drain(drain)))
     }
 
     /// The key of an object that a step names.

@@ -11,6 +11,7 @@ use clustersim_objects::selector::Operator;
 use clustersim_objects::{
     Key, Kind, Object, PersistentVolumeClaim, PodSpec, Quantity, Reference, StorageClass, Taint, TaintEffect,
 };
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::{Action, Step};
 
 use super::Lowering;
@@ -37,7 +38,16 @@ impl Lowering<'_> {
         let mut found = Vec::new();
         for (key, object) in self.written_objects() {
             let Some(spec) = object.pod_spec() else { continue };
+            let named = object.workload().and_then(|it| it.template.node());
             let message = match changes_nodes {
+                // The scheduler does not see these pods.
+                _ if let Some(name) = named => match all.iter().find(|node| node.name == *name) {
+                    Some(node) => too_large(spec, &[node], all.len()),
+                    None => {
+                        let near = suggestion(name, all.iter().map(|node| node.name.as_str()));
+                        Some(format!("{}{near}", Obstacle::NoSuchNode(name.into())))
+                    }
+                },
                 true => too_large(spec, &nodes, nodes.len()),
                 // A pod may ask for a single node by its name.
                 false => misplaced(spec, &nodes).and_then(|message| {
@@ -185,11 +195,10 @@ fn too_large(spec: &PodSpec, nodes: &[&NodeShape], all: usize) -> Option<String>
     if nodes.iter().any(fits) {
         return None;
     }
-    let largest = if nodes.len() == all { "the largest node" } else { "the largest node that it may use" };
-    Some(why_unfit(&requests, nodes, largest))
+    Some(why_unfit(&requests, nodes, nodes.len() == all))
 }
 
-fn why_unfit(requests: &Amounts, nodes: &[&NodeShape], largest: &str) -> String {
+fn why_unfit(requests: &Amounts, nodes: &[&NodeShape], of_all: bool) -> String {
     for (name, amount) in requests {
         let most = nodes.iter().filter_map(|node| node.allocatable.get(name)).max().copied().unwrap_or_default();
         if most >= *amount {
@@ -197,7 +206,7 @@ fn why_unfit(requests: &Amounts, nodes: &[&NodeShape], largest: &str) -> String 
         }
         let is_in_cores = &**name == "cpu" && amount.milli_value() >= MANY_CORES_MILLI;
         let hint = if is_in_cores { format!(" (did you mean {amount}m?)") } else { String::new() };
-        return format!("a pod requests {name} {amount}, and {largest} has {most}{hint}");
+        return format!("{}{hint}", Obstacle::TooLarge { resource: name.clone(), request: *amount, most, of_all });
     }
     "a pod requests more than any single node has".to_owned()
 }

@@ -177,7 +177,10 @@ impl Expectations {
                     pods.partition(|pod| pod.waiting_reasons().any(|text| text.contains(reason.as_str())));
                 let mut seen = format!("{} {} for this reason", meant.len(), phase.name());
                 if let Some(other) = others.iter().find_map(|pod| pod.waiting_reasons().last()) {
-                    seen.push_str(&format!(" (another reason: {})", super::ending::unschedulable(other)));
+                    seen.push_str(&format!(
+                        " (another reason: {})",
+                        super::obstacle::Obstacle::unschedulable(other).brief()
+                    ));
                 }
                 (within(meant.len() as u64, at_least, at_most), seen)
             }

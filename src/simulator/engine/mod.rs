@@ -34,6 +34,8 @@ pub mod memory;
 mod metrics;
 #[doc(hidden)]
 pub mod observer;
+#[doc(hidden)]
+pub mod obstacle;
 pub mod plan;
 #[doc(hidden)]
 pub mod profile;

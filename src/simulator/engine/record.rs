@@ -78,6 +78,15 @@ pub struct Ending {
     pub missed_runs: Vec<MissedRuns>,
     /// In the order of the Services.
     pub overloads: Vec<Overload>,
+    /// In the order of their keys.
+    pub held: Vec<HeldObject>,
+}
+
+/// An object that was deleted, and still existed because of its finalizers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HeldObject {
+    pub object: Key,
+    pub finalizers: Vec<Name>,
 }
 
 /// The attempts of clients that failed because the pods of a Service had too many requests. A
@@ -92,6 +101,18 @@ pub struct Overload {
     pub refused: u64,
     /// Timed out at a pod that would have answered in time without other requests.
     pub timed_out: u64,
+    /// Set if clients kept their connections, and some pods were idle when the last of them failed.
+    #[serde(default)]
+    pub imbalance: Option<Imbalance>,
+}
+
+/// How the requests of a few seconds were spread over the pods of a Service.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Imbalance {
+    pub busy: u64,
+    /// The pods with at most a tenth of the requests of the busiest one.
+    pub idle: u64,
+    pub requests_of_idle: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -116,6 +137,12 @@ pub struct WaitingPods {
     pub reason: Name,
     /// When the first of them was no longer Ready, or was created.
     pub since: Option<Time>,
+    /// Their node, if the reason is that it is not Ready.
+    #[serde(default)]
+    pub lost_node: Option<Name>,
+    /// Whether their StatefulSet would replace them if they were ready.
+    #[serde(default)]
+    pub is_outdated: bool,
 }
 
 /// The runs of a CronJob without a Job within a minute after their scheduled time.

@@ -6,7 +6,9 @@ use clustersim_clients::operator::{APPLY_WORKLOAD, Drain, NodePair, Replacement,
 use clustersim_objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::What;
 
+use super::ending;
 use super::observer::Observer;
+use super::obstacle::{Obstacle, finalizers};
 use super::plan::{Action, Plan};
 use super::record::{Entry, UnfinishedStep};
 
@@ -55,11 +57,15 @@ pub fn failed(plan: &Plan, facts: &[Entry]) -> Vec<UnfinishedStep> {
             WORKLOAD => (plan.start, &workload, false),
             number => about(number)?,
         };
-        // The error begins with the description.
-        let reason = error.strip_prefix(&**description).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(error);
+        let reason = reason_in(error, description);
         Some(UnfinishedStep { at, description: description.clone(), reason: Name::new(reason), may_fail })
     });
     failed.collect()
+}
+
+/// The error of a failed step, without the description with which it begins.
+pub fn reason_in<'e>(error: &'e str, description: &str) -> &'e str {
+    error.strip_prefix(description).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(error)
 }
 
 /// What a step that has begun is waiting for.
@@ -114,14 +120,19 @@ fn still_there(key: &Key, observer: &Observer) -> String {
     else {
         return NO_ANSWER.to_owned();
     };
-    let finalizers = &object.meta().finalizers;
+    let own = &object.meta().finalizers;
     let node = object.as_pod().and_then(|pod| pod.node.as_ref());
     match node {
-        _ if !finalizers.is_empty() => {
-            let names: Vec<&str> = finalizers.iter().map(|name| &**name).collect();
+        _ if !own.is_empty() => {
+            let names: Vec<&str> = own.iter().map(|name| &**name).collect();
             format!("{} waits for its finalizers {}", key.name(), names.join(", "))
         }
         Some(node) => format!("the kubelet of {node} had not ended {}", key.name()),
+        None if key.kind() == Kind::Namespace
+            && let Some(why) = ending::holding(key.name(), &ending::held(observer)) =>
+        {
+            why
+        }
         None => format!("{} was being deleted", key.name()),
     }
 }
@@ -130,7 +141,7 @@ fn still_there(key: &Key, observer: &Observer) -> String {
 pub type HeldPods<'o> = SortedMap<Key, (&'o PodDisruptionBudget, Vec<&'o str>)>;
 
 /// The pods that a drain is waiting for: those that a budget protects, and the others.
-pub fn pods_left<'o>(drain: &Drain, observer: &'o Observer) -> (HeldPods<'o>, Vec<&'o str>) {
+pub fn pods_left<'o>(drain: &Drain, observer: &'o Observer) -> (HeldPods<'o>, Vec<&'o Pod>) {
     let objects = || observer.objects().values().map(|stored| &*stored.object);
     let pods = || objects().filter_map(|object| object.as_pod()).filter(|pod| pod.node.as_ref() == Some(&drain.node));
     let budgets: Vec<&PodDisruptionBudget> = objects().filter_map(|object| object.as_pod_disruption_budget()).collect();
@@ -149,7 +160,7 @@ pub fn pods_left<'o>(drain: &Drain, observer: &'o Observer) -> (HeldPods<'o>, Ve
                 let key = Key::new(Kind::PodDisruptionBudget, &budget.meta.namespace, &budget.meta.name);
                 held.entry(key).or_insert_with(|| (budget, Vec::new())).1.push(&pod.meta.name);
             }
-            None => others.push(&*pod.meta.name),
+            None => others.push(pod),
         }
     }
     (held, others)
@@ -167,9 +178,16 @@ fn holding_up(drain: &Drain, observer: &Observer) -> String {
             format!("{} {wait} for the budget {}/{} ({})", some(pods), meta.namespace, meta.name, limit(budget))
         })
         .collect();
-    if !others.is_empty() {
-        reasons.push(format!("{} had not ended", some(&others)));
+    let mut by_finalizers: SortedMap<Vec<Name>, Vec<&str>> = SortedMap::new();
+    for pod in others {
+        let names = if pod.meta.is_deleting() { finalizers(&pod.meta) } else { Vec::new() };
+        by_finalizers.entry(names).or_default().push(&pod.meta.name);
     }
+    reasons.extend(by_finalizers.iter().rev().map(|(names, pods)| match (names.is_empty(), pods.len()) {
+        (true, _) => format!("{} had not ended", some(pods)),
+        (false, 1) => format!("{} waits for the {}", some(pods), Obstacle::finalizer_names(names)),
+        (false, _) => format!("{} wait for the {}", some(pods), Obstacle::finalizer_names(names)),
+    }));
     if reasons.is_empty() { NO_ANSWER.to_owned() } else { reasons.join("; ") }
 }
 

@@ -6,6 +6,7 @@ use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::model::Model;
 use clustersim_scenario::Source;
+use clustersim_scheduler::Unschedulable;
 use clustersim_simulator::engine::memory;
 use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
@@ -164,8 +165,7 @@ fn waited(record: &Record) -> Duration {
     for entry in &record.facts {
         let Subject::Object(key) = &entry.fact.subject else { continue };
         match &entry.fact.what {
-            // `NodeResourcesFit` of the scheduler.
-            What::Unschedulable { message } if message.contains("Insufficient ") => {
+            What::Unschedulable { message } if Unschedulable::parse(message).lacks_resources() => {
                 since.entry(key).or_insert(entry.at);
             }
             What::PodBound { .. } => {

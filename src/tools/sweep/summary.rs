@@ -164,12 +164,15 @@ fn harmful_steps(figures: &[Figure], outcomes: &[Outcome]) -> SortedMap<String, 
     steps.map(|figure| (figure.source.name(), figure.source_words(outcomes).to_owned())).collect()
 }
 
+/// The beginning of the line about faults that were drawn. Saved shards have only these lines.
+pub(super) const AT_RANDOM: &str = "at random: ";
+
 /// One line per fault. Faults drawn from one entry share a line.
 pub(super) fn timeline(plan: &Plan) -> Vec<String> {
     let mut lines: Vec<(Option<Time>, String)> = Vec::new();
     for fault in &plan.faults {
         let line = match &fault.drawn {
-            Some(drawn) => (None, format!("at random: {drawn}")),
+            Some(drawn) => (None, format!("{AT_RANDOM}{drawn}")),
             None => {
                 let seconds = |at: Time| format_duration(at.since(plan.start));
                 let until = fault.ends().map_or_else(String::new, |until| format!(" to {}", seconds(until)));

@@ -20,7 +20,11 @@ pub fn summary(summary: &Summary) -> String {
     let mut text = format!("{}  seeds {} to {}, {runs} runs\n", summary.name, summary.first_seed, summary.last_seed);
     for (number, fault) in summary.faults.iter().enumerate().take(MOST_FAULTS) {
         // Those drawn at random come last, and have no numbers in the names of figures.
-        let name = if fault.starts_with("at random: ") { "fault".to_owned() } else { format!("fault{}", number + 1) };
+        let name = if fault.starts_with(super::summary::AT_RANDOM) {
+            "fault".to_owned()
+        } else {
+            format!("fault{}", number + 1)
+        };
         text.push_str(&format!("  {name}  {}\n", printable(fault)));
     }
     if summary.faults.len() > MOST_FAULTS {

@@ -4,6 +4,7 @@ use clustersim_base::words::count;
 use clustersim_objects::{Key, Kind, PodDisruptionBudget};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
+use clustersim_simulator::engine::obstacle::Refusal;
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::remedy::Remedy;
 use clustersim_simulator::engine::steps;
@@ -26,9 +27,10 @@ impl Comparison<'_> {
         }
         found.extend(self.with.goals.iter().filter_map(|workload| self.missed(workload)));
         let is_unsure = !found.is_empty() && found.iter().all(|finding| finding.class == Class::Unknown);
+        let may_finish = found.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime)) || found.is_empty();
         for change in &self.with.skipped {
             let why = Explanation { is_unsure, ..Explanation::new("the change before it has not finished") };
-            let why = if self.with.is_steady { why } else { why.instead(Remedy::MoreTime) };
+            let why = if self.with.is_steady || !may_finish { why } else { why.instead(Remedy::MoreTime) };
             found.push(Finding::new(Class::Blocked, change, format!("\"{change}\" does not begin"), why));
         }
         found
@@ -53,7 +55,7 @@ impl Comparison<'_> {
             .unwrap_or_else(|| Explanation::new(steps::waiting_for(action, self.end)));
         let provisions =
             matches!(action, Action::ReplaceNodes(_)) && drain.is_none() && self.with.lost_nodes.is_empty();
-        if why.instead.is_none() && (!self.with.is_steady || provisions) {
+        if why.instead.is_none() && !why.is_lasting && (!self.with.is_steady || provisions) {
             why = why.instead(Remedy::MoreTime);
         }
         Finding::new(Class::Blocked, description, summary, why)
@@ -72,6 +74,7 @@ impl Comparison<'_> {
             cause: format!("{}; {}", all.cause, next.cause),
             instead: all.instead.or(next.instead),
             is_unsure: all.is_unsure && next.is_unsure,
+            is_lasting: all.is_lasting || next.is_lasting,
         })
     }
 
@@ -81,9 +84,9 @@ impl Comparison<'_> {
         let needs = format!("budget {name} needs {} of {} replicas", status.desired_healthy, status.expected_pods);
         if status.desired_healthy < status.expected_pods {
             let why = workloads.iter().find_map(|workload| self.why_missing(workload)).unwrap_or_default();
-            let cause =
-                format!("{needs} and has {}, so its {pods} can't be evicted: {}", status.current_healthy, why.cause);
-            return Explanation { cause: cause.trim_end_matches(": ").to_owned(), ..why };
+            let (healthy, colon) = (status.current_healthy, if why.cause.is_empty() { "" } else { ": " });
+            let cause = format!("{needs} and has {healthy}, so its {pods} can't be evicted{colon}{}", why.cause);
+            return Explanation { cause, ..why };
         }
         let why = Explanation::new(format!("{needs}, so its {pods} can't be evicted"));
         let more = status.desired_healthy + 1;
@@ -123,7 +126,7 @@ impl Comparison<'_> {
             true => Explanation::new("the Deployment is paused").instead("kubectl rollout resume"),
             false => self.why_missing(key).or_else(terminating).unwrap_or_default(),
         };
-        if why.instead.is_none() && !self.with.is_steady {
+        if why.instead.is_none() && !self.with.is_steady && !why.is_lasting && !self.has_given_up(key) {
             why = why.instead(Remedy::MoreTime);
         }
         Some(Finding::new(Class::Blocked, key, summary, why))
@@ -178,14 +181,15 @@ impl Comparison<'_> {
     }
 }
 
-/// A command that has failed. Its error begins with its description.
+/// A command that has failed.
 fn refused(description: &str, error: &str) -> Finding {
-    let error = error.strip_prefix(description).unwrap_or(error).trim_start_matches(": ");
-    let why = match error.split_once("(use --force to override): ") {
-        Some((_, pods)) => {
+    let error = steps::reason_in(error, description);
+    let why = match (Drain::needs_force(error), Refusal::parse(error)) {
+        (Some(pods), _) => {
             Explanation::new(format!("no controller would create {pods} again")).instead(Remedy::DrainForce)
         }
-        None => Explanation::new(error),
+        (None, Some(refusal)) => Explanation::new(refusal.cause()).instead(refusal.remedy()),
+        (None, None) => Explanation::new(error),
     };
     Finding::new(Class::Blocked, description, format!("\"{description}\" is refused"), why)
 }

@@ -1,20 +1,21 @@
 //! Why a workload lacks pods, at the end or for a while, and what to do instead.
 
 use clustersim_base::words::count;
-use clustersim_controllers::job::FINALIZER;
 use clustersim_objects::kinds::deployment::StrategyKind;
-use clustersim_objects::{Key, Kind, Object, Pod};
+use clustersim_objects::{Key, Kind, Object, Pod, RolloutState};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::model::path_name;
-use clustersim_report::story::why_unschedulable;
 use clustersim_report::text::listed;
 use clustersim_report::waiting;
-use clustersim_simulator::engine::ending;
+use clustersim_scheduler::Unfit;
+use clustersim_simulator::engine::obstacle::{Finder, Obstacle, Refuser};
 use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::record::WaitingPods;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::{Comparison, gauges, state};
+
+const LACKS_VOLUMES: &str = "the dump lacks claims or StorageClasses";
 
 /// The cause of a finding.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +24,8 @@ pub struct Explanation {
     pub instead: Option<Remedy>,
     /// Whether the real cluster may not have this cause.
     pub is_unsure: bool,
+    /// Whether it is known that time does not remove the cause.
+    pub is_lasting: bool,
 }
 
 impl Explanation {
@@ -35,7 +38,12 @@ impl Explanation {
     }
 
     pub fn unsure(self, why: &str) -> Explanation {
-        Explanation { cause: format!("{}; {why}", self.cause), is_unsure: true, instead: None }
+        Explanation { cause: format!("{}; {why}", self.cause), is_unsure: true, instead: None, ..self }
+    }
+
+    /// Adds the remedy for the obstacle of a workload's pods, and whether it lasts.
+    fn due_to(self, obstacle: &Obstacle, workload: &Key) -> Explanation {
+        Explanation { instead: obstacle.remedy(workload), is_lasting: !obstacle.may_pass(), ..self }
     }
 }
 
@@ -48,6 +56,11 @@ impl Comparison<'_> {
     /// The workloads, and pods without one, that a Service or a budget selects or has selected.
     pub(super) fn behind(&self, key: &Key) -> Vec<&Key> {
         self.coverage.behind(state::get(self.end, key).into_iter().chain(self.with.old(key)))
+    }
+
+    fn finder(&self) -> Finder<'_> {
+        let recorder = self.with.recorder();
+        Finder::new(self.with.now(), self.end, recorder.facts(), recorder.event_objects.all())
     }
 
     /// Why a workload lacks pods at the end. `None` if no pod is known to wait for anything.
@@ -64,28 +77,48 @@ impl Comparison<'_> {
             let cause = format!("a StatefulSet does not replace {} while its lost Node exists", name(pod));
             return Some(Explanation::new(cause).instead(Remedy::DeleteNode { node: pod.node.clone()? }));
         }
-        if !pending.is_empty() {
-            return Some(self.why_pending(workload, &pending));
-        }
-        if let Some(message) = ending::refusals(self.end, self.with.recorder().event_objects.all()).get(workload) {
-            return Some(self.why_refused(workload, message));
-        }
+        let finder = self.finder();
         let is_own = |group: &&WaitingPods| group.workload.as_ref().or(group.first.as_ref()) == Some(workload);
         let groups = self.ending.waiting.iter().filter(is_own).map(|it| WaitingPods { since: None, ..it.clone() });
-        let words = waiting::words(groups.collect::<Vec<_>>().iter(), self.with.measured.begin);
-        (!words.is_empty()).then(|| Explanation::new(words))
+        let groups: Vec<WaitingPods> = groups.collect();
+        if !pending.is_empty() && !groups.iter().any(|group| group.is_outdated) {
+            return Some(self.why_pending(workload, &pending, &finder.of_pod(&key_of(pending[0]), pending[0])?));
+        }
+        let of_workload = groups.iter().any(|it| it.first.is_none()).then(|| finder.of_workloads().remove(workload));
+        if let Some(Some(obstacle @ Obstacle::Refused { .. })) = &of_workload {
+            return Some(self.why_refused(workload, obstacle));
+        }
+        let of_pods = groups.iter().filter_map(|group| {
+            let key = group.first.as_ref()?;
+            let obstacle = finder.of_pod(key, state::get(self.end, key)?.as_pod()?)?;
+            Some(if group.is_outdated { obstacle.outdated(key) } else { obstacle })
+        });
+        let obstacles = of_workload.flatten().into_iter().chain(of_pods);
+        let obstacle = obstacles.min_by_key(|it| (it.remedy(workload).is_none(), it.may_pass()))?;
+        let why = Explanation::new(waiting::words(groups.iter(), self.with.measured.begin)).due_to(&obstacle, workload);
+        Some(match obstacle {
+            Obstacle::VolumeInUse { holder: Some(holder), .. } => self.without_overlap(workload, &holder, why),
+            _ => why,
+        })
+    }
+
+    /// Whether a workload's roll-out has passed its deadline.
+    pub(super) fn has_given_up(&self, workload: &Key) -> bool {
+        state::get(self.end, workload).and_then(Object::rollout).is_some_and(|it| it.state == RolloutState::Failed)
+    }
+
+    /// Adds the remedy for a new pod whose volume the pod that it replaces still uses.
+    fn without_overlap(&self, workload: &Key, holder: &Key, why: Explanation) -> Explanation {
+        let is_own = workload.kind() == Kind::Deployment && self.end.workload_of_pod(holder) == Some(workload);
+        let helps = is_own && self.end.tally(workload).wanted == 1;
+        if helps { why.instead(Remedy::Recreate { workload: workload.clone() }) } else { why }
     }
 
     /// `None` unless the pod is deleted, and something keeps it from ending.
     pub(super) fn why_terminating(&self, pod: &Pod) -> Option<Explanation> {
-        let node = pod.node.as_ref().filter(|_| pod.meta.is_deleting())?;
-        let stays = format!("{} stays Terminating", name(pod));
-        if state::node(self.end, node).is_some_and(|node| !node.is_ready()) {
-            let why = Explanation::new(format!("{stays}: {node} is not Ready, so nothing confirms its end"));
-            return Some(why.instead(Remedy::DeleteNode { node: node.clone() }));
-        }
-        let finalizer = pod.meta.finalizers.iter().find(|finalizer| finalizer.as_str() != FINALIZER)?;
-        Some(Explanation::new(format!("{stays}: it has the finalizer {finalizer}")))
+        let key = pod.meta.is_deleting().then(|| key_of(pod))?;
+        let obstacle = self.finder().of_pod(&key, pod).filter(|it| *it != Obstacle::Ending)?;
+        Some(Explanation::new(format!("{} stays Terminating: {}", name(pod), obstacle.brief())).due_to(&obstacle, &key))
     }
 
     pub(super) fn is_on_lost_node(&self, pod: &Pod) -> bool {
@@ -94,7 +127,7 @@ impl Comparison<'_> {
 
     /// `None` unless the pod has a volume that no usable node can reach, and no new one either.
     fn tied_by_volume(&self, pod: &Pod) -> Option<Explanation> {
-        let key = Key::pod(&pod.meta.namespace, &pod.meta.name);
+        let key = key_of(pod);
         let place = pod.claims().find_map(|used| {
             let claim = state::get(self.end, &pod.claim_key(&used.name))?.as_persistent_volume_claim()?;
             let volume = Key::new(Kind::PersistentVolume, "", &claim.spec.volume_name);
@@ -110,30 +143,34 @@ impl Comparison<'_> {
         Some(self.unless_pool_grows(self.end.workload_of_pod(&key).unwrap_or(&key), Explanation::new(cause)))
     }
 
-    fn why_pending(&self, workload: &Key, pending: &[&Pod]) -> Explanation {
+    /// `obstacle` is that of the first pod.
+    fn why_pending(&self, workload: &Key, pending: &[&Pod], obstacle: &Obstacle) -> Explanation {
         let (pod, stay) = (pending[0], if pending.len() == 1 { "stays" } else { "stay" });
         let subject = format!("{} of {} {stay} Pending", count(pending.len(), "pod"), path_name(workload));
-        let Some(message) = pod.waiting_reasons().nth(1) else {
-            return match pod.spec.scheduler_name.as_str() {
-                "" | "default-scheduler" => Explanation::new(format!("{subject}: the scheduler has not handled it")),
-                other => Explanation::new(subject).unsure(&format!("the scheduler {other} is not modelled")),
-            };
-        };
-        let mut why = Explanation::new(format!("{subject}: {}", why_unschedulable(message)));
-        let apart = pod.spec.affinity.as_ref().and_then(|it| it.pod_anti_affinity.as_ref()?.required.first());
-        if let Some(term) = apart.filter(|_| message.contains("anti-affinity")) {
-            why.cause =
-                why.cause.replacen("anti-affinity", &format!("anti-affinity (one pod per {})", term.topology_key), 1);
-        }
+        let mut why = Explanation::new(format!("{subject}: {obstacle}")).due_to(obstacle, workload);
         let lacks_volumes = ["PersistentVolumeClaim", "StorageClass"].iter().any(|kind| self.experiment.lacks(kind));
-        if lacks_volumes && message.to_lowercase().contains("persistentvolumeclaim") {
-            return why.unsure("the dump lacks claims or StorageClasses");
+        let is_about_claim = |reason: &Unfit| matches!(reason, Unfit::UnboundClaim | Unfit::NoClaim(_));
+        let reasons = match obstacle {
+            Obstacle::Gated(_) => return why.unsure("the controller that removes the gates is not modelled"),
+            Obstacle::Untried { scheduler: Some(other) } => {
+                return Explanation::new(subject).unsure(&format!("the scheduler {other} is not modelled"));
+            }
+            Obstacle::NoStorageClass(_) if lacks_volumes => return why.unsure(LACKS_VOLUMES),
+            Obstacle::Unschedulable { why: reasons, .. } => reasons,
+            _ => return why,
+        };
+        if lacks_volumes && reasons.any(is_about_claim) {
+            return why.unsure(LACKS_VOLUMES);
         }
-        if !pod.spec.scheduling_gates.is_empty() {
-            return why.unsure("the controller that removes the gates is not modelled");
+        let apart = pod.spec.affinity.as_ref().and_then(|it| it.pod_anti_affinity.as_ref()?.required.first());
+        if let Some(term) =
+            apart.filter(|_| reasons.any(|it| matches!(it, Unfit::AntiAffinity | Unfit::AntiAffinityOfOthers)))
+        {
+            let detail = Some(format!("one pod per {}", term.topology_key));
+            why.cause = format!("{subject}: {}", Obstacle::Unschedulable { why: reasons.clone(), detail });
         }
         let why = self.unless_pool_grows(workload, why);
-        self.without_surge(workload, why)
+        if reasons.any(Unfit::is_due_to_pods) { self.without_surge(workload, why) } else { why }
     }
 
     fn unless_pool_grows(&self, workload: &Key, mut why: Explanation) -> Explanation {
@@ -164,26 +201,26 @@ impl Comparison<'_> {
         }
     }
 
-    /// `message` is the API server's reason for refusing a pod.
-    fn why_refused(&self, workload: &Key, message: &str) -> Explanation {
+    fn why_refused(&self, workload: &Key, obstacle: &Obstacle) -> Explanation {
         let (namespace, refused) = (workload.namespace(), format!("new pods of {} are refused", path_name(workload)));
-        // exceeded quota: compute, requested: cpu=400m, used: cpu=8, limited: cpu=8
-        let quota = message.strip_prefix("exceeded quota: ").and_then(|rest| rest.split_once(", "));
-        if let Some((quota, (needs, limit))) = quota.and_then(|(it, rest)| Some((it, rest.split_once(", limited: ")?)))
-        {
-            let why = Explanation::new(format!("{refused}: the quota {namespace}/{quota} allows {limit} ({needs})"));
-            let quota = Key::new(Kind::ResourceQuota, namespace, quota);
-            return self.without_surge(workload, why.instead(Remedy::RaiseQuota { quota }));
+        let why = |cause: String| Explanation::new(format!("{refused}{cause}")).due_to(obstacle, workload);
+        let plain = why(format!(": {}", obstacle.brief()));
+        let Obstacle::Refused { by, message } = obstacle else { return plain };
+        match by {
+            Refuser::Quota { name, requested, used, limited } => {
+                let cause =
+                    format!(": the quota {namespace}/{name} allows {limited} (requested: {requested}, used: {used})");
+                self.without_surge(workload, why(cause))
+            }
+            Refuser::LimitRange => {
+                let ranges = state::all(self.end, Kind::LimitRange).filter(|(key, _)| key.namespace() == namespace);
+                why(format!(" by the LimitRange {}: {message}", listed(ranges.map(|(key, _)| path_name(key)))))
+            }
+            Refuser::PriorityClass(_) if self.experiment.lacks("PriorityClass") => {
+                plain.unsure("the dump has no PriorityClasses")
+            }
+            Refuser::Plugin(_) | Refuser::PriorityClass(_) | Refuser::Other => plain,
         }
-        if message.contains(" per Container") || message.contains(" per Pod") {
-            let ranges = state::all(self.end, Kind::LimitRange).filter(|(key, _)| key.namespace() == namespace);
-            let ranges = listed(ranges.map(|(key, _)| path_name(key)));
-            return Explanation::new(format!("{refused} by the LimitRange {ranges}: {message}"))
-                .instead("keep the resources within the LimitRange, or change it first");
-        }
-        let why = Explanation::new(format!("{refused}: {message}"));
-        let is_unknown = message.contains("PriorityClass") && self.experiment.lacks("PriorityClass");
-        if is_unknown { why.unsure("the dump has no PriorityClasses") } else { why }
     }
 
     /// How the changes took pods from a workload. `None` if they took none.
@@ -252,6 +289,10 @@ impl Comparison<'_> {
             && self.with.actions().any(applies)
             && facts.any(|it| matches!(it.fact.what, What::Replicas { wanted: 1, .. }) && it.fact.subject == subject)
     }
+}
+
+fn key_of(pod: &Pod) -> Key {
+    Key::pod(&pod.meta.namespace, &pod.meta.name)
 }
 
 fn name(pod: &Pod) -> String {

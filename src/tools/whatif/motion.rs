@@ -4,10 +4,16 @@
 use clustersim_base::{Map, Name, SortedSet};
 use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::node::taints::UNREACHABLE;
-use clustersim_objects::{Key, Kind, Node, Object, Phase, Pod, Stored, Taint, TaintEffect, Uid};
+use clustersim_objects::{
+    ConditionStatus, Conditions, Key, Kind, Node, Object, Phase, Pod, Stored, Taint, TaintEffect, Uid,
+};
 use clustersim_simulator::engine::observer::{Changes, Observer};
+use clustersim_simulator::engine::obstacle::claim_holder;
 
 use super::state;
+
+/// Below this limit in bytes, a runtime with default settings creates no sandbox.
+const LEAST_MEMORY: i64 = 6 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Motion {
@@ -89,19 +95,34 @@ pub fn of_pod(observer: &Observer, key: &Key, pod: &Pod) -> Motion {
     if !node.is_ready() {
         let taint =
             Taint { key: UNREACHABLE.into(), value: Name::default(), effect: TaintEffect::NoExecute, time_added: None };
-        let stays = pod.spec.tolerations.iter().any(|it| it.tolerates(&taint) && it.toleration_seconds.is_none());
+        let stays = tolerates_for_ever(pod, &taint);
         return if stays || pod.meta.is_deleting() { Motion::Still } else { Motion::Moving };
     }
     let is_of_job = || observer.workload_of_pod(key).is_some_and(|workload| workload.kind().is_finite());
-    if pod.meta.is_deleting() {
+    let is_evicting = |taint: &Taint| taint.effect == TaintEffect::NoExecute && !tolerates_for_ever(pod, taint);
+    if pod.meta.is_deleting() || node.spec.taints.iter().any(is_evicting) {
         Motion::Moving
     } else if pod.is_ready() || pod.meta.annotation(UNHEALTHY).is_some() {
         Motion::Still
-    } else if pod.restarts() > 1 || pod.waiting_reasons().any(|it| it.contains("BackOff") || it.contains("Err")) {
+    } else if is_retried(observer, pod) {
         Motion::Retrying
     } else if is_of_job() && pod.status.phase == Phase::Running {
         Motion::Still
     } else {
         Motion::Moving
     }
+}
+
+fn tolerates_for_ever(pod: &Pod, taint: &Taint) -> bool {
+    pod.spec.tolerations.iter().any(|it| it.tolerates(taint) && it.toleration_seconds.is_none())
+}
+
+/// Whether a pod that is not ready has failed to start, or waits for something outside of its node.
+fn is_retried(observer: &Observer, pod: &Pod) -> bool {
+    let is_gated = pod.status.conditions.get("ContainersReady").is_some_and(|it| it.status == ConditionStatus::True);
+    pod.restarts() > 1
+        || is_gated
+        || pod.spec.pod_memory_limit().is_some_and(|limit| limit.value() < LEAST_MEMORY)
+        || pod.waiting_reasons().any(|reason| !matches!(reason, "" | "ContainerCreating" | "PodInitializing"))
+        || (pod.status.phase == Phase::Pending && claim_holder(observer, pod).is_some())
 }

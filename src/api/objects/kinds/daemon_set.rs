@@ -179,7 +179,7 @@ impl Resource for DaemonSet {
 
     fn transitions(&self, old: Option<&DaemonSet>, found: &mut Vec<Transition>) {
         if old.is_some_and(|old| old.spec.template != self.spec.template) {
-            found.push(Transition::Other("template changed".to_owned()));
+            found.push(crate::Change::Template.into());
         }
     }
 

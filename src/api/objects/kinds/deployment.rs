@@ -184,13 +184,13 @@ impl Resource for Deployment {
     fn transitions(&self, old: Option<&Deployment>, found: &mut Vec<Transition>) {
         let Some(old) = old else { return };
         if old.spec.template != self.spec.template {
-            found.push(Transition::Other("template changed".to_owned()));
+            found.push(crate::Change::Template.into());
         }
         let progress = |deployment: &Deployment| {
             deployment.status.conditions.get("Progressing").map(|condition| condition.reason.to_string())
         };
         if let Some(reason) = progress(self).filter(|reason| progress(old).as_ref() != Some(reason)) {
-            found.push(Transition::Other(format!("progress: {reason}")));
+            found.push(crate::Change::Progress(&reason).into());
         }
     }
 

@@ -321,7 +321,7 @@ macro_rules! kinds {
 
             /// [`Resource::transitions`]. Begins with the scaling of a workload.
             pub fn transitions(&self, old: Option<&Object>, found: &mut Vec<Transition>) {
-                found.extend(self.scaled_to(old).map(|replicas| Transition::Other(format!("scaled to {replicas}"))));
+                found.extend(self.scaled_to(old).map(|replicas| Transition::from(crate::Change::ScaledTo(replicas))));
                 match self {
                     $(Object::$kind(object) => object.transitions(old.and_then(Object::$as), found),)*
                     Object::Data(_) => {}

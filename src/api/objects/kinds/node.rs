@@ -184,8 +184,8 @@ impl Resource for Node {
         let gone = old_taints.iter().filter(|taint| !is_in(&self.spec.taints, taint));
         found.extend(gone.map(|taint| Transition::Untainted { taint: text(taint) }));
         if old.is_some_and(|old| old.spec.unschedulable) != self.spec.unschedulable {
-            let text = if self.spec.unschedulable { "cordoned" } else { "uncordoned" };
-            found.push(Transition::Other(text.to_owned()));
+            let change = if self.spec.unschedulable { crate::Change::Cordoned } else { crate::Change::Uncordoned };
+            found.push(change.into());
         }
     }
 

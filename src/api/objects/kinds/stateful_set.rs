@@ -245,11 +245,11 @@ impl Resource for StatefulSet {
     fn transitions(&self, old: Option<&StatefulSet>, found: &mut Vec<Transition>) {
         let Some(old) = old else { return };
         if old.spec.template != self.spec.template {
-            found.push(Transition::Other("template changed".to_owned()));
+            found.push(crate::Change::Template.into());
         }
         let (before, after) = (&old.status.current_revision, &self.status.current_revision);
         if before != after && !before.is_empty() {
-            found.push(Transition::Other("update complete".to_owned()));
+            found.push(crate::Change::UpdateComplete.into());
         }
     }
 

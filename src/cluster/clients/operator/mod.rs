@@ -503,8 +503,7 @@ impl Operator {
             Err(error) if error.reason == Reason::NotFound => false,
             Err(error) if error.reason == Reason::TooManyRequests => {
                 if task.protected.insert(pod.clone()) {
-                    let retry = EVICTION_RETRY.as_secs();
-                    let text = format!("{}: eviction refused (will retry after {retry}s): {error}", task.description);
+                    let text = Drain::eviction_refused(&task.description, EVICTION_RETRY, error);
                     let what = What::Decided { text: text.into() };
                     out.record(Fact { subject: Subject::Object(pod.clone()), what });
                 }

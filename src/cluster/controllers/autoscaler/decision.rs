@@ -163,7 +163,8 @@ fn propose(view: &View, decision: &mut Decision) -> Option<(u64, String)> {
         let message = format!("the HPA was unable to compute the replica count: {}", first.notice.message);
         set(&mut decision.status, "ScalingActive", false, first.notice.reason, message, now);
         let (invalid, all) = (failures.len(), metrics.len());
-        let message = format!("invalid metrics ({invalid} invalid out of {all}), first error is: {}", first.full);
+        let message =
+            format!("invalid metrics ({invalid} invalid out of {all}), {}{}", super::failure::FIRST_ERROR, first.full);
         decision.warnings.push(Notice { reason: FAILED, message });
         return None;
     }

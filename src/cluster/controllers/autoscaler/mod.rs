@@ -12,6 +12,7 @@
 
 mod decision;
 mod endpoints;
+pub mod failure;
 mod limits;
 pub mod metrics;
 mod replicas;

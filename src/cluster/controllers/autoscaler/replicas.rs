@@ -6,6 +6,8 @@ use clustersim_base::{Duration, Time};
 use clustersim_objects::autoscaler::{Behavior, ScalingRules};
 use clustersim_objects::{ConditionStatus, Conditions, Phase, Pod};
 
+use super::failure::Failure;
+
 /// Settings of the controller (k/k `pkg/controller/podautoscaler/config/v1alpha1/defaults.go`).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Settings {
@@ -273,7 +275,7 @@ fn request(pod: &Pod, resource: &str, only: Option<&str>) -> Result<i64, String>
     counted
         .map(|container| {
             let amount = container.resources.requests.get(resource).map(|amount| amount.milli_value());
-            let missing = || format!("missing request for {resource} in container {} of Pod {name}", container.name);
+            let missing = || Failure::MissingRequest { resource, container: &container.name, pod: name }.to_string();
             amount.ok_or_else(missing)
         })
         .sum()

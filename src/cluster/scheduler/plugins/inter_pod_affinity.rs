@@ -6,6 +6,7 @@ use clustersim_base::Name;
 use clustersim_objects::{Labels, Node, Shared};
 
 use super::{Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Score, Verdict};
+use crate::Unfit;
 use crate::classes::{Class, Term, Terms};
 use crate::columns::Topology;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
@@ -172,13 +173,13 @@ impl Filter for Required<'_> {
         let mut missing = false;
         for term in &self.terms.required {
             match self.affinity.at(&term.topology_key, node.slot) {
-                None => return Verdict::unresolvable("node(s) didn't match pod affinity rules"),
+                None => return Verdict::unresolvable(Unfit::PodAffinity),
                 Some(count) => missing |= count <= 0,
             }
         }
         // The first pod of a group with affinity to itself may go to any node.
         if missing && (self.affinity.entries > 0 || !self.matches_itself) {
-            return Verdict::unresolvable("node(s) didn't match pod affinity rules");
+            return Verdict::unresolvable(Unfit::PodAffinity);
         }
         if self
             .terms
@@ -186,14 +187,14 @@ impl Filter for Required<'_> {
             .iter()
             .any(|term| self.anti.at(&term.topology_key, node.slot).is_some_and(|count| count > 0))
         {
-            return Verdict::unschedulable("node(s) didn't match pod anti-affinity rules");
+            return Verdict::unschedulable(Unfit::AntiAffinity);
         }
         let repelled = |(_, topology, sums): &(Name, Cow<'_, Topology>, Vec<i64>)| {
             let value = topology.value(node.slot);
             value != 0 && sums[value] > 0
         };
         if self.existing.keys.iter().any(repelled) {
-            return Verdict::unschedulable("node(s) didn't satisfy existing pods anti-affinity rules");
+            return Verdict::unschedulable(Unfit::AntiAffinityOfOthers);
         }
         Verdict::Fits
     }

@@ -6,6 +6,7 @@ use clustersim_objects::selector::Operator;
 use clustersim_objects::{Labels, PodSpec};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict, normalize_to_largest};
+use crate::Unfit;
 use crate::nodes::{NodeInfo, Slot};
 use crate::queue::ClusterEvent;
 
@@ -108,11 +109,7 @@ impl Filter for Required<'_> {
         if !self.plugin.added_matches(&node.name, node.labels()) {
             return Verdict::unresolvable("node(s) didn't match scheduler-enforced node affinity");
         }
-        if self.fits(node) {
-            Verdict::Fits
-        } else {
-            Verdict::unresolvable("node(s) didn't match Pod's node affinity/selector")
-        }
+        if self.fits(node) { Verdict::Fits } else { Verdict::unresolvable(Unfit::NodeAffinity) }
     }
 
     fn fits(&self, node: &NodeInfo) -> bool {

@@ -3,6 +3,7 @@
 use clustersim_objects::pod::HostPort;
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::queue::ClusterEvent;
 
@@ -39,11 +40,7 @@ impl Plugin for NodePorts {
 
 impl Filter for State<'_> {
     fn verdict(&self, node: &NodeInfo) -> Verdict {
-        if self.fits(node) {
-            Verdict::Fits
-        } else {
-            Verdict::unschedulable("node(s) didn't have free ports for the requested pod ports")
-        }
+        if self.fits(node) { Verdict::Fits } else { Verdict::unschedulable(Unfit::HostPort) }
     }
 
     fn fits(&self, node: &NodeInfo) -> bool {

@@ -4,9 +4,10 @@
 use std::borrow::Cow;
 
 use clustersim_base::{Name, maths};
-use clustersim_objects::{Node, Text};
+use clustersim_objects::Node;
 
 use super::{Code, Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Reasons, Score, Verdict};
+use crate::Unfit;
 use crate::columns::Resource;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::pods::{Amounts, PodInfo};
@@ -144,15 +145,6 @@ fn resources(amounts: &Amounts) -> impl Iterator<Item = (&str, i64)> {
     fixed.into_iter().chain(amounts.scalars.iter().map(|(name, amount)| (name.as_str(), *amount)))
 }
 
-/// The reason for a resource that a node lacks. The usual ones need no allocation.
-fn insufficient(name: &str) -> Text {
-    match name {
-        "cpu" => "Insufficient cpu".into(),
-        "memory" => "Insufficient memory".into(),
-        other => format!("Insufficient {other}").into(),
-    }
-}
-
 fn amount(amounts: &Amounts, name: &str) -> i64 {
     match name {
         "cpu" => amounts.cpu,
@@ -167,13 +159,13 @@ impl Filter for Fit<'_> {
         let mut reasons = Reasons::new();
         let mut code = Code::Unschedulable;
         if node.pod_count + 1 > node.allowed_pods {
-            reasons.push("Too many pods".into());
+            reasons.push(Unfit::TooManyPods.into());
         }
         if !self.0.is_nothing() {
             for (name, request) in resources(&self.0) {
                 let allocatable = amount(&node.allocatable, name);
                 if request > 0 && request > allocatable - amount(&node.requested, name) {
-                    reasons.push(insufficient(name));
+                    reasons.push(Unfit::insufficient(name));
                     if request > allocatable {
                         code = Code::UnschedulableAndUnresolvable;
                     }

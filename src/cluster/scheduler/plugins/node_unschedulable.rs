@@ -6,6 +6,7 @@ use clustersim_objects::node::taints::UNSCHEDULABLE;
 use clustersim_objects::{Taint, TaintEffect, Toleration};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use crate::Unfit;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::queue::ClusterEvent;
 
@@ -54,7 +55,7 @@ impl Plugin for NodeUnschedulable {
 impl Filter for State {
     fn verdict(&self, node: &NodeInfo) -> Verdict {
         if node.node().spec.unschedulable && !self.tolerated {
-            return Verdict::unresolvable("node(s) were unschedulable");
+            return Verdict::unresolvable(Unfit::Cordoned);
         }
         Verdict::Fits
     }

@@ -8,6 +8,7 @@ use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::{CsiNode, Object, PersistentVolumeClaim};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::pods::PodInfo;
 use crate::queue::ClusterEvent;
@@ -127,6 +128,6 @@ impl Filter for State<'_> {
         let too_many = |(driver, count): (&&Name, &u32)| {
             limits.limit(driver).is_some_and(|limit| attached(driver) + count > limit)
         };
-        if new.iter().any(too_many) { Verdict::unschedulable("node(s) exceed max volume count") } else { Verdict::Fits }
+        if new.iter().any(too_many) { Verdict::unschedulable(Unfit::VolumeCount) } else { Verdict::Fits }
     }
 }

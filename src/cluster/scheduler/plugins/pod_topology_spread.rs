@@ -15,6 +15,7 @@ use clustersim_objects::{LabelSelector, Node, PodSpec, Requirement, TaintEffect}
 
 use super::node_affinity::is_constrained;
 use super::{Cycle, Filter, MAX_SCORE, Plugin, PluginId, PreFilter, Score, Verdict};
+use crate::Unfit;
 use crate::columns::Topology;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::pods::PodInfo;
@@ -459,12 +460,10 @@ impl Filter for Hard<'_> {
         for hard in &self.constraints {
             let value = hard.constraint.topology.value(node.slot);
             if value == 0 {
-                return Verdict::unresolvable(
-                    "node(s) didn't match pod topology spread constraints (missing required label)",
-                );
+                return Verdict::unresolvable(Unfit::SpreadLabel);
             }
             if hard.counts[value] > hard.max_pods() {
-                return Verdict::unschedulable("node(s) didn't match pod topology spread constraints");
+                return Verdict::unschedulable(Unfit::Spread);
             }
         }
         Verdict::Fits

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use clustersim_base::Name;
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict};
+use crate::Unfit;
 use crate::gpus::demand_of;
 use crate::nodes::{NodeInfo, Slot};
 use crate::policies::{Demand, GPU_MODEL_LABEL, Machine, Policy};
@@ -34,7 +35,7 @@ impl Plugin for GpuDevices {
 
 impl Filter for Room {
     fn verdict(&self, node: &NodeInfo) -> Verdict {
-        if self.fits(node) { Verdict::Fits } else { Verdict::unschedulable("node(s) had no GPU with enough room") }
+        if self.fits(node) { Verdict::Fits } else { Verdict::unschedulable(Unfit::Gpu) }
     }
 
     fn fits(&self, node: &NodeInfo) -> bool {

@@ -3,6 +3,7 @@
 use clustersim_objects::{Taint, TaintEffect, Toleration};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict, normalize_to_largest};
+use crate::Unfit;
 use crate::nodes::{NodeInfo, NodeTable, Slot};
 use crate::queue::ClusterEvent;
 
@@ -69,9 +70,7 @@ impl Filter for State<'_> {
     fn verdict(&self, node: &NodeInfo) -> Verdict {
         match self.untolerated(node.taints()) {
             None => Verdict::Fits,
-            Some(taint) => {
-                Verdict::unresolvable(format!("node(s) had untolerated taint {{{}: {}}}", taint.key, taint.value))
-            }
+            Some(taint) => Verdict::unresolvable(Unfit::Taint { key: taint.key.clone(), value: taint.value.clone() }),
         }
     }
 

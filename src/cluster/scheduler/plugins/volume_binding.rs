@@ -5,6 +5,7 @@
 use clustersim_objects::Object;
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::pods::PodInfo;
 use crate::queue::ClusterEvent;
@@ -30,9 +31,7 @@ impl Plugin for VolumeBinding {
         match volumes.claims_of(cycle.pod) {
             Err(why) => PreFilter::Reject(why.into()),
             // The pod is tried again after the volume controller has bound these claims.
-            Ok(claims) if !claims.immediate.is_empty() => {
-                PreFilter::Reject("pod has unbound immediate PersistentVolumeClaims".into())
-            }
+            Ok(claims) if !claims.immediate.is_empty() => PreFilter::Reject(Unfit::UnboundClaim.into()),
             Ok(claims) => PreFilter::Run(Box::new(State { volumes, claims })),
         }
     }
@@ -86,14 +85,17 @@ impl Filter for State<'_> {
         let reasons: super::Reasons = [
             // The text of v1.34 (k/k PR 129887). Earlier versions reported "had volume node
             // affinity conflict".
-            (conflicts.of_affinity, "node(s) didn't match PersistentVolume's node affinity"),
-            (conflicts.nothing_to_bind, "node(s) didn't find available persistent volumes to bind"),
-            (conflicts.too_little_space, "node(s) did not have enough free storage"),
-            (conflicts.no_such_volume, "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"),
+            (conflicts.of_affinity, Unfit::VolumeAffinity.text()),
+            (conflicts.nothing_to_bind, Unfit::NoVolume.text()),
+            (conflicts.too_little_space, "node(s) did not have enough free storage".into()),
+            (
+                conflicts.no_such_volume,
+                "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)".into(),
+            ),
         ]
         .into_iter()
         .filter(|(applies, _)| *applies)
-        .map(|(_, reason)| reason.into())
+        .map(|(_, reason)| reason)
         .collect();
         if conflicts.any() {
             Verdict::Rejected { code: super::Code::UnschedulableAndUnresolvable, reasons }

@@ -8,6 +8,7 @@ use clustersim_objects::{Object, PodSpec};
 use serde_json::Value;
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::pods::PodInfo;
 use crate::queue::ClusterEvent;
@@ -65,7 +66,7 @@ impl Plugin for VolumeRestrictions {
         let mut exclusive = SortedSet::new();
         for used in cycle.pod.claims().filter(|used| !used.ephemeral) {
             let Some(claim) = volumes.claim(cycle.pod.namespace(), &used.name) else {
-                return PreFilter::Reject(format!("persistentvolumeclaim \"{}\" not found", used.name).into());
+                return PreFilter::Reject(Unfit::NoClaim(used.name.clone()).into());
             };
             if claim.spec.access_modes.contains(&AccessMode::ReadWriteOncePod) {
                 exclusive.insert(used.name);
@@ -98,11 +99,11 @@ impl Plugin for VolumeRestrictions {
 impl Filter for State<'_> {
     fn verdict(&self, node: &NodeInfo) -> Verdict {
         if names_disk(self.spec) && node.pods.iter().any(|pod| share_disk(self.spec, pod.spec())) {
-            return Verdict::unschedulable("node(s) had no available disk");
+            return Verdict::unschedulable(Unfit::DiskInUse);
         }
         if self.conflicts > 0 {
             // The text of v1.34 (k/k PR 129145).
-            let why = "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod";
+            let why = Unfit::ClaimInUse;
             return Verdict::unschedulable(why);
         }
         Verdict::Fits

@@ -6,6 +6,7 @@ use clustersim_objects::node::labels::{OLD_REGION, OLD_ZONE, REGION, ZONE};
 use clustersim_objects::{Object, PersistentVolume};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
+use crate::Unfit;
 use crate::nodes::NodeInfo;
 use crate::queue::ClusterEvent;
 
@@ -43,7 +44,7 @@ impl Plugin for VolumeZone {
         // messages only appear if the profile disables it.
         for used in cycle.pod.claims().filter(|used| !used.ephemeral) {
             let Some(claim) = volumes.claim(cycle.pod.namespace(), &used.name) else {
-                return PreFilter::Reject(format!("persistentvolumeclaim \"{}\" not found", used.name).into());
+                return PreFilter::Reject(Unfit::NoClaim(used.name.clone()).into());
             };
             let volume = &claim.spec.volume_name;
             if volume.is_empty() {
@@ -100,10 +101,6 @@ impl Filter for State {
         let holds = |(label, values): &Topology| {
             labels.get(*label).or_else(|| labels.get(present(label))).is_some_and(|value| values.contains(value))
         };
-        if self.0.iter().all(holds) {
-            Verdict::Fits
-        } else {
-            Verdict::unresolvable("node(s) had no available volume zone")
-        }
+        if self.0.iter().all(holds) { Verdict::Fits } else { Verdict::unresolvable(Unfit::VolumeZone) }
     }
 }

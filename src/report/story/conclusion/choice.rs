@@ -2,7 +2,7 @@
 
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_controllers::replicaset::deletion_order::{Rule, decisive};
-use clustersim_objects::{Condition, ContainerStatus, Key, Kind, Meta, Pod, PodStatus};
+use clustersim_objects::{Change, Condition, ContainerStatus, Key, Kind, Meta, Pod, PodStatus};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::Record;
 
@@ -15,7 +15,7 @@ pub fn of_pod(record: &Record, pod: &world::Pod) -> Option<&'static str> {
     // Only a smaller size lets a ReplicaSet delete pods.
     let cause = record.fact(marked.cause?)?;
     let set = match (&cause.fact.subject, &cause.fact.what) {
-        (Subject::Object(set), What::Changed { text, .. }) if text.starts_with("scaled to ") => set,
+        (Subject::Object(set), What::Changed { text, .. }) if matches!(Change::parse(text), Change::ScaledTo(_)) => set,
         _ => return None,
     };
     if !matches!(set.kind(), Kind::ReplicaSet | Kind::ReplicationController) {

@@ -10,7 +10,6 @@ mod node;
 mod others;
 mod play;
 mod pod;
-pub(super) mod scheduling;
 mod service;
 mod shortage;
 mod trouble;
@@ -20,9 +19,11 @@ mod world;
 use clustersim_base::Time;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::{Entry, Record};
 pub use leaders::outages;
+pub use workload::never_ran;
 pub use world::World;
 
 use super::causes;
@@ -83,7 +84,12 @@ fn origin<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Entry> {
         )
     };
     let root = chain.last().filter(|root| is_from_outside(root));
-    root.or_else(|| chain.iter().find(is_event)).or(chain.first()).copied()
+    // The code of a container that the kubelet has ended says nothing.
+    let is_killed = |cause: &&&Entry| {
+        matches!(cause.fact.what, What::ContainerExited { .. })
+            && matches!(Obstacle::of_fact(&record.facts, cause), Some(Obstacle::Probe { .. }))
+    };
+    root.or_else(|| chain.iter().find(|cause| is_event(cause) && !is_killed(cause))).or(chain.first()).copied()
 }
 
 /// `, because of a fault: power loss of worker-3, at 120.0 s`

@@ -5,6 +5,7 @@ use clustersim_base::words::plain_count;
 use clustersim_controllers::node_lifecycle::stops_evictions;
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
 use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Node, Pod, World};
@@ -40,12 +41,13 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.extend(trouble::refused(world, workload, &pods));
     }
     if node.is_ready && node.cordoned.is_some() {
-        lines.extend(pods.iter().find_map(|pod| terminating(world, pod)));
+        let mut bound = world.pods.values().filter(|pod| pod.removed.is_none() && pod.node == Some(key.name()));
+        lines.extend(bound.find_map(|pod| terminating(world, pod)));
     }
     let evicted = world.pods.values().filter(|pod| pod.node == Some(key.name()) && pod.phase == Phase::Failed);
     let evicted: Vec<&Pod> = evicted.filter(|pod| pod.reason == "Evicted").collect();
-    if let Some(why) = evicted.first().and_then(|pod| pod.reported) {
-        let why = why.trim_start_matches("Evicted: ").split(". ").next().unwrap_or(why);
+    if let Some(why) = evicted.iter().find_map(|pod| pod.reported) {
+        let why = Eviction::parse(why).summary;
         lines.push(format!("Its kubelet evicted {}: {why}", plain_count(evicted.len(), "pod")));
     }
     lines
@@ -56,7 +58,10 @@ fn terminating(world: &World, pod: &Pod) -> Option<String> {
     let marked = pod.deleted?;
     let What::DeletionMarked { grace_seconds, .. } = marked.fact.what else { return None };
     let (name, at) = (pod.key.name(), since(world.record, marked.at));
-    Some(format!("Pod {name} has been Terminating since {at}, with a grace period of {grace_seconds} s"))
+    Some(match trouble::of(world, pod) {
+        Some(why @ Obstacle::Finalizers(_)) => format!("Pod {name} has been Terminating since {at}: {why}"),
+        _ => format!("Pod {name} has been Terminating since {at}, with a grace period of {grace_seconds} s"),
+    })
 }
 
 /// What happens to the pods of a lost node.

@@ -2,16 +2,19 @@
 //! quotas and claims. Of any other object, the last fact is the conclusion.
 
 use clustersim_base::Duration;
+use clustersim_controllers::autoscaler::failure::Failure;
 use clustersim_manifest::selection::{pod_labels, wanted};
 use clustersim_manifest::suggestion;
 use clustersim_objects::{
     Condition, ConditionStatus, HorizontalPodAutoscaler, Key, Kind, Object, PodDisruptionBudget, ResourceQuota,
 };
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion};
+use clustersim_simulator::engine::ending;
+use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, HeldObject};
 
 use super::world::World;
-use super::{capital, since};
+use super::{capital, since, trouble};
 use crate::story::{causes, words};
 
 /// An older warning about an autoscaler no longer holds. After 25 events about an object, client-go
@@ -19,6 +22,9 @@ use crate::story::{causes, words};
 const SYNCED: Duration = Duration::from_secs(315);
 
 pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
+    if let Some(lines) = terminating(world, key) {
+        return lines;
+    }
     match world.record.object(key) {
         Some(Object::HorizontalPodAutoscaler(autoscaler)) => vec![autoscaled(world, key, autoscaler)],
         Some(Object::PodDisruptionBudget(budget)) if world.is_end() => vec![budgeted(world, key, budget)],
@@ -26,6 +32,21 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         _ if key.kind() == Kind::PersistentVolumeClaim => claimed(world, key).into_iter().collect(),
         _ => last(world, key).into_iter().collect(),
     }
+}
+
+/// An object that was deleted, and that its finalizers or those of its contents keep until the end.
+fn terminating(world: &World, key: &Key) -> Option<Vec<String>> {
+    let is_life = |entry: &&Entry| {
+        matches!(entry.fact.what, What::Created { .. } | What::DeletionMarked { .. } | What::Removed { .. })
+    };
+    let marked = facts(world, key).rfind(is_life).filter(|it| matches!(it.fact.what, What::DeletionMarked { .. }))?;
+    let all = &world.record.ending.held;
+    let is_inside = |held: &&HeldObject| key.kind() == Kind::Namespace && held.object.namespace() == key.name();
+    let held = all.iter().find(is_inside).or_else(|| all.iter().find(|held| held.object == *key))?;
+    let obstacle = Obstacle::Finalizers(held.finalizers.clone());
+    let why = if held.object == *key { obstacle.to_string() } else { ending::holding(key.name(), all)? };
+    let line = format!("Still Terminating since {}: {why}", since(world.record, marked.at));
+    Some([line].into_iter().chain(trouble::remedy(key, [&obstacle].into_iter())).collect())
 }
 
 fn facts<'w, 'r>(world: &'w World<'r>, key: &'w Key) -> impl DoubleEndedIterator<Item = &'r Entry> + 'w {
@@ -114,20 +135,17 @@ fn obstacle(world: &World, key: &Key, autoscaler: &HorizontalPodAutoscaler) -> O
         version.message.trim()
     };
     let target = &autoscaler.spec.scale_target_ref;
-    if message.ends_with("not found") && message.contains(target.name.as_str()) {
-        let kind = Kind::find(&target.api_version, &target.kind);
-        let known = world.record.objects.iter().map(|object| object.0.key());
-        let known: Vec<Key> = known.filter(|key| Some(key.kind()) == kind).collect();
-        let hint = suggestion(&target.name, known.iter().map(Key::name));
-        return Some(format!("there is no {} {}{hint}", target.kind, target.name));
-    }
-    let missing = message.split_once("missing request for ").map(|(_, rest)| rest);
-    let missing = missing.and_then(|rest| rest.split_once(" in container "));
-    Some(match missing.map(|(resource, rest)| (resource, rest.split(' ').next().unwrap_or(rest))) {
-        Some((resource, container)) => {
+    Some(match Failure::parse(message) {
+        Failure::NoTarget { name, .. } if target.name == name => {
+            let kind = Kind::find(&target.api_version, &target.kind);
+            let known = world.record.objects.iter().map(|object| object.0.key());
+            let known: Vec<Key> = known.filter(|key| Some(key.kind()) == kind).collect();
+            format!("there is no {} {name}{}", target.kind, suggestion(name, known.iter().map(Key::name)))
+        }
+        Failure::MissingRequest { resource, container, .. } => {
             format!("the container {container} of {} has no {resource} request", target.name)
         }
-        None => message.to_owned(),
+        Failure::NoTarget { .. } | Failure::Other(_) => message.to_owned(),
     })
 }
 

@@ -8,7 +8,7 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::world::World;
 use super::{since, workload};
-use crate::failures::Failures;
+use crate::failures::{self, Failures};
 use crate::model::{Model, path_name};
 use crate::origin::Origin;
 use crate::recovery::{Recoveries, Recovery, recoveries};
@@ -83,12 +83,15 @@ pub fn failed_requests(
     };
     let rows = losses.faults.iter().chain(&losses.others).filter_map(|row| Some((row.origin, row.requests?)));
     let rows = rows.filter(|(origin, failed)| pick(*origin, model.traffic[failed.service].service));
-    let line = |(origin, failed): (Origin, Failures)| {
+    let rows = rows.flat_map(|(origin, failed)| match origin {
+        Origin::Unknown => failures::unprompted(model, failed.service),
+        _ => vec![(cause(origin).map_or_else(String::new, |cause| format!("of {cause}")), failed)],
+    });
+    let line = |(why, failed): (String, Failures)| {
         let service = path_name(model.traffic[failed.service].service);
         let (first, last) = (since(record, failed.first), since(record, failed.last));
         let when = if first == last { format!("at {first}") } else { format!("from {first} to {last}") };
-        let why =
-            cause(origin).filter(|_| names_cause).map_or_else(String::new, |cause| format!(", because of {cause}"));
+        let why = if names_cause && !why.is_empty() { format!(", because {why}") } else { String::new() };
         format!("{} to {service} failed {when}{why}", plain_count(failed.requests as usize, "request"))
     };
     rows.map(line).collect()

@@ -2,11 +2,11 @@
 
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::Entry;
 
-use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
-use super::{capital, choice, fault_behind, since};
+use super::{capital, choice, fault_behind, since, trouble};
 use crate::story::{causes, words};
 
 pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
@@ -37,8 +37,9 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
             lines.push(format!("Ready{since} on {node}{}", placed(world, key)));
         }
     }
-    lines.extend(restarts(world, pod, trouble.is_some_and(|trouble| trouble.state == "crashing")));
-    if let Some(entry) = trouble::held_up(world, pod) {
+    lines.extend(restarts(world, pod, trouble.as_ref()));
+    lines.extend(trouble::remedy(pod.owner.unwrap_or(key), trouble.iter()));
+    if let Some((entry, _)) = trouble::held_up(world, pod) {
         let budgets: Vec<String> =
             trouble::budgets(world, pod.owner.unwrap_or(key)).map(|one| trouble::budget_words(world, one)).collect();
         let budgets =
@@ -49,10 +50,10 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
 }
 
 /// `Pending since 30.0 s: 2 nodes lack CPU, 1 is unreachable`
-fn troubled(world: &World, pod: &Pod, trouble: &Trouble) -> String {
+fn troubled(world: &World, pod: &Pod, trouble: &Obstacle) -> String {
     let begin = pod.deleted.or(pod.readiness.filter(|_| pod.node.is_some())).unwrap_or(pod.created);
-    let state = capital(trouble.state);
-    let reason = if trouble.why.is_empty() { String::new() } else { format!(": {}", trouble.why) };
+    let (state, why) = (capital(trouble.state()), trouble.to_string());
+    let reason = if why.is_empty() { why } else { format!(": {why}") };
     let fault = fault_behind(world, begin).filter(|fault| !reason.contains(fault));
     let fault = fault.map_or_else(String::new, |fault| format!(" (fault: {fault})"));
     format!("{state} since {}{reason}{fault}", at(world, begin))
@@ -98,17 +99,18 @@ fn placed(world: &World, key: &Key) -> String {
     }
 }
 
-/// Containers that ended again and again, although the pod may be ready now. `is_told`: the
-/// trouble of the pod has the reason already.
-fn restarts(world: &World, pod: &Pod, is_told: bool) -> Option<String> {
-    let (name, container) = pod.containers.iter().max_by_key(|(_, container)| container.restarts)?;
+/// Containers that ended again and again, although the pod may be ready now. The reason is
+/// left out if it is the pod's trouble.
+fn restarts(world: &World, pod: &Pod, trouble: Option<&Obstacle>) -> Option<String> {
+    let container = pod.containers.values().max_by_key(|container| container.restarts)?;
     let times = match container.restarts {
         0 => return None,
         1 => "Restarted once".to_owned(),
         times => format!("Restarted {times} times"),
     };
     let first = container.failed.map_or_else(String::new, |entry| format!(", first at {}", at(world, entry)));
-    Some(if is_told { format!("{times}{first}") } else { format!("{times}{first}: {}", exit_words(name, container)) })
+    let why = trouble::exit(world, container).filter(|exit| Some(exit) != trouble);
+    Some(format!("{times}{first}{}", why.map_or_else(String::new, |why| format!(": {why}"))))
 }
 
 fn at(world: &World, entry: &Entry) -> String {

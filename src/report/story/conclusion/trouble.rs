@@ -1,194 +1,191 @@
 //! Why a pod doesn't serve, in words that fit all pods in the same situation.
 
-use clustersim_base::{Duration, SortedMap};
-use clustersim_objects::{Key, Kind, Object, Phase, PodDisruptionBudget};
+use clustersim_base::{Duration, Name, SortedMap};
+use clustersim_objects::kinds::stateful_set::SetStrategyKind;
+use clustersim_objects::{Key, Kind, Object, Phase, PodDisruptionBudget, PodSpec, Quantity};
 use clustersim_protocol::wire::fact::What;
-use clustersim_simulator::engine::ending::is_volume_timeout;
+use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
+use clustersim_simulator::engine::obstacle::{Obstacle, missing_class};
 use clustersim_simulator::engine::record::Entry;
 
-use super::scheduling::plain;
 use super::world::{Container, Pod, World};
 use super::{capital, fault_behind};
 use crate::story::words::{object, tenths};
 
-/// Reasons of events that say why a kubelet can't start a pod.
-const NOT_STARTED: [&str; 6] =
-    ["FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "Failed", "ErrImageNeverPull", "InspectFailed"];
-
 /// How long a kubelet has after the grace period, before the end of a pod counts as overdue.
 const ENDING: Duration = Duration::from_secs(10);
 
-/// What is wrong with a pod.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Trouble {
-    /// The pod's state: "Pending", "crashing".
-    pub state: &'static str,
-    /// The reason, without the pod's name: "2 nodes lack CPU". May be empty.
-    pub why: String,
+/// `Pending: 2 nodes lack CPU`
+pub fn text(obstacle: &Obstacle) -> String {
+    let (state, why) = (obstacle.state(), obstacle.to_string());
+    if why.is_empty() { state.to_owned() } else { format!("{state}: {why}") }
 }
 
-impl Trouble {
-    fn new(state: &'static str, why: impl Into<String>) -> Trouble {
-        Trouble { state, why: why.into() }
-    }
-
-    /// `Pending: 2 nodes lack CPU`
-    pub fn text(&self) -> String {
-        if self.why.is_empty() { self.state.to_owned() } else { format!("{}: {}", self.state, self.why) }
-    }
+/// `What helps: raise the quota first`, for the first of the obstacles that has a remedy.
+pub fn remedy<'o>(workload: &Key, obstacles: impl Iterator<Item = &'o Obstacle>) -> Option<String> {
+    // The words of this one have its remedy.
+    let mut obstacles = obstacles.filter(|it| !matches!(it, Obstacle::Unconfirmed { .. }));
+    obstacles.find_map(|obstacle| obstacle.remedy(workload)).map(|remedy| format!("What helps: {remedy}"))
 }
 
 /// What is wrong with the pod. `None` if it serves, has done its work or is gone.
-pub fn of(world: &World, pod: &Pod) -> Option<Trouble> {
-    if pod.removed.is_some() || pod.phase == Phase::Succeeded {
+pub fn of(world: &World, pod: &Pod) -> Option<Obstacle> {
+    if pod.removed.is_some() {
         return None;
     }
     if let Some(marked) = pod.deleted {
-        return ending(world, pod, marked).map(|why| Trouble::new("still Terminating", why));
+        return ending(world, pod, marked);
     }
     if pod.phase == Phase::Failed {
         let why = pod.reported.filter(|text| text.starts_with(pod.reason)).unwrap_or(pod.reason);
-        let exit = || crash(pod).map(|container| exit_words(container.0, container.1)).unwrap_or_default();
-        return Some(Trouble::new(
-            "failed",
-            if why.is_empty() { exit() } else { why.trim_end_matches('.').to_owned() },
-        ));
+        let exit = || crash(world, pod).map(|exit| exit.to_string()).unwrap_or_default();
+        return Some(Obstacle::Failed(if why.is_empty() { exit() } else { why.trim_end_matches('.').to_owned() }));
     }
-    let Some(node) = pod.node else { return Some(Trouble::new("Pending", pending(world, pod))) };
-    if let Some((name, lost)) = world.nodes.get_key_value(node).filter(|(_, node)| node.is_lost()) {
+    if let Some((name, lost)) = pod.node.and_then(|node| world.nodes.get_key_value(node)).filter(|(_, it)| it.is_lost())
+    {
         let fault = lost.removed.or(lost.readiness).and_then(|entry| fault_behind(world, entry));
         let why = match (fault, lost.removed) {
             (Some(fault), _) => fault.to_owned(),
             (None, Some(_)) => format!("{name} is gone"),
             (None, None) => format!("{name} is not Ready"),
         };
-        return Some(Trouble::new("on a lost node", why));
+        return (pod.phase != Phase::Succeeded).then(|| Obstacle::NodeLost { node: Name::new(name), why });
     }
-    if pod.is_ready {
-        return None;
+    let obstacle = (!pod.is_ready && pod.phase != Phase::Succeeded).then(|| of_unready(world, pod))?;
+    Some(if is_outdated(world, pod) { obstacle.outdated(pod.key) } else { obstacle })
+}
+
+/// Why a pod is not ready, or was not when it was deleted.
+pub fn of_unready(world: &World, pod: &Pod) -> Obstacle {
+    let Some(node) = pod.node else { return pending(world, pod) };
+    if !world.nodes.contains_key(node) && world.record.scenario.nodes.iter().all(|known| known.name != node) {
+        return Obstacle::NoSuchNode(node.into());
     }
-    if let Some((image, error)) = pod.unpulled {
-        let error = error.strip_prefix("image ").unwrap_or(error);
-        return Some(Trouble::new("without image", format!("{image} can't be pulled: {error}")));
+    let of_fact = |entry: Option<&Entry>| Obstacle::of_fact(&world.record.facts, entry?);
+    let found = of_fact(pod.unpulled).or_else(|| crash(world, pod)).or_else(|| outlived(world, pod));
+    if let Some(obstacle) = found.or_else(|| of_fact(pod.unhealthy)) {
+        return obstacle;
     }
-    if let Some((name, container)) = crash(pod) {
-        // The kubelet ends containers that fail these probes.
-        let probe = pod.unhealthy.filter(|(of, probe)| *of == name && *probe != "readiness");
-        return Some(match probe {
-            Some((_, probe)) => Trouble::new("restarting", format!("the {probe} probe of {name} fails")),
-            None => Trouble::new("crashing", exit_words(name, container)),
-        });
+    if pod.containers.values().any(|container| container.is_running) {
+        let warning = world.warning(pod.key, &["Unhealthy"]);
+        let probe = warning.and_then(|(event, version)| Obstacle::of_unhealthy(event, &version.message));
+        return probe.unwrap_or_else(|| Obstacle::Unready(pod.reported.unwrap_or("").into()));
     }
-    if pod.containers.values().all(|container| container.started.is_none())
-        && let Some((event, version)) = world.warning(pod.key, &NOT_STARTED)
-    {
-        // The kubelet only reports that it waits for a volume. The controller reports why.
-        let attach = world.warning(pod.key, &["FailedAttachVolume"]).filter(|_| is_volume_timeout(event));
-        let (event, version) = attach.unwrap_or((event, version));
-        return Some(Trouble::new("not started", format!("{}: {}", event.reason, version.message.trim())));
+    let warnings: Vec<_> = world.warnings(pod.key).filter(|_| pod.containers.is_empty()).collect();
+    Obstacle::of_warnings(&warnings).filter(|it| !matches!(it, Obstacle::Unready(_))).unwrap_or(Obstacle::Starting)
+}
+
+fn spec<'r>(world: &World<'r>, pod: &Pod) -> Option<&'r PodSpec> {
+    world.record.object(pod.owner.unwrap_or(pod.key))?.pod_spec().map(|spec| &**spec)
+}
+
+/// Whether a StatefulSet would replace the pod if it were ready. After several changes the template
+/// may be the pod's again, which only the end of the run tells.
+fn is_outdated(world: &World, pod: &Pod) -> bool {
+    let Some(set) = pod.owner.and_then(|owner| world.record.object(owner)?.as_stateful_set()) else { return false };
+    if world.is_end() {
+        return world.record.ending.waiting.iter().any(|it| it.is_outdated && it.workload.as_ref() == pod.owner)
+            && updates_since(world, pod) > 0;
     }
-    if let Some(why) = outlived(world, pod) {
-        return Some(Trouble::new("not complete", why));
-    }
-    if let Some((container, probe)) = pod.unhealthy {
-        return Some(Trouble::new("not ready", format!("the {probe} probe of {container} fails")));
-    }
-    let is_running = pod.containers.values().any(|container| container.is_running);
-    if let Some((event, version)) = world.warning(pod.key, &["Unhealthy"]).filter(|_| is_running)
-        && let Some((probe, _)) = version.message.split_once(" probe failed")
-    {
-        let container = event.about.field_path.split(['{', '}']).nth(1).unwrap_or("a container");
-        return Some(Trouble::new("not ready", format!("the {} probe of {container} fails", probe.to_lowercase())));
-    }
-    let problem = pod.reported.filter(|text| text.contains(" probe of "));
-    match (problem, is_running) {
-        (Some(text), _) => Some(Trouble::new("not ready", text)),
-        (None, true) => Some(Trouble::new("not ready", "its containers have started, but are not ready yet")),
-        (None, false) => Some(Trouble::new("starting", String::new())),
-    }
+    let strategy = &set.spec.update_strategy;
+    let partition = strategy.rolling_update.as_ref().and_then(|rolling| rolling.partition).unwrap_or(0);
+    strategy.kind != SetStrategyKind::OnDelete && partition == 0 && updates_since(world, pod) == 1
+}
+
+/// How often the template of its workload has changed since the pod was created.
+fn updates_since(world: &World, pod: &Pod) -> usize {
+    let updates = pod.owner.and_then(|owner| world.updates.get(owner)).into_iter().flatten();
+    updates.filter(|update| update.id > pod.created.id).count()
 }
 
 /// The container that keeps a pod of a Job running after another one has ended, such as a proxy.
-fn outlived(world: &World, pod: &Pod) -> Option<String> {
-    let spec = world.record.object(pod.owner.filter(|owner| owner.kind().is_finite())?)?.pod_spec()?;
-    let known = || spec.containers.iter().filter_map(|it| pod.containers.get_key_value(it.name.as_str()));
+fn outlived(world: &World, pod: &Pod) -> Option<Obstacle> {
+    let spec = spec(world, pod).filter(|_| pod.owner.is_some_and(|owner| owner.kind().is_finite()))?;
+    let known = || spec.containers.iter().filter_map(|it| Some((&it.name, pod.containers.get(it.name.as_str())?)));
     let (ended, _) = known().find(|(_, container)| !container.is_running)?;
     let (runs, _) = known().find(|(_, container)| container.is_running)?;
-    Some(format!("container {ended} has ended, but {runs} still runs"))
+    Some(Obstacle::Outlived { ended: ended.clone(), runs: runs.clone() })
 }
 
 /// Why a pod has no node.
-fn pending(world: &World, pod: &Pod) -> String {
-    match pod.unschedulable.map(|entry| &entry.fact.what) {
-        Some(What::Unschedulable { message }) => {
-            let mut why = plain(message);
-            if message.contains("preemptionPolicy=Never") {
-                why.push_str(", and its preemptionPolicy is Never");
-            }
-            match selector(world, pod).filter(|_| why.contains("nodeSelector")) {
-                Some(labels) => format!("{why} ({labels})"),
-                None => why,
-            }
+fn pending(world: &World, pod: &Pod) -> Obstacle {
+    let spec = spec(world, pod);
+    let attempt = pod.unschedulable.and_then(|entry| Obstacle::of_fact(&world.record.facts, entry));
+    let Some(Obstacle::Unschedulable { why, .. }) = attempt else {
+        if let Some(gate) = spec.and_then(|spec| spec.scheduling_gates.first()) {
+            return Obstacle::Gated(gate.name.clone());
         }
-        _ => untried(world, pod).unwrap_or_else(|| "the scheduler has not tried to place it".to_owned()),
+        let scheduler = spec.map(|spec| spec.scheduler_name.clone());
+        return Obstacle::Untried { scheduler: scheduler.filter(|it| !it.is_empty() && *it != DEFAULT_SCHEDULER) };
+    };
+    if why.any(|it| *it == Unfit::UnboundClaim)
+        && let Some(class) = spec.and_then(|spec| without_class(world, pod, spec))
+    {
+        return Obstacle::NoStorageClass(class);
     }
+    let selector = |spec: &PodSpec| {
+        let pairs: Vec<String> = spec.node_selector.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        (!pairs.is_empty() && why.any(|it| *it == Unfit::NodeAffinity)).then(|| pairs.join(","))
+    };
+    // The record has only the last template.
+    let too_large = |spec: &PodSpec| {
+        let nodes = world.record.scenario.nodes.iter().filter(|_| updates_since(world, pod) == 0);
+        let (cpu, bytes) =
+            nodes.map(|it| (it.cpu_milli, it.memory_bytes)).reduce(|a, b| (a.0.max(b.0), a.1.max(b.1)))?;
+        let largest = [("cpu", Quantity::from_milli(cpu)), ("memory", Quantity::from_bytes(bytes))];
+        largest.into_iter().find_map(|(resource, most)| {
+            let request = spec.requests().get(resource).copied().filter(|request| *request > most)?;
+            let obstacle = Obstacle::TooLarge { resource: resource.into(), request, most, of_all: true };
+            why.lacks_resources().then(|| obstacle.to_string())
+        })
+    };
+    let detail = spec.and_then(|spec| selector(spec).or_else(|| too_large(spec)));
+    Obstacle::Unschedulable { why, detail }
 }
 
-/// The setting that keeps a pod from the default scheduler.
-fn untried(world: &World, pod: &Pod) -> Option<String> {
-    let spec = world.record.object(pod.owner.unwrap_or(pod.key))?.pod_spec()?;
-    if let Some(gate) = spec.scheduling_gates.first() {
-        return Some(format!("it has the scheduling gate {}", gate.name));
-    }
-    let name = spec.scheduler_name.as_str();
-    (!matches!(name, "" | "default-scheduler"))
-        .then(|| format!("its schedulerName is {name}, and no such scheduler has tried to place it"))
-}
-
-/// The nodeSelector of the pod: `disktype=ssd`.
-fn selector(world: &World, pod: &Pod) -> Option<String> {
-    let object = world.record.object(pod.owner.unwrap_or(pod.key))?;
-    let labels = &object.pod_spec()?.node_selector;
-    let pairs: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    (!pairs.is_empty()).then(|| pairs.join(","))
+/// The missing StorageClass of one of the pod's claims. Those that a template makes for a pod have
+/// the pod's name in theirs.
+fn without_class(world: &World, pod: &Pod, spec: &PodSpec) -> Option<Name> {
+    let is_used = |claim: &str| {
+        let mut named = spec.volumes.iter().filter_map(|volume| volume.persistent_volume_claim.as_ref());
+        named.any(|it| it.claim_name == claim)
+            || claim.strip_suffix(pod.key.name()).is_some_and(|template| template.ends_with('-'))
+            || claim.strip_prefix(pod.key.name()).is_some_and(|volume| volume.starts_with('-'))
+    };
+    let events = world.record.events.iter().filter(|event| event.first <= world.at);
+    let events = events.filter(|event| event.about.key.namespace() == pod.key.namespace());
+    events.filter(|event| is_used(event.about.key.name())).find_map(missing_class)
 }
 
 /// Why a pod that was marked for deletion still exists. `None` if it had too little time to end.
-fn ending(world: &World, pod: &Pod, marked: &Entry) -> Option<&'static str> {
+fn ending(world: &World, pod: &Pod, marked: &Entry) -> Option<Obstacle> {
     let What::DeletionMarked { grace_seconds, .. } = marked.fact.what else { return None };
+    let held = world.record.ending.held.iter().find(|held| held.object == *pod.key);
+    let held = held.map(|held| Obstacle::Finalizers(held.finalizers.clone()));
+    if pod.phase.is_terminal() {
+        return held;
+    }
     if world.at.since(marked.at) < Duration::from_secs(grace_seconds) + ENDING {
         return None;
     }
-    let node = pod.node.and_then(|node| world.nodes.get(node));
-    Some(match node.filter(|node| node.is_lost()) {
-        Some(_) => "its node is lost, so no kubelet can confirm the end; delete the Node object, or the pod by force",
-        None => "it has finalizers, or its containers have not ended",
-    })
+    let lost = pod.node.filter(|node| world.nodes.get(node).is_some_and(|node| node.is_lost()));
+    lost.map(|node| Obstacle::Unconfirmed { node: node.into() }).or(held).or(Some(Obstacle::Ending))
 }
 
-/// The container whose last run failed and that waits for its next start. The latest failure
-/// counts.
-fn crash<'p, 'r>(pod: &'p Pod<'r>) -> Option<(&'r str, &'p Container<'r>)> {
-    let failed = |container: &Container| match container.exited.map(|entry| &entry.fact.what) {
-        Some(What::ContainerExited { code, .. }) => !container.is_running && (*code != 0 || container.restarts > 0),
-        _ => false,
-    };
-    let crashed = pod.containers.iter().filter(|(_, container)| failed(container));
-    crashed.max_by_key(|(_, container)| container.exited.map(|entry| entry.id)).map(|(name, known)| (*name, known))
+/// The end of the container whose last run failed and that waits for its next start. The latest
+/// failure counts.
+fn crash(world: &World, pod: &Pod) -> Option<Obstacle> {
+    let exits = pod.containers.values().filter(|it| !it.is_running).filter_map(|it| Some((it.exited?, it)));
+    let failures = exits.filter_map(|(exited, container)| {
+        let is_done = |it: &Obstacle| matches!(it, Obstacle::Exits { code: 0, .. }) && container.restarts == 0;
+        Some((exited.id, exit(world, container).filter(|it| !is_done(it))?))
+    });
+    failures.max_by_key(|(id, _)| *id).map(|(_, obstacle)| obstacle)
 }
 
-/// `container web exits with code 1`, `container web is OOMKilled, its memory limit is 256Mi`.
-pub fn exit_words(name: &str, container: &Container) -> String {
-    match container.exited.map(|entry| &entry.fact.what) {
-        Some(What::ContainerExited { out_of_memory: Some(limit), .. }) if limit.is_empty() => {
-            format!("container {name} is OOMKilled, without a memory limit of its own")
-        }
-        Some(What::ContainerExited { out_of_memory: Some(limit), .. }) => {
-            format!("container {name} is OOMKilled at its limit of {limit}")
-        }
-        Some(What::ContainerExited { code, .. }) => format!("container {name} exits with code {code}"),
-        _ => format!("the end of container {name} was not observed"),
-    }
+/// Why a container has ended last.
+pub fn exit(world: &World, container: &Container) -> Option<Obstacle> {
+    Obstacle::of_fact(&world.record.facts, container.exited?)
 }
 
 /// The disruption budgets of the record that select the pods of this workload, or this pod.
@@ -221,10 +218,7 @@ pub fn budget_words(world: &World, budget: &PodDisruptionBudget) -> String {
 pub fn refused(world: &World, workload: &Key, pods: &[&Pod]) -> Vec<String> {
     let mut drains: SortedMap<&str, Vec<(&Entry, &Key)>> = SortedMap::new();
     for pod in pods {
-        if let Some(entry) = held_up(world, pod)
-            && let What::Decided { text } = &entry.fact.what
-        {
-            let drain = text.split(": eviction refused").next().unwrap_or_default();
+        if let Some((entry, drain)) = held_up(world, pod) {
             drains.entry(drain).or_default().push((entry, pod.key));
         }
     }
@@ -241,16 +235,14 @@ pub fn refused(world: &World, workload: &Key, pods: &[&Pod]) -> Vec<String> {
     drains.into_iter().map(line).collect()
 }
 
-/// The last refused eviction of a pod that was not evicted since.
-pub fn held_up<'r>(world: &World, pod: &Pod<'r>) -> Option<&'r Entry> {
-    let entry = pod.refused.filter(|_| pod.deleted.is_none() && pod.removed.is_none())?;
+/// The last refused eviction of a pod that was not evicted since, and the description of its step.
+pub fn held_up<'r>(world: &World, pod: &Pod<'r>) -> Option<(&'r Entry, &'r str)> {
+    let (entry, step) = pod.refused.filter(|_| pod.deleted.is_none() && pod.removed.is_none())?;
     // The drain may have been given up in the meantime.
-    let What::Decided { text } = &entry.fact.what else { return None };
-    let step = text.split(": eviction refused").next().unwrap_or_default();
     let ended = world.record.facts.iter().take_while(|fact| fact.at <= world.at).any(|fact| match &fact.fact.what {
         What::StepDone { description, .. } => fact.id > entry.id && **description == *step,
         What::StepFailed { error, .. } => fact.id > entry.id && error.starts_with(step),
         _ => false,
     });
-    (!ended).then_some(entry)
+    (!ended).then_some((entry, step))
 }

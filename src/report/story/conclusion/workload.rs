@@ -1,17 +1,16 @@
 //! The conclusion about a workload: how many pods it lacks, and what stands in their way.
 
 use clustersim_base::words::plain_count;
-use clustersim_base::{Order, SortedMap};
+use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_objects::kinds::deployment::StrategyKind;
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Change, Key, Kind, Object, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::ending::why_refused;
+use clustersim_simulator::engine::obstacle::{Eviction, Obstacle, Refuser};
 use clustersim_simulator::engine::record::Entry;
 
-use super::trouble::{self, Trouble, exit_words};
 use super::world::{Pod, World};
-use super::{capital, others, reason, shortage, since};
-use crate::{job_lines, rollouts};
+use super::{capital, others, reason, shortage, since, trouble};
+use crate::{job_lines, rollouts, waiting};
 
 /// Reasons of events about a controller that can't create pods.
 const REFUSED: [&str; 2] = ["FailedCreate", "ReplicaSetCreateError"];
@@ -35,11 +34,19 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let pods: Vec<&Pod> = world.pods_of(key).filter(counts).collect();
     let mut lines: Vec<String> = Vec::new();
     let (refused, was_refused) = refused(world, key);
-    let mut obstacles: Vec<String> = refused.into_iter().collect();
-    obstacles.extend(troubles(world, &pods));
+    let refused = refused.or_else(|| pinned(world, key));
+    let is_pinned = matches!(refused, Some(Obstacle::Rejected { .. } | Obstacle::NoSuchNode(_)));
+    let troubled = pods.iter().filter(|pod| !is_pinned || !pod.containers.is_empty());
+    let found: Vec<Obstacle> =
+        troubled.filter_map(|pod| trouble::of(world, pod).or_else(|| young(world, pod))).collect();
+    let mut obstacles: Vec<String> = refused.iter().map(ToString::to_string).collect();
+    obstacles.extend(counted(&found));
     let (wanted, available) = numbers(world, key, &pods);
     let missing = wanted.saturating_sub(available);
     if missing > 0 {
+        if obstacles.is_empty() {
+            obstacles.extend(uncounted(world, key));
+        }
         let why = if obstacles.is_empty() { String::new() } else { format!(": {}", obstacles.join("; ")) };
         lines.push(format!("Short of {} of {wanted}{why}", plain_count(missing as usize, "pod")));
         obstacles.clear();
@@ -56,7 +63,27 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     } else {
         lines.push(capital(&obstacles.join("; ")));
     }
+    if key.kind() == Kind::DaemonSet
+        && let Some((_, at, what)) =
+            rollouts::at_once(world.record, world.at).into_iter().rfind(|(set, ..)| *set == key)
+    {
+        lines.push(format!("At {}, {what}", since(world.record, at)));
+    }
+    let replaced = world.pods_of(key).filter(|pod| !counts(pod)).filter_map(|pod| trouble::of(world, pod));
+    let kept: Vec<Obstacle> = replaced.filter(|it| matches!(it, Obstacle::Finalizers(_))).collect();
+    lines.extend(counted(&kept));
+    let restarted = restarted(world, &pods).filter(|(_, why)| !found.contains(why));
+    lines.extend(
+        restarted.iter().map(|(times, why)| format!("{}, the last one because {why}", plain_count(*times, "restart"))),
+    );
+    lines.extend(trouble::remedy(
+        key,
+        refused.iter().chain(&found).chain(&kept).chain(restarted.iter().map(|it| &it.1)),
+    ));
     lines.extend(was_refused);
+    let waits = waiting::for_volumes(world.record, world.at).into_iter();
+    let own_wait = waits.filter(|wait| world.pods.get(wait.pod).is_some_and(|pod| pod.owner == Some(key)));
+    lines.extend(own_wait.max_by_key(|wait| wait.lasted).map(|wait| format!("Pod {} {wait}", wait.pod.name())));
     lines.extend(trouble::refused(world, key, &pods));
     if missing == 0 && key.kind() == Kind::Deployment {
         lines.extend(evicted(world, key));
@@ -99,23 +126,85 @@ fn finished(world: &World, key: &Key) -> Option<String> {
     Some(format!("Failed at {at} ({reason}){crash}"))
 }
 
-/// How the containers of a workload last failed, also those of pods that are gone.
-fn last_crash(world: &World, key: &Key) -> Option<String> {
-    let is_below = |pod: &&Pod| pod.owner == Some(key) || pod.key.name().starts_with(&format!("{}-", key.name()));
-    let containers = world.pods.values().filter(is_below).flat_map(|pod| &pod.containers);
-    let failed =
-        containers.filter_map(|(name, container)| match container.exited.map(|entry| (entry, &entry.fact.what)) {
-            Some((entry, What::ContainerExited { code, .. })) if *code != 0 => Some((entry.id, *name, container)),
-            _ => None,
-        });
-    failed.max_by_key(|(id, ..)| *id).map(|(_, name, container)| exit_words(name, container))
+/// The pods of a Job, also those that are gone.
+fn of_job<'w, 'r>(world: &'w World<'r>, job: &'w Key) -> impl Iterator<Item = &'w Pod<'r>> {
+    let (owner, prefix) = (world.owner(job).unwrap_or(job), format!("{}-", job.name()));
+    world
+        .pods
+        .values()
+        .filter(move |pod| pod.owner == Some(owner) && (owner == job || pod.key.name().starts_with(&prefix)))
+}
+
+/// How the containers of a Job last failed, or why none has run.
+fn last_crash(world: &World, job: &Key) -> Option<String> {
+    let containers = of_job(world, job).flat_map(|pod| pod.containers.values());
+    let failed = containers
+        .filter(|it| it.exited.is_some_and(|exit| !matches!(exit.fact.what, What::ContainerExited { code: 0, .. })));
+    let last = failed.max_by_key(|container| container.exited.map(|exit| exit.id));
+    last.and_then(|container| Some(trouble::exit(world, container)?.to_string())).or_else(|| never_ran(world, job))
+}
+
+/// `its pod never ran: 1 node lacks CPU`. `None` if a container of the Job has started.
+pub fn never_ran(world: &World, job: &Key) -> Option<String> {
+    let Some(last) = of_job(world, job).max_by_key(|pod| pod.created.id) else {
+        return refused(world, job).0.map(|why| format!("it never had a pod: {why}"));
+    };
+    if of_job(world, job).any(|pod| !pod.containers.is_empty()) {
+        return None;
+    }
+    let pods = if of_job(world, job).count() == 1 { "pod" } else { "pods" };
+    let is_rejected = last.phase == Phase::Failed && !last.reason.is_empty() && last.deleted.is_none();
+    let why = if is_rejected { last.reason.to_owned() } else { trouble::of_unready(world, last).to_string() };
+    Some(format!("its {pods} never ran{}{why}", if why.is_empty() { "" } else { ": " }))
+}
+
+/// The obstacle of a workload whose template names a node.
+fn pinned(world: &World, key: &Key) -> Option<Obstacle> {
+    let node = world.record.object(key)?.workload()?.template.node()?;
+    if world.nodes.get(node).is_none_or(|node| node.removed.is_some()) {
+        return Some(Obstacle::NoSuchNode(node.into()));
+    }
+    let all = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.containers.is_empty());
+    let rejected = || all().filter(|pod| pod.phase == Phase::Failed && !pod.reason.is_empty());
+    let (last, pods) = (rejected().max_by_key(|pod| pod.created.id)?, rejected().count());
+    let message = world.warning(last.key, &[last.reason]).map(|(_, version)| version.message.trim().into());
+    Some(Obstacle::Rejected {
+        node: node.into(),
+        reason: last.reason.into(),
+        message: message.unwrap_or_default(),
+        pods,
+    })
+}
+
+/// The obstacle of a ready pod that does not count as available yet.
+fn young(world: &World, pod: &Pod) -> Option<Obstacle> {
+    let seconds = world.record.object(pod.owner?)?.workload()?.min_ready_seconds;
+    let since =
+        pod.readiness.filter(|it| pod.is_ready && pod.deleted.is_none() && it.at > world.record.scenario.start)?;
+    (world.at.since(since.at) < Duration::from_secs(seconds)).then_some(Obstacle::Young(seconds))
+}
+
+/// The ready pods that the last count of a workload did not have as available. A controller counts
+/// again only after `minReadySeconds`.
+fn uncounted(world: &World, key: &Key) -> Option<String> {
+    let What::Replicas { ready, available, .. } = world.counts.get(key)?.fact.what else { return None };
+    let (pods, seconds) = (ready.saturating_sub(available), world.record.object(key)?.workload()?.min_ready_seconds);
+    let pods = (pods > 0 && seconds > 0).then(|| plain_count(pods as usize, "pod"))?;
+    Some(format!("{pods} ready, but not yet counted as available (minReadySeconds {seconds})"))
+}
+
+/// How often containers of these pods have restarted, if the last time was for a failed probe.
+fn restarted(world: &World, pods: &[&Pod]) -> Option<(usize, Obstacle)> {
+    let containers = || pods.iter().flat_map(|pod| pod.containers.values()).filter(|it| it.restarts > 0);
+    let last = trouble::exit(world, containers().max_by_key(|it| it.exited.map(|exit| exit.id))?)?;
+    matches!(last, Obstacle::Probe { .. }).then(|| (containers().map(|it| it.restarts as usize).sum(), last))
 }
 
 /// The pods that kubelets evicted, with the reason for the newest one.
 fn evicted(world: &World, key: &Key) -> Option<String> {
     let pods = || world.pods.values().filter(|pod| pod.owner == Some(key) && pod.reason == "Evicted");
-    let why = pods().max_by_key(|pod| pod.created.id)?.reported?.strip_prefix("Evicted: ")?;
-    let why = why.split(". ").next().unwrap_or(why).trim_end_matches(['.', ' ']);
+    let why = Eviction::parse(pods().filter(|pod| pod.reported.is_some()).max_by_key(|pod| pod.created.id)?.reported?)
+        .summary;
     Some(format!("Lost {} to evictions by kubelets: {why}", plain_count(pods().count(), "pod")))
 }
 
@@ -151,13 +240,13 @@ fn runs(world: &World, key: &Key) -> Option<String> {
 
 /// Why the API server accepts no more pods, if the last attempt to create one failed. Otherwise,
 /// the second value says when it refused some.
-fn refused(world: &World, key: &Key) -> (Option<String>, Option<String>) {
+fn refused(world: &World, key: &Key) -> (Option<Obstacle>, Option<String>) {
     let creators = world.below(key).chain([key]);
     let events = creators.filter_map(|creator| world.warning(creator, &REFUSED));
     let Some((event, version)) = events.max_by_key(|(_, version)| version.last) else { return (None, None) };
-    let message = version.message.as_str();
-    let why = why_refused(message).unwrap_or(message).trim();
-    let why = quota(why).unwrap_or_else(|| format!("the API server refuses new pods: {why}"));
+    let message = &version.message;
+    let why = Obstacle::refused(message)
+        .unwrap_or_else(|| Obstacle::Refused { by: Refuser::Other, message: message.trim().into() });
     let top = world.owner(key).unwrap_or(key);
     if world.pods.values().all(|pod| pod.owner != Some(top) || pod.created.at <= version.last) {
         return (Some(why), None);
@@ -166,46 +255,21 @@ fn refused(world: &World, key: &Key) -> (Option<String>, Option<String>) {
     (None, Some(format!("Could not create pods from {first} to {last}: {why}")))
 }
 
-/// `exceeded quota: compute, requested: requests.cpu=1, used: requests.cpu=4, limited:
-/// requests.cpu=4` becomes `quota compute allows 4 CPU (4 used, 1 more needed)`.
-fn quota(message: &str) -> Option<String> {
-    let (name, rest) = message.strip_prefix("exceeded quota: ")?.split_once(", requested: ")?;
-    let (requested, rest) = rest.split_once(", used: ")?;
-    let (used, limited) = rest.split_once(", limited: ")?;
-    let amounts = |list: &'_ str| -> SortedMap<String, String> {
-        let pairs = list.split(',').filter_map(|pair| pair.trim().split_once('='));
-        pairs.map(|(name, amount)| (name.to_owned(), amount.to_owned())).collect()
-    };
-    let (requested, used) = (amounts(requested), amounts(used));
-    let part = |(name, limit): (&String, &String)| {
-        let what = match name.as_str() {
-            "cpu" | "requests.cpu" => "CPU",
-            "memory" | "requests.memory" => "memory",
-            "limits.cpu" => "CPU in limits",
-            "limits.memory" => "memory in limits",
-            other => other,
-        };
-        let of = |amounts: &SortedMap<String, String>| amounts.get(name).cloned().unwrap_or_else(|| "0".to_owned());
-        format!("{limit} {what} ({} used, {} more needed)", of(&used), of(&requested))
-    };
-    let parts: Vec<String> = amounts(limited).iter().map(part).collect();
-    Some(format!("quota {name} allows {}", parts.join(" and ")))
-}
-
 /// The troubles of these pods, the most frequent first: `2 pods Pending: 2 nodes lack CPU`.
 pub fn troubles(world: &World, pods: &[&Pod]) -> Vec<String> {
-    let mut found: SortedMap<Trouble, usize> = SortedMap::new();
-    for trouble in pods.iter().filter_map(|pod| trouble::of(world, pod)) {
-        *found.entry(trouble).or_default() += 1;
+    counted(&pods.iter().filter_map(|pod| trouble::of(world, pod)).collect::<Vec<_>>())
+}
+
+fn counted(obstacles: &[Obstacle]) -> Vec<String> {
+    let mut found: SortedMap<String, usize> = SortedMap::new();
+    for obstacle in obstacles {
+        *found.entry(trouble::text(obstacle)).or_default() += 1;
     }
-    let mut found: Vec<(Trouble, usize)> = found.into_iter().collect();
+    let mut found: Vec<(String, usize)> = found.into_iter().collect();
     found.order_by_key(|(_, pods)| std::cmp::Reverse(*pods));
     let more: usize = found.iter().skip(TROUBLES).map(|(_, pods)| pods).sum();
-    let mut lines: Vec<String> = found
-        .iter()
-        .take(TROUBLES)
-        .map(|(trouble, pods)| format!("{} {}", plain_count(*pods, "pod"), trouble.text()))
-        .collect();
+    let mut lines: Vec<String> =
+        found.iter().take(TROUBLES).map(|(trouble, pods)| format!("{} {trouble}", plain_count(*pods, "pod"))).collect();
     if more > 0 {
         lines.push(format!("{} in other trouble", plain_count(more, "pod")));
     }
@@ -227,8 +291,7 @@ fn roll_out(world: &World, key: &Key, pods: &[&Pod], obstacles: &[String]) -> Op
     if old == 0 || sets.len() < 2 {
         return None;
     }
-    let begun = own(world, key)
-        .filter(|entry| matches!(&entry.fact.what, What::Changed { text, .. } if **text == *"template changed"));
+    let begun = world.updates.get(key).into_iter().flatten();
     let begun =
         begun.last().map_or_else(String::new, |entry| format!(" that began at {}", since(world.record, entry.at)));
     let why = if obstacles.is_empty() { String::new() } else { format!(": {}", obstacles.join("; ")) };
@@ -247,7 +310,7 @@ fn newest<'r>(world: &World<'r>, sets: &[&'r Key]) -> Option<&'r Key> {
         match &entry.fact.what {
             What::Created { .. } => newest = Some(set),
             What::Changed { text, .. } => {
-                let Some(size) = text.strip_prefix("scaled to ").and_then(|size| size.parse().ok()) else { continue };
+                let Change::ScaledTo(size) = Change::parse(text) else { continue };
                 if sizes.insert(set, size).is_some_and(|before| size > before) {
                     newest = Some(set);
                 }
@@ -271,18 +334,4 @@ fn past(world: &World, key: &Key, lasts: bool) -> Option<String> {
     let more = if all.len() > 1 { format!(", the longest of {} times", all.len()) } else { String::new() };
     let (missing, when) = (plain_count(worst.most as usize, "pod"), worst.when(world));
     Some(format!("Was short of up to {missing} {when}{more}{}", worst.reason(world)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_exceeded_quota_is_told_in_plain_words() {
-        let message = "exceeded quota: compute, requested: pods=1,requests.cpu=500m, used: pods=4,requests.cpu=2, \
-                       limited: pods=4,requests.cpu=2";
-        let expected = "quota compute allows 4 pods (4 used, 1 more needed) and 2 CPU (2 used, 500m more needed)";
-        assert_eq!(quota(message).as_deref(), Some(expected));
-        assert_eq!(quota("admission webhook denied the request"), None);
-    }
 }

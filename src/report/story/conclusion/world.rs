@@ -1,7 +1,8 @@
 //! The state of pods, nodes and workloads at an instant, as far as the facts tell it.
 
 use clustersim_base::{Name, SortedMap, Time};
-use clustersim_objects::{Key, Kind, Phase};
+use clustersim_clients::operator::Drain;
+use clustersim_objects::{Change, Key, Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Record};
 
@@ -14,6 +15,8 @@ pub struct World<'r> {
     pub nodes: SortedMap<&'r str, Node<'r>>,
     /// The latest fact about the number of each workload's pods.
     pub counts: SortedMap<&'r Key, &'r Entry>,
+    /// The changes of each workload's template.
+    pub updates: SortedMap<&'r Key, Vec<&'r Entry>>,
     /// The top-level workload of each ReplicaSet and Job that belongs to one.
     owners: SortedMap<&'r Key, &'r Key>,
     /// The events of type Warning, by the object that they are about.
@@ -37,12 +40,12 @@ pub struct Pod<'r> {
     pub containers: SortedMap<&'r str, Container<'r>>,
     /// The last attempt to schedule it, if it failed.
     pub unschedulable: Option<&'r Entry>,
-    /// The image that could not be pulled, and the error.
-    pub unpulled: Option<(&'r str, &'r str)>,
-    /// The container and the probe that failed last, if the pod is not ready since.
-    pub unhealthy: Option<(&'r str, &'r str)>,
-    /// The last refused eviction.
-    pub refused: Option<&'r Entry>,
+    /// The last pull, if it failed.
+    pub unpulled: Option<&'r Entry>,
+    /// The last failed probe or other hindrance, if the pod is not ready since.
+    pub unhealthy: Option<&'r Entry>,
+    /// The last refused eviction, and the description of its step.
+    pub refused: Option<(&'r Entry, &'r str)>,
     /// What the kubelet last reported about it, such as the reason of an eviction.
     pub reported: Option<&'r str>,
 }
@@ -82,6 +85,7 @@ impl<'r> World<'r> {
             pods: SortedMap::new(),
             nodes: SortedMap::new(),
             counts: SortedMap::new(),
+            updates: SortedMap::new(),
             owners: SortedMap::new(),
             warnings: SortedMap::new(),
         };
@@ -93,6 +97,9 @@ impl<'r> World<'r> {
                 kind if kind.is_workload() => match &entry.fact.what {
                     What::Replicas { .. } => {
                         world.counts.insert(key, entry);
+                    }
+                    What::Changed { text, .. } if Change::parse(text) == Change::Template => {
+                        world.updates.entry(key).or_default().push(entry);
                     }
                     What::Created { owner: Some(owner), .. } => {
                         world.owners.insert(key, owner);
@@ -149,8 +156,8 @@ impl<'r> World<'r> {
             What::Untainted { taint, .. } => {
                 node.taints.remove(taint.as_str());
             }
-            What::Changed { text, .. } if **text == *"cordoned" => node.cordoned = Some(entry),
-            What::Changed { text, .. } if **text == *"uncordoned" => node.cordoned = None,
+            What::Changed { text, .. } if Change::parse(text) == Change::Cordoned => node.cordoned = Some(entry),
+            What::Changed { text, .. } if Change::parse(text) == Change::Uncordoned => node.cordoned = None,
             _ => {}
         }
     }
@@ -185,6 +192,12 @@ impl<'r> World<'r> {
         self.owners.iter().filter(move |(_, owner)| **owner == workload).map(|(key, _)| *key)
     }
 
+    /// The warnings about an object, each with its message at this time.
+    pub fn warnings(&self, about: &Key) -> impl Iterator<Item = (&'r EventObject, &'r str)> {
+        let events = self.warnings.get(about).into_iter().flatten();
+        events.filter_map(|event| Some((*event, event.version(self.at)?.message.as_str())))
+    }
+
     /// The latest warning about an object with one of these reasons.
     pub fn warning(&self, about: &Key, reasons: &[&str]) -> Option<(&'r EventObject, &'r EventVersion)> {
         let events = self.warnings.get(about)?.iter();
@@ -199,7 +212,7 @@ impl<'r> Pod<'r> {
         match &entry.fact.what {
             What::PodBound { node, .. } => {
                 self.node = Some(node);
-                self.unschedulable = None;
+                (self.unschedulable, self.reported) = (None, None);
             }
             What::PodPhase { phase, reason, .. } => (self.phase, self.reason) = (*phase, reason),
             What::PodReady { ready, .. } => {
@@ -212,7 +225,7 @@ impl<'r> Pod<'r> {
             What::Removed { .. } => self.removed = Some(entry),
             What::Unschedulable { .. } => self.unschedulable = Some(entry),
             What::Pulled { .. } => self.unpulled = None,
-            What::PullFailed { image, error } => self.unpulled = Some((image, error)),
+            What::PullFailed { .. } => self.unpulled = Some(entry),
             What::ContainerStarted { container: name, attempt } => {
                 let known = self.containers.entry(container(name)).or_default();
                 (known.is_running, known.restarts, known.started) = (true, *attempt, Some(entry));
@@ -222,8 +235,10 @@ impl<'r> Pod<'r> {
                 (known.is_running, known.exited) = (false, Some(entry));
                 known.failed = known.failed.or(Some(entry).filter(|_| *code != 0));
             }
-            What::ProbeFailed { container: name, probe } => self.unhealthy = Some((container(name), probe)),
-            What::Decided { text } if text.contains(": eviction refused") => self.refused = Some(entry),
+            What::ProbeFailed { .. } | What::Hindered { .. } => self.unhealthy = Some(entry),
+            What::Decided { text } if let Some(step) = Drain::of_refused_eviction(text) => {
+                self.refused = Some((entry, step))
+            }
             What::Decided { text } => self.reported = Some(text),
             _ => {}
         }

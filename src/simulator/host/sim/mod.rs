@@ -9,6 +9,7 @@
 mod connections;
 mod damaged_records;
 pub(super) mod holds;
+mod imbalance;
 mod imported;
 mod initial;
 mod lifecycle;
@@ -120,6 +121,7 @@ pub struct SimHost {
     due_if_idle: Map<Conn, Time>,
     /// The attempts that failed because of too many requests, by service.
     overloads: SortedMap<Key, Overload>,
+    loads: imbalance::Loads,
     stream: Stream,
     /// Random stream for the service times of pods.
     served: Stream,
@@ -209,6 +211,7 @@ impl SimHost {
             shortages: SortedMap::new(),
             due_if_idle: Map::default(),
             overloads: SortedMap::new(),
+            loads: imbalance::Loads::default(),
             stream: seed.stream("host"),
             served: seed.stream("requests served"),
             full_disks: SortedMap::new(),

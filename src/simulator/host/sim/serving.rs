@@ -1,6 +1,8 @@
 //! Requests to pods whose capacity is limited (`models::server`), and the services whose pods get
 //! more load although their capacity is unknown.
 
+use std::sync::Arc;
+
 use clustersim_base::{Cause, Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
@@ -35,6 +37,7 @@ impl SimHost {
         let Some(answering) = self.runtimes[&id].serving_once_resumed(ip, now, &self.workloads) else { return };
         let Some(capacity) = self.workloads.capacity(answering) else { return };
         let takes = self.workloads.service_time(answering.pod, answering.container, &mut self.served);
+        self.loads.count(ip);
         let mut answered = Vec::new();
         let servers = &mut self.machines[id.0 as usize].servers;
         let result = servers.request(now, ip, capacity, Request { conn, cause, takes }, &mut answered);
@@ -90,12 +93,17 @@ impl SimHost {
             return None;
         }
         // Each source has one client on each of its machines.
-        let sources = self.plan.traffic.iter();
-        let mut services = sources.flat_map(|source| std::iter::repeat_n(&source.service, source.from.len()));
-        let service = services.nth(number as usize)?;
-        let new = || Overload { service: service.clone(), first: now, last: now, refused: 0, timed_out: 0 };
+        let plan = Arc::clone(&self.plan);
+        let source = plan.traffic.iter().flat_map(|it| std::iter::repeat_n(it, it.from.len())).nth(number as usize)?;
+        let service = &source.service;
+        let imbalance = (source.keep_alive > 0 && self.loads.is_due(now, service)).then(|| {
+            self.follow_endpoints();
+            self.loads.compare(now, service, self.endpoints.usable(service))
+        });
+        let new =
+            || Overload { service: service.clone(), first: now, last: now, refused: 0, timed_out: 0, imbalance: None };
         let overload = self.overloads.entry(service.clone()).or_insert_with(new);
-        overload.last = now;
+        (overload.last, overload.imbalance) = (now, imbalance.unwrap_or(overload.imbalance));
         Some(overload)
     }
 

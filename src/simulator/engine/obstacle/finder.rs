@@ -1,0 +1,244 @@
+//! Finds the obstacles of pods in the objects of a run.
+
+use std::cell::OnceCell;
+
+use clustersim_base::{Map, Name, Order, SortedMap, Time};
+use clustersim_controllers::job::FINALIZER;
+use clustersim_objects::kinds::stateful_set::SetStrategyKind;
+use clustersim_objects::volume::AccessMode::{ReadWriteOnce, ReadWriteOncePod};
+use clustersim_objects::{ConditionStatus, Conditions, ContainerState, ContainerStatus, Key, Kind, Meta, Phase, Pod};
+use clustersim_protocol::wire::Hindrance;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
+
+use super::Obstacle;
+use crate::engine::observer::Observer;
+use crate::engine::record::{Entry, EventObject};
+
+/// A run at one instant.
+pub struct Finder<'r> {
+    now: Time,
+    observer: &'r Observer,
+    facts: &'r [Entry],
+    events: &'r [EventObject],
+    /// Collected when the first pod needs it.
+    past: OnceCell<Past<'r>>,
+}
+
+/// What the status of pods does not say.
+#[derive(Default)]
+struct Past<'r> {
+    /// The latest error of each image.
+    failed_pulls: Map<&'r Name, &'r Name>,
+    /// The latest exit of each container.
+    exits: Map<(&'r Key, &'r Name), &'r Entry>,
+    /// The latest hindrance of each pod since it was last ready.
+    hindrances: Map<&'r Key, &'r Hindrance>,
+    /// The warnings about each pod, with their messages, the latest last.
+    warnings: Map<&'r Key, Vec<(&'r EventObject, &'r str)>>,
+}
+
+impl<'r> Finder<'r> {
+    pub fn new(now: Time, observer: &'r Observer, facts: &'r [Entry], events: &'r [EventObject]) -> Finder<'r> {
+        Finder { now, observer, facts, events, past: OnceCell::new() }
+    }
+
+    /// The obstacles that keep workloads from having pods at all. The API server has refused their
+    /// last pod, or the kubelet that their template names refuses them.
+    pub fn of_workloads(&self) -> SortedMap<Key, Obstacle> {
+        let mut failed: Vec<_> = self.events.iter().filter(|event| *event.reason == "FailedCreate").collect();
+        failed.order_by_key(|event| event.versions().last().map(|version| version.last));
+        let refusals = failed.into_iter().filter_map(|event| {
+            let (key, creator) = (&event.about.key, self.observer.get(&event.about.key)?);
+            let owner = creator.object.meta().controller().and_then(|owner| owner.key(key.namespace()));
+            Some((owner.unwrap_or_else(|| key.clone()), Obstacle::refused(&event.versions().last()?.message)?))
+        });
+        let pinned =
+            self.observer.truth().select(|it| it.object.workload().is_some_and(|it| it.template.node().is_some()));
+        refusals.chain(pinned.iter().filter_map(|it| Some((it.key.clone(), self.of_pinned(&it.key)?)))).collect()
+    }
+
+    /// The obstacle of a workload whose template names a node.
+    fn of_pinned(&self, workload: &Key) -> Option<Obstacle> {
+        let node = Name::new(self.observer.get(workload)?.object.workload()?.template.node()?);
+        if self.observer.get(&Key::node(&node)).is_none() {
+            return Some(Obstacle::NoSuchNode(node));
+        }
+        let never_ran = |pod: &&Pod| pod.status.phase == Phase::Failed && pod.status.pod_ip.is_none();
+        let rejected = || self.observer.pods(workload).filter(never_ran).filter(|pod| !pod.status.reason.is_empty());
+        let status = &rejected().max_by_key(|pod| pod.meta.creation_timestamp)?.status;
+        let (reason, message) = (Name::new(&status.reason), Name::new(&status.message));
+        Some(Obstacle::Rejected { node, reason, message, pods: rejected().count() })
+    }
+
+    /// `None` if the pod is available or has done its work.
+    pub fn of_pod(&self, key: &Key, pod: &Pod) -> Option<Obstacle> {
+        let node = pod.node.as_ref().map(|name| self.observer.get(&Key::node(name)).and_then(|it| it.object.as_node()));
+        let lost = pod.node.clone().filter(|_| !node.flatten().is_some_and(|node| node.is_ready()));
+        let has_ended = pod.status.phase.is_terminal();
+        if pod.meta.is_deleting() {
+            return Some(match (lost.filter(|_| !has_ended), finalizers(&pod.meta)) {
+                (Some(node), _) => Obstacle::Unconfirmed { node },
+                (None, names) if names.is_empty() => Obstacle::Ending,
+                (None, names) => Obstacle::Finalizers(names),
+            });
+        }
+        let min_ready = self.min_ready_seconds(key);
+        if has_ended || pod.is_available(min_ready, self.now) {
+            return None;
+        }
+        Some(match (&pod.node, lost) {
+            (None, _) => self.unplaced(pod),
+            (_, Some(node)) => Obstacle::NodeLost { why: format!("{node} is not Ready"), node },
+            _ if pod.is_ready() => Obstacle::Young(min_ready),
+            _ => self.of_containers(key, pod),
+        })
+    }
+
+    /// Whether a StatefulSet would replace the pod if it were ready.
+    pub fn is_outdated(&self, key: &Key, pod: &Pod) -> bool {
+        let set = self.observer.workload_of_pod(key).and_then(|key| self.observer.get(key)?.object.as_stateful_set());
+        set.is_some_and(|set| {
+            let (strategy, first) = (&set.spec.update_strategy, set.ordinals().start);
+            let partition = strategy.rolling_update.as_ref().and_then(|rolling| rolling.partition).unwrap_or(0);
+            strategy.kind != SetStrategyKind::OnDelete
+                && set.ordinal_of(key.name()).is_some_and(|ordinal| ordinal >= first + partition)
+                && pod.meta.label("controller-revision-hash").is_some_and(|it| *it != set.status.update_revision)
+        })
+    }
+
+    pub(in crate::engine) fn min_ready_seconds(&self, pod: &Key) -> u64 {
+        let workload = self.observer.has_min_ready_seconds().then(|| self.observer.workload_of_pod(pod)).flatten();
+        let workload = workload.and_then(|key| self.observer.get(key)?.object.workload());
+        workload.map_or(0, |workload| workload.min_ready_seconds)
+    }
+
+    fn unplaced(&self, pod: &Pod) -> Obstacle {
+        if let Some(gate) = pod.spec.scheduling_gates.first() {
+            return Obstacle::Gated(gate.name.clone());
+        }
+        let condition = pod.status.conditions.get("PodScheduled").filter(|it| it.status == ConditionStatus::False);
+        let Some(condition) = condition else {
+            let scheduler = Some(pod.spec.scheduler_name.clone());
+            return Obstacle::Untried { scheduler: scheduler.filter(|it| !it.is_empty() && *it != DEFAULT_SCHEDULER) };
+        };
+        let missing_class = || {
+            pod.claims().find_map(|used| {
+                let claim = self.observer.get(&pod.claim_key(&used.name))?.object.as_persistent_volume_claim()?;
+                let class =
+                    Some(claim.class()).filter(|class| !class.is_empty() && claim.spec.volume_name.is_empty())?;
+                self.observer.get(&Key::new(Kind::StorageClass, "", &class)).is_none().then_some(class)
+            })
+        };
+        match Obstacle::unschedulable(&condition.message) {
+            Obstacle::Unschedulable { why, .. }
+                if why.any(|it| *it == Unfit::UnboundClaim)
+                    && let Some(class) = missing_class() =>
+            {
+                Obstacle::NoStorageClass(class)
+            }
+            other => other,
+        }
+    }
+
+    /// The obstacle of a pod whose containers don't all run and serve.
+    fn of_containers(&self, key: &Key, pod: &Pod) -> Obstacle {
+        let past = self.past.get_or_init(|| Past::new(self.facts, self.events));
+        let statuses = || pod.status.init_container_statuses.iter().chain(&pod.status.container_statuses);
+        if let Some(obstacle) = statuses().find_map(|status| self.of_container(past, key, pod, status)) {
+            return obstacle;
+        }
+        if let Some(by) = past.hindrances.get(key) {
+            return Obstacle::Hindered((*by).clone());
+        }
+        let waits = statuses().any(|status| matches!(status.state, ContainerState::Waiting { .. }));
+        match past.warnings.get(key).and_then(|warnings| Obstacle::of_warnings(warnings)) {
+            Some(Obstacle::VolumeInUse { message, .. }) if waits => {
+                Obstacle::VolumeInUse { message, holder: claim_holder(self.observer, pod) }
+            }
+            Some(obstacle @ Obstacle::Unready(_)) => obstacle,
+            Some(obstacle) if waits => obstacle,
+            _ if waits || statuses().next().is_none() => Obstacle::Starting,
+            _ => Obstacle::Unready(Name::default()),
+        }
+    }
+
+    /// `None` unless the container has failed, or its image can't be pulled.
+    fn of_container(&self, past: &Past, key: &Key, pod: &Pod, status: &ContainerStatus) -> Option<Obstacle> {
+        let container = status.name.clone();
+        let exit = match &status.state {
+            ContainerState::Running { .. } | ContainerState::Terminated { exit_code: 0, .. } => return None,
+            exit @ ContainerState::Terminated { .. } => exit,
+            ContainerState::Waiting { reason, .. } => match &**reason {
+                "CrashLoopBackOff" => status.last_state.as_deref()?,
+                "ErrImagePull" | "ImagePullBackOff" => {
+                    let error = past.failed_pulls.get(&status.image).map(|error| (*error).clone());
+                    return Some(Obstacle::Image { image: status.image.clone(), error });
+                }
+                _ => return None,
+            },
+        };
+        if let Some(exited) = past.exits.get(&(key, &status.name)) {
+            return Obstacle::of_fact(self.facts, exited);
+        }
+        // The container has ended before the run began.
+        let ContainerState::Terminated { reason, exit_code, .. } = exit else { return None };
+        let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
+        let limit = containers.find(|it| it.name == container).and_then(|it| it.resources.limits.get("memory"));
+        Some(match *reason == "OOMKilled" {
+            true => {
+                Obstacle::OutOfMemory { container, limit: limit.map(|it| it.to_string().into()).unwrap_or_default() }
+            }
+            false => Obstacle::Exits { container, code: *exit_code },
+        })
+    }
+}
+
+impl<'r> Past<'r> {
+    fn new(facts: &'r [Entry], events: &'r [EventObject]) -> Past<'r> {
+        let mut past = Past::default();
+        for entry in facts {
+            let Subject::Object(pod) = &entry.fact.subject else { continue };
+            match &entry.fact.what {
+                What::PullFailed { image, error } => drop(past.failed_pulls.insert(image, error)),
+                What::ContainerExited { container, .. } => drop(past.exits.insert((pod, container), entry)),
+                What::Hindered { by, .. } => drop(past.hindrances.insert(pod, by)),
+                What::Removed { .. } | What::PodReady { ready: true, .. } => drop(past.hindrances.remove(pod)),
+                _ => {}
+            }
+        }
+        for event in events.iter().filter(|event| event.warning && event.about.key.kind() == Kind::Pod) {
+            if let Some(version) = event.versions().last() {
+                past.warnings.entry(&event.about.key).or_default().push((event, &version.message));
+            }
+        }
+        past
+    }
+}
+
+/// The finalizers of an object that no simulated controller removes from pods.
+pub fn finalizers(meta: &Meta) -> Vec<Name> {
+    meta.finalizers.iter().filter(|finalizer| finalizer.as_str() != FINALIZER).cloned().collect()
+}
+
+/// A running pod on another node that uses a ReadWriteOnce claim of this pod, and is not deleted.
+pub fn claim_holder(observer: &Observer, pod: &Pod) -> Option<Key> {
+    let is_exclusive = |key: &Key| {
+        let claim = observer.get(key).and_then(|stored| stored.object.as_persistent_volume_claim());
+        claim.is_some_and(|claim| {
+            claim.spec.access_modes.iter().all(|mode| matches!(mode, ReadWriteOnce | ReadWriteOncePod))
+        })
+    };
+    let claims: Vec<Key> = pod.claims().map(|used| pod.claim_key(&used.name)).filter(is_exclusive).collect();
+    if claims.is_empty() {
+        return None;
+    }
+    let holds = |other: &Pod| {
+        other.meta.namespace == pod.meta.namespace
+            && other.node != pod.node
+            && other.status.phase == Phase::Running
+            && !other.meta.is_deleting()
+            && other.claims().any(|used| claims.contains(&other.claim_key(&used.name)))
+    };
+    observer.truth().select(|stored| stored.object.as_pod().is_some_and(holds)).first().map(|it| it.key.clone())
+}

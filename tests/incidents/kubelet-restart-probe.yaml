@@ -1,0 +1,49 @@
+# A kubelet restarts under a pod with a readiness probe.
+# summary failed because of kubelet down on worker-1
+# explain svc/api: because of a fault: kubelet down on worker-1
+# silence no fault or step behind
+version: 1
+name: kubelet-restart-probe
+duration: 4m
+cluster:
+  nodes:
+  - name: worker
+    count: 1
+    capacity: {cpu: 4, memory: 16Gi}
+  controlPlane: {etcd: 1, apiServers: 1, controllerManagers: 1, schedulers: 1}
+workloadAt: 30s
+workload:
+- manifest:
+    apiVersion: apps/v1
+    kind: Deployment
+    metadata: {name: api}
+    spec:
+      replicas: 1
+      selector:
+        matchLabels: {app: api}
+      template:
+        metadata:
+          labels: {app: api}
+        spec:
+          containers:
+          - name: main
+            image: app:1
+            readinessProbe:
+              httpGet: {path: /, port: 80}
+              periodSeconds: 10
+              initialDelaySeconds: 5
+- manifest:
+    apiVersion: v1
+    kind: Service
+    metadata: {name: api}
+    spec:
+      selector: {app: api}
+      ports:
+      - {port: 80}
+traffic:
+- {service: api, rate: 20/s, start: 1m}
+faults:
+- at: 2m
+  for: 3s
+  kubeletDown:
+    nodes: [worker-1]
