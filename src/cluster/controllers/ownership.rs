@@ -105,11 +105,13 @@ pub struct Claim<'a> {
     pub pods: Vec<(&'a Key, &'a Pod)>,
     pub adopt: Vec<Key>,
     pub release: Vec<&'a Stored>,
+    /// The number of controlled pods that don't count.
+    pub ignored: usize,
 }
 
 /// Finds the pods of a workload. Pods that `counts` rejects are ignored.
 pub fn claim<'a>(owner: &Object, cache: &'a Cache, orphans: &Orphans, counts: impl Fn(&Pod) -> bool) -> Claim<'a> {
-    let mut claim = Claim { pods: Vec::new(), adopt: Vec::new(), release: Vec::new() };
+    let mut claim = Claim { pods: Vec::new(), adopt: Vec::new(), release: Vec::new(), ignored: 0 };
     let meta = owner.meta();
     let Some(selector) = owner.workload().and_then(|workload| workload.selector) else { return claim };
     // The pods of a template share their labels.
@@ -117,6 +119,7 @@ pub fn claim<'a>(owner: &Object, cache: &'a Cache, orphans: &Orphans, counts: im
     for (key, stored) in cache.controlled_by(&meta.uid, Kind::Pod) {
         let pod = stored.object.as_pod().expect("the list contains only this kind");
         if !counts(pod) {
+            claim.ignored += 1;
             continue;
         }
         if matching == Some(&pod.meta.labels) || selector.matches(&pod.meta.labels) {

@@ -248,7 +248,7 @@ impl<T: Managed> Controller for ReplicaSetController<T> {
                     }
                     return SyncResult::Await(Progress::Claiming);
                 }
-                (self.tallies.count(set, &claim.pods, now), Some(claim.pods))
+                (self.tallies.count(set, &claim, now), Some(claim.pods))
             }
         };
         let active = || listed.unwrap_or_else(|| claim(&self.orphans).pods);

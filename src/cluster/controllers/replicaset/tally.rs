@@ -8,6 +8,8 @@ use clustersim_objects::workload::ReplicaSetStatus;
 use clustersim_objects::{Key, Pod, ReplicaSet, Uid};
 use clustersim_protocol::client::Change;
 
+use crate::ownership::Claim;
+
 /// Sets with fewer pods are counted in each sync, which needs no memory.
 pub(super) const KEPT_FROM: usize = 50;
 
@@ -85,11 +87,12 @@ impl Tallies {
         holds.then(|| tally.status(set, now))
     }
 
-    /// The status of a set that has these pods and none to release. Keeps the tally of a large set.
-    pub(super) fn count(&mut self, set: &ReplicaSet, active: &[(&Key, &Pod)], now: Time) -> ReplicaSetStatus {
-        let tally = Tally::of(set, active);
+    /// The status of a set that has these pods and none to release. Keeps the tally of a large set,
+    /// and of one whose failed pods pile up.
+    pub(super) fn count(&mut self, set: &ReplicaSet, claim: &Claim, now: Time) -> ReplicaSetStatus {
+        let tally = Tally::of(set, &claim.pods);
         let status = tally.status(set, now);
-        if active.len() >= KEPT_FROM {
+        if claim.pods.len() + claim.ignored >= KEPT_FROM {
             self.0.insert(set.meta.uid.clone(), (set.clone(), tally));
         } else {
             self.forget(&set.meta.uid);
