@@ -299,7 +299,9 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
     let item = Item {
         file: context.file.clone(),
         line,
-        is_not_modelled: kind.and_then(Kind::number).is_none() && !is_ignored,
+        is_not_modelled: kind.and_then(Kind::number).is_none()
+            && !is_ignored
+            && !kind.is_some_and(kinds::is_read_by_admission),
         has_pod_template: value["spec"]["template"]["spec"]["containers"].is_array(),
         times: times::Stamps::of(kind, &value),
         signs: Signs::of(&qualified, &value),

@@ -56,7 +56,14 @@ pub fn is_derived(name: &str) -> bool {
 pub fn is_kept(kind: Kind) -> bool {
     let is_read = kind.number().is_some() || kind.group() == ADMISSION_GROUP;
     (is_read && !is_derived(kind.name()))
-        || ["ConfigMap", "Secret", "ServiceAccount", "RuntimeClass"].contains(&kind.name())
+        || is_read_by_admission(kind)
+        || ["ConfigMap", "Secret"].contains(&kind.name())
+}
+
+/// Whether the API server reads the objects of this built-in kind, although no controller does.
+pub fn is_read_by_admission(kind: Kind) -> bool {
+    ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "RuntimeClass", "ServiceAccount"]
+        .contains(&kind.name())
 }
 
 /// The kind that the path of a file names: `cluster-resources/pod-disruption-budgets/NS.json`,

@@ -98,9 +98,13 @@ impl Comparison<'_> {
     fn unreachable_webhooks(&self) -> Vec<Finding> {
         let mut found: Vec<Finding> = Vec::new();
         let is_changed = |key: &Key| self.with.written.contains(key) || self.with.touched.contains_key(key);
+        // A pod on a lost node stays an endpoint if its webhook refuses the Node's status.
+        let is_lost = |object: &&Object| object.as_pod().is_some_and(|pod| self.is_on_lost_node(pod));
+        let alive = |key: &Key| state::get(self.end, key).filter(|object| !is_lost(object));
         for reviewer in reviewers::all(self.end.objects()) {
             let Some(webhook) = reviewer.webhook.as_ref().filter(|webhook| webhook.fails_closed) else { continue };
-            let (Some((service, _)), Err(failure)) = (&webhook.service, route(webhook, self.end.objects())) else {
+            let mut slices = state::all(self.end, Kind::EndpointSlice).map(|(_, slice)| slice);
+            let (Some((service, _)), Err(failure)) = (&webhook.service, webhook.route(&alive, &mut slices)) else {
                 continue;
             };
             let (key, workloads) = (&reviewer.key, self.behind(service));

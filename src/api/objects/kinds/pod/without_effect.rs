@@ -1,13 +1,17 @@
 //! The fields of a pod spec that no component reads.
 
 use super::{Container, Lifecycle, PodSpec};
-use crate::shared::Rest;
 use crate::without_effect::WithoutEffect;
 
 impl WithoutEffect {
     /// Adds the fields without effect. `at` is the path of the spec.
     pub fn pod_spec(&mut self, spec: &PodSpec, at: &str) {
-        self.rest_with_user(&spec.rest, at, &["imagePullSecrets", "nodeName", "os", "readinessGates"]);
+        let of_admission = ["runtimeClassName", "securityContext", "serviceAccount", "serviceAccountName"];
+        self.rest_except(
+            &spec.rest,
+            at,
+            &[of_admission, ["imagePullSecrets", "nodeName", "os", "readinessGates"]].concat(),
+        );
         for (index, volume) in spec.volumes.iter().enumerate() {
             let at = format!("{at}.volumes[{index}]");
             // Volumes with these sources are ready immediately.
@@ -32,16 +36,8 @@ impl WithoutEffect {
         }
     }
 
-    /// Like [`WithoutEffect::rest_except`], but also skips a security context that only says which
-    /// user may run the containers.
-    fn rest_with_user(&mut self, rest: &Rest, at: &str, skipped: &[&str]) {
-        let context = rest.get("securityContext").and_then(|context| context.as_object());
-        let is_read = context.is_some_and(|it| it.keys().all(|key| key == "runAsNonRoot" || key == "runAsUser"));
-        self.rest_except(rest, at, &[skipped, if is_read { &["securityContext"] } else { &[] }].concat());
-    }
-
     fn container(&mut self, container: &Container, at: &str) {
-        self.rest_with_user(&container.rest, at, &["volumeMounts", "volumeDevices", "env", "envFrom"]);
+        self.rest_except(&container.rest, at, &["volumeMounts", "volumeDevices", "env", "envFrom", "securityContext"]);
         self.rest(&container.resources.rest, &format!("{at}.resources"));
         if let Some(lifecycle) = &container.lifecycle {
             self.lifecycle(lifecycle, &format!("{at}.lifecycle"));
