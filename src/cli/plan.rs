@@ -49,7 +49,7 @@ const SEEDS: u64 = 5;
 #[derive(Args)]
 #[command(after_help = HELP)]
 pub struct Plan {
-    /// A dump of a cluster (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
+    /// A dump (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
     scenario: String,
     /// The group or pool to add nodes to; for a dump also a node or a label selector. Default: the
     /// pools of a dump that help, or else the first group.

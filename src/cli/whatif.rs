@@ -64,7 +64,7 @@ const PICTURE: &str = "whatif.png";
 #[derive(Args)]
 #[command(after_help = HELP, override_usage = "sim whatif <CLUSTER> <CHANGE>... [OPTIONS]\n       sim whatif <CLUSTER> --each <WHAT> [CHANGE]... [OPTIONS]")]
 pub struct Whatif {
-    /// A dump of a cluster (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
+    /// A dump (see `sim import`), a scenario, or plain manifests: a file, a folder or -.
     cluster: String,
     /// Apply these manifests in both runs first, so that the change is not blamed for drift.
     #[arg(long, value_name = "DIR")]

@@ -71,7 +71,7 @@ fn added_nodes_join_after_the_delay_and_in_their_turn() {
 
 #[test]
 fn smaller_successors_leave_pods_without_a_node() {
-    let replace = "plain.yaml --replace-nodes worker --surge 3 --provisioning-delay 1s --until 2m --node-size";
+    let replace = "plain.yaml --replace-nodes worker --provisioning-delay 1s --until 2m --node-size";
     expect(&format!("{replace} cpu=2"), "harm", &["stays at 3 of 6 pods", "2 CPUs"]);
     expect(&format!("{replace} cpu=3"), "noHarmFound", &["3 nodes replaced"]);
 }

@@ -68,14 +68,14 @@ fn full() -> Vec<Value> {
     [nodes.to_vec(), pods("web", "1500m", &["a1", "a1", "b1", "b1", "c1", "c1"], json!({}))].concat()
 }
 
-/// The exit status and the output of `sim plan` for a dump.
+/// The exit status of `sim plan` for a dump, and its output or its errors.
 fn plan(items: &[Vec<Value>], options: &str) -> (i32, String) {
     let folder = tempfile::tempdir().unwrap();
     let dump = json!({ "apiVersion": "v1", "kind": "List", "items": items.concat() });
     fs::write(folder.path().join("dump.json"), dump.to_string()).unwrap();
     let line = format!("plan dump.json --complete --seed 1 {options}");
     let output = sim_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>());
-    (status(&output), format!("{}{}", printed(&output), complaints(&output)))
+    (status(&output), if status(&output) == 2 { complaints(&output) } else { printed(&output) }.to_owned())
 }
 
 #[track_caller]
@@ -143,9 +143,10 @@ fn the_loss_of_a_node_with_little_load_is_tried_if_its_pod_fits_nowhere_else() {
 
 #[test]
 fn no_number_of_nodes_brings_a_volume_out_of_a_lost_zone() {
-    let line = "plan ../dumps/web-shop/dump.yaml.gz --complete --seed 1 --lose zone --most 1 --group general";
+    // Each node of this cluster has a static pod, so that more nodes always run more pods.
+    let line = "plan ../dumps/get-all-yaml.yaml.gz --complete --seed 1 --lose zone --most 9 --group general";
     let output = sim_in(Path::new("tests/whatif"), &line.split(' ').collect::<Vec<_>>());
-    assert!(status(&output) == 1 && printed(&output).contains("1 more are not enough"), "{output:?}");
+    assert_says((status(&output), printed(&output).to_owned()), 1, &["more nodes don't help", "data/orders-db"]);
 }
 
 #[test]

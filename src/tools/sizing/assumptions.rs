@@ -1,7 +1,6 @@
 //! What the number of nodes for an imported cluster takes for granted.
 
 use clustersim_base::SortedSet;
-use clustersim_base::words::count;
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::{Kind, Object, Pod};
 use clustersim_report::model::path_name;
@@ -60,7 +59,11 @@ impl Search<'_> {
             add(gaps, "the real scheduler had not placed {}, but the simulated one does", pending.collect());
         }
         let uncreated = trial.into_iter().flat_map(|trial| &trial.uncreated);
-        add(gaps, "some pods of {} are never created, and are not counted", uncreated.map(path_name).collect());
+        add(
+            gaps,
+            "some pods of {} are not counted: they are never created, for example because of a quota",
+            uncreated.map(path_name).collect(),
+        );
 
         let sets = [self.sets.clone(), self.groups.settings(&found.added)].concat();
         if let Ok(grown) = clustersim_scenario::load(self.source, &sets) {
@@ -97,7 +100,10 @@ impl Search<'_> {
                 Lose::Zone => heads.iter().map(in_zone).max().unwrap_or(0),
             };
             if lost > 0 && lost * 2 >= heads.len() {
-                let share = format!("{lost} of its {}", count(heads.len(), "node"));
+                let share = match heads.len() {
+                    1 => "its only node".to_owned(),
+                    all => format!("{lost} of its {all} nodes"),
+                };
                 gaps.push(format!("the control plane stops if it loses {share}, and then no pod gets another node"));
             }
             assumptions.push("the control plane keeps working, and the objects of lost nodes are deleted".to_owned());

@@ -118,7 +118,7 @@ fn victims(lose: Lose, plan: Plan, record: &Record) -> Vec<(String, Vec<&str>)> 
     let mut sets: SortedSet<Vec<&str>> =
         std::iter::once(&fullest).chain(classes.values()).map(|nodes| first(count, nodes.iter().copied())).collect();
     sets.retain(has_pods);
-    // Each node, with the fullest ones of its class, or of all. Empty nodes may hold the spare room.
+    // Each node with the fullest ones of its class or of all, or with those that have most room.
     let around = classes.values().flat_map(|class| class.iter().map(move |node| (*node, class)));
     let around = around.flat_map(|(node, class)| {
         let others = [

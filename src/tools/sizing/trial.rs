@@ -37,8 +37,8 @@ pub struct Trial {
     pub uncreated: SortedSet<Key>,
     /// The longest time that a pod waited for room in a run before it got a node.
     pub waited: Duration,
-    /// The number of pods with a node, in all runs. Pods of DaemonSets don't count, since each node
-    /// brings its own.
+    /// The number of the workloads' pods with a node, in all runs. Static pods and those of
+    /// DaemonSets don't count, since each node brings its own.
     pub placed: usize,
     /// The losses of nodes after which pods have no node.
     pub losses: Vec<Loss>,
@@ -137,8 +137,10 @@ impl Search<'_> {
 impl Run {
     fn of(record: &Record, waiting: Waiting) -> Run {
         let model = Model::new(record);
-        let is_of_nodes = |workload: usize| model.workloads[workload].key.kind() == Kind::DaemonSet;
-        let placed = model.pods.iter().filter(|pod| pod.bound.is_some() && !pod.workload.is_some_and(is_of_nodes));
+        let kind = |workload: usize| model.workloads[workload].key.kind();
+        let is_replica = |kind: Kind| kind.is_workload() && kind != Kind::DaemonSet;
+        let placed =
+            model.pods.iter().filter(|pod| pod.bound.is_some() && pod.workload.map(kind).is_some_and(is_replica));
         let failed_expectations = record.expectations.iter().filter(|verdict| verdict.failed());
         let mut failed: Vec<String> = failed_expectations.map(|verdict| verdict.description.to_string()).collect();
         failed.extend(record.broken_steps().map(|(step, happened)| format!("{} {happened}", step.description)));

@@ -114,6 +114,10 @@ impl Comparison<'_> {
             let finding = Finding { outage, ..Finding::new(class, key, summary, why).of(key, &[key]) };
             findings.retain(|finding| !is_own(finding) || finding.class != Class::MissingReplicas);
             findings.insert(0, finding);
+            // A pod that never gets ready looks like one that is still starting.
+            if bad.flaw == Flaw::Unready && self.experiment.changes.len() == 1 {
+                findings.retain(|finding| finding.accept.as_deref() != Some("limit"));
+            }
         }
     }
 

@@ -12,7 +12,7 @@ use super::{By, Each, Survey};
 use crate::whatif::answer::{Answer, Class, FOR_GOOD, Finding, Verdict};
 use crate::whatif::assumptions;
 
-/// Findings with the same remedy, or of the same class and about the same objects.
+/// Findings with the same remedy, or of the same class with the same cause or objects.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct WeakPoint {
@@ -151,7 +151,13 @@ pub(super) fn weak_points(survey: &Survey, answers: &[Answer]) -> Vec<WeakPoint>
     let (mut points, mut places) = (Vec::<WeakPoint>::new(), SortedMap::new());
     for (question, (position, finding)) in all {
         let key = (finding.class.verdict(), finding.outage == FOR_GOOD, Likeness::of(finding));
-        let place = *places.entry(key).or_insert(points.len());
+        let has_cause = finding.instead.is_none() && !finding.cause.is_empty();
+        let by_cause = has_cause.then(|| (key.0, key.1, Likeness::Cause(finding.class, &finding.cause)));
+        let known = places.get(&key).or_else(|| places.get(by_cause.as_ref()?));
+        let place = known.copied().unwrap_or(points.len());
+        for key in std::iter::once(key).chain(by_cause) {
+            places.entry(key).or_insert(place);
+        }
         if place == points.len() {
             let (verdict, finding) = (finding.class.verdict(), finding.clone());
             points.push(WeakPoint { verdict, finding, found_in: Vec::new(), likewise: Vec::new(), question, position });

@@ -86,7 +86,9 @@ impl Ranking {
         let letters: Vec<char> = name.chars().collect();
         match letters.len().checked_sub(NAME_WIDTH).filter(|over| *over > 0) {
             Some(over) => {
-                format!("{}...{}", String::from_iter(&letters[..10]), String::from_iter(&letters[13 + over..]))
+                let end = String::from_iter(&letters[13 + over..]);
+                let words = end.split_once('-').map(|(_, words)| words).filter(|words| words.len() >= 10);
+                format!("{}...{}", String::from_iter(&letters[..10]), words.unwrap_or(&end))
             }
             None => name.into_owned(),
         }
