@@ -17,7 +17,7 @@ use clustersim_base::Name;
 use clustersim_objects::{Key, Kind, Quantity};
 use clustersim_protocol::wire::Hindrance;
 use clustersim_protocol::wire::fact::What;
-use clustersim_scheduler::Unschedulable;
+use clustersim_scheduler::{Unfit, Unschedulable};
 pub use finder::{Finder, claim_holder, finalizers};
 pub use messages::{Eviction, missing_class};
 
@@ -194,6 +194,9 @@ impl Obstacle {
         use Obstacle::*;
         match self {
             NodeLost { .. } | Starting | Young(_) | Failed(_) | Unconfirmed { .. } | Finalizers(_) | Ending => self,
+            // A new pod would use the same claims.
+            NoStorageClass(_) | VolumeInUse { .. } => self,
+            Unschedulable { ref why, .. } if why.any(|it| matches!(it, Unfit::UnboundClaim | Unfit::NoVolume)) => self,
             has => Outdated { pod: pod.name().into(), has: Box::new(has) },
         }
     }
