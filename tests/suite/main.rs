@@ -55,6 +55,7 @@ mod templates;
 mod tidy;
 mod traffic;
 mod webhooks;
+mod verdicts;
 mod whatif;
 mod whatif_admission;
 mod whatif_cost;

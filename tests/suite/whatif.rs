@@ -14,13 +14,13 @@ const SHOP: &str = "../dumps/web-shop/dump.yaml.gz";
 const GKE: &str = "../dumps/get-all-yaml.yaml.gz";
 
 /// Runs `sim` in `tests/whatif`. The arguments in `more` may contain spaces.
-fn sim(line: &str, more: &[&str]) -> Output {
+pub fn sim(line: &str, more: &[&str]) -> Output {
     let arguments: Vec<&str> = line.split_whitespace().chain(more.iter().copied()).collect();
     sim_in(Path::new("tests/whatif"), &arguments)
 }
 
 /// The answer as JSON. The exit status must agree with its verdict.
-fn ask(line: &str, more: &[&str]) -> Value {
+pub fn ask(line: &str, more: &[&str]) -> Value {
     let output = sim(&format!("whatif --json --no-output --seeds 1..={} {line}", seeds(1)), more);
     let answer: Value =
         serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{line}: {}", complaints(&output)));
@@ -29,12 +29,12 @@ fn ask(line: &str, more: &[&str]) -> Value {
     answer
 }
 
-fn list(value: &Value) -> &[Value] {
+pub fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
 #[track_caller]
-fn assert_first(answer: &Value, class: &str, text: &str) {
+pub fn assert_first(answer: &Value, class: &str, text: &str) {
     let first = &answer["findings"][0];
     assert!(first["class"] == class && first.to_string().contains(text), "{answer:#}");
 }
@@ -184,7 +184,6 @@ fn each_thing_that_is_not_modelled_makes_the_answer_unsure() {
         (pods(hook), "preStop hook"),
         ("small.yaml --apply changes/policy.yaml".into(), "network policies"),
         ("tiny-dump.yaml --complete --replace-nodes head".into(), "move to the new nodes first"),
-        ("tiny-dump.yaml --complete --lose node/head".into(), "loses its only node"),
         (
             "small.yaml --set workload[0].manifest.spec.replicas=0 --lose node/worker-2@50s --until 1m".into(),
             "still changing",

@@ -1,0 +1,76 @@
+# Changes of cases/cluster.yaml, or of the cluster `in`, with their right verdicts (model-labelled).
+# `container`, `pod` and `spec` set fields in the manifest of shop/web, and `objects` are further
+# manifests. All of them are applied before the changes in `ask`. `says`: facts of the gravest
+# finding. `also`: facts anywhere in the answer. `never`: texts that the answer must not have.
+
+# Fields.
+- { container: {}, verdict: noHarmFound, also: ["nothing changes"] }
+- { container: { terminationMessagePolicy: FallbackToLogsOnError }, verdict: noHarmFound, also: ["3 pods replaced"] }
+- { container: { env: [{ name: A, value: b }] }, verdict: noHarmFound, also: ["work with their changed variables"] }
+- { container: { command: [/bin/false] }, verdict: unsure, says: ["containers[web].command"] }
+- { container: { command: [/bin/web] }, ask: --accept command, verdict: noHarmFound, also: ["from command (--accept)"] }
+- { container: { command: [/bin/web], args: [x] }, ask: --accept command, verdict: unsure, says: [args] }
+- { container: { readinessProbe: { httpGet: { path: /redy, port: http } } }, verdict: unsure, says: [readinessProbe.httpGet] }
+- { container: { securityContext: { runAsNonRoot: true } }, verdict: unsure, says: [runAsNonRoot] }
+- { container: { ports: [{ name: http, containerPort: 9090 }] }, verdict: unsure, says: [containerPort] }
+- { container: { resources: { requests: { memory: 16Mi }, limits: { memory: 16Mi } } }, verdict: unsure, says: [requested 128Mi] }
+- { pod: { dnsPolicy: Default }, verdict: unsure, says: [dnsPolicy] }
+- { pod: { volumes: [{ name: a, nfs: { server: a, path: /a } }] }, verdict: unsure, says: [nfs] }
+- { ask: --apply cases/probe-port.yaml, verdict: unsure, says: [the port 9999] }
+- { ask: --apply cases/limit-512m.yaml, verdict: blocked }
+- { ask: "--set-image shop/deploy/web=registry.example.com/WEB::1", verdict: blocked }
+- { ask: --apply cases/pod-security.yaml, verdict: blocked, says: [baseline] }
+
+# Objects that pods name.
+- { ask: --apply cases/service-account.yaml, verdict: unsure, says: [needs ServiceAccount shop/] }
+- pod: { serviceAccountName: web }
+  objects: [{ apiVersion: v1, kind: ServiceAccount, metadata: { name: web } }]
+  verdict: noHarmFound
+- { pod: { runtimeClassName: gvisor }, verdict: unsure, says: [RuntimeClass gvisor] }
+- { pod: { imagePullSecrets: [{ name: login }] }, verdict: unsure, says: [Secret shop/login] }
+- container: { env: [{ name: A, valueFrom: { configMapKeyRef: { name: web, key: b } } }] }
+  objects: [{ apiVersion: v1, kind: ConfigMap, metadata: { name: web }, data: { a: x } }]
+  verdict: blocked
+  says: [the key b of ConfigMap shop/web]
+- objects:
+  - { apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: { name: web }, spec: { defaultBackend: { service: { name: wbe, port: { number: 80 } } } } }
+  verdict: unsure
+  says: [Service shop/wbe]
+
+# Arrival.
+- { ask: --apply cases/no-namespace.yaml, verdict: unsure, says: [a twin of shop/web, "-n shop"] }
+- { ask: --apply cases/no-namespace.yaml -n shop, verdict: blocked, says: [anti-affinity, "maxUnavailable: 1"] }
+- { ask: --apply cases/no-namespace.yaml -n warehouse, verdict: unsure, says: [no namespace warehouse] }
+- { in: helm-cluster, ask: --apply cases/helm-upgrade.yaml, verdict: blocked, says: [stays Pending], also: [Helm has set all fields] }
+- { in: env-cluster, ask: --apply cases/env-change.yaml, verdict: harm, says: [Recreate] }
+
+# Outages.
+- { ask: --delete kube-system/ds/kube-proxy, verdict: harm, says: [the Service proxy] }
+- { ask: --drain n1, verdict: harm, says: [shop/worker has no ready pod for] }
+- { ask: --lose node/n1, verdict: harm, says: [shop/worker has no ready pod for 5 min] }
+
+# The next drain, and the next pod.
+- { ask: --apply cases/budget-zero.yaml, verdict: harm, says: [no node with shop/web can be drained] }
+- objects: [{ apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: { name: all }, spec: { selector: {}, minAvailable: 1 } }]
+  verdict: harm
+  says: [select the same pods]
+- objects: [{ apiVersion: v1, kind: ResourceQuota, metadata: { name: few }, spec: { hard: { pods: "2" } } }]
+  verdict: harm
+  says: [can't replace a pod, shop/few]
+- { objects: [{ apiVersion: v1, kind: ResourceQuota, metadata: { name: many }, spec: { hard: { pods: "20" } } }], verdict: noHarmFound }
+- objects: [{ apiVersion: v1, kind: Namespace, metadata: { name: shop, labels: { pod-security.kubernetes.io/enforce: restricted } } }]
+  verdict: harm
+  says: [can't replace a pod, restricted]
+- objects:
+  - apiVersion: batch/v1
+    kind: CronJob
+    metadata: { name: report }
+    spec:
+      schedule: 0 3 1 1 *
+      jobTemplate: { spec: { template: { spec: { restartPolicy: Never, nodeSelector: { gpu: "yes" }, containers: [{ name: a, image: "a:1" }] } } } }
+  verdict: harm
+  says: [the next Job of shop/report does not run]
+
+# Advice.
+- { in: one-volume, ask: --restart shop/deploy/web, verdict: blocked, says: [Recreate, verdictWithAdvice], never: [--until] }
+- { ask: --apply cases/unknown-class.yaml, verdict: blocked, says: [create the StorageClass], never: [maxUnavailable] }
