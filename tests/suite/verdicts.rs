@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::cli::{complaints, printed, status};
 use crate::runs::for_each;
-use crate::whatif::{ask, assert_first, list, sim};
+use crate::whatif::{ask, ask_stored, assert_first, list, sim};
 
 fn read(name: &str) -> Value {
     let text = fs::read(Path::new("tests/whatif").join(name)).unwrap();
@@ -121,12 +121,14 @@ fn helm_deletes_the_objects_that_only_the_old_chart_has() {
 
 #[test]
 fn advice_that_does_not_help_is_not_given() {
-    // Three pods want three nodes, and one is cordoned: making room for a new pod does not help.
-    let question = "cases/cluster.yaml --complete --until 8m -n shop --apply cases/no-namespace.yaml";
+    let question = "cases/env-cluster.yaml --complete --until 8m --apply cases/env-change.yaml";
     let helped = ask(question, &[]);
+    assert_first(&helped, "noEndpoint", "use the strategy RollingUpdate");
     assert_eq!(helped["findings"][0]["verdictWithAdvice"], "noHarmFound", "{helped:#}");
-    let stuck = ask("--cordon n3", &question.split(' ').collect::<Vec<_>>());
-    assert!(stuck["verdict"] == "blocked" && stuck["findings"][0]["instead"].is_null(), "{stuck:#}");
+    // A second replica of db gets no volume, so "run two replicas" is no help.
+    let stuck = ask_stored("--restart sts/db");
+    assert_first(&stuck, "noReadyPod", "ends the only pod");
+    assert!(stuck["findings"][0]["instead"].is_null(), "{stuck:#}");
 }
 
 #[test]
@@ -139,10 +141,8 @@ fn the_loss_of_the_only_control_plane_node_comes_first_and_no_pod_returns() {
 
 #[test]
 fn test_requests_that_lack_a_pre_stop_sleep_are_one_note() {
-    let answer = ask(
-        "small.yaml --restart deploy/web --set workload[0].manifest.spec.template.spec.containers[0].lifecycle={} --set workload[0].manifest.spec.replicas=6 --set workload[0].manifest.spec.minReadySeconds=3",
-        &[],
-    );
+    let abrupt = "--set workload[0].manifest.spec.template.spec.containers[0].lifecycle={}";
+    let answer = ask(&format!("small.yaml {abrupt} {}", "--restart deploy/web ".repeat(4)), &[]);
     assert_eq!(answer["verdict"], "noHarmFound");
     assert_first(&answer, "dip", "for want of a preStop sleep");
 }

@@ -148,7 +148,7 @@ fn a_dip_that_partly_recovers_names_both_times() {
 }
 
 /// The answer for `tiny-dump.yaml` together with `stored.yaml`.
-fn ask_stored(change: &str) -> Value {
+pub fn ask_stored(change: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let cluster = folder.path().join("cluster.yaml").display().to_string();
     assert_eq!(status(&sim("import tiny-dump.yaml stored.yaml --complete -o", &[&cluster])), 0);
@@ -166,7 +166,7 @@ fn empty_values_defaults_and_redacted_addresses_are_no_change() {
 
 #[test]
 fn a_volume_that_a_complete_dump_lacks_makes_the_answer_unsure() {
-    assert_first(&ask_stored("--restart sts/db"), "unknown", "a volume of default/db");
+    assert_first(&ask_stored("--scale sts/db=2"), "unknown", "a volume of default/db");
 }
 
 #[test]

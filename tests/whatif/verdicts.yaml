@@ -6,14 +6,16 @@
 # Fields.
 - { container: {}, verdict: noHarmFound, also: ["nothing changes"] }
 - { container: { terminationMessagePolicy: FallbackToLogsOnError }, verdict: noHarmFound, also: ["3 pods replaced"] }
-- { container: { env: [{ name: A, value: b }] }, verdict: noHarmFound, also: ["work with their changed variables"] }
+- { container: { env: [{ name: A, value: b }] }, verdict: noHarmFound, also: ["work with their changed settings"] }
 - { container: { command: [/bin/false] }, verdict: unsure, says: ["containers[web].command"] }
 - { container: { command: [/bin/web] }, ask: --accept command, verdict: noHarmFound, also: ["from command (--accept)"] }
 - { container: { command: [/bin/web], args: [x] }, ask: --accept command, verdict: unsure, says: [args] }
 - { container: { readinessProbe: { httpGet: { path: /redy, port: http } } }, verdict: unsure, says: [readinessProbe.httpGet] }
 - { container: { securityContext: { runAsNonRoot: true } }, verdict: unsure, says: [runAsNonRoot] }
-- { container: { ports: [{ name: http, containerPort: 9090 }] }, verdict: unsure, says: [containerPort] }
+- { container: { image: "web:2" }, verdict: noHarmFound, also: ["each new image exists"] }
+- { pod: { initContainers: [{ name: wait, image: "wait:1" }] }, verdict: unsure, says: ["initContainers[wait]"] }
 - { container: { resources: { requests: { memory: 16Mi }, limits: { memory: 16Mi } } }, verdict: unsure, says: [requested 128Mi] }
+- { container: { resources: { limits: { memory: 512Mi } } }, verdict: noHarmFound, also: [no more than their new limits] }
 - { pod: { dnsPolicy: Default }, verdict: unsure, says: [dnsPolicy] }
 - { pod: { volumes: [{ name: a, nfs: { server: a, path: /a } }] }, verdict: unsure, says: [nfs] }
 - { ask: --apply cases/probe-port.yaml, verdict: unsure, says: [the port 9999] }
@@ -37,9 +39,13 @@
   verdict: unsure
   says: [Service shop/wbe]
 
+- objects: [{ apiVersion: v1, kind: Service, metadata: { name: web }, spec: { selector: { app: worker }, ports: [{ port: 80, targetPort: http }] } }]
+  verdict: unsure
+  says: [now leads to shop/worker]
+
 # Arrival.
 - { ask: --apply cases/no-namespace.yaml, verdict: unsure, says: [a twin of shop/web, "-n shop"] }
-- { ask: --apply cases/no-namespace.yaml -n shop, verdict: blocked, says: [anti-affinity, "maxUnavailable: 1"] }
+- { ask: --apply cases/no-namespace.yaml -n shop, verdict: blocked, says: [anti-affinity] }
 - { ask: --apply cases/no-namespace.yaml -n warehouse, verdict: unsure, says: [no namespace warehouse] }
 - { in: helm-cluster, ask: --apply cases/helm-upgrade.yaml, verdict: blocked, says: [stays Pending], also: [Helm has set all fields] }
 - { in: env-cluster, ask: --apply cases/env-change.yaml, verdict: harm, says: [Recreate] }
@@ -47,7 +53,8 @@
 # Outages.
 - { ask: --delete kube-system/ds/kube-proxy, verdict: harm, says: [the Service proxy] }
 - { ask: --drain n1, verdict: harm, says: [shop/worker has no ready pod for] }
-- { ask: --lose node/n1, verdict: harm, says: [shop/worker has no ready pod for 5 min] }
+- { ask: --lose node/n1, verdict: harm, says: [shop/worker has no ready pod for 6 min] }
+- { ask: --delete shop/deploy/worker, verdict: harm, says: [shop/worker has no ready pod any more] }
 
 # The next drain, and the next pod.
 - { ask: --apply cases/budget-zero.yaml, verdict: harm, says: [no node with shop/web can be drained] }

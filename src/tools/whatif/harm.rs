@@ -11,6 +11,9 @@ use super::causes::Explanation;
 use super::gauges::{Dip, Gauge, Level};
 use super::{Comparison, span, state};
 
+/// A single lost pod ranks below a workload that is down for good, and above any shorter outage.
+const LOST_POD: Duration = Duration::from_secs(FOR_GOOD.as_secs() - 1);
+
 /// Whether an amount of trouble is clearly greater with the change. Trouble that both runs have
 /// differs a little by chance.
 pub(super) fn is_worse(with: u64, without: u64) -> bool {
@@ -35,7 +38,7 @@ impl Comparison<'_> {
         for pod in self.with.measured.lost_pods.difference(&self.without.lost_pods) {
             let why = self.why_fewer(pod).unwrap_or_else(|| Explanation::new("no controller creates it again"));
             let summary = format!("the pod {} is lost for good", path_name(pod));
-            found.push(Finding::new(Class::LostPod, pod, summary, why).of(pod, &[pod]));
+            found.push(Finding { outage: LOST_POD, ..Finding::new(Class::LostPod, pod, summary, why).of(pod, &[pod]) });
         }
         // The smallest share of ready pods comes first, and of equal ones those with data.
         let mut gauges: Vec<(&Key, &Gauge)> = self.with.measured.gauges.iter().collect();
@@ -124,13 +127,13 @@ impl Comparison<'_> {
         Some(Finding { outage, ..Finding::new(Class::MissingReplicas, key, summary, why).of(key, &[key]) })
     }
 
-    /// A workload that exists and has no ready pod. If a Service selects it, the endpoints count.
+    /// A workload that has no ready pod. If a Service selects it, the endpoints count.
     fn without_pods(&self, key: &Key, gauge: &Gauge) -> Option<Finding> {
         let dip = self.new_dip(key, gauge, |_| 1)?;
-        let object = state::get(self.end, key)?;
-        let is_served = self.coverage.has(Kind::Service, object);
+        let is_served = self.coverage.has(Kind::Service, self.object(key)?);
         // The pods of a DaemonSet come and go with their nodes.
-        if is_served || (key.kind() == Kind::DaemonSet && !self.with.written.contains(key)) {
+        let is_unchanged = !self.with.written.contains(key) && self.end.get(key).is_some();
+        if is_served || (key.kind() == Kind::DaemonSet && is_unchanged) {
             return None;
         }
         let (when, outage) = outage(dip);
@@ -146,7 +149,7 @@ impl Comparison<'_> {
         let finding = if self.end.pods(key).any(|pod| pod.is_active() && pod.node.is_none()) {
             Finding::new(Class::MissingReplicas, key, format!("the Job {name} lacks a pod"), self.why_missing(key)?)
         } else if has_failed {
-            Finding::new(Class::LostPod, key, format!("the Job {name} fails"), why)
+            Finding { outage: LOST_POD, ..Finding::new(Class::LostPod, key, format!("the Job {name} fails"), why) }
         } else {
             Finding::new(Class::Dip, key, format!("the Job {name} is interrupted"), why)
         };

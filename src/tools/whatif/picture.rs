@@ -52,7 +52,7 @@ fn totals(answer: &Answer) -> Vec<Row> {
         return Vec::new();
     }
     vec![
-        row(format!("Pods of all workloads, of which {} are harmed", grouped(answer.harmed.len() as u64)), |it| {
+        row(format!("Pods of all workloads ({} workloads are harmed)", grouped(answer.harmed.len() as u64)), |it| {
             [it.ready.min(it.wanted), it.wanted]
         }),
         row("Workloads with a ready pod".to_owned(), |it| {

@@ -71,6 +71,11 @@ impl Part {
     }
 }
 
+/// Whether a workload is the Service proxy, the network plugin or DNS.
+pub fn is_essential(workload: &Object) -> bool {
+    Part::of(workload).is_some()
+}
+
 fn is_of_system(key: &Key) -> bool {
     let namespace = key.namespace();
     namespace.ends_with("-system") || namespace.starts_with("kube-") || namespace.starts_with("openshift-")
@@ -105,7 +110,9 @@ impl Comparison<'_> {
         };
         let Some(part) = Part::of(old) else {
             let why = Explanation::new("it is a part of the system, and what depends on it is not known");
-            return is_of_system(key).then(|| Finding::new(Class::Unknown, key, format!("{name} {fate}"), why));
+            // A workload without any pod is harm anyway.
+            return (is_of_system(key) && self.end.tally(key).ready > 0)
+                .then(|| Finding::new(Class::Unknown, key, format!("{name} {fate}"), why));
         };
         let (what, effect) = part.words();
         let is_new = |other: &&Key| {

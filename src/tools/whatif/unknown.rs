@@ -2,7 +2,7 @@
 //! readiness of a pod that the changes touch.
 
 use clustersim_base::SortedSet;
-use clustersim_objects::{Key, Kind};
+use clustersim_objects::{Key, Kind, Pod};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::imported::ObjectName;
 use clustersim_simulator::engine::plan::Action;
@@ -67,6 +67,11 @@ impl Comparison<'_> {
             (format!("{key} is not in the dump"), "its replicas, template and strategy are derived from its pods")
         } else if creates && !self.experiment.lacks("PersistentVolume") && self.uses_assumed_volume(key) {
             (format!("a volume of {} is not in the dump", path_name(key)), "it could tie a pod to a zone or node")
+        } else if let Some(platform) = self.new_platform(key).filter(|_| creates) {
+            (
+                format!("{} moves to a node with {platform}", path_name(key)),
+                "its images may not exist for that platform",
+            )
         } else if has("readinessGates") {
             (
                 format!("new pods of {} have readiness gates", path_name(key)),
@@ -78,6 +83,25 @@ impl Comparison<'_> {
             return None;
         };
         Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)))
+    }
+
+    /// The operating system and architecture of a node on which a workload runs now, if none of its
+    /// pods ran on such a node before.
+    fn new_platform(&self, workload: &Key) -> Option<String> {
+        let platform = |pod: &Pod| {
+            let node = self.object(&Key::node(pod.node.as_ref()?))?.meta();
+            Some((node.label("kubernetes.io/os")?, node.label("kubernetes.io/arch")?))
+        };
+        let ended = self.with.touched.get(workload)?.ended.iter().filter_map(|pod| self.with.old(pod)?.as_pod());
+        let is_old = |pod: &&Pod| {
+            self.with
+                .old(&Key::pod(workload.namespace(), &pod.meta.name))
+                .is_some_and(|it| it.meta().uid == pod.meta.uid)
+        };
+        let known: SortedSet<_> = ended.chain(self.end.pods(workload).filter(is_old)).filter_map(platform).collect();
+        let (system, architecture) =
+            self.end.pods(workload).filter_map(platform).find(|it| !known.is_empty() && !known.contains(it))?;
+        Some(format!("{system}/{architecture}"))
     }
 
     /// Whether a workload's pods use a claim or a volume that the import has made up.

@@ -17,6 +17,7 @@ pub struct Changed {
     pub name: String,
     /// Whether it is assumed to work. Otherwise it is unknown.
     pub is_assumed: bool,
+    pub is_annotation: bool,
 }
 
 /// `old` is `None` for a new object. Returns `None` if the fields of the kind are not known.
@@ -67,7 +68,12 @@ impl Walk {
             let same = old.iter().position(|(other, _)| other == id);
             let same = same.or_else(|| old.iter().position(|(_, other)| has_same_number(other, element)));
             let before = same.map_or(&Value::Null, |at| old.remove(at).1);
-            self.fields(of, &format!("{at}[{id}]"), before, element);
+            let path = format!("{at}[{id}]");
+            // Whether its program ever ends is not known.
+            if at.ends_with("initContainers") && before.is_null() && element["restartPolicy"] != "Always" {
+                self.note(FieldClass::Program, path.clone(), name(&path), before);
+            }
+            self.fields(of, &path, before, element);
         }
         for (id, element) in old {
             let path = format!("{at}[{id}]");
@@ -80,11 +86,12 @@ impl Walk {
     }
 
     fn note(&mut self, class: FieldClass, path: String, name: String, old: &Value) {
+        let is_annotation = path.contains("metadata.annotations[");
         let is_assumed = match class {
             FieldClass::Simulated | FieldClass::Checked | FieldClass::Inert => return,
             FieldClass::Kept if old.is_null() => return,
             FieldClass::Program | FieldClass::Assumed if self.is_new => return,
-            FieldClass::Unknown if self.is_new && !self.runs_programs && path.starts_with("metadata") => return,
+            FieldClass::Unknown if self.is_new && !self.runs_programs && is_annotation => return,
             FieldClass::Assumed => true,
             FieldClass::Within
             | FieldClass::Optional
@@ -93,7 +100,7 @@ impl Walk {
             | FieldClass::Kept
             | FieldClass::Unknown => false,
         };
-        self.found.push(Changed { path, name, is_assumed });
+        self.found.push(Changed { path, name, is_assumed, is_annotation });
     }
 }
 

@@ -15,7 +15,7 @@ use difference::Changed;
 use super::answer::{Class, Finding};
 use super::assumptions::Assumption;
 use super::causes::Explanation;
-use super::{Comparison, state};
+use super::{Comparison, state, system};
 
 /// Kinds without behaviour that matter only through the objects that name them.
 const ONLY_NAMED: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "RuntimeClass"];
@@ -27,8 +27,8 @@ struct Lowered<'o> {
     container: &'o Container,
     resource: &'o str,
     limit: Quantity,
-    /// What the container requested before, if the limit is below that.
-    below: Option<Quantity>,
+    /// The limit and the request before.
+    old: [Option<Quantity>; 2],
 }
 
 impl Comparison<'_> {
@@ -41,12 +41,15 @@ impl Comparison<'_> {
         let mut found: Vec<Finding> = self.with.written.iter().filter_map(unknown_kind).collect();
         let mut by_name: SortedMap<String, Vec<(&Key, String)>> = SortedMap::new();
         for (key, old, new) in self.altered() {
-            for Changed { path, name, .. } in changed(old, new).filter(|it| !it.is_assumed) {
+            let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
+            for Changed { path, name, .. } in changed(old, new).filter(is_unknown) {
                 by_name.entry(name).or_default().push((key, path));
             }
             found.extend(unlisted_probe_port(key, old, new));
-            found.extend(self.limits_below_requests(key, old, new));
+            found.extend(self.doubtful_limit(key, old, new));
             found.extend(self.unknown_scaling(key, old, new));
+            found.extend(self.stopped_autoscaler(key, old, new));
+            found.extend(self.redirected(key, old, new));
         }
         for (name, mut places) in by_name {
             let (first, path) = places[0].clone();
@@ -71,7 +74,7 @@ impl Comparison<'_> {
         let (mut settings, mut annotations, mut limits) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
         for (key, old, new) in self.altered() {
             for field in changed(old, new).filter(|it| it.is_assumed) {
-                match field.path.contains("metadata.annotations[") {
+                match field.is_annotation {
                     true => annotations.insert(field.name),
                     false => settings.insert(path_name(key)),
                 };
@@ -79,9 +82,9 @@ impl Comparison<'_> {
             limits.extend(lowered(old, new).next().filter(|_| !self.knows_usage(key)).map(|_| path_name(key)));
         }
         let all = [
-            ("the programs of {} work with their changed variables and files", settings),
+            ("the programs of {} work with their changed settings", settings),
             ("no program acts on the annotations {}", annotations),
-            ("the containers of {} need no more than their lowered limits", limits),
+            ("the containers of {} need no more than their new limits", limits),
         ];
         all.into_iter().filter(|(_, names)| !names.is_empty()).map(|(text, names)| (text.to_owned(), names)).collect()
     }
@@ -92,14 +95,51 @@ impl Comparison<'_> {
         })
     }
 
-    /// Without measurements, the old request is the only sign of what a container needs.
-    fn limits_below_requests(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-        let is_doubtful = |it: &Lowered| it.below.is_some() && !(it.resource == "memory" && self.knows_usage(key));
-        let Lowered { container, resource, limit, below } = lowered(old, new).find(is_doubtful)?;
+    /// Without measurements, only a first limit that covers the old request is assumed to suffice.
+    fn doubtful_limit(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let is_doubtful = |it: &Lowered| {
+            let covers_request = matches!(it.old, [None, Some(request)] if request <= it.limit);
+            !(covers_request || (it.resource == "memory" && self.knows_usage(key)))
+        };
+        let Lowered { container, resource, limit, old } = lowered(old, new).find(is_doubtful)?;
+        let before = match old {
+            [Some(limit), _] => format!("could use {limit}"),
+            [None, Some(request)] => format!("requested {request}"),
+            [None, None] => "had no limit".to_owned(),
+        };
         let summary = format!("the {resource} limit of {} may be too low", path_name(key));
         let cause =
-            format!("the container {} requested {} before, and now gets at most {limit}", container.name, below?);
+            format!("the container {} {before}, and now gets at most {limit}; its need is not known", container.name);
         Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)).named("limits"))
+    }
+
+    /// A workload that loses the requests from which its autoscaler computes the utilization.
+    fn stopped_autoscaler(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let autoscaler = state::autoscaler(self.end, key)?;
+        let json = state::get(self.end, autoscaler)?.to_json();
+        let metrics = json.list("spec.metrics").iter().filter(|it| it.has("resource.target.averageUtilization"));
+        let lacks = |object: &Object, resource: &str| {
+            let mut all = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).map(|it| &it.resources);
+            all.any(|it| !it.requests.contains_key(resource) && !it.limits.contains_key(resource))
+        };
+        let old = old?;
+        let resource = metrics.map(|it| it.text("resource.name")).find(|it| lacks(new, it) && !lacks(old, it))?;
+        let why =
+            Explanation::new(format!("a container has no {resource} request, so the utilization can't be computed"))
+                .instead(format!("give each container a {resource} request"));
+        Some(Finding::new(Class::Latent, autoscaler, format!("{autoscaler} stops scaling"), why).of(key, &[key]))
+    }
+
+    /// A Service whose new selector leads to pods of other workloads.
+    fn redirected(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let old = old.filter(|_| key.kind() == Kind::Service)?;
+        let [before, after] = [old, new].map(|service| self.coverage.behind(std::iter::once(service)));
+        let gained: Vec<String> = after.iter().filter(|it| !before.contains(it)).map(|it| path_name(it)).collect();
+        let is_served = !before.is_empty();
+        (is_served && !gained.is_empty()).then(|| {
+            let summary = format!("the Service {} now leads to {}", path_name(key), listed(gained.into_iter()));
+            Finding::new(Class::Unknown, key, summary, Explanation::new("whether they serve its clients is not known"))
+        })
     }
 
     /// An autoscaler whose decisions change. A dump has no load to simulate them with.
@@ -153,8 +193,8 @@ fn lowered<'o>(old: Option<&'o Object>, new: &'o Object) -> impl Iterator<Item =
         let limits = container.resources.limits.iter();
         let limits = limits.filter(|(name, limit)| old.resources.limits.get(*name).is_none_or(|old| *limit < old));
         limits.map(move |(name, limit)| {
-            let requested = old.resources.requests.get(name).or(old.resources.limits.get(name));
-            Lowered { container, resource: name, limit: *limit, below: requested.copied().filter(|it| limit < it) }
+            let old = [&old.resources.limits, &old.resources.requests].map(|all| all.get(name).copied());
+            Lowered { container, resource: name, limit: *limit, old }
         })
     })
 }
