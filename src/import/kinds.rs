@@ -32,7 +32,7 @@ pub const IMPORTANT: [(&str, &str, &str); 20] = [
 /// wrap a long one, and it could no longer be pasted.
 pub fn export_command() -> String {
     let lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
-    format!("kubectl get {},\\\nrc,csinodes,csidrivers -A -o yaml > dump.yaml", lines.join(",\\\n"))
+    format!("kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass -A -o yaml > dump.yaml", lines.join(",\\\n"))
 }
 
 pub fn is_important(kind: Kind) -> bool {
