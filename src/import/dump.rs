@@ -16,6 +16,9 @@ use super::signs::Signs;
 use super::tables::{self, Usage};
 use super::{clean, kinds, redact, times};
 
+/// The data of a larger ConfigMap is always masked. It would slow down each run.
+const LARGEST_CONFIG: usize = 64 << 10;
+
 /// Identifies an object: `KIND.GROUP`, namespace and name.
 type Id = (String, String, String);
 
@@ -47,7 +50,7 @@ pub struct Dump {
     pod_lists: Vec<Arc<str>>,
     /// The files that may have had objects and were not read, each with the reason.
     pub skipped: SortedMap<String, String>,
-    /// Whether values that may be confidential stay, apart from those of ConfigMaps and Secrets.
+    /// Whether values that may be confidential stay, apart from those of Secrets.
     keeps_values: bool,
     pub usage: Vec<Usage>,
     pub notes: Notes,
@@ -308,14 +311,19 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
         usage: if kind_name == "PodMetrics" { tables::of_metrics(&value) } else { Vec::new() },
         resource_version,
         uid,
-        kept: kind.filter(|kind| kinds::is_kept(*kind)).map(|kind| {
-            clean::object(kind, &api_version, &mut value);
-            redact::data(&mut value);
-            if !context.keeps_values || kind.name() == "Secret" {
-                redact::object(kind, &mut value);
-            }
-            (kind, serde_json::to_string(&value).expect("a tree of JSON can be written"))
-        }),
+        kept: kind.filter(|kind| kinds::is_kept(*kind) || (context.keeps_values && kinds::is_in_charts(*kind))).map(
+            |kind| {
+                clean::object(kind, &api_version, &mut value);
+                let is_small_config = || kind.name() == "ConfigMap" && value.to_string().len() < LARGEST_CONFIG;
+                if !(context.keeps_values && is_small_config()) {
+                    redact::data(&mut value);
+                }
+                if !context.keeps_values || kind.name() == "Secret" {
+                    redact::object(kind, &mut value);
+                }
+                (kind, serde_json::to_string(&value).expect("a tree of JSON can be written"))
+            },
+        ),
     };
     Some(((qualified, namespace, name), item))
 }

@@ -60,6 +60,11 @@ pub fn is_kept(kind: Kind) -> bool {
         || ["ConfigMap", "Secret"].contains(&kind.name())
 }
 
+/// Whether manifests often have this kind, so that `whatif` must know if they change an object.
+pub fn is_in_charts(kind: Kind) -> bool {
+    kind.group() == "rbac.authorization.k8s.io" || ["Ingress", "NetworkPolicy"].contains(&kind.name())
+}
+
 /// Whether the API server reads the objects of this built-in kind, although no controller does.
 pub fn is_read_by_admission(kind: Kind) -> bool {
     ["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration", "RuntimeClass", "ServiceAccount"]

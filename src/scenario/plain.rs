@@ -263,13 +263,14 @@ fn missing_namespaces(files: &[ManifestFile], cluster: Option<&Plan>, notes: &mu
     missing.into_iter().map(entry).collect()
 }
 
-/// Removes the Helm hooks that neither an installation nor an upgrade runs, such as tests.
+/// Whether a manifest is a Helm hook that neither an installation nor an upgrade runs, as a test.
+#[doc(hidden)]
+pub fn is_idle_hook(document: &Node) -> bool {
+    annotation(document, "helm.sh/hook").is_some_and(|hooks| !hooks.contains("install") && !hooks.contains("upgrade"))
+}
+
 fn remove_hooks(files: &mut [ManifestFile], notes: &mut Vec<String>) {
-    let is_idle = |document: &mut Node| {
-        annotation(document, "helm.sh/hook")
-            .is_some_and(|hooks| !hooks.contains("install") && !hooks.contains("upgrade"))
-    };
-    let removed = files.iter_mut().flat_map(|file| file.documents.extract_if(.., is_idle));
+    let removed = files.iter_mut().flat_map(|file| file.documents.extract_if(.., |it| is_idle_hook(it)));
     let names: Vec<String> = removed.map(|hook| text(&hook, "metadata.name").to_owned()).collect();
     if !names.is_empty() {
         notes.push(format!("Helm hooks for tests, deletion and rollback are left out: {}", names.join(", ")));

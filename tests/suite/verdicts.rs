@@ -120,6 +120,19 @@ fn helm_deletes_the_objects_that_only_the_old_chart_has() {
 }
 
 #[test]
+fn an_unchanged_chart_changes_nothing_after_a_restart() {
+    let (folder, mut cluster) = (tempfile::tempdir().unwrap(), read("cases/cluster.yaml"));
+    let is_web = |it: &&mut Value| it["spec"]["template"]["metadata"]["labels"]["app"] == "web";
+    for workload in cluster["items"].as_array_mut().unwrap().iter_mut().filter(is_web) {
+        workload["spec"]["template"]["metadata"]["annotations"] =
+            json!({ "kubectl.kubernetes.io/restartedAt": "noon" });
+    }
+    let cluster = write(folder.path(), "dump.json", list(&cluster["items"]));
+    let answer = ask("--complete --apply cases/helm-upgrade.yaml", &[&cluster]);
+    assert_eq!(answer["effects"], json!(["nothing changes, no pod is replaced"]), "{answer:#}");
+}
+
+#[test]
 fn advice_that_does_not_help_is_not_given() {
     let question = "cases/env-cluster.yaml --complete --until 8m --apply cases/env-change.yaml";
     let helped = ask(question, &[]);

@@ -165,8 +165,10 @@ fn empty_values_defaults_and_redacted_addresses_are_no_change() {
 }
 
 #[test]
-fn a_volume_that_a_complete_dump_lacks_makes_the_answer_unsure() {
-    assert_first(&ask_stored("--scale sts/db=2"), "unknown", "a volume of default/db");
+fn a_volume_that_a_complete_dump_lacks_is_an_unknown() {
+    let answer = ask_stored("--restart sts/db");
+    let volume = &answer["findings"][1];
+    assert!(volume["class"] == "unknown" && volume.to_string().contains("a volume of default/db"), "{answer:#}");
 }
 
 #[test]

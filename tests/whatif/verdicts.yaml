@@ -23,7 +23,27 @@
 - { ask: "--set-image shop/deploy/web=registry.example.com/WEB::1", verdict: blocked }
 - { ask: --apply cases/pod-security.yaml, verdict: blocked, says: [baseline] }
 
+- { container: { securityContext: { runAsNonRoot: true, runAsUser: 7 } }, ask: --accept securityContext.runAsUser, verdict: noHarmFound }
+- { container: { ports: [{ name: old, containerPort: 8080 }, { name: http, containerPort: 9999 }] }, verdict: unsure, says: [containerPort] }
+- { pod: { resources: { limits: { memory: 130Mi } } }, verdict: noHarmFound, also: [no more than their new limits] }
+- objects: [{ apiVersion: v1, kind: LimitRange, metadata: { name: low }, spec: { limits: [{ type: Container, default: { memory: 128Mi } }] } }]
+  verdict: unsure
+  says: [default memory limit]
+- objects:
+  - apiVersion: apps/v1
+    kind: Deployment
+    metadata: { name: other }
+    spec:
+      selector: { matchLabels: { app: web, is: other } }
+      template: { metadata: { labels: { app: web, is: other } }, spec: { containers: [{ name: a, image: "other:1" }] } }
+  verdict: unsure
+  says: [now also leads to shop/other]
+
 # Objects that pods name.
+- objects:
+  - { apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: { name: web }, spec: { defaultBackend: { service: { name: web, port: { number: 8080 } } } } }
+  verdict: harm
+  says: [the port 8080 of Service shop/web]
 - { ask: --apply cases/service-account.yaml, verdict: unsure, says: [needs ServiceAccount shop/] }
 - pod: { serviceAccountName: web }
   objects: [{ apiVersion: v1, kind: ServiceAccount, metadata: { name: web } }]
@@ -50,6 +70,11 @@
 - { in: helm-cluster, ask: --apply cases/helm-upgrade.yaml, verdict: blocked, says: [stays Pending], also: [Helm has set all fields] }
 - { in: env-cluster, ask: --apply cases/env-change.yaml, verdict: harm, says: [Recreate] }
 
+- container: {}
+  objects:
+  - { apiVersion: v1, kind: Pod, metadata: { name: test, annotations: { helm.sh/hook: test } }, spec: { containers: [{ name: a, image: a, command: [wget] }] } }
+  verdict: noHarmFound
+
 # Outages.
 - { ask: --delete kube-system/ds/kube-proxy, verdict: harm, says: [the Service proxy] }
 - { ask: --drain n1, verdict: harm, says: [shop/worker has no ready pod for] }
@@ -64,6 +89,9 @@
 - objects: [{ apiVersion: v1, kind: ResourceQuota, metadata: { name: few }, spec: { hard: { pods: "2" } } }]
   verdict: harm
   says: [can't replace a pod, shop/few]
+- objects: [{ apiVersion: v1, kind: ResourceQuota, metadata: { name: tight }, spec: { hard: { pods: "5" } } }]
+  verdict: harm
+  says: [can't roll out, shop/tight]
 - { objects: [{ apiVersion: v1, kind: ResourceQuota, metadata: { name: many }, spec: { hard: { pods: "20" } } }], verdict: noHarmFound }
 - objects: [{ apiVersion: v1, kind: Namespace, metadata: { name: shop, labels: { pod-security.kubernetes.io/enforce: restricted } } }]
   verdict: harm

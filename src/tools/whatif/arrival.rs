@@ -11,6 +11,7 @@ use clustersim_protocol::wire::api::Propagation;
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
 use clustersim_scenario::manifest_files::{self, ManifestFile};
+use clustersim_scenario::plain;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::answer::{Class, Finding};
@@ -45,6 +46,11 @@ pub(super) struct Arrival {
     derived: SortedMap<Manager, SortedSet<Key>>,
     /// The objects that only the base has, and that their manager may delete.
     prunable: Vec<(Key, Manager)>,
+    /// The objects of an upgraded Helm release that the manifests lack, if there is no base. Each
+    /// has the number of objects of its release that they have.
+    left_out: Vec<(Key, usize)>,
+    /// How many paths were read.
+    reads: usize,
 }
 
 /// Whether an action applies or deletes objects.
@@ -57,9 +63,12 @@ impl Arrival {
     pub fn read(&mut self, path: &str, question: &Question) -> Result<Vec<ManifestFile>, Vec<InputError>> {
         let (mut files, skipped) = manifest_files::read_and_skip(path, question.recursive)?;
         self.skipped.extend(skipped.into_iter().map(|(file, why)| (file, why.to_string())));
+        self.reads += 1;
         for file in &mut files {
+            file.documents.retain(|document| !plain::is_idle_hook(document));
             let shown = file.shown.clone();
             for object in file.objects_mut() {
+                rename_hook(object, self.reads);
                 let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default().to_owned();
                 let is_named = !text("metadata.namespace").is_empty();
                 let has_namespace = is_named || question.namespace.is_some();
@@ -70,10 +79,11 @@ impl Arrival {
                     has_namespace,
                 });
                 if let Some(namespace) = question.namespace.as_ref().filter(|_| !is_named) {
-                    set_namespace(object, namespace);
+                    set_in_metadata(object, "namespace", namespace);
                 }
             }
         }
+        files.retain(|file| !file.documents.is_empty());
         Ok(files)
     }
 
@@ -97,9 +107,17 @@ impl Arrival {
         self.derive_old_manifests(plan, &old, &new);
         let deleted: Vec<Key> =
             changes.iter().flat_map(|it| &it.steps).flat_map(|it| targets(&plan.steps[*it as usize].action)).collect();
+        let installed =
+            || plan.imported.iter().flat_map(|it| &it.objects).filter_map(|it| Some((it, managed::release(it)?)));
+        let upgraded: Vec<_> =
+            installed().filter(|(it, _)| base.is_none() && new.contains_key(&it.key())).map(|it| it.1).collect();
+        for (object, release) in installed().filter(|(it, _)| !managed::is_kept(it) && !deleted.contains(&it.key())) {
+            let given = upgraded.iter().filter(|other| **other == release).count();
+            self.left_out.extend((given > 0).then(|| (object.key(), given)));
+        }
         for (key, manifest) in old.iter().filter(|(key, _)| !new.contains_key(*key) && !deleted.contains(key)) {
             let live = plan.manifests().find(|object| object.key() == *key).and_then(Manager::of);
-            let is_kept = manifest.meta().annotation("helm.sh/resource-policy").is_some_and(|it| it == "keep");
+            let is_kept = managed::is_kept(manifest);
             // A manifest of another release shows nothing about this one.
             let release =
                 |it: &Object| (it.meta().namespace.clone(), it.meta().label("app.kubernetes.io/instance").cloned());
@@ -147,13 +165,23 @@ impl Arrival {
     }
 }
 
-fn set_namespace(object: &mut Node, namespace: &str) {
+/// Helm creates the Job or pod of a hook anew for each upgrade, so it gets a name of its own.
+fn rename_hook(object: &mut Node, number: usize) {
+    let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default();
+    let is_hook = object.at("metadata.annotations").is_some_and(|all| all.get("helm.sh/hook").is_some());
+    if is_hook && ["Job", "Pod"].contains(&text("kind")) && !text("metadata.name").is_empty() {
+        let name: String = text("metadata.name").chars().take(54).collect();
+        set_in_metadata(object, "name", &format!("{name}-hook{number}"));
+    }
+}
+
+fn set_in_metadata(object: &mut Node, field: &str, value: &str) {
     let Value::Map(fields) = &mut object.value else { return };
     let meta = fields.iter_mut().find(|entry| entry.key == "metadata").map(|entry| &mut entry.node);
     let Some(Node { value: Value::Map(meta), place }) = meta else { return };
-    meta.retain(|entry| entry.key != "namespace");
-    let node = Node { value: Value::String(namespace.to_owned()), place: *place };
-    meta.push(Entry { key: "namespace".to_owned(), key_place: *place, node });
+    meta.retain(|entry| entry.key != field);
+    let node = Node { value: Value::String(value.to_owned()), place: *place };
+    meta.push(Entry { key: field.to_owned(), key_place: *place, node });
 }
 
 impl Experiment {
@@ -174,6 +202,11 @@ impl Comparison<'_> {
         }
         for key in self.with.written.iter().filter(|key| self.with.old(key).is_none()) {
             found.extend(self.twin(key).or_else(|| self.assumed_namespace(key)));
+        }
+        for (key, _) in arrival.left_out.iter().filter(|(_, given)| *given > 1) {
+            let why = Explanation::new("the manifests have other objects of its Helm release, but not this one")
+                .instead(format!("add --delete {} if the chart drops it, or --base", super::change::object_name(key)));
+            found.push(Finding::new(Class::Unknown, key, format!("Helm may delete {key}"), why));
         }
         for (key, manager) in &arrival.prunable {
             let why =
@@ -206,7 +239,9 @@ impl Comparison<'_> {
     }
 
     pub(super) fn arrival_assumptions(&self) -> Vec<Assumption> {
-        let mut all = Vec::new();
+        let alone = self.experiment.arrival.left_out.iter().filter(|(_, given)| *given == 1);
+        let names: SortedSet<String> = alone.map(|(key, _)| key.to_string()).collect();
+        let mut all = Vec::from_iter((!names.is_empty()).then(|| ("the Helm chart still has {}".to_owned(), names)));
         for (manager, keys) in &self.experiment.arrival.derived {
             let names: SortedSet<String> =
                 keys.iter().filter(|key| self.with.written.contains(*key)).map(path_name).collect();

@@ -38,7 +38,7 @@ impl Comparison<'_> {
         if !self.with.lost_nodes.is_empty() {
             all.push("lost nodes don't return, and nothing deletes their Node objects".to_owned());
             if experiment.plan.imported.is_some() && self.stopped_control_plane().is_none() {
-                all.push("the control plane keeps working".to_owned());
+                all.push("the control plane keeps working while it has most of its nodes".to_owned());
             }
         }
         if experiment.own_end.is_some() {

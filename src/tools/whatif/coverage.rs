@@ -53,7 +53,7 @@ impl<'c> Coverage<'c> {
         found.into_iter().collect()
     }
 
-    /// Whether a Service or a budget, as `kind` says, selects this pod or the pods of this workload.
+    /// Whether an object of this kind selects this pod, or the pods of this workload.
     pub fn has(&self, kind: Kind, object: &Object) -> bool {
         let Some(labels) = object.pod_labels() else { return false };
         let mut candidates =

@@ -6,6 +6,7 @@ use std::cell::OnceCell;
 use clustersim_base::SortedSet;
 use clustersim_objects::imported::REDACTED;
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
+use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_report::model::path_name;
@@ -20,7 +21,7 @@ use super::experiment::targets;
 use super::play::Unplayable;
 use super::{Comparison, state};
 
-const REPLACE: &str = "replace a pod";
+const UNMASK: &str = "give the old manifests with --base, or use the dump itself";
 /// The kinds that decide whether the pods of their namespace are admitted.
 const ADMITTING: [&str; 4] = ["Namespace", "ResourceQuota", "LimitRange", "ServiceAccount"];
 
@@ -78,6 +79,10 @@ impl Comparison<'_> {
         let namespaces: SortedSet<&str> =
             admitting.map(|key| if key.kind() == Kind::Namespace { key.name() } else { key.namespace() }).collect();
         let has_nodes = written.iter().any(|key| key.kind() == Kind::Node && self.end.get(key).is_some());
+        let loses_labels = written.iter().any(|key| {
+            let old = self.with.old(key).and_then(Object::pod_labels);
+            old.is_some() && old != state::get(self.end, key).and_then(Object::pod_labels)
+        });
         let is_untested = |(key, object): &(&Key, &Object)| {
             let Some(spec) = object.pod_spec() else { return false };
             let runtime = spec.rest.get("runtimeClassName").and_then(|it| it.as_str());
@@ -88,8 +93,13 @@ impl Comparison<'_> {
             };
             let is_updated =
                 written.contains(*key) && self.with.old(key).is_none_or(|old| !state::same_template(old, object));
-            let waits = key.kind() == Kind::CronJob || waits_for_deletions(object);
-            (is_updated && waits) || namespaces.contains(key.namespace()) || written.iter().any(is_named) || has_nodes
+            let waits = key.kind() == Kind::CronJob || waits_for_deletions(object) || has_partition(object);
+            let needs_others = spec.affinity.iter().flat_map(|it| &it.pod_affinity).any(|it| !it.required.is_empty());
+            (is_updated && waits)
+                || (needs_others && loses_labels)
+                || namespaces.contains(key.namespace())
+                || written.iter().any(is_named)
+                || has_nodes
         };
         match written.is_empty() {
             true => Vec::new(),
@@ -108,6 +118,10 @@ impl Comparison<'_> {
             let job = Object::from_json_as(Kind::Job, job).ok()?;
             let key = job.key();
             return Some((Action::Apply(vec![job.into()]), key));
+        }
+        if has_partition(object) && self.with.written.contains(key) {
+            let fields = json!({ "spec": { "updateStrategy": { "rollingUpdate": { "partition": 0 } } } });
+            return Some((Action::Patch { key: key.clone(), fields }, key.clone()));
         }
         let pod = self.end.pods(key).find(|pod| pod.is_active() && pod.is_ready() && !self.is_on_lost_node(pod))?;
         let pod = Key::pod(key.namespace(), &pod.meta.name);
@@ -134,11 +148,28 @@ impl Comparison<'_> {
         Err(Box::new(Finding::new(Class::Unknown, "next-pod", summary, Explanation::new(cause))))
     }
 
-    /// The workloads that run now, but can't create another pod.
+    /// The workloads that run now, but can't create another pod. A roll-out needs more of a quota
+    /// than a replacement does.
     pub(super) fn without_next_pod(&self) -> Vec<Finding> {
         let tests = self.untested().into_iter().filter_map(|(key, object)| Some((key, self.next_pod(key, object)?)));
-        let (workloads, (actions, shown_by)): (Vec<&Key>, (Vec<Action>, Vec<Key>)) = tests.unzip();
-        let later = match self.follow_up(REPLACE, &actions, true) {
+        let found = self.unable("replace a pod", tests.collect());
+        if !found.is_empty() {
+            return found;
+        }
+        let quotas =
+            self.with.written.iter().filter(|it| it.kind() == Kind::ResourceQuota && self.end.get(it).is_some());
+        let namespaces: SortedSet<&str> = quotas.map(Key::namespace).collect();
+        let limited = state::all(self.end, Kind::Deployment).filter(|(key, _)| namespaces.contains(key.namespace()));
+        self.unable(
+            "roll out",
+            limited.map(|(key, _)| (key, (Action::Restart { key: key.clone() }, key.clone()))).collect(),
+        )
+    }
+
+    /// The workloads that lack pods after their test. `what` says what the tests do.
+    fn unable(&self, what: &str, tests: Vec<(&Key, (Action, Key))>) -> Vec<Finding> {
+        let (workloads, (actions, shown_by)): (Vec<&Key>, (Vec<Action>, Vec<Key>)) = tests.into_iter().unzip();
+        let later = match self.follow_up(what, &actions, true) {
             Ok(later) => later,
             Err(unknown) => return vec![*unknown],
         };
@@ -148,13 +179,13 @@ impl Comparison<'_> {
                 [Class::Blocked, Class::MissingReplicas].contains(&it.would_be) && it.subject == shown_by.to_string()
             };
             let finding = later.iter().find(is_lacking)?;
-            let anyway = || anyway.get_or_init(|| self.follow_up(REPLACE, &actions, false).unwrap_or_default());
+            let anyway = || anyway.get_or_init(|| self.follow_up(what, &actions, false).unwrap_or_default());
             if !self.with.written.contains(key) && anyway().iter().any(|it| is_lacking(&it)) {
                 return None;
             }
             let summary = match key.kind() == Kind::CronJob {
                 true => format!("the next Job of {} does not run", path_name(key)),
-                false => format!("{} can't replace a pod from now on", path_name(key)),
+                false => format!("{} can't {what} from now on", path_name(key)),
             };
             let class = finding.class.max(Class::Latent);
             let remedy = finding.remedy.as_ref().map(|it| Remedy::Other(it.to_string()));
@@ -175,6 +206,21 @@ impl Comparison<'_> {
         applied.filter(|key| !base.contains(key) && self.with.old(key).is_some_and(has_masked_values)).collect()
     }
 
+    /// The applied workloads whose commands may differ from masked ones.
+    pub(super) fn masked_commands(&self) -> Option<Finding> {
+        let has_masked_command = |key: &&Key| {
+            let spec = self.with.old(key).and_then(Object::pod_spec).into_iter();
+            let containers = spec.flat_map(|spec| spec.containers.iter().chain(&spec.init_containers));
+            let mut words = containers.flat_map(|it| ["command", "args"].map(|field| it.rest.get(field))).flatten();
+            words.any(|words| words.to_string().contains(REDACTED))
+        };
+        let names: Vec<String> = self.masked().iter().filter(has_masked_command).map(path_name).collect();
+        names.first()?;
+        let summary = format!("whether the command of {} changes is not known", listed(names.into_iter()));
+        let why = Explanation::new("the import has masked a part of it").instead(UNMASK);
+        Some(Finding::new(Class::Unknown, "masked-commands", summary, why))
+    }
+
     /// Harm from the roll-outs that would follow if masked values differed from the manifests'.
     pub(super) fn hidden_roll_outs(&self) -> Option<Finding> {
         let is_same = |key: &Key| {
@@ -190,10 +236,14 @@ impl Comparison<'_> {
         let harm = later.iter().find(|finding| finding.class.verdict() <= Verdict::Harm)?;
         let summary =
             format!("whether {} rolls out is not known, since values are masked", listed(hidden.iter().map(path_name)));
-        let why = Explanation::new(format!("if one of them differs, {}", harm.summary))
-            .instead("give the old manifests with --base, or use the dump itself");
+        let why = Explanation::new(format!("if one of them differs, {}", harm.summary)).instead(UNMASK);
         Some(Finding::new(Class::Unknown, "masked-values", summary, why))
     }
+}
+
+/// Whether a StatefulSet keeps its first pods at an old template.
+fn has_partition(workload: &Object) -> bool {
+    workload.kind() == Kind::StatefulSet && workload.to_json().int("spec.updateStrategy.rollingUpdate.partition") > 0
 }
 
 /// Whether a new template reaches only the pods that someone deletes.

@@ -1,6 +1,7 @@
 //! Objects that Helm, Argo CD or Flux manage. These tools remove the fields that the old manifest
-//! had and the new one lacks. A dump doesn't have the old manifest, so it is derived from the object.
+//! had and the new one lacks. A dump lacks the old manifest, so it is derived from the object.
 
+use clustersim_base::Name;
 use clustersim_objects::imported::LAST_APPLIED;
 use clustersim_objects::{Kind, Object};
 use serde_json::Value;
@@ -49,6 +50,17 @@ pub fn has_last_applied(object: &Object) -> bool {
     meta.annotation(LAST_APPLIED).is_some() && !is_stale
 }
 
+/// The namespace and name of the Helm release that has installed an object.
+pub fn release(live: &Object) -> Option<[&Name; 2]> {
+    let meta = Some(live.meta()).filter(|meta| meta.controller().is_none())?;
+    Some([meta.annotation("meta.helm.sh/release-namespace")?, meta.annotation("meta.helm.sh/release-name")?])
+}
+
+/// Whether Helm keeps an object that its chart no longer has.
+pub fn is_kept(object: &Object) -> bool {
+    object.meta().annotation("helm.sh/resource-policy").is_some_and(|it| it == "keep")
+}
+
 /// Fields that the cluster or kubectl set, whatever the manifest has.
 const SET_BY_OTHERS: [&str; 13] = [
     "/spec/clusterIP",
@@ -73,12 +85,20 @@ pub fn old_manifest(live: &Object, new: &Object, is_autoscaled: bool) -> Option<
         return None;
     }
     let mut json = live.to_json();
-    json["metadata"] = serde_json::json!({});
+    // Controllers add annotations of their own, but none that configures a load balancer.
+    let annotations = live.meta().annotations.iter().filter(|(key, _)| key.contains("load-balancer"));
+    let annotations: serde_json::Map<String, Value> =
+        annotations.map(|(key, value)| (key.to_string(), value.as_str().into())).collect();
+    json["metadata"] = serde_json::json!({ "annotations": annotations });
     for pointer in SET_BY_OTHERS.into_iter().chain(is_autoscaled.then_some("/spec/replicas")) {
         let (outer, field) = pointer.rsplit_once('/')?;
         if let Some(Value::Object(fields)) = json.pointer_mut(outer) {
             fields.remove(&field.replace("~1", "/"));
         }
+    }
+    if let Some(Value::Object(meta)) = json.pointer_mut("/spec/template/metadata") {
+        // An empty map would take the annotations of others with it.
+        meta.retain(|_, value| value.as_object().is_none_or(|fields| !fields.is_empty()));
     }
     keep_defaults(&mut json, &new.to_json());
     Some(json)

@@ -3,11 +3,15 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | [`change`], [`experiment`] | the changes become steps and faults without a time |
-//! | `play`, `motion` | begins each of them when the cluster is steady, and ends the run |
-//! | `gauges`, `requests` | what is measured in both runs |
-//! | `blocked`, `harm`, `unknown`, `webhooks` | the findings of one seed |
-//! | `causes`, `growth` | why pods are missing, and whether more nodes would help |
+//! | [`change`], [`experiment`], [`node_changes`], `bad_image` | the changes become steps and faults without a time |
+//! | `arrival`, `managed` | how manifests reach the cluster |
+//! | `runs`, `unchanged`, `trial`, [`each`] | which runs are simulated |
+//! | `play`, `motion` | begins each change when the cluster is steady, and ends the run |
+//! | `gauges`, `requests`, `coverage` | what is measured in both runs |
+//! | `blocked`, `harm`, `failures`, `control_plane`, `system` | the harm in one seed |
+//! | `later`, `later_pods` | the harm to the next drain or pod |
+//! | `unknown`, `fields`, `references`, `services`, `webhooks`, `reviewers` | what is not known |
+//! | `causes`, `growth`, [`advice`] | why pods are missing, and what helps |
 //! | [`answer`], `assumptions` | the verdict over all seeds |
 //! | [`text`], [`markdown`], [`picture`] | the outputs |
 //!
@@ -42,6 +46,7 @@ mod references;
 mod requests;
 mod reviewers;
 mod runs;
+mod services;
 mod state;
 mod system;
 pub mod text;

@@ -115,8 +115,8 @@ pub struct Player<'e> {
 }
 
 impl<'e> Player<'e> {
-    /// Simulates until the first change can begin, and lets `rest` go on. If heartbeats were counted
-    /// that should have been simulated, both start again.
+    /// Simulates until the first change can begin, and lets `rest` go on. If heartbeats were
+    /// counted that should have been simulated, both start again.
     pub fn simulate<T>(
         experiment: &'e Experiment,
         plan: &Plan,
@@ -333,7 +333,12 @@ impl<'e> Player<'e> {
             if new.as_ref().is_some_and(|it| it.pod_spec().is_some()) && generation(&old) != generation(&new) {
                 self.goals.insert(key.clone());
             }
-            if old != new {
+            let without_status = |object: &Option<Arc<Object>>| {
+                let mut json = object.as_ref()?.to_json();
+                json["status"].take();
+                Some(json)
+            };
+            if old != new && without_status(&old) != without_status(&new) {
                 self.written.insert(key);
             }
         }

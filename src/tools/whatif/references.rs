@@ -3,7 +3,7 @@
 
 use clustersim_base::SortedSet;
 use clustersim_objects::pod::pull_secrets;
-use clustersim_objects::print::look::Look;
+use clustersim_objects::print::look::{Look, plain};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_report::model::path_name;
 use serde_json::Value;
@@ -12,7 +12,7 @@ use super::answer::{Class, Finding};
 use super::causes::Explanation;
 use super::{Comparison, state};
 
-/// An object that another one needs, or one key of its data.
+/// An object that another one needs, or one of its keys or ports.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Need {
     object: Key,
@@ -31,7 +31,11 @@ fn needs(object: &Object) -> Vec<Need> {
         let json = object.to_json();
         let paths = json.list("spec.rules").iter().flat_map(|rule| rule.list("http.paths"));
         let backends = paths.map(|path| &path["backend"]).chain([json.at("spec.defaultBackend")]);
-        return backends.filter_map(|it| it["service"]["name"].as_str()).map(|it| need("Service", it, None)).collect();
+        let port = |service: &Value| service["port"].get("number").map_or_else(|| service.plain("port.name"), plain);
+        let services = backends.filter_map(|it| Some((it["service"]["name"].as_str()?, port(&it["service"]))));
+        return services
+            .flat_map(|(name, port)| [None, Some(&*port)].map(|port| need("Service", name, port)))
+            .collect();
     }
     let Some(spec) = object.pod_spec() else { return Vec::new() };
     let mut all: Vec<Need> = spec.references().iter().map(|it| need(it.kind.name(), &it.name, None)).collect();
@@ -45,6 +49,14 @@ fn needs(object: &Object) -> Vec<Need> {
     for (kind, variable, volume) in
         [("ConfigMap", "configMapKeyRef", "configMap"), ("Secret", "secretKeyRef", "secret")]
     {
+        let mounts = spec.containers.iter().chain(&spec.init_containers).filter_map(|it| it.rest.get("volumeMounts"));
+        for mount in mounts.flat_map(|it| it.list("")).filter(|it| !it.text("subPath").is_empty()) {
+            let source =
+                spec.volumes.iter().find(|it| it.name == *mount.text("name")).and_then(|it| it.rest.get(volume));
+            let source = source.filter(|it| !it.flag("optional") && it.list("items").is_empty());
+            let name = source.and_then(|it| it["name"].as_str().or(it["secretName"].as_str()));
+            all.extend(name.map(|name| need(kind, name, Some(mount.text("subPath")))));
+        }
         let projected = spec.volumes.iter().filter_map(|it| it.rest.get("projected")).flat_map(|it| it.list("sources"));
         let volumes = spec.volumes.iter().filter_map(|it| it.rest.get(volume)).chain(projected.map(|it| &it[volume]));
         for source in variables.iter().map(|it| &it[variable]).chain(volumes).filter(|it| !it.flag("optional")) {
@@ -60,6 +72,7 @@ fn needs(object: &Object) -> Vec<Need> {
 fn has_entry(object: &Object, entry: &str) -> bool {
     let json = object.to_json();
     ["data", "binaryData", "stringData"].iter().any(|field| json[field].get(entry).is_some())
+        || json.list("spec.ports").iter().any(|port| port.plain("port") == entry || port.text("name") == entry)
 }
 
 impl Comparison<'_> {
@@ -89,7 +102,8 @@ impl Comparison<'_> {
     fn missing_reference(&self, user: &Key, need: &Need, was_used: bool) -> Option<Finding> {
         let (Need { object: needed, entry }, name) = (need, path_name(user));
         let is_written = self.with.written.contains(needed);
-        let what = entry.as_ref().map_or_else(|| needed.to_string(), |entry| format!("the key {entry} of {needed}"));
+        let part = if needed.kind() == Kind::Service { "port" } else { "key" };
+        let what = entry.as_ref().map_or_else(|| needed.to_string(), |entry| format!("the {part} {entry} of {needed}"));
         let effect = if needed.kind() == Kind::Service { "its requests fail" } else { "real pods can't start" };
         let why = Explanation::new(format!("{effect} without it"));
         if let Some(object) = state::get(self.end, needed) {
@@ -105,7 +119,7 @@ impl Comparison<'_> {
                 Class::Latent
             };
             let summary = format!("{name} needs {what}, which does not have it");
-            let finding = Finding::new(class, user, summary, why.instead(format!("add the key to {needed} first")));
+            let finding = Finding::new(class, user, summary, why.instead(format!("add the {part} to {needed} first")));
             return (!has_entry(object, entry)).then(|| finding.of(user, &[user]).named(path_name(needed)));
         }
         let (fate, instead) = match (is_written, self.experiment.plan.imported.is_some()) {

@@ -94,12 +94,20 @@ impl Comparison<'_> {
     /// A workload that is deleted, or that leaves nodes which stay.
     fn removed(&self, key: &Key, old: &Object) -> Option<Finding> {
         let (new, name) = (state::get(self.end, key), path_name(key));
-        if old.pods() == 0 && key.kind() != Kind::DaemonSet || new.is_some() && !self.with.written.contains(key) {
+        let is_changed = new.is_none() || self.with.written.contains(key);
+        if key.kind() != Kind::DaemonSet && (old.pods() == 0 || !is_changed) {
             return None;
         }
         let ended = self.with.touched.get(key)?.ended.iter().filter_map(|pod| self.with.old(pod)?.as_pod());
         let runs_on = |node: &str| self.end.pods(key).any(|pod| pod.node.as_deref() == Some(node));
         let left = ended.filter_map(|pod| pod.node.as_ref()).filter(|node| state::node(self.end, node).is_some());
+        // A taint may end the pods of an unchanged DaemonSet. That matters if others stay.
+        let is_in_use = |node: &str| {
+            let pods = || state::pods(self.end).filter(|(_, pod)| pod.node.as_deref() == Some(node) && pod.is_active());
+            let is_daemon = |pod: &Key| self.end.workload_of_pod(pod).is_some_and(|it| it.kind() == Kind::DaemonSet);
+            !self.with.lost_nodes.contains(node) && pods().any(|(key, pod)| !is_daemon(key) && !pod.spec.host_network)
+        };
+        let left = left.filter(|node| is_changed || (!runs_on(node) && is_in_use(node)));
         let fate = match new {
             None => "is deleted".to_owned(),
             Some(new) if key.kind() != Kind::DaemonSet => (new.pods() == 0).then(|| "is scaled to 0".to_owned())?,
@@ -111,7 +119,7 @@ impl Comparison<'_> {
         let Some(part) = Part::of(old) else {
             let why = Explanation::new("it is a part of the system, and what depends on it is not known");
             // A workload without any pod is harm anyway.
-            return (is_of_system(key) && self.end.tally(key).ready > 0)
+            return (is_changed && is_of_system(key) && self.end.tally(key).ready > 0)
                 .then(|| Finding::new(Class::Unknown, key, format!("{name} {fate}"), why));
         };
         let (what, effect) = part.words();
@@ -129,11 +137,11 @@ impl Comparison<'_> {
 
     /// A component whose configuration is changed.
     fn configured(&self, key: &Key, old: &Object) -> Option<Finding> {
-        self.with.written.iter().find(|written| written.namespace() == key.namespace() && *written != key)?;
+        self.with.actions().find(|action| super::arrival::changes_manifests(action))?;
         let (what, effect) = Part::of(old)?.words();
         let mut needed =
             old.pod_spec()?.references().into_iter().map(|it| Key::new(it.kind, key.namespace(), &it.name));
-        let needed = needed.find(|it| self.with.written.contains(it))?;
+        let needed = needed.find(|it| self.with.written.contains(it) || self.masked().contains(it))?;
         let summary = format!("{needed} configures {what}, {}", path_name(key));
         Some(Finding::new(
             Class::Unknown,

@@ -21,6 +21,8 @@ impl Comparison<'_> {
         found.extend(self.replaced_control_plane());
         found.extend(self.missing_references());
         found.extend(self.unknown_fields());
+        found.extend(self.changed_services());
+        found.extend(self.masked_commands());
         found.extend(self.webhooks());
         found.extend(self.absent_kinds());
         let is_moving = !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none();

@@ -13,7 +13,7 @@ use super::classes::{self, FieldClass};
 pub struct Changed {
     /// For example `spec.template.spec.containers[web].command`.
     pub path: String,
-    /// The last parts of the path, which tell people what it is: `command`, `readinessProbe.httpGet`.
+    /// The last parts of the path: `command`, `readinessProbe.httpGet`.
     pub name: String,
     /// Whether it is assumed to work. Otherwise it is unknown.
     pub is_assumed: bool,
@@ -64,9 +64,11 @@ impl Walk {
             return self.fields(of, at, old, new);
         }
         let (mut old, new) = (elements(old), elements(new));
+        let is_free = |name: &String| name.parse::<usize>().is_ok() || new.iter().all(|(other, _)| other != name);
         for (id, element) in &new {
             let same = old.iter().position(|(other, _)| other == id);
-            let same = same.or_else(|| old.iter().position(|(_, other)| has_same_number(other, element)));
+            let same =
+                same.or_else(|| old.iter().position(|(name, other)| is_free(name) && has_same_number(other, element)));
             let before = same.map_or(&Value::Null, |at| old.remove(at).1);
             let path = format!("{at}[{id}]");
             // Whether its program ever ends is not known.

@@ -3,10 +3,11 @@
 
 mod classes;
 mod difference;
+mod limits;
 
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::print::look::Look;
-use clustersim_objects::{Container, Key, Kind, Object, Quantity};
+use clustersim_objects::{Container, Key, Kind, Object};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
 use clustersim_simulator::engine::imported::ADMISSION_GROUP;
@@ -21,15 +22,6 @@ use super::{Comparison, state, system};
 const ONLY_NAMED: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "RuntimeClass"];
 /// Kinds without behaviour that no pod depends on.
 const INERT: [&str; 4] = ["Event", "PodTemplate", "CertificateSigningRequest", "Ingress"];
-
-/// A limit that is lower than before, or new.
-struct Lowered<'o> {
-    container: &'o Container,
-    resource: &'o str,
-    limit: Quantity,
-    /// The limit and the request before.
-    old: [Option<Quantity>; 2],
-}
 
 impl Comparison<'_> {
     /// The objects that the changes have created or altered, with their versions before.
@@ -49,7 +41,9 @@ impl Comparison<'_> {
             found.extend(self.doubtful_limit(key, old, new));
             found.extend(self.unknown_scaling(key, old, new));
             found.extend(self.stopped_autoscaler(key, old, new));
-            found.extend(self.redirected(key, old, new));
+            found.extend(self.doubtful_default(key, old, new));
+            found.extend(shared_port(key, old, new));
+            found.extend(changed_immutable(key, old, new));
         }
         for (name, mut places) in by_name {
             let (first, path) = places[0].clone();
@@ -79,7 +73,7 @@ impl Comparison<'_> {
                     false => settings.insert(path_name(key)),
                 };
             }
-            limits.extend(lowered(old, new).next().filter(|_| !self.knows_usage(key)).map(|_| path_name(key)));
+            limits.extend(self.has_untested_limit(key, old, new).then(|| path_name(key)));
         }
         let all = [
             ("the programs of {} work with their changed settings", settings),
@@ -87,30 +81,6 @@ impl Comparison<'_> {
             ("the containers of {} need no more than their new limits", limits),
         ];
         all.into_iter().filter(|(_, names)| !names.is_empty()).map(|(text, names)| (text.to_owned(), names)).collect()
-    }
-
-    fn knows_usage(&self, workload: &Key) -> bool {
-        self.behaviour(workload).is_some_and(|it| {
-            it.usage.memory.is_some() || it.containers.values().any(|container| container.usage.memory.is_some())
-        })
-    }
-
-    /// Without measurements, only a first limit that covers the old request is assumed to suffice.
-    fn doubtful_limit(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-        let is_doubtful = |it: &Lowered| {
-            let covers_request = matches!(it.old, [None, Some(request)] if request <= it.limit);
-            !(covers_request || (it.resource == "memory" && self.knows_usage(key)))
-        };
-        let Lowered { container, resource, limit, old } = lowered(old, new).find(is_doubtful)?;
-        let before = match old {
-            [Some(limit), _] => format!("could use {limit}"),
-            [None, Some(request)] => format!("requested {request}"),
-            [None, None] => "had no limit".to_owned(),
-        };
-        let summary = format!("the {resource} limit of {} may be too low", path_name(key));
-        let cause =
-            format!("the container {} {before}, and now gets at most {limit}; its need is not known", container.name);
-        Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)).named("limits"))
     }
 
     /// A workload that loses the requests from which its autoscaler computes the utilization.
@@ -130,18 +100,6 @@ impl Comparison<'_> {
         Some(Finding::new(Class::Latent, autoscaler, format!("{autoscaler} stops scaling"), why).of(key, &[key]))
     }
 
-    /// A Service whose new selector leads to pods of other workloads.
-    fn redirected(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-        let old = old.filter(|_| key.kind() == Kind::Service)?;
-        let [before, after] = [old, new].map(|service| self.coverage.behind(std::iter::once(service)));
-        let gained: Vec<String> = after.iter().filter(|it| !before.contains(it)).map(|it| path_name(it)).collect();
-        let is_served = !before.is_empty();
-        (is_served && !gained.is_empty()).then(|| {
-            let summary = format!("the Service {} now leads to {}", path_name(key), listed(gained.into_iter()));
-            Finding::new(Class::Unknown, key, summary, Explanation::new("whether they serve its clients is not known"))
-        })
-    }
-
     /// An autoscaler whose decisions change. A dump has no load to simulate them with.
     fn unknown_scaling(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
         let target = &new.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
@@ -159,8 +117,43 @@ impl Comparison<'_> {
     }
 }
 
-fn changed(old: Option<&Object>, new: &Object) -> impl Iterator<Item = Changed> {
-    difference::between(old, new).into_iter().flatten()
+fn changed(old: Option<&Object>, new: &Object) -> impl Iterator<Item = Changed> + use<> {
+    // `runAsNonRoot` depends on the image only if the manifest names no user.
+    let has_user = |context: Option<&serde_json::Value>| context.is_some_and(|it| it.int("runAsUser") > 0);
+    let names_users = new.pod_spec().is_some_and(|spec| has_user(spec.rest.get("securityContext")))
+        || containers(new).all(|it| has_user(it.rest.get("securityContext")));
+    let all = difference::between(old, new).into_iter().flatten();
+    all.filter(move |it| !(names_users && it.name == "securityContext.runAsNonRoot"))
+}
+
+/// Two containers of a pod that begin to list the same port. They share one address.
+fn shared_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let shared = |object: &Object| {
+        let (mut owners, mut twice) = (SortedMap::new(), SortedSet::new());
+        let spec = object.pod_spec().into_iter();
+        for container in
+            spec.flat_map(|it| it.init_containers.iter().filter(|it| it.is_sidecar()).chain(&it.containers))
+        {
+            for port in &container.ports {
+                let owner = owners.insert((port.container_port, port.protocol.clone()), container.name.clone());
+                twice.extend(owner.filter(|it| *it != container.name).map(|_| port.container_port));
+            }
+        }
+        twice
+    };
+    let before = old.map(shared).unwrap_or_default();
+    let port = shared(new).into_iter().find(|port| !before.contains(port))?;
+    let summary = format!("two containers of {} list the port {port}", path_name(key));
+    Some(Finding::new(Class::Unknown, key, summary, Explanation::new("only one can listen on it")).named("ports"))
+}
+
+/// A ConfigMap or Secret whose data the real API server does not let change.
+fn changed_immutable(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let [old, new] = [old.filter(|it| matches!(it, Object::Data(_)))?, new].map(Object::to_json);
+    let differs = ["data", "binaryData", "immutable"].iter().any(|field| old[field] != new[field]);
+    let why = Explanation::new("it is immutable").instead("create it under a new name");
+    (old.flag("immutable") && differs)
+        .then(|| Finding::new(Class::Blocked, key, format!("the change of {key} is refused"), why))
 }
 
 /// An object of a built-in kind that is only stored, although pods can depend on it.
@@ -185,18 +178,6 @@ fn unknown_kind(key: &Key) -> Option<Finding> {
 
 fn containers(object: &Object) -> impl Iterator<Item = &Container> {
     object.pod_spec().into_iter().flat_map(|spec| spec.containers.iter().chain(&spec.init_containers))
-}
-
-fn lowered<'o>(old: Option<&'o Object>, new: &'o Object) -> impl Iterator<Item = Lowered<'o>> {
-    let pairs = containers(new).filter_map(move |it| Some((it, containers(old?).find(|old| old.name == it.name)?)));
-    pairs.flat_map(|(container, old)| {
-        let limits = container.resources.limits.iter();
-        let limits = limits.filter(|(name, limit)| old.resources.limits.get(*name).is_none_or(|old| *limit < old));
-        limits.map(move |(name, limit)| {
-            let old = [&old.resources.limits, &old.resources.requests].map(|all| all.get(name).copied());
-            Lowered { container, resource: name, limit: *limit, old }
-        })
-    })
 }
 
 /// The probes that ask a port which no container lists, as container, probe and port.
