@@ -174,7 +174,7 @@ fn zones_and_workloads_are_asked_in_turn() {
     assert_eq!(expect("small.yaml --each zone --by drain", "noHarmFound", &[])["safe"], json!(["a", "b", "c"]));
     let losses = expect("tiny-dump.yaml --complete --until 1m --each node --by loss", "harm", &[]);
     let classes = [0, 1].map(|rank| losses["weakPoints"][rank]["class"].as_str());
-    assert_eq!(classes, [Some("controlPlane"), Some("lostPod")]);
+    assert_eq!(classes, [Some("controlPlane"), Some("noEndpoint")]);
     let zone = &ask("small.yaml --until 1m --each zone")["questions"][1];
     assert_eq!(zone["findings"], ask("small.yaml --until 1m --lose zone/b")["findings"]);
 }

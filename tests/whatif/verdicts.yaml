@@ -70,10 +70,7 @@
 - { in: helm-cluster, ask: --apply cases/helm-upgrade.yaml, verdict: blocked, says: [stays Pending], also: [Helm has set all fields] }
 - { in: env-cluster, ask: --apply cases/env-change.yaml, verdict: harm, says: [Recreate] }
 
-- container: {}
-  objects:
-  - { apiVersion: v1, kind: Pod, metadata: { name: test, annotations: { helm.sh/hook: test } }, spec: { containers: [{ name: a, image: a, command: [wget] }] } }
-  verdict: noHarmFound
+- { ask: -n shop --apply cases/helm-test.yaml, verdict: noHarmFound }
 
 # Outages.
 - { ask: --delete kube-system/ds/kube-proxy, verdict: harm, says: [the Service proxy] }

@@ -90,6 +90,7 @@ impl Comparison<'_> {
         let is_untried = |key: &&Key| {
             let is_updated = |new: &Object| with.old(key).is_none_or(|old| !state::same_template(old, new));
             state::get(self.end, key).is_some_and(|new| new.kind().has_rollouts() && is_updated(new))
+                && !with.goals.contains(*key)
                 && with.touched.get(*key).is_none_or(|touched| touched.created == 0)
         };
         [

@@ -84,7 +84,10 @@ impl Comparison<'_> {
         if !pending.is_empty() && !groups.iter().any(|group| group.is_outdated) {
             return Some(self.why_pending(workload, &pending, &finder.of_pod(&key_of(pending[0]), pending[0])?));
         }
-        let of_workload = groups.iter().any(|it| it.first.is_none()).then(|| finder.of_workloads().remove(workload));
+        // A roll-out may lack a pod although all old ones are available.
+        let lacks_pod =
+            groups.iter().any(|it| it.first.is_none()) || self.object(workload).is_some_and(state::is_rolling);
+        let of_workload = lacks_pod.then(|| finder.of_workloads().remove(workload));
         if let Some(Some(obstacle @ Obstacle::Refused { .. })) = &of_workload {
             return Some(self.why_refused(workload, obstacle));
         }
@@ -166,7 +169,7 @@ impl Comparison<'_> {
         if let Some(term) =
             apart.filter(|_| reasons.any(|it| matches!(it, Unfit::AntiAffinity | Unfit::AntiAffinityOfOthers)))
         {
-            let detail = Some(format!("one pod per {}", term.topology_key));
+            let detail = Some(format!("its anti-affinity allows one pod per {}", term.topology_key));
             why.cause = format!("{subject}: {}", Obstacle::Unschedulable { why: reasons.clone(), detail });
         }
         let why = self.unless_pool_grows(workload, why);

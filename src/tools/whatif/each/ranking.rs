@@ -52,6 +52,8 @@ pub struct Ranking {
     pub by: By,
     /// The changes that come first in each question.
     pub changes: Vec<String>,
+    /// The input that was not read, each with the reason.
+    pub skipped: Vec<String>,
     /// The gravest verdict of any question.
     pub verdict: Verdict,
     /// The gravest comes first.
@@ -123,6 +125,7 @@ impl Ranking {
             harmed: answer.harmed.clone(),
         };
         let questions: Vec<Case> = answers.iter().enumerate().map(case).collect();
+        let skipped = answers.first().map(|answer| answer.skipped.clone()).unwrap_or_default();
         let assumptions = assumptions::sentences(answers.iter().flat_map(|answer| &answer.assumed));
         let gravest = answers.swap_remove(weak_points.first().map_or(0, |first| first.question));
         Ranking {
@@ -137,6 +140,7 @@ impl Ranking {
             questions,
             unhealthy_before: gravest.unhealthy_before.clone(),
             assumptions,
+            skipped,
             seeds: gravest.seeds.iter().map(|seed| seed.seed).collect(),
             gravest,
         }

@@ -115,7 +115,8 @@ fn wrapped(text: &str, width: usize, indent: usize) -> Vec<String> {
 /// The text before the [`last_line`].
 pub fn text(ranking: &Ranking, verbose: bool) -> String {
     let (rows, names) = if verbose { (usize::MAX, usize::MAX) } else { (FEW_ROWS, FEW_NAMES) };
-    let mut lines = vec![ranking.headline()];
+    let mut lines: Vec<String> = some(&ranking.skipped, names).iter().map(|it| format!("Skipped: {it}")).collect();
+    lines.push(ranking.headline());
     if !ranking.changes.is_empty() {
         lines.extend(wrapped(&format!("First: {}", ranking.changes.join(", then ")), WIDTH, 7));
     }
@@ -186,7 +187,8 @@ fn table(ranking: &Ranking, points: &[WeakPoint], verbose: bool) -> Vec<String> 
 /// `command` repeats the question. The report begins and ends with an empty line, so that it can be
 /// appended to any file.
 pub fn markdown(ranking: &Ranking, command: &str) -> String {
-    let mut blocks = vec![format!("### {}", escaped(&ranking.headline()))];
+    let mut blocks = Vec::from_iter(list("Skipped", &ranking.skipped));
+    blocks.push(format!("### {}", escaped(&ranking.headline())));
     if !ranking.changes.is_empty() {
         blocks.push(format!("**First:** {}", escaped(&ranking.changes.join(", then "))));
     }

@@ -145,8 +145,7 @@ mod tests {
 
     #[test]
     fn the_table_has_only_fields_that_exist() {
-        let mut all = fields(Kind::MODELLED.into_iter());
-        visit(Type::named("autoscaling/v1", "HorizontalPodAutoscaler"), &mut all);
+        let all = fields(Kind::MODELLED.into_iter());
         let wrong: Vec<_> = TABLE.keys().filter(|field| !all.contains(*field)).collect();
         assert!(wrong.is_empty(), "{wrong:?}");
     }
