@@ -31,9 +31,9 @@ With --each, they come first in each question.
 
 Verdicts, the gravest first:
   BLOCKED   a change misses its own goal: a drain, a roll-out or a scale-up does not finish
-  HARM      a pod is lost for good, replicas are missing at the end, a Service has no ready
-            endpoint, a workload falls below its budget, or requests fail
-  UNSURE    the result depends on something that is not in the dump, or is not modelled
+  HARM      a pod is lost for good, replicas are missing at the end, a Service or workload has no
+            ready pod, a budget is broken, requests fail, or the next drain or pod would fail
+  UNSURE    the result depends on something that is not in the dump, was skipped, or is not modelled
 
 Exit status: 0 no harm found; 1 harm or blocked; 2 the input or the command line is wrong; 3 a file can't be written, \
 or the machine lacks memory; 4 unsure.
@@ -149,7 +149,7 @@ struct Changes {
     /// Drain each node, lose each zone or restart each workload, and rank the weak points.
     #[arg(long, value_name = "WHAT")]
     each: Option<Each>,
-    /// Apply manifests, as client-side `kubectl apply -f` does.
+    /// Apply manifests, as `kubectl apply -f` does, or as Helm, Argo CD or Flux for their objects.
     #[arg(long, value_name = "FILE|DIR|-")]
     apply: Vec<String>,
     /// Delete an object.

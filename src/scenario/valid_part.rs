@@ -46,7 +46,7 @@ pub fn errors(source: &Source, files: &ChangedFiles, root: &Node, schema: &Json,
                 let meant = error.suggestion.as_deref().and_then(|path| path.split('.').next());
                 let field = if steps.len() == 1 { meant.unwrap_or(field) } else { field };
                 // An unknown field that is like no other causes no further errors.
-                let harmless = error.message.starts_with("unknown field") && error.suggestion.is_none();
+                let harmless = validator::is_unknown_field(error) && error.suggestion.is_none();
                 if field != "duration" && !harmless {
                     last = last.min(order(field));
                 }

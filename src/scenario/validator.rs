@@ -155,12 +155,7 @@ impl<'a> Walker<'a> {
                 }
                 (None, Some(Json::Bool(false))) => {
                     let known = properties.into_iter().flatten().map(|(name, _)| name.as_str());
-                    let error = super::located(
-                        self.file,
-                        entry.key_place,
-                        inner.as_str(),
-                        format!("unknown field \"{}\"", short(&entry.key)),
-                    );
+                    let error = super::located(self.file, entry.key_place, inner.as_str(), unknown_field(&entry.key));
                     // Errors beyond the limit are only counted, so they need no suggestion.
                     let mut error =
                         if self.errors.is_full() { error } else { error.suggesting(&entry.key, known.clone()) };
@@ -290,7 +285,7 @@ impl<'a> Walker<'a> {
                 match entries.first() {
                     Some(entry) => {
                         let place = entry.key_place.or(node.place);
-                        let message = format!("unknown field \"{}\"", short(&entry.key));
+                        let message = unknown_field(&entry.key);
                         super::located(self.file, place, path.key(&entry.key).as_str(), message)
                             .expecting(format!("one of {}", list.join(", ")))
                             .suggesting(&entry.key, list)
@@ -365,4 +360,15 @@ fn type_name(name: &str) -> &str {
         "string" => "a string",
         other => other,
     }
+}
+
+const UNKNOWN_FIELD: &str = "unknown field";
+
+fn unknown_field(name: &str) -> String {
+    format!("{UNKNOWN_FIELD} \"{}\"", short(name))
+}
+
+/// Whether the validator has reported a field that the schema lacks.
+pub(super) fn is_unknown_field(error: &InputError) -> bool {
+    error.message.starts_with(UNKNOWN_FIELD)
 }
