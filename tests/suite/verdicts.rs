@@ -42,7 +42,8 @@ fn the_listed_changes_get_their_verdicts() {
         let file = write(folder.path(), "change.json", &objects);
         let apply = if objects.is_empty() { String::new() } else { format!("-n shop --apply {file}") };
         let (cluster, change) = (case["in"].as_str().unwrap_or("cluster"), case["ask"].as_str().unwrap_or_default());
-        let answer = ask(&format!("cases/{cluster}.yaml --complete --until 8m {apply} {change}"), &[]);
+        let until = case["until"].as_str().unwrap_or("8m");
+        let answer = ask(&format!("cases/{cluster}.yaml --complete --until {until} {apply} {change}"), &[]);
         let has = |part: &Value, text: &Value| part.to_string().contains(text.as_str().unwrap());
         let is_right = answer["verdict"] == case["verdict"]
             && list(&case["says"]).iter().all(|text| has(&answer["findings"][0], text))

@@ -16,6 +16,10 @@
 - { pod: { initContainers: [{ name: wait, image: "wait:1" }] }, verdict: unsure, says: ["initContainers[wait]"] }
 - { container: { resources: { requests: { memory: 16Mi }, limits: { memory: 16Mi } } }, verdict: unsure, says: [requested 128Mi] }
 - { container: { resources: { limits: { memory: 512Mi } } }, verdict: noHarmFound, also: [no more than their new limits] }
+- { container: { env: [{ name: A, valueFrom: { fieldRef: { fieldPath: spec.node } } }] }, verdict: unsure, says: [fieldRef] }
+- { spec: { template: { metadata: { labels: { app: web }, finalizers: [a.io/b] }, spec: { containers: [{ name: web, image: "web:1", ports: [{ name: http, containerPort: 8080 }], lifecycle: { preStop: { sleep: { seconds: 5 } } } }] } } }, verdict: unsure, also: [metadata.finalizers] }
+- { pod: { nodeName: n9 }, until: 2m, verdict: blocked, says: [n9] }
+- { pod: { os: { name: windows } }, until: 20s, verdict: blocked, says: [PodOSNotSupported, '"instead":null'] }
 - { pod: { dnsPolicy: Default }, verdict: unsure, says: [dnsPolicy] }
 - { pod: { volumes: [{ name: a, nfs: { server: a, path: /a } }] }, verdict: unsure, says: [nfs] }
 - { ask: --apply cases/probe-port.yaml, verdict: unsure, says: [the port 9999] }

@@ -2,7 +2,7 @@
 
 use clustersim_base::words::count;
 use clustersim_objects::kinds::deployment::StrategyKind;
-use clustersim_objects::{Key, Kind, Object, Pod, RolloutState};
+use clustersim_objects::{Key, Kind, Object, Phase, Pod, RolloutState};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
@@ -91,6 +91,12 @@ impl Comparison<'_> {
         if let Some(Some(obstacle @ Obstacle::Refused { .. })) = &of_workload {
             return Some(self.why_refused(workload, obstacle));
         }
+        if let Some(Some(obstacle)) = of_workload.as_ref().filter(|_| groups.is_empty()) {
+            return Some(Explanation::new(obstacle.to_string()).due_to(obstacle, workload));
+        }
+        if let Some(why) = self.why_rejected(workload).filter(|_| !matches!(of_workload, Some(Some(_)))) {
+            return Some(why);
+        }
         let of_pods = groups.iter().filter_map(|group| {
             let key = group.first.as_ref()?;
             let obstacle = finder.of_pod(key, state::get(self.end, key)?.as_pod()?)?;
@@ -103,6 +109,17 @@ impl Comparison<'_> {
             Obstacle::VolumeInUse { holder: Some(holder), .. } => self.without_overlap(workload, &holder, why),
             _ => why,
         })
+    }
+
+    /// `None` unless kubelets have refused several new pods of a workload, and none of its new pods
+    /// has run.
+    fn why_rejected(&self, workload: &Key) -> Option<Explanation> {
+        let new: Vec<&Pod> = self.end.pods(workload).filter(|pod| self.with.old(&key_of(pod)).is_none()).collect();
+        let rejected: Vec<_> = new.iter().filter(|pod| pod.status.phase == Phase::Failed).collect();
+        let status = &rejected.get(1).filter(|_| new.iter().all(|pod| pod.status.pod_ip.is_none()))?.status;
+        let cause =
+            format!("kubelets have refused {} ({}): {}", count(rejected.len(), "pod"), status.reason, status.message);
+        Some(Explanation { is_lasting: true, ..Explanation::new(cause) })
     }
 
     /// Whether a workload's roll-out has passed its deadline.

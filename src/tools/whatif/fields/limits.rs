@@ -53,7 +53,9 @@ impl Comparison<'_> {
 
     /// Whether the verdict assumes that a workload's new limits suffice.
     pub(super) fn has_untested_limit(&self, key: &Key, old: Option<&Object>, new: &Object) -> bool {
-        lowered(old, new).iter().any(|it| it.resource != "memory" || !self.knows_usage(key))
+        let is_limited = || containers(new).any(|it| it.resources.limits.contains_key("memory"));
+        (old.is_none() && is_limited() && !self.knows_usage(key))
+            || lowered(old, new).iter().any(|it| it.resource != "memory" || !self.knows_usage(key))
     }
 
     /// Without measurements, only a first limit that covers the old request is assumed to suffice.
