@@ -30,7 +30,7 @@ impl<'o> Room<'o> {
         room
     }
 
-    /// Those of these pods whose successors find none of the `nodes`. No pod is preempted.
+    /// Returns the pods whose successors fit on none of the `nodes`. No pod is preempted.
     pub fn unplaced<'p>(&self, replaced: &[&'p Pod], nodes: &[Arc<Object>]) -> Vec<&'p Pod> {
         let gone: SortedSet<&Name> = replaced.iter().map(|pod| &pod.meta.uid).collect();
         let names: SortedSet<&Name> = nodes.iter().map(|node| &node.meta().name).collect();

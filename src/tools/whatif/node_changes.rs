@@ -141,8 +141,8 @@ pub(super) fn present(plan: &Plan) -> (Vec<&NodePlan>, Vec<&NodePlan>) {
     (nodes, added)
 }
 
-/// Those of the [`present`] nodes that a selector stands for. Added nodes count only if it matches
-/// no other, so that pods can move from the old nodes of a pool to its new ones.
+/// Returns the [`present`] nodes that a selector matches. Added nodes count only if it matches
+/// no others, so that pods can move from the old nodes of a pool to its new ones.
 pub(super) fn select<'p>(plan: &'p Plan, selector: &str) -> Result<Vec<&'p NodePlan>, InputError> {
     let (nodes, added) = present(plan);
     node_selection::select(&nodes, selector)

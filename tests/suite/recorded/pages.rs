@@ -33,8 +33,8 @@ pub fn counts(compared: &[Comparison]) -> String {
     let (times, others): (Vec<&Row>, Vec<&Row>) = all_rows(compared).partition(|row| row.time().is_some());
     let count = |rows: &[&Row], verdict: Verdict| rows.iter().filter(|row| row.verdict == verdict).count();
     let mut text = format!(
-        "Of {} counts, orders and placements, {} agree, {} agree with some seeds, {} differ, and {} occur on one side \
-         only.\n\n",
+        "The comparison has {} counts, orders and placements: {} agree, {} agree with some seeds, {} differ, and {} \
+         occur on one side only.\n\n",
         others.len(),
         count(&others, Verdict::Same) + count(&others, Verdict::Within),
         count(&others, Verdict::Partly),
