@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Name, SortedMap, SortedSet};
-use clustersim_manifest::{Entry, InputError, Node, Value};
+use clustersim_manifest::{InputError, Node, Step, Value};
 use clustersim_objects::imported::LAST_APPLIED;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
@@ -176,12 +176,10 @@ fn rename_hook(object: &mut Node, number: usize) {
 }
 
 fn set_in_metadata(object: &mut Node, field: &str, value: &str) {
-    let Value::Map(fields) = &mut object.value else { return };
-    let meta = fields.iter_mut().find(|entry| entry.key == "metadata").map(|entry| &mut entry.node);
-    let Some(Node { value: Value::Map(meta), place }) = meta else { return };
-    meta.retain(|entry| entry.key != field);
-    let node = Node { value: Value::String(value.to_owned()), place: *place };
-    meta.push(Entry { key: field.to_owned(), key_place: *place, node });
+    let Some(place) = object.get("metadata").map(|meta| meta.place) else { return };
+    let path = ["metadata", field].map(|key| Step::Key(key.to_owned()));
+    // If `metadata` is no object, the check of the manifest reports that.
+    let _ = clustersim_manifest::set(object, &path, Node { value: Value::String(value.to_owned()), place });
 }
 
 impl Experiment {

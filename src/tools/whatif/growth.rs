@@ -4,41 +4,28 @@
 
 use std::sync::Arc;
 
-use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::node::labels::HOSTNAME;
-use clustersim_objects::{Key, Kind, Node, Object};
+use clustersim_objects::{Key, Node, Object};
 use clustersim_scenario::loss::Domain;
-use clustersim_scheduler::{PodVolumes, place_all};
 
 use super::{Comparison, state};
+use crate::room::Room;
 
 impl Comparison<'_> {
     /// The workloads, and pods without one, with a Pending pod that would fit on a new node.
     pub(super) fn helped_by_growth(&self) -> &SortedSet<Key> {
         self.growth.get_or_init(|| {
-            let (mut nodes, mut pods, mut others) = (Vec::new(), Vec::new(), Vec::new());
-            for (key, stored) in self.end.objects() {
-                if let Some(node) = stored.object.as_node() {
-                    nodes.push(Arc::clone(&stored.object));
-                    nodes.extend(self.empty_copy(node));
-                } else if key.kind() != Kind::Pod {
-                    others.push(Arc::clone(&stored.object));
-                } else if stored.object.as_pod().is_some_and(|pod| pod.node.is_some() && pod.is_active()) {
-                    pods.push(Arc::clone(&stored.object));
-                }
-            }
+            let room = Room::of(self.end, &self.experiment.plan.timings.scheduler);
+            let with_copy =
+                |node: &Arc<Object>| [Some(Arc::clone(node)), node.as_node().and_then(|it| self.empty_copy(it))];
+            let nodes: Vec<Arc<Object>> = room.nodes.iter().flat_map(with_copy).flatten().collect();
             let mut asked = SortedSet::new();
             let pending = state::pods(self.end).filter(|(_, pod)| pod.node.is_none());
-            let pending = pending.map(|(key, _)| (self.end.workload_of_pod(key).unwrap_or(key), key));
-            let mut fits = |pod: &Key| {
-                pods.push(Arc::clone(&self.end.objects()[pod].object));
-                let (config, mut ties) = (&self.experiment.plan.timings.scheduler, Seed(0).stream("growth"));
-                let mut placed = place_all(&nodes, &pods, &others, config, &mut ties, &mut PodVolumes::default());
-                pods.pop();
-                placed.pop().flatten().is_some()
-            };
-            pending.filter(|(owner, pod)| asked.insert(*owner) && fits(pod)).map(|(owner, _)| owner.clone()).collect()
+            let pending = pending.map(|(key, pod)| (self.end.workload_of_pod(key).unwrap_or(key), pod));
+            let fitting =
+                pending.filter(|(owner, pod)| asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
+            fitting.map(|(owner, _)| owner.clone()).collect()
         })
     }
 
