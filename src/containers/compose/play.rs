@@ -140,8 +140,14 @@ fn planned(project: &Project, service: &Service) -> host::Service {
         service: Name::new(&dependency.service),
         condition: dependency.condition,
         required: dependency.required,
+        restart: false,
     });
-    host::Service { name: Name::new(&service.name), containers: containers.collect(), depends_on: depends_on.collect() }
+    host::Service {
+        name: Name::new(&service.name),
+        containers: containers.collect(),
+        depends_on: depends_on.collect(),
+        ..host::Service::default()
+    }
 }
 
 /// The engine knows the mode `service:NAME` as `container:NAME`.

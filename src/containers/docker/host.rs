@@ -7,11 +7,12 @@
 //! web.restart = RestartPolicy::Always;
 //! let plan = HostPlan {
 //!     services: vec![
-//!         Service { name: Name::new("db"), containers: vec![db], depends_on: Vec::new() },
+//!         Service { name: Name::new("db"), containers: vec![db], ..Service::default() },
 //!         Service {
 //!             name: Name::new("web"),
 //!             containers: vec![web],
 //!             depends_on: vec![Dependency::new("db", Condition::Healthy)],
+//!             ..Service::default()
 //!         },
 //!     ],
 //!     acts: vec![(Time::from_secs(30), Act::parse("docker kill shop-db-1", version)?)],
@@ -36,11 +37,12 @@ use super::command::{Command, Refusal};
 use super::engine::Engine;
 use super::program::Behaviour;
 use super::signal::Signal;
-use super::spec::{ContainerSpec, DockerVersion, Image};
+use super::spec::{DockerVersion, Image};
 use super::state::{ContainerState, EngineEvent};
 use super::story::{NoteId, Story};
 use super::timing::{Calibration, Measured, Phase};
-use super::up::Up;
+use super::up::{ComposeCommand, Up};
+pub use super::up::{Dependency, Service};
 
 /// What to play.
 #[derive(Clone, Debug, PartialEq)]
@@ -97,31 +99,6 @@ impl Default for Machine {
     }
 }
 
-/// A service of a Compose file: containers that are created and started together.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Service {
-    pub name: Name,
-    /// One per replica. The names of containers are unique on the host.
-    pub containers: Vec<ContainerSpec>,
-    pub depends_on: Vec<Dependency>,
-}
-
-/// An entry of `depends_on`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Dependency {
-    /// The service that must be there first.
-    pub service: Name,
-    pub condition: Condition,
-    /// `required: false`: a dependency that fails gives a warning instead of an error.
-    pub required: bool,
-}
-
-impl Dependency {
-    pub fn new(service: &str, condition: Condition) -> Dependency {
-        Dependency { service: Name::new(service), condition, required: true }
-    }
-}
-
 /// What `up` waits for before it starts the dependent service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
@@ -135,6 +112,8 @@ pub enum Condition {
 pub enum Act {
     /// A command that a person types.
     Command(Box<Command>),
+    /// A command of Docker Compose that a person types.
+    Compose(Box<ComposeCommand>),
     /// A signal to the first process of a container from outside the engine.
     Signal { container: Name, signal: Signal },
     /// Process 1 of a container exits with this code. The kernel did it if memory ran out.
@@ -168,6 +147,9 @@ impl Act {
             }
             _ => {}
         }
+        if let Some(command) = ComposeCommand::parse(line) {
+            return command.map(|command| Act::Compose(Box::new(command))).map_err(wrong);
+        }
         Command::parse(line, version).map(|command| Act::Command(Box::new(command)))
     }
 }
@@ -176,6 +158,7 @@ impl Act {
 pub fn describe(act: &Act) -> String {
     match act {
         Act::Command(command) => command.line.clone(),
+        Act::Compose(command) => command.line.clone(),
         Act::Signal { container, signal } => format!("{container} gets the signal {signal}"),
         Act::Crash { container, code, .. } => format!("{container} crashes with exit code {code}"),
         Act::EndEngine(signal) => format!("the engine gets the signal {signal}"),
@@ -298,7 +281,7 @@ pub fn play(plan: &HostPlan) -> HostRecord {
                 Next::Arrival(_, cause) => engine.cause = *cause,
                 Next::Act(act) => {
                     let kind = match act {
-                        Act::Command(_) => "a command",
+                        Act::Command(_) | Act::Compose(_) => "a command",
                         Act::Signal { .. } | Act::Crash { .. } | Act::LosePower => "a fault",
                         Act::EndEngine(_) | Act::RestartEngine | Act::StartEngine => "a change on the host",
                     };
@@ -315,6 +298,7 @@ pub fn play(plan: &HostPlan) -> HostRecord {
                     next.insert((now + delay, count), Next::Arrival(command, engine.cause));
                     count += 1;
                 }
+                Next::Act(Act::Compose(command)) => up.begin(&mut engine, now, *command),
                 Next::Act(Act::Signal { container, signal }) => engine.signal_from_outside(now, &container, signal),
                 Next::Act(Act::Crash { container, code, out_of_memory }) => {
                     engine.crash(now, &container, code, out_of_memory);

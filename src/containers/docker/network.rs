@@ -6,6 +6,7 @@
 
 use clustersim_base::{Name, Time};
 
+use super::container::Container;
 use super::engine::{Engine, Failure, NO_ENGINE, Power};
 use super::host::What;
 use super::program::{Need, Program};
@@ -14,6 +15,15 @@ use super::steps::Flow;
 use super::story::NoteId;
 
 impl Engine {
+    /// Whether a container was created with the network of another one that has been removed.
+    pub(super) fn has_lost_its_network(&self, container: &Container) -> bool {
+        let Some(owner) = container.networks.first().and_then(|mode| mode.strip_prefix("container:")) else {
+            return false;
+        };
+        let earlier = self.containers.iter().take_while(|other| other.id != container.id);
+        earlier.filter(|other| other.spec.name == *owner).last().is_some_and(|owner| owner.is_gone)
+    }
+
     /// The container whose network namespace this one uses: itself, or that of `container:NAME`.
     fn namespace(&self, at: usize) -> usize {
         let mode = self.containers[at].networks.first();

@@ -20,7 +20,7 @@ fn server(name: &str, behaviour: Behaviour) -> ContainerSpec {
 }
 
 fn service(name: &str, spec: ContainerSpec, depends_on: Vec<Dependency>) -> Service {
-    Service { name: Name::new(name), containers: vec![spec], depends_on }
+    Service { name: Name::new(name), containers: vec![spec], depends_on, ..Service::default() }
 }
 
 fn exits(after: u64, code: i32) -> Behaviour {

@@ -144,7 +144,7 @@ impl Lowering<'_> {
             };
             match Act::parse(line, version) {
                 Ok(act) => {
-                    let answers = matches!(act, Act::Command(_));
+                    let answers = matches!(act, Act::Command(_) | Act::Compose(_));
                     commands.push(Command { at: when, line: line.clone(), may_fail: step.may_fail, answers });
                     acts.push((when, act));
                 }
