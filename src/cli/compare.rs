@@ -104,7 +104,8 @@ impl Compare {
         let sets: Vec<String> = self.seed.map(|seed| format!("seed={seed}")).into_iter().collect();
         let source = clustersim_scenario::find(name).map_err(|error| print_errors(&[error]))?;
         let loaded = clustersim_scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
-        let (seed, scenario) = (loaded.plan.seed, loaded.resolved);
+        let (seed, scenario) =
+            (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
         match sweep::play(loaded.plan) {
             Ok(record) => Ok(Run { label: format!("{label} --seed {seed}"), scenario, record }),
             // The panic has printed its message already.

@@ -174,11 +174,12 @@ impl Found {
         }
         let played = play::play(&project, options);
         let summary = Summary::new(&played);
-        print_out(&match (common.json, common.quiet) {
+        let text = match (common.json, common.quiet) {
             (true, _) => summary.json(),
             (false, true) => format!("digest {}\n", summary.digest()),
             (false, false) => summary.text(common.colours),
-        });
+        };
+        super::print_coloured(&text, common.colours);
         if summary.held() { Outcome::Held } else { Outcome::Failed }
     }
 }

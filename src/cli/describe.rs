@@ -39,6 +39,6 @@ impl Describe {
             Err(errors) => return print_errors(&errors),
         };
         let Describe { what, namespace, all_namespaces, selector, .. } = self;
-        print(&describe(&Request { what, namespace, all_namespaces, selector }, &world))
+        print(&describe(&Request { what, namespace, all_namespaces, selector }, &world), false)
     }
 }

@@ -66,6 +66,7 @@ impl Get {
             Ok(world) => world,
             Err(errors) => return print_errors(&errors),
         };
+        let is_data = ["yaml", "jsonpath", "go-template"].iter().any(|format| self.output.starts_with(format));
         let request = Request {
             what: self.what,
             namespace: self.namespace,
@@ -80,6 +81,6 @@ impl Get {
             sort_by: self.sort_by,
             ignore_not_found: self.ignore_not_found,
         };
-        print(&get(&request, &world))
+        print(&get(&request, &world), is_data)
     }
 }

@@ -10,7 +10,7 @@ use clustersim_report::ReportError;
 use clustersim_report::files::write_whole;
 use clustersim_scenario::InputError;
 
-use super::{Outcome, print_errors, print_out, print_unchanged, saved};
+use super::{Outcome, print_data, print_errors, print_out, saved};
 
 /// Turn a dump of a real cluster into a scenario.
 ///
@@ -76,7 +76,7 @@ impl Import {
         }
         let summary: String = cluster.summary.iter().map(|line| format!("{}\n", printable(line))).collect();
         if self.out.is_some() && file.is_none() {
-            print_unchanged(&String::from_utf8_lossy(&cluster.source.text));
+            print_data(&String::from_utf8_lossy(&cluster.source.text));
             eprint!("{summary}");
         } else {
             print_out(&summary);

@@ -5,6 +5,10 @@
 //! command line is wrong; 3 the environment lacks something, such as a writable output folder;
 //! 4 the answer is unsure.
 
+// First, so that its macros apply to the other modules.
+#[macro_use]
+mod terminal;
+
 mod bench;
 mod build;
 mod check;
@@ -40,6 +44,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand};
+use terminal::{print_coloured, print_data, print_out};
 
 /// The result of a verb, which decides the exit status.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -227,26 +232,13 @@ fn whole(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| format!("a seed is a whole number from 0 to {}", u64::MAX))
 }
 
-/// Prints to standard output. Control characters in names and descriptions are escaped.
-fn print_out(text: &str) {
-    print_unchanged(&clustersim_base::text::printable_lines(text));
-}
-
-/// Prints to standard output; a reader that went away (`sim list | head`) is no error.
-fn print_unchanged(text: &str) {
-    use std::io::Write;
-    let mut output = std::io::stdout().lock();
-    if let Err(error) = output.write_all(text.as_bytes()).and_then(|()| output.flush())
-        && error.kind() != std::io::ErrorKind::BrokenPipe
-    {
-        eprintln!("error: standard output: {error}");
-        std::process::exit(3);
+/// Prints kubectl's output and errors. `is_data`: the output is YAML or raw values.
+fn print(printed: &clustersim_report::kubectl::Printed, is_data: bool) -> Outcome {
+    if is_data {
+        print_data(&printed.stdout)
+    } else {
+        print_out(&printed.stdout)
     }
-}
-
-/// Prints kubectl's output and errors.
-fn print(printed: &clustersim_report::kubectl::Printed) -> Outcome {
-    print_unchanged(&printed.stdout);
     eprint!("{}", printed.stderr);
     if printed.status == 0 { Outcome::Held } else { Outcome::Failed }
 }

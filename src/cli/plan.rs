@@ -2,7 +2,7 @@
 
 use clap::Args;
 use clustersim_base::Duration;
-use clustersim_base::text::{printable, printable_lines};
+use clustersim_base::text::printable;
 use clustersim_base::words::{listed, plain_count};
 use clustersim_objects::node::labels::ZONE;
 use clustersim_report::model::path_name;
@@ -250,7 +250,7 @@ impl Plan {
             print_out(&(serde_json::to_string_pretty(&found).expect("plain data") + "\n"));
         } else {
             let text = self.conclusion(&found, groups, !assumed.gaps.is_empty()) + &reservations(&assumed);
-            print_out(&printable_lines(&text));
+            print_out(&text);
         }
         Ok(if found.answer.more().is_some() { Outcome::Held } else { Outcome::Failed })
     }

@@ -17,7 +17,7 @@ use super::compose::{Common, ComposeOptions};
 use super::files::FileOptions;
 use super::plain::PlainOptions;
 use super::run_progress::{RunProgress, Shown};
-use super::{Outcome, print_errors, print_out, saved};
+use super::{Outcome, print_coloured, print_errors, print_out, saved};
 
 /// Simulate a scenario, and write its reports to a folder.
 ///
@@ -213,7 +213,8 @@ impl Run {
                 let run = slide::Group { label: String::new(), outcomes: &outcomes };
                 slide::draw(&figure, &format!("{}, seed {}", scenario.name, scenario.seed), &[run])
             });
-            let written = clustersim_report::write_run(&report, &loaded.resolved, folder, self.output.select(&report))
+            let scenario = clustersim_scenario::secrets::without_values(&loaded.resolved);
+            let written = clustersim_report::write_run(&report, &scenario, folder, self.output.select(&report))
                 .and_then(|()| slide::write(drawn, folder))
                 .and_then(|wrong| reserved.complete().map(|()| wrong));
             if let Err(outcome) = saved(written) {
@@ -267,7 +268,7 @@ impl Run {
             {
                 text.insert_str(place, &format!("reports in {}\n{}", folder.display(), self.output.note(report)));
             }
-            print_out(&text);
+            print_coloured(&text, colour());
         }
     }
 }

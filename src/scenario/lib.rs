@@ -49,6 +49,7 @@ pub mod node_selection;
 pub mod plain;
 #[doc(hidden)]
 pub mod pools;
+pub mod secrets;
 mod settings;
 mod shipped;
 #[doc(hidden)]
@@ -95,7 +96,8 @@ pub struct Loaded {
     /// The number of objects with fields that have no effect.
     pub partly_modelled: usize,
     /// The scenario as JSON, with all `--set` changes and the contents of all files that it names.
-    /// Loading it gives the same plan.
+    /// Loading it gives the same plan. It has the values of Secrets: pass it through
+    /// [`secrets::without_values`] before you save it.
     pub resolved: String,
     /// The same scenario with each random fault replaced by the faults that were drawn. It gives
     /// the same run. `None` if no fault is random.

@@ -85,8 +85,7 @@ fn logins(fields: &Rest, hosts: &[&Name]) -> Option<Vec<Name>> {
 
 /// Whether an address in a Docker configuration stands for this host. `*` matches one label.
 fn fits(address: &str, host: &str) -> bool {
-    let address = address.split_once("://").map_or(address, |(_, rest)| rest);
-    let address = address.split('/').next().unwrap_or_default();
+    let address = crate::secrets::host(address);
     let address = address.strip_prefix("index.").filter(|rest| *rest == DEFAULT_HOST).unwrap_or(address);
     address.split('.').count() == host.split('.').count()
         && address.split('.').zip(host.split('.')).all(|(wanted, label)| wanted == "*" || wanted == label)

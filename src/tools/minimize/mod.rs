@@ -80,7 +80,8 @@ pub fn minimize(
     let loaded = clustersim_scenario::load(source, sets).map_err(Refused::Input)?;
     loaded.needs_cluster("make smaller").map_err(|error| Refused::Input(vec![error]))?;
     let (name, seed) = (loaded.plan.name.to_string(), loaded.plan.seed);
-    let text = loaded.written_out.as_ref().unwrap_or(&loaded.resolved).as_bytes();
+    let text = clustersim_scenario::secrets::without_values(loaded.written_out.as_ref().unwrap_or(&loaded.resolved));
+    let text = text.as_bytes();
     let mut documents = clustersim_manifest::parse(&source.file, text, Syntax::of("scenario.json", text))
         .map_err(|error| Refused::Input(vec![error]))?;
     let whole = documents.pop().expect("a scenario is one document");

@@ -43,8 +43,10 @@ pub struct Case {
     pub name: String,
     pub seed: u64,
     plan: Plan,
-    /// The digest of the scenario with all settings applied.
+    /// The digest of the scenario with all settings applied, and without the values of Secrets.
     content: String,
+    /// The same with these values, as the baselines of versions up to 0.3.0 have it.
+    old_content: String,
     pub baseline: Option<Baseline>,
     pub warnings: Vec<Warning>,
     /// The memory that the run needs, in bytes.
@@ -195,7 +197,8 @@ fn case(target: &str, baselines: &Path, sets: &[String]) -> Result<Case, Vec<Inp
         name: loaded.plan.name.to_string(),
         seed: loaded.plan.seed,
         memory: clustersim_simulator::engine::memory::estimate(&loaded.plan),
-        content: content(&loaded.resolved),
+        content: content(&clustersim_scenario::secrets::without_values(&loaded.resolved)),
+        old_content: content(&loaded.resolved),
         plan: loaded.plan,
         baseline,
         warnings: loaded.warnings,
@@ -241,7 +244,7 @@ fn check(case: &Case, record: &Record, baselines: &Path) -> Check {
     let Some(baseline) = &case.baseline else { return Check::Missing };
     let now = Baseline::of(record, case.content.clone(), Some(baseline), false);
     let digest = (now.digest != baseline.digest).then(|| (baseline.digest.clone(), now.digest.clone()));
-    let other_scenario = baseline.scenario != case.content;
+    let other_scenario = baseline.scenario != case.content && baseline.scenario != case.old_content;
     let mut changes = Changes {
         other_scenario,
         figures: changed(baseline, &figures::figures(record, baseline.with_steps)),

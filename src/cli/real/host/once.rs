@@ -23,6 +23,7 @@ impl Real {
             Ok(options) => options,
             Err(outcome) => return outcome,
         };
+        let scenario = clustersim_scenario::secrets::without_values(&loaded.resolved);
         let outcome = match supervisor::run(&loaded.resolved, loaded.plan, &options, &mut |_| {}) {
             Ok(outcome) => outcome,
             Err(error) => {
@@ -32,7 +33,7 @@ impl Real {
         };
         if let Some(out) = &self.out
             && let Err(error) = clustersim_report::files::make_folder(out)
-                .and_then(|()| clustersim_report::write_all(&outcome.record, &loaded.resolved, out, false))
+                .and_then(|()| clustersim_report::write_all(&outcome.record, &scenario, out, false))
         {
             eprintln!("error: {error}");
             return Outcome::Lacking;
