@@ -7,7 +7,7 @@ use clustersim_base::{Name, SortedMap, Time};
 use super::command::{Command, Verb};
 use super::engine::{Answer, Api, Engine, Failure, FailureKind};
 use super::host::What;
-use super::spec::{ContainerSpec, DockerVersion, RestartPolicy};
+use super::spec::{ContainerSpec, DockerVersion};
 use super::state::Status;
 
 /// A command that waits for answers.
@@ -53,20 +53,14 @@ impl Client {
         };
         match &call.command.verb {
             Verb::Create(spec) | Verb::Run { spec, .. } => return self.create(engine, now, number, spec.clone(), call),
-            Verb::Inspect { containers, format } => {
-                let (containers, format) = (containers.clone(), format.clone());
-                inspect(engine, &containers, &format, &mut call);
+            Verb::Query(query) => {
+                let printed = engine.query(now, query);
+                (call.code, call.stdout, call.stderr) = (printed.code, printed.stdout, printed.stderr);
             }
-            Verb::Logs { container, tail } => logs(engine, &container.clone(), *tail, &mut call),
             Verb::CreateNetwork(network) => {
                 if let Err(failure) = engine.create_network(network) {
                     call.fail(engine.version, &Name::default(), failure, false);
                 }
-            }
-            Verb::List { name, all } => {
-                let shown = engine.containers().filter(|container| *all || container.state.running);
-                let found = shown.filter(|container| container.spec.name.contains(name.as_str()));
-                call.stdout = found.map(|container| container.id[..12].to_owned()).collect();
             }
             Verb::Start { attached, .. } => {
                 call.then = if *attached { [Api::Start, Api::Wait].into() } else { VecDeque::new() };
@@ -180,7 +174,7 @@ fn api(verb: &Verb) -> Option<Api> {
         Verb::Start { attached: true, .. } => Api::Attach,
         Verb::Start { attached: false, .. } => Api::Start,
         Verb::Stop { grace, signal, .. } => Api::Stop { grace: *grace, signal: *signal },
-        Verb::Restart { grace, .. } => Api::Restart { grace: *grace },
+        Verb::Restart { grace, signal, .. } => Api::Restart { grace: *grace, signal: *signal },
         Verb::Kill { signal, .. } => Api::Kill(*signal),
         Verb::Pause(_) => Api::Pause,
         Verb::Unpause(_) => Api::Unpause,
@@ -189,13 +183,8 @@ fn api(verb: &Verb) -> Option<Api> {
         Verb::Update { restart, memory, .. } => Api::Update { restart: *restart, memory: *memory },
         Verb::Network { network, connects, .. } => Api::Network { network: network.clone(), connects: *connects },
         Verb::Wait(_) => Api::Wait,
-        Verb::Exec { words, detached, .. } => Api::Exec { words: words.clone(), detached: *detached },
-        Verb::Create(_)
-        | Verb::Run { .. }
-        | Verb::Inspect { .. }
-        | Verb::Logs { .. }
-        | Verb::List { .. }
-        | Verb::CreateNetwork(_) => {
+        Verb::Exec { process, detached, .. } => Api::Exec { process: process.clone(), detached: *detached },
+        Verb::Create(_) | Verb::Run { .. } | Verb::Query(_) | Verb::CreateNetwork(_) => {
             return None;
         }
     })
@@ -288,71 +277,6 @@ impl Call {
             self.stdout = printed.collect();
         }
         self
-    }
-}
-
-/// Prints the lines of a container since it was created.
-fn logs(engine: &Engine, container: &Name, tail: usize, call: &mut Call) {
-    let Some(at) = engine.find(container) else {
-        call.code = 1;
-        return call.stderr.push(format!("Error: No such container: {container}"));
-    };
-    let name = &engine.containers[at].spec.name;
-    let facts = engine.facts.iter().rev().filter(|fact| fact.subject == *name);
-    let facts = facts.take_while(|fact| !matches!(&fact.what, What::Event(event) if event.action == "create"));
-    let lines = facts.filter_map(|fact| match &fact.what {
-        What::Output(line) => Some(line.clone()),
-        _ => None,
-    });
-    call.stdout = lines.take(tail).collect();
-    call.stdout.reverse();
-}
-
-fn inspect(engine: &Engine, containers: &[Name], format: &str, call: &mut Call) {
-    for name in containers {
-        let Some(at) = engine.find(name) else {
-            call.code = 1;
-            call.stderr.push(format!("Error: No such object: {name}"));
-            continue;
-        };
-        let container = &engine.containers[at];
-        let state = container.shown.as_ref().unwrap_or(&container.state);
-        let health = state.health.map_or("<nil>".to_owned(), |health| format!("{health:?}").to_lowercase());
-        let fields = [
-            (".State.Status", status_word(state.status).to_owned()),
-            (".State.Running", state.running.to_string()),
-            (".State.Paused", state.paused.to_string()),
-            (".State.Restarting", state.restarting.to_string()),
-            (".State.OOMKilled", state.oom_killed.to_string()),
-            (".State.Dead", state.dead.to_string()),
-            (".State.ExitCode", state.exit_code.to_string()),
-            (".State.Error", state.error.clone()),
-            (".State.Health.Status", health),
-            (".State.Health.FailingStreak", state.failing_streak.to_string()),
-            (".RestartCount", state.restart_count.to_string()),
-            (".HostConfig.RestartPolicy.Name", policy_word(container.spec.restart).to_owned()),
-            (".Name", format!("/{}", container.spec.name)),
-            (".Id", container.id.clone()),
-        ];
-        let mut text = format.to_owned();
-        for (field, value) in fields {
-            text = text.replace(&format!("{{{{{field}}}}}"), &value);
-        }
-        if text.contains("{{") {
-            call.code = 1;
-            call.stderr.push(format!("the template {format} has fields that are not simulated"));
-        } else {
-            call.stdout.push(text);
-        }
-    }
-}
-
-fn policy_word(policy: RestartPolicy) -> &'static str {
-    match policy {
-        RestartPolicy::No => "no",
-        RestartPolicy::OnFailure { .. } => "on-failure",
-        RestartPolicy::Always => "always",
-        RestartPolicy::UnlessStopped => "unless-stopped",
     }
 }
 

@@ -39,6 +39,23 @@ impl Engine {
         Flow::Next
     }
 
+    /// `docker restart`.
+    pub(super) fn stop_and_start(
+        &mut self,
+        number: u64,
+        at: usize,
+        grace: Option<Grace>,
+        signal: Option<Signal>,
+    ) -> Flow {
+        let is_running = self.containers[at].state.running;
+        self.containers[at].is_kept = true;
+        self.put_back(number, [Step::Start { by_hand: true }, Step::Event("restart")]);
+        if is_running {
+            self.put_back(number, [Step::Stop { grace, signal }]);
+        }
+        Flow::Next
+    }
+
     pub(super) fn signal(&mut self, now: Time, number: u64, at: usize, signal: Signal, must_run: bool) -> Flow {
         let is_ending = self.power == Power::Ending;
         let container = &mut self.containers[at];

@@ -12,7 +12,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 
 use super::container::Container;
-use super::exec::Exec;
+use super::exec::{Exec, Process};
 use super::host::{HostFact, HostPlan, Machine, What};
 use super::program::{Behaviour, Program};
 use super::sandbox::{FIRST, Notice};
@@ -37,7 +37,7 @@ pub enum Api {
     Attach,
     Start,
     Stop { grace: Option<Grace>, signal: Option<Signal> },
-    Restart { grace: Option<Grace> },
+    Restart { grace: Option<Grace>, signal: Option<Signal> },
     Kill(Signal),
     Pause,
     Unpause,
@@ -46,7 +46,7 @@ pub enum Api {
     Update { restart: Option<RestartPolicy>, memory: Option<u64> },
     Network { network: Name, connects: bool },
     Wait,
-    Exec { words: Vec<String>, detached: bool },
+    Exec { process: Process, detached: bool },
 }
 
 /// A successful answer.

@@ -5,7 +5,17 @@ use clustersim_base::Time;
 use super::engine::{Answer, Engine, Failure, Timer};
 use super::sandbox::StartError;
 use super::signal::Signal;
+use super::state::Status;
+use super::steps::Flow;
 use super::timing::Phase;
+
+/// What `docker exec` asks for. `None` stands for the container's own value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Process {
+    pub words: Vec<String>,
+    pub user: Option<String>,
+    pub workdir: Option<String>,
+}
 
 /// Why the engine started the process.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +43,22 @@ pub struct Exec {
 }
 
 impl Engine {
+    /// `docker exec`.
+    pub(super) fn exec(&mut self, now: Time, number: u64, at: usize, process: Process, detached: bool) -> Flow {
+        match self.containers[at].status() {
+            Status::Running => {
+                self.begin_exec(now, at, process.words, Purpose::Request { request: number, detached });
+                Flow::Parked
+            }
+            Status::Paused => {
+                let name = &self.containers[at].spec.name;
+                Flow::End(Err(Failure::new(format!("Container {name} is paused, unpause the container before exec"))))
+            }
+            Status::Restarting => self.refuse(at, "is restarting, wait until the container is running"),
+            Status::Created | Status::Exited | Status::Removing | Status::Dead => self.refuse(at, "is not running"),
+        }
+    }
+
     pub(super) fn begin_exec(&mut self, now: Time, at: usize, words: Vec<String>, purpose: Purpose) -> u64 {
         let text = words.join(" ");
         let exec = self.number();

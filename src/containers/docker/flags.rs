@@ -206,7 +206,7 @@ pub const EXEC: &[Flag] = &[
     ("user", Some('u'), true),
     ("workdir", Some('w'), true),
 ];
-pub const INSPECT: &[Flag] = &[("format", Some('f'), true), ("type", None, true)];
+pub const INSPECT: &[Flag] = &[("format", Some('f'), true), ("size", Some('s'), false), ("type", None, true)];
 pub const LOGS: &[Flag] = &[
     ("details", None, false),
     ("follow", Some('f'), false),

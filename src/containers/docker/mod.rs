@@ -9,6 +9,7 @@
 //! The engine behaves as a recorded one does, or as Docker's current documentation says
 //! ([`spec::DockerVersion`]).
 
+mod changing;
 pub mod client;
 pub mod command;
 pub mod container;
@@ -22,7 +23,9 @@ pub mod flags;
 pub mod health;
 pub mod host;
 mod network;
+mod options;
 pub mod program;
+pub mod query;
 pub mod results;
 pub mod sandbox;
 pub mod shell;

@@ -7,9 +7,8 @@ use std::collections::VecDeque;
 
 use clustersim_base::{Duration, Name, Time};
 
-use super::container::RestartManager;
-use super::engine::{Answer, Api, Engine, Failure, Timer, check_memory};
-use super::exec::Purpose;
+use super::engine::{Answer, Api, Engine, Failure, Timer};
+use super::exec::Process;
 use super::signal::Signal;
 use super::spec::{Grace, RestartPolicy};
 use super::state::Status;
@@ -29,6 +28,7 @@ pub enum Step {
     },
     Restart {
         grace: Option<Grace>,
+        signal: Option<Signal>,
     },
     /// Sends a signal. `must_run` fails if there is no process.
     Signal {
@@ -67,7 +67,7 @@ pub enum Step {
         exits: u32,
     },
     Exec {
-        words: Vec<String>,
+        process: Process,
         detached: bool,
     },
     HandleExit,
@@ -96,7 +96,7 @@ impl Step {
             Api::Attach => vec![Step::Event("attach")],
             Api::Start => vec![Step::Start { by_hand: true }],
             Api::Stop { grace, signal } => vec![Step::Stop { grace, signal }],
-            Api::Restart { grace } => vec![Step::Restart { grace }],
+            Api::Restart { grace, signal } => vec![Step::Restart { grace, signal }],
             Api::Kill(Signal::KILL) => {
                 vec![Step::Signal { signal: Signal::KILL, must_run: true }, Step::AwaitStop { until: Time::NEVER }]
             }
@@ -108,7 +108,7 @@ impl Step {
             Api::Update { restart, memory } => vec![Step::Update { restart, memory }],
             Api::Network { network, connects } => vec![Step::Network { network, connects }],
             Api::Wait => vec![Step::Wait],
-            Api::Exec { words, detached } => vec![Step::Exec { words, detached }],
+            Api::Exec { process, detached } => vec![Step::Exec { process, detached }],
             Api::Create(_) => unreachable!("a container that is created has no steps yet"),
         };
         steps.into()
@@ -233,15 +233,7 @@ impl Engine {
             Step::Launch => self.launch(now, at),
             Step::Started => self.started(now, at),
             Step::Stop { grace, signal } => self.stop(now, number, at, grace, signal),
-            Step::Restart { grace } => {
-                let is_running = self.containers[at].state.running;
-                self.containers[at].is_kept = true;
-                self.put_back(number, [Step::Start { by_hand: true }, Step::Event("restart")]);
-                if is_running {
-                    self.put_back(number, [Step::Stop { grace, signal: None }]);
-                }
-                Flow::Next
-            }
+            Step::Restart { grace, signal } => self.stop_and_start(number, at, grace, signal),
             Step::Signal { signal, must_run } => self.signal(now, number, at, signal, must_run),
             Step::Signalled { signal, resumes } => {
                 self.event(now, at, "kill", &[("signal", signal.0.to_string())]);
@@ -308,20 +300,7 @@ impl Engine {
                 self.park(number, at);
                 Flow::Parked
             }
-            Step::Exec { words, detached } => match self.containers[at].status() {
-                Status::Running => {
-                    self.begin_exec(now, at, words, Purpose::Request { request: number, detached });
-                    Flow::Parked
-                }
-                Status::Paused => {
-                    let name = &self.containers[at].spec.name;
-                    Flow::End(Err(Failure::new(format!(
-                        "Container {name} is paused, unpause the container before exec"
-                    ))))
-                }
-                Status::Restarting => self.refuse(at, "is restarting, wait until the container is running"),
-                Status::Created | Status::Exited | Status::Removing | Status::Dead => self.refuse(at, "is not running"),
-            },
+            Step::Exec { process, detached } => self.exec(now, number, at, process, detached),
             Step::HandleExit => self.handle_exit(now, number, at),
             Step::Disconnect { restart } => {
                 self.network_events(now, at, "disconnect");
@@ -335,60 +314,5 @@ impl Engine {
     /// An error that begins with the container's id.
     pub(super) fn refuse(&self, at: usize, what: &str) -> Flow {
         Flow::End(Err(Failure::new(format!("Container {} {what}", self.containers[at].id))))
-    }
-
-    fn rename(&mut self, now: Time, at: usize, to: Name) -> Flow {
-        if self.containers[at].state.restarting {
-            return self.refuse(at, "is restarting, wait until the container is running");
-        }
-        if self.containers[at].spec.name == to {
-            return Flow::End(Err(Failure::new("Renaming a container with the same name as its current name")));
-        }
-        if let Err(conflict) = self.check_free(&to) {
-            return Flow::End(Err(conflict));
-        }
-        let from = std::mem::replace(&mut self.containers[at].spec.name, to);
-        for note in self.story.notes.iter_mut().filter(|note| note.container == from) {
-            note.container = self.containers[at].spec.name.clone();
-        }
-        self.note(now, at, format!("was renamed from {from}"), self.cause);
-        self.event(now, at, "rename", &[("oldName", format!("/{from}"))]);
-        self.show(now, at);
-        Flow::Next
-    }
-
-    fn update(&mut self, now: Time, at: usize, policy: Option<RestartPolicy>, memory: Option<u64>) -> Flow {
-        if let Err(failure) = check_memory(memory) {
-            return Flow::End(Err(failure));
-        }
-        let container = &mut self.containers[at];
-        if let Some(policy) = policy {
-            if container.spec.auto_remove && policy != RestartPolicy::No {
-                let cause = "Restart policy cannot be updated because AutoRemove is enabled for the container";
-                return Flow::End(Err(Failure::new(format!("Cannot update container {}: {cause}", container.id))));
-            }
-            container.restarts.set_policy(policy);
-        }
-        // The process has ended, and the engine does not know it yet. The policy that was set above
-        // stays in force for this run, but the container keeps its old one.
-        if container.state.running && !container.state.restarting && container.ended.is_some() {
-            let text = format!("Cannot update container {}: cannot update a stopped container: unknown", container.id);
-            return Flow::End(Err(Failure::new(text)));
-        }
-        container.spec.restart = policy.unwrap_or(container.spec.restart);
-        if let Some(bytes) = memory.filter(|bytes| *bytes > 0) {
-            container.spec.limits.memory = Some(bytes);
-            container.sandbox.memory = bytes.min(self.machine.memory);
-        }
-        self.note(now, at, "was updated", self.cause);
-        self.event(now, at, "update", &[]);
-        Flow::Next
-    }
-
-    /// Gives a container a restart manager that continues the count, as after a start of the
-    /// engine.
-    pub(super) fn renew_restarts(&mut self, at: usize) {
-        let container = &mut self.containers[at];
-        container.restarts = RestartManager::new(container.spec.restart, container.state.restart_count);
     }
 }

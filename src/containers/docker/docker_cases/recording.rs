@@ -127,8 +127,8 @@ fn measured(case: &Value) -> Measured {
         let Ok(command) = Command::parse(text(step, "command"), DockerVersion::V20_10) else { continue };
         let at = time(&step["at_ms"]);
         let arrival = match &command.verb {
-            Verb::Exec { words, .. } => {
-                let action = format!("exec_create: {}", words.join(" "));
+            Verb::Exec { process, .. } => {
+                let action = format!("exec_create: {}", process.words.join(" "));
                 let is_it = |event: &&Value| text(event, "action") == action && time(&event["t_ms"]) > at;
                 list(case, "events").iter().find(is_it).map(|event| time(&event["t_ms"]))
             }

@@ -1,0 +1,65 @@
+//! `docker rename` and `docker update` (moby `daemon/rename.go` and `update.go`).
+
+use clustersim_base::{Name, Time};
+
+use super::container::RestartManager;
+use super::engine::{Engine, Failure, check_memory};
+use super::spec::RestartPolicy;
+use super::steps::Flow;
+
+impl Engine {
+    pub(super) fn rename(&mut self, now: Time, at: usize, to: Name) -> Flow {
+        if self.containers[at].state.restarting {
+            return self.refuse(at, "is restarting, wait until the container is running");
+        }
+        if self.containers[at].spec.name == to {
+            return Flow::End(Err(Failure::new("Renaming a container with the same name as its current name")));
+        }
+        if let Err(conflict) = self.check_free(&to) {
+            return Flow::End(Err(conflict));
+        }
+        let from = std::mem::replace(&mut self.containers[at].spec.name, to);
+        for note in self.story.notes.iter_mut().filter(|note| note.container == from) {
+            note.container = self.containers[at].spec.name.clone();
+        }
+        self.note(now, at, format!("was renamed from {from}"), self.cause);
+        self.event(now, at, "rename", &[("oldName", format!("/{from}"))]);
+        self.show(now, at);
+        Flow::Next
+    }
+
+    pub(super) fn update(&mut self, now: Time, at: usize, policy: Option<RestartPolicy>, memory: Option<u64>) -> Flow {
+        if let Err(failure) = check_memory(memory) {
+            return Flow::End(Err(failure));
+        }
+        let container = &mut self.containers[at];
+        if let Some(policy) = policy {
+            if container.spec.auto_remove && policy != RestartPolicy::No {
+                let cause = "Restart policy cannot be updated because AutoRemove is enabled for the container";
+                return Flow::End(Err(Failure::new(format!("Cannot update container {}: {cause}", container.id))));
+            }
+            container.restarts.set_policy(policy);
+        }
+        // The process has ended, and the engine does not know it yet. The policy that was set above
+        // stays in force for this run, but the container keeps its old one.
+        if container.state.running && !container.state.restarting && container.ended.is_some() {
+            let text = format!("Cannot update container {}: cannot update a stopped container: unknown", container.id);
+            return Flow::End(Err(Failure::new(text)));
+        }
+        container.spec.restart = policy.unwrap_or(container.spec.restart);
+        if let Some(bytes) = memory.filter(|bytes| *bytes > 0) {
+            container.spec.limits.memory = Some(bytes);
+            container.sandbox.memory = bytes.min(self.machine.memory);
+        }
+        self.note(now, at, "was updated", self.cause);
+        self.event(now, at, "update", &[]);
+        Flow::Next
+    }
+
+    /// Gives a container a restart manager that continues the count, as after a start of the
+    /// engine.
+    pub(super) fn renew_restarts(&mut self, at: usize) {
+        let container = &mut self.containers[at];
+        container.restarts = RestartManager::new(container.spec.restart, container.state.restart_count);
+    }
+}
