@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clustersim_base::words::count;
 use clustersim_manifest::Concern;
-use clustersim_scenario::manifest_files::{self, ManifestFile};
+use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
 use clustersim_tools::whatif::experiment::{Gap, Manifests};
@@ -15,6 +15,8 @@ use serde_json::{Value, json};
 pub struct Wanted<'a> {
     pub named: &'a str,
     pub complete: bool,
+    /// Whether warnings name all files and objects.
+    pub verbose: bool,
     /// The others are for plain manifests, as with `sim run`.
     pub recursive: bool,
     pub namespace: Option<&'a str>,
@@ -25,19 +27,24 @@ pub struct Wanted<'a> {
 pub struct Cluster {
     pub source: Source,
     pub warnings: Vec<String>,
+    /// The files without objects, each with the reason. The warnings name them, too.
+    pub unused_files: Vec<(String, String)>,
     /// Set if the cluster was built around plain manifests.
     pub manifests: Option<Manifests>,
 }
 
 impl Wanted<'_> {
     pub fn read(&self) -> Result<Cluster, Vec<InputError>> {
-        let options = clustersim_import::Options { complete: self.complete, keep_values: true, ..Default::default() };
+        let (complete, verbose) = (self.complete, self.verbose);
+        let options = clustersim_import::Options { complete, verbose, keep_values: true, ..Default::default() };
         match clustersim_import::cluster(self.named, &options) {
             Ok(_) if self.nodes.is_some() => {
                 let message = "is for plain manifests, and this cluster has nodes of its own".to_owned();
                 Err(vec![InputError::new("--nodes", None, "", message)])
             }
-            Ok(cluster) => Ok(Cluster { source: cluster.source, warnings: cluster.warnings, manifests: None }),
+            Ok(clustersim_import::Cluster { source, warnings, unused_files, .. }) => {
+                Ok(Cluster { source, warnings, unused_files, manifests: None })
+            }
             Err(_) if self.names_manifests() => self.around_manifests(),
             Err(errors) => Err(errors),
         }
@@ -72,21 +79,28 @@ impl Wanted<'_> {
             sizes_and_zones(&loaded.plan, &nodes)
         )];
         assumptions.extend(loaded.assumptions.drain(..).map(|assumption| assumption.message));
-        let manifests = Manifests { assumptions, gaps: self.gaps(&loaded) };
+        let (_, skipped) = manifest_files::read_and_skip(self.named, self.recursive)?;
+        let (skipped, unused): (Skipped, Skipped) = skipped.into_iter().partition(|(_, why)| why.may_hide_objects());
+        let unused_files: Vec<_> = unused.into_iter().map(|(file, why)| (file, why.to_string())).collect();
+        let manifests = Manifests { assumptions, gaps: self.gaps(&loaded, skipped) };
         loaded.warnings.retain(|warning| warning.concern.rank() <= Concern::Other.rank());
-        let warnings = warnings::lines(&loaded, false);
+        let mut warnings = warnings::lines(&loaded, self.verbose);
+        warnings.extend(clustersim_import::unused_lines(&unused_files, self.verbose));
         // The extension lets the parser choose JSON.
         let file = format!("{}.json", loaded.plan.name);
         let source = Source { file, text: loaded.resolved.into_bytes(), folder: Some(".".into()) };
-        Ok(Cluster { source, warnings, manifests: Some(manifests) })
+        Ok(Cluster { source, warnings, unused_files, manifests: Some(manifests) })
     }
 
     /// The pods that the manifests may stand for, and the simulation lacks.
-    fn gaps(&self, loaded: &Loaded) -> Vec<Gap> {
+    fn gaps(&self, loaded: &Loaded, skipped: Skipped) -> Vec<Gap> {
         let mut gaps = Vec::new();
-        if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
+        if skipped.iter().any(|(_, why)| *why == Skip::Subfolder) {
             let summary = format!("the subfolders of {} are not read", self.named);
             gaps.push(Gap { name: self.named.to_owned(), summary, instead: Some("add -R".to_owned()) });
+        }
+        for (file, why) in skipped.into_iter().filter(|(_, why)| *why != Skip::Subfolder) {
+            gaps.push(Gap { summary: format!("{file} was skipped ({why})"), name: file, instead: None });
         }
         for warning in &loaded.warnings {
             if let Concern::Workload(kind) = &warning.concern {

@@ -14,8 +14,8 @@ use super::{Outcome, print_data, print_errors, print_out, saved};
 
 /// Turn a dump of a real cluster into a scenario.
 ///
-/// The scenario starts with everything running where it runs. The values of Secrets, ConfigMaps and
-/// environment variables are left out.
+/// The scenario starts with everything running where it runs. The values of Secrets, ConfigMaps,
+/// environment variables, commands and annotations are left out, unless the simulation needs them.
 #[derive(Args)]
 #[command(after_help = help())]
 pub struct Import {
@@ -27,13 +27,14 @@ pub struct Import {
     /// The scenario to write, or - for standard output. Without it, only the summary is printed.
     #[arg(long, short, value_name = "FILE", alias = "output")]
     out: Option<String>,
-    /// Every kind was exported: if the dump has no objects of a kind, the cluster has none.
+    /// Every kind was exported: if the dump has no objects of a kind, the cluster has none. An
+    /// export that kubectl ended with an error is not complete.
     #[arg(long)]
     complete: bool,
     /// Replace names, labels and images by invented ones.
     #[arg(long)]
     mask: bool,
-    /// Name every object in the summary and in warnings, not only the first few.
+    /// Name every object and file in the summary and in warnings, not only the first few.
     #[arg(long, short)]
     verbose: bool,
 }

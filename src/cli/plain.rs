@@ -1,6 +1,7 @@
 //! The options of `sim run` for plain Kubernetes manifests.
 
 use clap::Args;
+use clustersim_objects::imported::REDACTED;
 use clustersim_scenario::loss::Loss;
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded};
@@ -49,6 +50,12 @@ impl PlainOptions {
                 let cluster = clustersim_import::cluster(cluster, &Default::default())?;
                 for line in cluster.summary.iter().chain(&cluster.warnings) {
                     eprintln!("note: {}", clustersim_base::text::printable(line));
+                }
+                if String::from_utf8_lossy(&cluster.source.text).contains(REDACTED) {
+                    eprintln!(
+                        "note: the import has masked values such as env and args, so a change of only these starts \
+                         no roll-out (sim whatif compares them with a dump)"
+                    );
                 }
                 Target::Cluster(cluster.source)
             }

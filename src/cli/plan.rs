@@ -175,6 +175,7 @@ impl Plan {
     fn cluster(&self) -> Result<Cluster, Vec<InputError>> {
         let (named, node_size) = (self.scenario.as_str(), self.node_size.as_ref());
         let wanted = Wanted {
+            verbose: false,
             named,
             complete: self.complete,
             recursive: self.recursive,
@@ -189,11 +190,11 @@ impl Plan {
                 return Err(errors);
             }
             let source = clustersim_scenario::find(named).map_err(|error| vec![error])?;
-            Ok(Cluster { source, warnings: Vec::new(), manifests: None })
+            Ok(Cluster { source, warnings: Vec::new(), unused_files: Vec::new(), manifests: None })
         })
     }
 
-    fn search(&self, Cluster { source, warnings, manifests }: Cluster) -> Result<Outcome, Vec<InputError>> {
+    fn search(&self, Cluster { source, warnings, manifests, .. }: Cluster) -> Result<Outcome, Vec<InputError>> {
         let mut sets = self.set.clone();
         let mut loaded = clustersim_scenario::load(&source, &sets)?;
         loaded.needs_cluster("add nodes to").map_err(|error| vec![error])?;

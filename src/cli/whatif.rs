@@ -328,6 +328,7 @@ impl Whatif {
         let brings_nodes = !self.changes.add_nodes.is_empty() || !self.changes.replace_nodes.is_empty();
         let wanted = Wanted {
             named: &self.cluster,
+            verbose: self.verbose,
             complete: self.complete,
             recursive: self.recursive,
             namespace: self.namespace.as_deref(),
@@ -358,10 +359,13 @@ impl Whatif {
             manifests: cluster.manifests,
             limit: self.until,
             max_failed: self.max_failed,
+            unused_files: cluster.unused_files,
             complete: self.complete,
         };
         let experiment = Experiment::new(&cluster.source, question)?;
-        for warning in cluster.warnings.into_iter().chain(experiment.warnings.iter().map(ToString::to_string)) {
+        let unused = clustersim_import::unused_lines(experiment.unused_in_changes(), self.verbose);
+        let warnings = cluster.warnings.into_iter().chain(unused);
+        for warning in warnings.chain(experiment.warnings.iter().map(ToString::to_string)) {
             eprintln!("warning: {}", printable(&warning));
         }
         let first = self.seed.unwrap_or(experiment.plan.seed);

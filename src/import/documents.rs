@@ -5,12 +5,18 @@
 
 use std::borrow::Cow;
 
+use clustersim_base::words::grouped;
 use clustersim_manifest::{InputError, Place, Syntax};
 use clustersim_scenario::manifest_files::is_error_message;
 use serde_json::Value;
 
 /// What the redactors of support bundles write in place of a value.
 pub const HIDDEN: &str = "***HIDDEN***";
+
+/// The most documents and items of lists in a file. The largest clusters have half as many objects.
+const MAX_OBJECTS: usize = 1_000_000;
+/// A larger object goes to the parser that limits the number of values. etcd stores up to 1.5 MiB.
+const LARGEST_QUICK: usize = 8 << 20;
 
 /// A part of a file that can be parsed by itself.
 pub struct Piece<'a> {
@@ -28,38 +34,58 @@ pub struct Document<'a> {
     pub items: Vec<Piece<'a>>,
 }
 
-/// The documents of a file, and the beginning of a log in which it ends.
-pub fn split<'a>(file: &str, text: &'a str) -> Result<(Vec<Document<'a>>, Option<Place>), InputError> {
-    let mut reader = Reader { text, at: 0, line: 1 };
-    let mut documents = Vec::new();
-    while let Some(line) = reader.peek() {
-        if line.starts_with("==== START logs") {
-            let start = reader.place();
-            // A log may lack its last line break.
-            if !std::iter::from_fn(|| reader.take()).any(|line| line.contains("==== END logs")) {
-                return Ok((documents, Some(start)));
-            }
-        } else if is_blank(line) || is_separator(line) {
-            reader.take();
-        } else if line.trim_start().starts_with(['{', '[']) {
-            let start = reader.place();
-            documents.push(
-                reader.bracketed().ok_or_else(|| truncated(file, start, "the document that begins here has no end"))?,
-            );
-        } else {
-            documents.push(reader.yaml());
-        }
-    }
-    Ok((documents, None))
+/// The parts of a file.
+#[derive(Default)]
+pub struct Split<'a> {
+    pub documents: Vec<Document<'a>>,
+    /// The line of a log in which the file ends.
+    pub cut_log: Option<u32>,
+    /// The first line that is no part of a document, such as a note or a shell's prompt.
+    pub stray_line: Option<u32>,
 }
 
-/// Whether kubectl has written an error into the file. The logs of containers don't count.
-pub fn has_error_message(text: &str) -> bool {
+pub fn split<'a>(file: &str, text: &'a str) -> Result<Split<'a>, InputError> {
+    let mut reader = Reader { text, at: 0, line: 1, objects: 0, stray_line: None };
+    let mut split = Split::default();
+    while let Some(line) = reader.peek() {
+        let start = reader.place();
+        if line.starts_with("==== START logs") {
+            // A log may lack its last line break.
+            if !std::iter::from_fn(|| reader.take()).any(|line| line.contains("==== END logs")) {
+                split.cut_log = Some(start.line);
+            }
+        } else if line.starts_with("---") {
+            // A document may begin on the line of its marker.
+            reader.at += line.len() - line.trim_start_matches('-').trim_start_matches([' ', '\t']).len();
+        } else if is_blank(line) || is_separator(line) || reader.is_stray(line) {
+            reader.skip(line);
+        } else {
+            let is_bracketed = line.trim_start().starts_with(['{', '[']);
+            let document = if is_bracketed { reader.bracketed() } else { Some(reader.yaml()) };
+            reader.objects += 1;
+            if reader.objects > MAX_OBJECTS {
+                let message = format!("the file has more than the limit of {} objects", grouped(MAX_OBJECTS as u64));
+                return Err(InputError::new(file, Some(start), "", message).expecting("several smaller files"));
+            }
+            let document = document.ok_or_else(|| truncated(file, start, "the document that begins here has no end"));
+            split.documents.push(document?);
+        }
+    }
+    Ok(Split { stray_line: reader.stray_line, ..split })
+}
+
+/// The errors that kubectl has written into the file. The logs of containers don't count.
+pub fn error_messages(text: &str) -> impl Iterator<Item = &str> {
     let mut in_log = false;
-    text.lines().any(|line| {
+    text.lines().filter(move |line| {
         in_log = line.starts_with("==== START logs") || (in_log && !line.contains("==== END logs"));
         !in_log && is_error_message(line)
     })
+}
+
+/// Whether a text has a word of an object, so that it is more than a note.
+pub fn has_field(text: &str) -> bool {
+    ["apiVersion", "kind:", "\"kind\"", "metadata", "\"items\""].iter().any(|word| text.contains(word))
 }
 
 pub fn truncated(file: &str, place: Place, sign: &str) -> InputError {
@@ -86,6 +112,9 @@ struct Reader<'a> {
     text: &'a str,
     at: usize,
     line: u32,
+    /// The documents and items so far. Reading stops above [`MAX_OBJECTS`].
+    objects: usize,
+    stray_line: Option<u32>,
 }
 
 impl<'a> Reader<'a> {
@@ -106,6 +135,34 @@ impl<'a> Reader<'a> {
         self.line += 1;
     }
 
+    /// Whether the next line is a note, and remembers the first. The top-level keys of objects are
+    /// single words that begin with a small letter.
+    fn is_stray(&mut self, line: &str) -> bool {
+        let is_key = |(key, value): (&str, &str)| {
+            let key = key.trim_end().trim_matches(['"', '\'']);
+            key.starts_with(|first: char| first.is_ascii_lowercase())
+                && key.bytes().all(|byte| byte.is_ascii_alphanumeric())
+                && value.chars().next().is_none_or(char::is_whitespace)
+        };
+        let has_parts = || {
+            let mut later = self.text[self.at + line.len()..].split_inclusive('\n');
+            later.find(|line| !is_blank(line)).is_some_and(|line| line.starts_with(' '))
+        };
+        // `[INFO] done` is no list of objects.
+        let start = line.strip_prefix('[').filter(|rest| rest.starts_with(char::is_alphanumeric)).unwrap_or(line);
+        let is_stray = !start.starts_with([' ', '-', '{', '[', '}', ']', '<', '?', ':', '&'])
+            && !is_blank(line)
+            && !line.split_once(':').is_some_and(is_key)
+            && !has_field(line)
+            // The beginning of a key, in a file that ends there.
+            && (line.ends_with('\n') || !is_key((line, "")))
+            && !has_parts();
+        if is_stray {
+            self.stray_line.get_or_insert(self.line);
+        }
+        is_stray
+    }
+
     /// The text from an earlier offset and line up to here.
     fn since(&self, (at, line): (usize, u32), syntax: Syntax) -> Piece<'a> {
         Piece { text: self.text[at..self.at].into(), line, syntax }
@@ -118,7 +175,13 @@ impl<'a> Reader<'a> {
         let (mut in_items, mut has_anchors) = (true, false);
         while let Some(line) = self.peek().filter(|line| !is_separator(line) && !line.starts_with('{')) {
             let depth = indent(line);
-            if in_items && (line[depth..].starts_with("- ") || line.trim() == "-") {
+            if self.objects > MAX_OBJECTS {
+                break;
+            } else if depth == 0 && self.is_stray(line) {
+                head.push('\n');
+                self.skip(line);
+                continue;
+            } else if in_items && (line[depth..].starts_with("- ") || line.trim() == "-") {
                 let item = (self.at, self.line);
                 self.skip(line);
                 while let Some(line) = self.peek().filter(|line| indent(line) > depth || is_blank(line)) {
@@ -128,6 +191,7 @@ impl<'a> Reader<'a> {
                 let item = self.since(item, Syntax::Yaml);
                 has_anchors |= item.text.contains(": &") && item.text.lines().any(defines_anchor);
                 items.push(item);
+                self.objects += 1;
                 continue;
             }
             if !is_blank(line) {
@@ -190,6 +254,8 @@ impl<'a> Reader<'a> {
                         head.extend((item.1..self.line).map(|_| '\n'));
                         copied = self.at;
                         items.push(self.since(item, syntax));
+                        self.objects += 1;
+                        (self.objects <= MAX_OBJECTS).then_some(())?;
                     }
                     if depth == 0 {
                         head.push_str(&self.text[copied..self.at]);
@@ -216,7 +282,10 @@ impl Piece<'_> {
             }
             text = text.replace(HIDDEN, "hidden").into();
         }
+        // The head of a list has the line breaks of all its items.
+        let is_large = text.len() > LARGEST_QUICK && text.split('\n').map(str::len).sum::<usize>() > LARGEST_QUICK;
         let quick = match self.syntax {
+            _ if is_large => None,
             Syntax::Json => serde_json::from_str(&text).ok(),
             Syntax::Yaml => clustersim_manifest::parse_quickly(&without_managed_fields(&text)),
         };
@@ -225,6 +294,11 @@ impl Piece<'_> {
 
     fn parse_with_places(&self, file: &str, text: &str) -> Result<Value, InputError> {
         match clustersim_manifest::parse(file, text.as_bytes(), self.syntax) {
+            Ok(documents) if documents.len() > 1 => {
+                let place = Some(Place { line: self.line, column: 1 });
+                let error = InputError::new(file, place, "", "these documents can't be told apart".to_owned());
+                Err(error.expecting("lines that end in a line feed"))
+            }
             Ok(documents) => Ok(documents.first().map_or(Value::Null, clustersim_manifest::Node::to_json)),
             Err(error) => {
                 let place = error.place.unwrap_or(Place { line: 1, column: 1 });

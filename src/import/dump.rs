@@ -9,15 +9,21 @@ use clustersim_objects::resource::group_of;
 use rayon::prelude::*;
 use serde_json::Value;
 
-use super::documents::{self, Document, HIDDEN, Piece};
-use super::files::Member;
+use super::documents::{self, Document, HIDDEN, Piece, Split};
+use super::files::{self, Member};
 use super::notes::Notes;
 use super::signs::Signs;
 use super::tables::{self, Usage};
+use super::unused::Unused;
 use super::{clean, kinds, redact, times};
 
 /// The data of a larger ConfigMap is always masked. It would slow down each run.
 const LARGEST_CONFIG: usize = 64 << 10;
+
+/// The most errors of kubectl and stray texts that are noted for one file.
+const MOST_MESSAGES: usize = 1000;
+
+const EXPECTED: &str = "the output of kubectl get with -o yaml or -o json; see sim import --help";
 
 /// Identifies an object: `KIND.GROUP`, namespace and name.
 type Id = (String, String, String);
@@ -25,6 +31,8 @@ type Id = (String, String, String);
 /// An object of a dump.
 pub struct Item {
     pub file: Arc<str>,
+    /// The name of the file in warnings, which `--mask` replaces.
+    pub shown_file: Arc<str>,
     pub line: u32,
     /// The kind and the JSON, if the scenario has the object. Text is much smaller than a tree.
     pub kept: Option<(Kind, String)>,
@@ -49,7 +57,11 @@ pub struct Dump {
     /// The file of each `PodList`.
     pod_lists: Vec<Arc<str>>,
     /// The files that may have had objects and were not read, each with the reason.
-    pub skipped: SortedMap<String, String>,
+    pub skipped: SortedMap<String, Unused>,
+    /// The other files that gave nothing, such as logs.
+    pub unused: SortedMap<String, Unused>,
+    /// The files without objects that are named after a kind, such as a table in `pdb.txt`.
+    expected: Vec<(String, Kind)>,
     /// Whether values that may be confidential stay, apart from those of Secrets.
     keeps_values: bool,
     pub usage: Vec<Usage>,
@@ -71,17 +83,24 @@ impl Dump {
     }
 
     pub fn add(&mut self, member: &Member) {
+        let bytes = match &member.content {
+            Ok(bytes) => bytes,
+            Err(why) => return self.leave_out(member, *why),
+        };
         let (file, of_path): (Arc<str>, _) = (member.name.as_str().into(), kinds::of_path(&member.name));
         // The logs within a dump may have any bytes.
-        let text =
-            clustersim_manifest::text(&file, &member.bytes).unwrap_or_else(|_| String::from_utf8_lossy(&member.bytes));
+        let text = clustersim_manifest::text(&file, bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes));
         if let Some(kind) = of_path.filter(|_| file.ends_with("-errors.json") && !file.contains("pods/logs/")) {
-            if kinds::is_important(kind) && !["", "null", "[]", "{}"].contains(&text.trim()) {
+            if !kinds::is_important(kind) || ["", "null", "[]", "{}"].contains(&text.trim()) {
+                self.unused.insert(member.name.clone(), Unused::NoObjects);
+            } else {
                 self.incomplete.insert(kind);
-                self.notes.add("the collector could not read these kinds", format!("{kind} ({file})"));
+                self.notes.add(format!("the collector could not read the kind {kind}"), &file);
             }
             return;
         }
+        let matters = of_path.filter(|kind| kinds::is_important(*kind));
+        let has_error = (member.is_at_top || is_data(&file)) && self.note_errors(member, &text, matters);
         if let Some(table) = tables::read(&text) {
             self.usage.extend(table.usage);
             let context = Context { file: &file, implied: None, keeps_values: self.keeps_values };
@@ -91,67 +110,127 @@ impl Dump {
                 .filter_map(|object| item(&context, 1, object))
                 .for_each(|item| self.insert(item));
         }
-        let has_objects =
-            ["apiVersion", "\"metadata\"", "\"items\"", "\"podRef\""].iter().any(|word| text.contains(word));
-        let matters = of_path.is_some_and(kinds::is_important);
-        let is_data = [".json", ".yaml", ".yml"].iter().any(|ending| file.ends_with(ending));
-        if (member.is_at_top || (matters && is_data)) && documents::has_error_message(&text) {
-            self.incomplete.extend(of_path.filter(|_| matters));
-            self.skip(&file, "it has an error message, so objects may be missing");
+        let unused = if is_scenario(&text) && member.is_named {
+            let error = InputError::new(&file, None, "", "this is a scenario, not a dump".to_owned());
+            return self.errors.push(error.expecting(EXPECTED));
+        } else if is_scenario(&text) {
+            Some(Unused::Scenario)
+        } else if text.trim().is_empty() {
+            Some(Unused::Empty)
+        } else if text.starts_with("No resources found") && text.lines().count() == 1 {
+            self.unused.insert(member.name.clone(), Unused::NoObjects);
+            None
+        } else if files::may_have_objects(&text)
+            || (member.is_named && documents::has_field(&text))
+            || text.trim() == "[]"
+        {
+            self.objects(member, &file, &text, of_path)
+        } else {
+            Some(Unused::NoObjects)
+        };
+        if let Some(why) = unused.filter(|_| !has_error) {
+            self.leave_out(member, why);
         }
-        if is_scenario(&text) && !member.is_named || !(has_objects || member.is_named || text.trim() == "[]") {
-            let is_empty = text.trim().is_empty() && is_data;
-            if is_empty && matters {
-                self.incomplete.extend(of_path);
-            }
-            if is_empty && (matters || member.is_at_top) {
-                self.skip(&file, "it is empty");
-            }
-            return;
+    }
+
+    /// Returns whether kubectl has written an error into the file. The kinds that it names are
+    /// incomplete, and so is the kind of the file.
+    fn note_errors(&mut self, member: &Member, text: &str, of_path: Option<Kind>) -> bool {
+        let messages: SortedSet<&str> = documents::error_messages(text).take(MOST_MESSAGES).collect();
+        if !messages.is_empty() {
+            self.incomplete.extend(
+                messages
+                    .iter()
+                    .flat_map(|message| kinds::of_error(message))
+                    .chain(of_path.or_else(|| kinds::of_file_name(&member.name))),
+            );
+            self.skipped.insert(member.name.clone(), Unused::ErrorMessage);
         }
+        !messages.is_empty()
+    }
+
+    /// Reads the documents of a file. Returns why the file is not used, if it is not.
+    fn objects(&mut self, member: &Member, file: &Arc<str>, text: &str, of_path: Option<Kind>) -> Option<Unused> {
         if let Some(at) = text.find(HIDDEN) {
             let line = text[..at].matches('\n').count() + 1;
             self.notes
                 .add(format!("redacted values ({HIDDEN}) are read as the text \"hidden\""), format!("{file}:{line}"));
         }
-        let read = documents::split(&file, &text).and_then(|(documents, cut_log)| {
-            if let Some(place) = cut_log {
-                self.incomplete.insert(Kind::Pod);
-                self.notes.add("the dump ends inside a log, so pods may be missing", format!("{file}:{}", place.line));
-            }
-            documents.iter().try_fold(false, |any, document| Ok(self.document(&file, of_path, document)? || any))
-        });
-        let is_list = || {
-            of_path.is_none()
-                && !file.contains("resources/")
-                && (text.contains("\nitems:") || text.contains("\"items\""))
+        let error = match documents::split(file, text).and_then(|split| self.documents(member, file, of_path, split)) {
+            Ok(unused) => return unused,
+            Err(error) => error,
         };
-        match read {
-            Ok(false) if member.is_named => {
-                let what = if is_scenario(&text) {
-                    "this is a scenario, not a dump"
-                } else {
-                    "the file has no Kubernetes objects"
-                };
-                let error = InputError::new(&file, None, "", what.to_owned());
-                self.errors
-                    .push(error.expecting("the output of kubectl get with -o yaml or -o json; see sim import --help"));
-            }
-            Ok(false) if is_data && member.is_at_top => self.notes.add("these files have no Kubernetes objects", &file),
-            Ok(_) => {}
-            Err(error) if member.is_named || (matters && is_data) || is_list() => self.errors.push(error),
-            Err(error) => {
-                if is_data && member.is_at_top {
-                    self.skipped.insert(file.to_string(), "it can't be parsed".to_owned());
-                }
-                self.notes.add("these files can't be read and are left out", error);
-            }
+        let is_list = of_path.is_none()
+            && !file.contains("resources/")
+            && (text.contains("\nitems:") || text.contains("\"items\""));
+        if member.is_named || (of_path.is_some_and(kinds::is_important) && is_data(file)) || is_list {
+            self.errors.push(error);
+            return None;
         }
+        self.notes.add("these files can't be read and are left out", error);
+        Some(Unused::Unparsable)
     }
 
-    fn skip(&mut self, file: &str, why: &str) {
-        self.skipped.insert(file.to_owned(), why.to_owned());
-        self.notes.add("these files are not read in full", format!("{file} ({why})"));
+    fn documents(
+        &mut self,
+        member: &Member,
+        file: &Arc<str>,
+        of_path: Option<Kind>,
+        split: Split,
+    ) -> Result<Option<Unused>, InputError> {
+        let Split { documents, cut_log, stray_line } = split;
+        // A note may quote a manifest that was never applied.
+        if stray_line.is_some() && !member.is_named && !is_data(file) && documents.iter().all(|it| it.items.is_empty())
+        {
+            return Ok(Some(Unused::Unparsable));
+        }
+        if let Some(line) = cut_log {
+            self.incomplete.insert(Kind::Pod);
+            self.notes.add("the dump ends inside a log, so pods may be missing", format!("{file}:{line}"));
+        }
+        let (mut has_objects, mut others) = (false, Vec::from_iter(stray_line));
+        for document in &documents {
+            let is_note = || document.items.is_empty() && !documents::has_field(&document.head.text);
+            match self.document(file, of_path, document) {
+                Ok(true) => has_objects = true,
+                Err(error) if !is_note() => return Err(error),
+                Ok(false) | Err(_) => others.push(document.head.line),
+            }
+        }
+        for line in others.iter().take(MOST_MESSAGES).filter(|_| has_objects) {
+            self.notes.add("text that is no Kubernetes object is left out", format!("{file}:{line}"));
+        }
+        Ok((!has_objects).then_some(Unused::NoObjects))
+    }
+
+    pub fn unused_files(&self) -> Vec<(String, String)> {
+        self.unused.iter().map(|(file, why)| (file.clone(), why.to_string())).collect()
+    }
+
+    /// Notes a file that gives no objects. It is skipped if it probably should have had some.
+    fn leave_out(&mut self, member: &Member, why: Unused) {
+        let (name, is_at_top) = (&member.name, member.is_at_top);
+        let important = |kind: Option<Kind>| kind.filter(|kind| kinds::is_important(*kind));
+        let of_name = || important(kinds::of_file_name(name)).filter(|_| is_at_top);
+        let of_path = || important(is_data(name).then(|| kinds::of_path(name)).flatten()).or_else(of_name);
+        let (kind, is_suspect) = match why {
+            Unused::Empty | Unused::NotAFile => {
+                let is_link = why == Unused::NotAFile;
+                (of_path(), member.is_named || (is_at_top && (is_link || is_data(name))))
+            }
+            Unused::Unparsable | Unused::NoObjectsAtFirst => {
+                (of_name(), is_at_top && (member.is_named || is_data(name)))
+            }
+            Unused::NoObjects => {
+                self.expected.extend(of_name().map(|kind| (name.clone(), kind)));
+                (None, false)
+            }
+            Unused::ErrorMessage | Unused::Packed | Unused::AfterArchive => (None, true),
+            Unused::Scenario | Unused::Note | Unused::Log => (None, false),
+        };
+        self.incomplete.extend(kind);
+        let files = if is_suspect || kind.is_some() { &mut self.skipped } else { &mut self.unused };
+        files.insert(name.clone(), why);
     }
 
     /// Returns whether the document is an object, a list or a report of usage.
@@ -214,7 +293,7 @@ impl Dump {
                     self.insert(item);
                     is_known = true;
                 }
-                (line, None) if of_items.is_some() => {
+                (line, None) if of_items.is_some() || is_known => {
                     self.notes.add("items without a kind or name are left out", format!("{file}:{line}"))
                 }
                 (_, None) => {}
@@ -237,6 +316,14 @@ impl Dump {
             }
         }
         self.items.insert(id, item);
+    }
+
+    /// A file that is named after a kind was its export, unless another file has that kind.
+    pub fn check_expected_kinds(&mut self) {
+        for (file, kind) in self.expected.drain(..).filter(|(_, kind)| !self.listed.contains(kind)) {
+            self.incomplete.insert(kind);
+            self.skipped.extend(self.unused.remove(&file).map(|why| (file, why)));
+        }
     }
 
     /// Recognizes `kubectl cluster-info dump` without `-A`. It lists pods and
@@ -262,6 +349,10 @@ impl Dump {
             kind != "Pod" || !roots.iter().any(|root| *item.file == format!("{root}{name}/{name}.json"))
         });
     }
+}
+
+fn is_data(file: &str) -> bool {
+    [".json", ".yaml", ".yml"].iter().any(|ending| file.trim_end_matches(".gz").ends_with(ending))
 }
 
 /// Whether a text is a scenario. It has a `version`, and no `apiVersion` or `items` at the top.
@@ -301,6 +392,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
         group == "metrics.k8s.io" || kind_name == "Event" || (kind.is_some() && kinds::is_derived(&kind_name));
     let item = Item {
         file: context.file.clone(),
+        shown_file: context.file.clone(),
         line,
         is_not_modelled: kind.and_then(Kind::number).is_none()
             && !is_ignored
@@ -319,7 +411,7 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
                     redact::data(&mut value);
                 }
                 if !context.keeps_values || kind.name() == "Secret" {
-                    redact::object(kind, &mut value);
+                    redact::object(&mut value);
                 }
                 (kind, serde_json::to_string(&value).expect("a tree of JSON can be written"))
             },

@@ -29,7 +29,7 @@ pub fn remove_homeless_pods(state: &mut State, dump: &Dump) {
         let node = object.as_pod().and_then(|pod| pod.node.as_ref()).filter(|node| !nodes.contains(*node));
         let Some(node) = node else { return true };
         let item = dump.items.get(&("Pod".into(), key.namespace().into(), key.name().into()));
-        let place = item.map_or_else(String::new, |item| format!(" ({}:{})", item.file, item.line));
+        let place = item.map_or_else(String::new, |item| format!(" ({}:{})", item.shown_file, item.line));
         state
             .notes
             .add("pods on nodes that are not in the dump are left out", format!("{} on {node}{place}", shown(key)));

@@ -83,6 +83,24 @@ pub fn of_path(path: &str) -> Option<Kind> {
     below_root.find_map(|two| of_word(two[1])).or_else(|| of_folder().filter(|_| !parts.contains(&"cluster-resources")))
 }
 
+/// The kinds that an error message of kubectl is about: `pods is forbidden`, `cannot list resource
+/// "pods"`, `(get pods)`, `the server doesn't have a resource type "pdb"`.
+pub fn of_error(message: &str) -> Vec<Kind> {
+    let words: Vec<&str> =
+        message.split([' ', '"', '\\', '(', ')', '=', ':', ',']).filter(|it| !it.is_empty()).collect();
+    let is_kind = |at: &usize| {
+        words[at + 1..].starts_with(&["is", "forbidden"])
+            || words[..*at].last().is_some_and(|word| ["resource", "Resource", "type", "get"].contains(word))
+    };
+    (0..words.len()).filter(is_kind).filter_map(|at| of_word(words[at]).or_else(|| Kind::named(words[at]))).collect()
+}
+
+/// The kind that the name of a file names, whatever its ending: `pdb.txt`, `pods.json`.
+pub fn of_file_name(path: &str) -> Option<Kind> {
+    let stem = path.rsplit(['/', '\\']).next()?.split('.').next()?;
+    of_word(stem).or_else(|| Kind::named(stem))
+}
+
 fn of_word(part: &str) -> Option<Kind> {
     let stem =
         [".gz", ".json", ".yaml", ".yml", "-errors"].iter().fold(part, |stem, ending| stem.trim_end_matches(ending));

@@ -30,6 +30,8 @@ mod state;
 mod summary;
 mod tables;
 mod times;
+mod unused;
+mod vocabulary;
 mod write;
 
 use std::path::Path;
@@ -40,6 +42,7 @@ use clustersim_scenario::Source;
 use dump::Dump;
 pub use kinds::export_command;
 use state::State;
+pub use summary::unused_lines;
 use times::Clock;
 
 /// How a dump is imported.
@@ -63,28 +66,26 @@ pub struct Cluster {
     pub source: Source,
     pub summary: Vec<String>,
     pub warnings: Vec<String>,
+    /// The files that have no objects, such as logs, each with the reason. The scenario lists those
+    /// that may have had some.
+    pub unused_files: Vec<(String, String)>,
 }
 
 /// Reads a cluster that is given as a dump, a scenario file or the name of a shipped scenario.
 pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>> {
-    let plain = |source| Cluster { source, summary: Vec::new(), warnings: Vec::new() };
+    let plain = |source| Cluster { source, summary: Vec::new(), warnings: Vec::new(), unused_files: Vec::new() };
     let is_shipped =
         !Path::new(path).is_file() && clustersim_scenario::shipped().iter().any(|shipped| shipped.name == path);
     if is_shipped || (path != "-" && !Path::new(path).exists()) {
         return clustersim_scenario::find(path).map(plain).map_err(|error| vec![error]);
     }
     let (mut dump, mut source) = (Dump::new(options.keep_values), None);
-    let mut visit = |member: files::Member| {
-        if member.is_named && clustersim_manifest::text(path, &member.bytes).is_ok_and(|text| dump::is_scenario(&text))
-        {
-            source = Some(Source {
-                file: member.name,
-                text: member.bytes,
-                folder: Path::new(path).parent().map(Path::to_owned),
-            });
-        } else {
-            dump.add(&member);
+    let is_scenario = |bytes: &[u8]| clustersim_manifest::text(path, bytes).is_ok_and(|text| dump::is_scenario(&text));
+    let mut visit = |member: files::Member| match member.content {
+        Ok(text) if member.is_named && is_scenario(&text) => {
+            source = Some(Source { file: member.name, text, folder: Path::new(path).parent().map(Path::to_owned) });
         }
+        _ => dump.add(&member),
     };
     files::each(path, &mut visit).map_err(|error| vec![error])?;
     source.map_or_else(|| convert(dump, path, options), |source| Ok(plain(source)))
@@ -101,6 +102,13 @@ pub fn dumps(paths: &[String], options: &Options) -> Result<Cluster, Vec<InputEr
     convert(dump, &notes::some_of(paths, false), options)
 }
 
+/// Imports the bytes of one file or archive, and reads nothing else. No input causes a panic.
+pub fn bytes(name: &str, mut bytes: &[u8], options: &Options) -> Result<Cluster, Vec<InputError>> {
+    let mut dump = Dump::new(options.keep_values);
+    files::of_reader(name, &mut bytes, &mut |member| dump.add(&member)).map_err(|error| vec![error])?;
+    convert(dump, name, options)
+}
+
 /// `shown` is the name of the dump in errors.
 fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Vec<InputError>> {
     if !dump.errors.is_empty() {
@@ -109,6 +117,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     }
     dump.remove_collectors();
     dump.check_namespaces();
+    dump.check_expected_kinds();
     dump.usage.extend(dump.items.values_mut().flat_map(|item| std::mem::take(&mut item.usage)));
     if options.mask {
         state::mask(&mut dump);
@@ -116,7 +125,8 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     let clock = Clock::of(dump.items.values().map(|item| item.times));
     let mut state = State::new(&mut dump, clock).map_err(|error| vec![error])?;
     if state.of_kind(Kind::Node).next().is_none() {
-        let message = format!("the dump has no {}", if dump.items.is_empty() { "Kubernetes objects" } else { "nodes" });
+        let lacking = format!("the dump has no {}", if dump.items.is_empty() { "Kubernetes objects" } else { "nodes" });
+        let message = [lacking].into_iter().chain(summary::unused_files(&dump, false)).collect::<Vec<_>>().join("; ");
         let expected =
             "the output of \"kubectl get nodes -o yaml\" among the files; sim import --help has the whole command";
         return Err(vec![
@@ -134,6 +144,8 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     health::cross_check(&mut state);
     let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage));
     let summary = summary::lines(&state, &dump, clock, options.verbose);
+    let warnings = [summary::unused_files(&dump, options.verbose), state.notes.lines(options.verbose)].concat();
+    let unused_files = dump.unused_files();
     drop(dump);
     let file = options.name.clone().unwrap_or_else(|| "cluster.yaml".to_owned());
     let settings = write::Settings {
@@ -144,9 +156,5 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     };
     let text = write::scenario(&state, settings, Syntax::of(&file, b"")).into_bytes();
     let file = options.name.clone().unwrap_or_else(|| format!("{shown} (imported)"));
-    Ok(Cluster {
-        source: Source { file, text, folder: Some(".".into()) },
-        summary,
-        warnings: state.notes.lines(options.verbose),
-    })
+    Ok(Cluster { source: Source { file, text, folder: Some(".".into()) }, summary, warnings, unused_files })
 }

@@ -7,78 +7,15 @@ use std::net::Ipv4Addr;
 
 use clustersim_base::Map;
 use clustersim_base::time::unix_nanos;
-use clustersim_objects::Quantity;
 use clustersim_objects::imported::{LAST_APPLIED, POOL_LABELS};
 use clustersim_objects::node::labels::RACK;
+use clustersim_objects::{Kind, Quantity};
 use serde_json::Value;
 
-/// Words with a meaning for Kubernetes.
-const KEPT_WORDS: &str = "\
-    default kube system public node lease cluster critical scheduler kubernetes k8s linux windows amd64 \
-    arm64 true false yes latest docker library sha256 cpu memory metadata name pod template hash controller revision \
-    generation job uid redacted sleep bin bash ash orphan foregroundDeletion role control plane controlplane master \
-    labels annotations privileged baseline restricted";
-
-/// Domains below `kubernetes.io` in which users choose the names.
-const USERS_DOMAINS: [&str; 4] = ["node-role.", "node-restriction.", "container.", "feature."];
+use super::vocabulary::{self, AMOUNTS, KEPT_FIELDS, NODE_CONDITIONS, USERS_MAPS};
 
 /// Longer numbers are replaced: they identify cloud accounts. Names of Jobs have up to ten digits.
 const LONGEST_NUMBER: usize = 10;
-
-/// Fields that only contain Kubernetes' own vocabulary.
-const KEPT_FIELDS: [&str; 17] = [
-    "apiVersion",
-    "kind",
-    "apiGroup",
-    "rules",
-    "resourceRules",
-    "schedule",
-    "timeZone",
-    "fieldPath",
-    "resource",
-    "nodeInfo",
-    "ipFamilies",
-    "admissionReviewVersions",
-    "divisor",
-    "sizeLimit",
-    "capabilities",
-    "sysctls",
-    "seLinuxOptions",
-];
-
-/// Fields with maps whose keys users choose.
-const USERS_MAPS: [&str; 12] = [
-    "labels",
-    "annotations",
-    "matchLabels",
-    "nodeSelector",
-    "selector",
-    "data",
-    "binaryData",
-    "stringData",
-    "parameters",
-    "volumeAttributes",
-    "disruptedPods",
-    "options",
-];
-
-/// Fields with users' text, even if it looks like an enumeration or a quantity.
-const USERS_TEXTS: [&str; 14] = [
-    "name",
-    "namespace",
-    "key",
-    "value",
-    "values",
-    "topologyKey",
-    "matchLabelKeys",
-    "command",
-    "args",
-    "description",
-    "path",
-    "subPath",
-    "prefix",
-    "message",
-];
 
 /// The words that were replaced so far.
 #[derive(Default)]
@@ -91,36 +28,101 @@ pub struct Mask {
 
 impl Mask {
     pub fn object(&mut self, object: &mut Value) {
+        // Other conditions have the names that a cluster's own monitors give them.
+        if object["kind"] == "Node"
+            && let Some(Value::Array(conditions)) = object.pointer_mut("/status/conditions")
+        {
+            conditions.retain(|condition| NODE_CONDITIONS.iter().any(|known| condition["type"] == *known));
+        }
         self.value("", object);
     }
 
     fn value(&mut self, field: &str, value: &mut Value) {
+        let is_flat = |value: &Value| !value.is_object() && !value.is_array();
         match value {
             Value::String(path) if field == "fieldPath" && path.contains('[') => *path = self.text(path),
             _ if KEPT_FIELDS.contains(&field) => {}
             Value::Array(items) => items.iter_mut().for_each(|item| self.value(field, item)),
-            Value::Object(fields) if USERS_MAPS.contains(&field) && fields.values().all(Value::is_string) => {
-                *fields =
-                    fields.iter().map(|(key, value)| self.entry(key, value.as_str().unwrap_or_default())).collect();
+            Value::Object(fields) if USERS_MAPS.contains(&field) && fields.values().all(is_flat) => {
+                let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+                *fields = fields.iter().map(|(key, value)| self.entry(key, &text(value))).collect();
             }
-            // The target of an autoscaler's metric, whose `value` is a quantity.
-            Value::Object(_) if field == "target" => {}
-            Value::Object(fields) => {
-                for (key, mut value) in std::mem::take(fields) {
-                    self.value(&key, &mut value);
-                    // A quota names a StorageClass in its keys.
-                    let class = key.find(".storageclass.").unwrap_or(0);
-                    fields.insert(self.text(&key[..class]) + &key[class..], value);
+            Value::Object(fields) if AMOUNTS.contains(&field) && fields.values().all(is_flat) => {
+                for (key, mut amount) in std::mem::take(fields) {
+                    if let Value::String(text) = &mut amount
+                        && Quantity::parse(text).is_none()
+                    {
+                        *text = self.field(&key, text);
+                    }
+                    let is_field = field == "target";
+                    fields.insert(if is_field { key } else { self.resource(&key) }, amount);
                 }
             }
-            Value::String(text) => {
-                let is_enumeration = text.starts_with(char::is_uppercase) && text.chars().all(char::is_alphanumeric);
-                if USERS_TEXTS.contains(&field) || !(is_enumeration || Quantity::parse(text).is_some()) {
-                    *text = self.text(text);
-                }
-            }
+            Value::Object(fields) => fields.iter_mut().for_each(|(key, value)| self.value(key, value)),
+            Value::String(text) => *text = self.field(field, text),
             _ => {}
         }
+    }
+
+    /// The value of a field.
+    fn field(&mut self, field: &str, text: &str) -> String {
+        let is_word = text.starts_with(char::is_uppercase) && text.chars().all(char::is_alphanumeric);
+        match field {
+            "kind" => self.kind(text),
+            "apiGroup" | "apiGroups" => self.group(text),
+            "apiVersion" => match text.split_once('/') {
+                Some((group, version)) => format!("{}/{}", self.group(group), self.text(version)),
+                None => self.text(text),
+            },
+            "resources" if vocabulary::is_resource(text.split('/').next().unwrap_or_default()) => text.to_owned(),
+            "kubeletVersion" => text.split(['-', '+']).next().unwrap_or_default().to_owned(),
+            "type" if text.starts_with("container_") && text.ends_with("_t") => text.to_owned(),
+            _ if is_word && vocabulary::is_enumeration(field) => text.to_owned(),
+            _ => self.text(text),
+        }
+    }
+
+    fn kind(&mut self, kind: &str) -> String {
+        if Kind::from_name(kind).is_some() {
+            return kind.to_owned();
+        }
+        let mut masked = self.text(kind);
+        masked.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
+        masked
+    }
+
+    fn group(&mut self, group: &str) -> String {
+        let is_built_in = group == "extensions" || Kind::built_in().any(|kind| kind.group() == group);
+        if is_built_in { group.to_owned() } else { self.text(group) }
+    }
+
+    /// Masks `KIND.GROUP`.
+    pub fn qualified_kind(&mut self, name: &str) -> String {
+        match name.split_once('.') {
+            Some((kind, group)) => format!("{}.{}", self.kind(kind), self.group(group)),
+            None => self.kind(name),
+        }
+    }
+
+    /// The name of an amount. Those of quotas can name a StorageClass or a custom resource.
+    fn resource(&mut self, name: &str) -> String {
+        if let Some(at) = name.find(".storageclass.storage.k8s.io/") {
+            return self.text(&name[..at]) + &name[at..];
+        }
+        let start = ["requests.", "limits.", "count/"].into_iter().find(|start| name.starts_with(start));
+        let (start, rest) = name.split_at(start.map_or(0, str::len));
+        let is_built_in = if start == "count/" { vocabulary::is_resource(rest) } else { !rest.contains('/') };
+        if is_built_in { name.to_owned() } else { format!("{start}{}", self.text(rest)) }
+    }
+
+    /// A path, also with a line after it. The ending of a file of data stays.
+    pub fn file(&mut self, path: &str) -> String {
+        let end = [".json", ".yaml", ".yml"].into_iter().find_map(|ending| {
+            let at = path.rfind(ending)?;
+            path[at + ending.len()..].bytes().all(|byte| byte == b':' || byte.is_ascii_digit()).then_some(at)
+        });
+        let (path, ending) = path.split_at(end.unwrap_or(path.len()));
+        self.text(path) + ending
     }
 
     fn entry(&mut self, key: &str, value: &str) -> (String, Value) {
@@ -134,15 +136,17 @@ impl Mask {
     }
 
     pub fn text(&mut self, text: &str) -> String {
-        let is_well_known = text.split_once('/').is_some_and(|(domain, name)| {
-            domain.ends_with("kubernetes.io")
-                && !USERS_DOMAINS.iter().any(|start| domain.starts_with(start))
-                && !name.contains('/')
-                && !text.contains([' ', '=', ',', '['])
-        });
-        if is_well_known || text == RACK || POOL_LABELS.contains(&text) || unix_nanos(text).is_some() {
+        let is_known = text == RACK || POOL_LABELS.contains(&text) || vocabulary::is_known_key(text);
+        if is_known || unix_nanos(text).is_some() {
             return text.to_owned();
         }
+        if let Some((domain, name)) = text.split_once('/').filter(|(domain, _)| vocabulary::is_known_domain(domain)) {
+            return format!("{domain}/{}", self.words(name));
+        }
+        self.words(text)
+    }
+
+    fn words(&mut self, text: &str) -> String {
         let text = self.without_public_addresses(text);
         let is_break = |letter: char| !letter.is_alphanumeric();
         let mut masked = String::with_capacity(text.len());
@@ -173,12 +177,14 @@ impl Mask {
 
     fn word<'a>(&'a mut self, word: &'a str) -> &'a str {
         // The `s` is that of `sleep 15s`.
-        let is_number = word.trim_end_matches('s').bytes().all(|byte| byte.is_ascii_digit());
-        if word.len() < 3 || (is_number && word.len() <= LONGEST_NUMBER) {
+        let is_number = word.strip_suffix('s').unwrap_or(word).bytes().all(|byte| byte.is_ascii_digit());
+        let is_level = |rest: &str| rest.replace("alpha", "").replace("beta", "").parse::<u16>().is_ok();
+        let is_version = word.strip_prefix('v').is_some_and(is_level);
+        if word.len() < 2 || is_version || (is_number && word.len() <= LONGEST_NUMBER) {
             return word;
         }
         if !self.words.contains_key(word) {
-            let masked = if is_kept(word) { word.to_owned() } else { self.invent(word.len()) };
+            let masked = if vocabulary::is_kept(word) { word.to_owned() } else { self.invent(word.len()) };
             self.words.insert(word.to_owned(), masked);
         }
         &self.words[word]
@@ -195,10 +201,6 @@ impl Mask {
             char::from(b'a' + letter as u8)
         };
         let word: String = (0..length as u64).map(next).collect();
-        if rest > 0 || is_kept(&word) { self.invent(length + usize::from(rest > 0)) } else { word }
+        if rest > 0 || vocabulary::is_kept(&word) { self.invent(length + usize::from(rest > 0)) } else { word }
     }
-}
-
-fn is_kept(word: &str) -> bool {
-    KEPT_WORDS.split(' ').any(|kept| kept == word)
 }

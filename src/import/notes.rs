@@ -17,6 +17,13 @@ impl Notes {
         }
     }
 
+    /// Keeps only the file and line at the beginning of each subject, and renames the file.
+    pub fn rename_files(&mut self, rename: &mut dyn FnMut(&str) -> String) {
+        for (_, subjects) in &mut self.0 {
+            *subjects = subjects.iter().map(|subject| rename(subject.split(": ").next().unwrap_or_default())).collect();
+        }
+    }
+
     pub fn lines(&self, verbose: bool) -> Vec<String> {
         self.0.iter().map(|(finding, subjects)| format!("{finding}: {}", some_of(subjects, verbose))).collect()
     }

@@ -1,21 +1,33 @@
-//! Replaces the values that may be confidential, so that a scenario can be shared.
+//! Replaces the values that may be confidential, so that a scenario can be shared. In the fields in
+//! which users put free text, a value stays only if the simulation needs it.
 
-use clustersim_objects::Kind;
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
 use clustersim_objects::merge_key::merge_key;
+use clustersim_objects::pod::Hook;
+use clustersim_scenario::secrets::is_read_annotation;
 use serde_json::Value;
 
 use super::clean::items;
 
-/// Longer annotations are replaced. Many tools keep a whole encoded manifest in one.
-const LONGEST_ANNOTATION: usize = 128;
+/// Maps whose keys users choose, so that a key such as `env` has no meaning.
+const LABELS: [&str; 4] = ["labels", "matchLabels", "nodeSelector", "selector"];
 
-/// Parts of the names of flags, variables and keys whose values are credentials.
-const CREDENTIALS: [&str; 12] =
-    ["pass", "pwd", "secret", "token", "key", "credential", "auth", "bearer", "dsn", "license", "cookie", "hook"];
-
-/// Flags that common clients and servers take a password with.
-const PASSWORD_FLAGS: [&str; 6] = ["-p", "-P", "-a", "-w", "-u", "--user"];
+/// Fields with text for programs that are not simulated.
+const FREE_TEXTS: [&str; 13] = [
+    "args",
+    "caBundle",
+    "command",
+    "expression",
+    "message",
+    "messageExpression",
+    "mountOptions",
+    "options",
+    "parameters",
+    "repository",
+    "url",
+    "valueExpression",
+    "volumeAttributes",
+];
 
 /// Replaces the values of a ConfigMap or Secret.
 pub fn data(object: &mut Value) {
@@ -25,97 +37,114 @@ pub fn data(object: &mut Value) {
 }
 
 /// Replaces all other values.
-pub fn object(kind: Kind, object: &mut Value) {
-    for webhook in items(object, "/webhooks") {
-        ["/clientConfig/caBundle", "/clientConfig/url"].iter().for_each(|at| replace(webhook.pointer_mut(at)));
-    }
-    within(object, kind.name() == "Secret");
+pub fn object(object: &mut Value) {
+    object.get_mut("status").into_iter().for_each(remove_messages);
+    within(object);
 }
 
-fn replace(value: Option<&mut Value>) {
-    if let Some(value) = value {
-        *value = REDACTED.into();
-    }
-}
-
-fn within(value: &mut Value, is_secret: bool) {
-    match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| within(item, is_secret)),
+/// A message can quote a command, or the end of a container's log. Components write new ones.
+fn remove_messages(status: &mut Value) {
+    match status {
+        Value::Array(items) => items.iter_mut().for_each(remove_messages),
         Value::Object(fields) => {
-            for (key, value) in fields {
-                match (key.as_str(), value) {
-                    ("env" | "httpHeaders", Value::Array(items)) => {
-                        items.iter_mut().for_each(|item| replace(item.get_mut("value")))
-                    }
-                    ("annotations", Value::Object(all)) => {
-                        all.iter_mut().for_each(|(key, value)| annotation(key, value, is_secret))
-                    }
-                    ("command" | "args" | "mountOptions", Value::Array(words)) => command_line(words),
-                    ("parameters" | "options" | "volumeAttributes", Value::Object(all)) => {
-                        for (key, value) in all {
-                            if names_credential(key) || value.as_str().is_some_and(has_credential) {
-                                replace(Some(value));
-                            }
-                        }
-                    }
-                    // The message can be the end of the container's log.
-                    ("terminated", Value::Object(state)) => drop(state.remove("message")),
-                    ("message" | "expression", value) if value.as_str().is_some_and(has_credential) => {
-                        replace(Some(value))
-                    }
-                    ("image" | "names", _) => {}
-                    (_, value) => within(value, is_secret),
-                }
-            }
+            fields.remove("message");
+            fields.values_mut().for_each(remove_messages);
         }
-        Value::String(text) if is_private_url(text) => replace(Some(value)),
         _ => {}
     }
 }
 
-fn names_credential(text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    CREDENTIALS.iter().any(|word| text.contains(word))
-}
-
-/// Whether a text has a URL with a user, or with a credential in its query.
-fn is_private_url(text: &str) -> bool {
-    text.split_once('@').is_some_and(|(user, host)| user.contains(':') && !host.starts_with("sha256:"))
-        || text.split_once('?').is_some_and(|(_, query)| names_credential(query))
-}
-
-/// Whether an assignment, a script or a URL may contain a credential.
-fn has_credential(text: &str) -> bool {
-    let has_flag = |word: &str| word.starts_with("-p") || PASSWORD_FLAGS.contains(&word);
-    is_private_url(text)
-        || (text.contains(['=', ':', ' ']) && names_credential(text))
-        || text.split_whitespace().skip(1).any(has_flag)
-}
-
-/// Other arguments stay, so that a manifest which changes them starts a roll-out.
-fn command_line(words: &mut [Value]) {
-    let mut follows_flag = false;
-    for word in words {
-        let text = word.as_str().unwrap_or_default();
-        let is_flag = text.starts_with('-') && !text.contains('=');
-        // MySQL's clients take `-pPASSWORD`.
-        let is_confidential = follows_flag || has_credential(text) || (text.starts_with("-p") && text.len() > 2);
-        follows_flag = is_flag && (names_credential(text) || PASSWORD_FLAGS.contains(&text));
-        replace(Some(word).filter(|_| is_confidential));
+fn within(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(within),
+        Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| field(name, value)),
+        Value::String(text) if is_private_url(text) => *value = REDACTED.into(),
+        _ => {}
     }
 }
 
-fn annotation(key: &str, value: &mut Value, is_secret: bool) {
-    let text = value.as_str().unwrap_or_default();
-    // Charts start a roll-out by changing an annotation such as `checksum/secret`.
-    let is_credential = is_secret || (names_credential(key) && !key.contains("checksum")) || has_credential(text);
+fn field(name: &str, value: &mut Value) {
+    match (name, value) {
+        ("annotations", Value::Object(all)) => all.iter_mut().for_each(|(key, value)| annotation(key, value)),
+        ("annotations", value) => field_paths("", value),
+        ("env" | "httpHeaders", value) => variables(value),
+        // The options of `dnsConfig`.
+        ("options", value) if value.is_array() => variables(value),
+        ("preStop" | "postStart", value) => hook(value),
+        ("httpGet", value) => {
+            // A changed path must still be a change.
+            if let Some(Value::String(path)) = value.get_mut("path")
+                && let Some(query) = path.find('?')
+            {
+                path.replace_range(query + 1.., REDACTED);
+            }
+            value.get_mut("httpHeaders").into_iter().for_each(variables);
+        }
+        ("image" | "names", _) => {}
+        (name, _) if LABELS.contains(&name) => {}
+        (name, value) if FREE_TEXTS.contains(&name) => field_paths("", value),
+        (_, value) => within(value),
+    }
+}
+
+/// Keeps only the names and references in a list of variables. Any other shape is replaced whole.
+fn variables(all: &mut Value) {
+    let Value::Array(variables) = all else { return field_paths("", all) };
+    for variable in variables {
+        let Some(fields) = variable.as_object_mut() else {
+            field_paths("", variable);
+            continue;
+        };
+        let others = fields.iter_mut().filter(|(name, _)| !["name", "valueFrom"].contains(&name.as_str()));
+        others.for_each(|(_, value)| field_paths("", value));
+    }
+}
+
+/// Keeps a command up to the end of its `sleep N`, which the kubelet simulates.
+fn hook(hook: &mut Value) {
+    let kept = until_sleep(hook).unwrap_or_default();
+    hook.pointer_mut("/httpGet/path").into_iter().for_each(|path| field_paths("", path));
+    within(hook);
+    items(hook, "/exec/command").zip(kept).for_each(|(word, kept)| *word = kept.into());
+}
+
+/// The words of a hook's command up to the number of seconds. `None` if it begins with no `sleep`.
+fn until_sleep(hook: &Value) -> Option<Vec<String>> {
+    serde_json::from_value::<Hook>(hook.clone()).ok().filter(|hook| hook.sleep.is_none())?.sleep_seconds()?;
+    let mut kept = Vec::new();
+    for word in hook["exec"]["command"].as_array()? {
+        let (word, mut end) = (word.as_str()?, 0);
+        for part in word.split_inclusive(SEPARATORS) {
+            end += part.len();
+            if part.trim_end_matches(SEPARATORS).trim_end_matches('s').parse::<u32>().is_ok() {
+                kept.push(if end < word.len() { format!("{}{REDACTED}", &word[..end]) } else { word.to_owned() });
+                return Some(kept);
+            }
+        }
+        kept.push(word.to_owned());
+    }
+    None
+}
+
+/// The characters at which [`Hook::sleep_seconds`] cuts a script into words.
+const SEPARATORS: [char; 4] = [' ', ';', '&', '\n'];
+
+/// Whether a text has a URL with a user or a query.
+fn is_private_url(text: &str) -> bool {
+    text.split_once('@').is_some_and(|(user, host)| user.contains(':') && !host.starts_with("sha256:"))
+        || (text.contains('?') && text.contains("://"))
+}
+
+fn annotation(key: &str, value: &mut Value) {
+    let text = value.as_str();
     if key == LAST_APPLIED
-        && let Ok(mut manifest) = serde_json::from_str(text)
+        && let Some(mut manifest) = text.and_then(|text| serde_json::from_str(text).ok())
     {
         field_paths("", &mut manifest);
         *value = manifest.to_string().into();
-    } else if is_credential || key == LAST_APPLIED || text.len() > LONGEST_ANNOTATION || text.contains(['{', '\n']) {
-        replace(Some(value));
+    // `whatif` needs to see when a manifest turns a switch such as `sidecar.istio.io/inject`.
+    } else if !is_read_annotation(key) && !text.is_some_and(|text| ["", "true", "false"].contains(&text)) {
+        *value = REDACTED.into();
     }
 }
 
@@ -135,6 +164,6 @@ fn field_paths(name: &str, value: &mut Value) {
             }
         }
         Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| field_paths(name, value)),
-        _ => replace(Some(value)),
+        _ => *value = REDACTED.into(),
     }
 }

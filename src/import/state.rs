@@ -56,9 +56,10 @@ impl State {
                     InputError::new(&item.file, place, "", format!("this {kind} cannot be read: {why}"))
                 })?;
                 for InputError { path, message, .. } in removed {
-                    state
-                        .notes
-                        .add("wrong values are left out", format!("{}:{}: {path} ({message})", item.file, item.line));
+                    state.notes.add(
+                        "wrong values are left out",
+                        format!("{}:{}: {path} ({message})", item.shown_file, item.line),
+                    );
                 }
                 // The check is slow, and most objects have the same fields as an earlier one.
                 if kind.number().is_some() && checked.insert((*kind, fields)) {
@@ -75,7 +76,7 @@ impl State {
                 } else if kind.number().is_some()
                     && let Some(violation) = validation::validate(&object).first()
                 {
-                    let subject = format!("{}:{}: {violation}", item.file, item.line);
+                    let subject = format!("{}:{}: {violation}", item.shown_file, item.line);
                     state.notes.add("the simulated API server refuses changes of these objects", subject);
                 }
                 state.insert(object);
@@ -148,7 +149,7 @@ impl State {
     }
 }
 
-/// Replaces the names in all objects and figures of usage.
+/// Replaces the names in all objects, files and figures of usage.
 pub fn mask(dump: &mut Dump) {
     let mut mask = Mask::default();
     for (_, text) in dump.items.values_mut().filter_map(|item| item.kept.as_mut()) {
@@ -156,8 +157,14 @@ pub fn mask(dump: &mut Dump) {
         mask.object(&mut object);
         *text = object.to_string();
     }
-    dump.skipped =
-        (1..).zip(dump.skipped.values()).map(|(number, why)| (format!("file-{number}"), why.clone())).collect();
+    for ((kind, namespace, name), mut item) in std::mem::take(&mut dump.items) {
+        item.shown_file = mask.file(&item.file).into();
+        dump.items.insert((mask.qualified_kind(&kind), mask.text(&namespace), mask.text(&name)), item);
+    }
+    for files in [&mut dump.skipped, &mut dump.unused] {
+        *files = files.iter().map(|(file, why)| (mask.file(file), *why)).collect();
+    }
+    dump.notes.rename_files(&mut |file| mask.file(file));
     for usage in &mut dump.usage {
         for name in usage.namespace.iter_mut().chain([&mut usage.name]).chain(&mut usage.container) {
             *name = mask.text(name);

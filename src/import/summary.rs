@@ -7,7 +7,7 @@ use clustersim_simulator::engine::imported::{Knowledge, Unhealthy};
 
 use super::dump::Dump;
 use super::kinds::IMPORTANT;
-use super::notes::some_of;
+use super::notes::{Notes, some_of};
 use super::state::State;
 use super::times::Clock;
 
@@ -21,7 +21,7 @@ pub fn knowledge(dump: &Dump, complete: bool) -> Knowledge {
             .filter(|kind| dump.incomplete.contains(kind))
             .map(|kind| kind.name().to_owned())
             .collect(),
-        skipped_files: dump.skipped.clone(),
+        skipped_files: dump.skipped.iter().map(|(file, why)| (file.clone(), why.to_string())).collect(),
         node_autoscaler: dump.items.values().find_map(|item| item.signs.node_autoscaler).map(str::to_owned),
         managed_by: dump.items.values().find_map(|item| item.signs.managed_by).map(str::to_owned),
         ..Knowledge::default()
@@ -64,6 +64,21 @@ pub fn lines(state: &State, dump: &Dump, clock: Clock, verbose: bool) -> Vec<Str
         lines.push("All times are 28 years later in the scenario, because its clock begins in 2020".to_owned());
     }
     lines
+}
+
+/// The warnings about files that are not used, with one line for each reason.
+pub fn unused_files(dump: &Dump, verbose: bool) -> Vec<String> {
+    let mut notes = Notes::default();
+    dump.skipped.iter().for_each(|(file, why)| notes.add(format!("skipped ({why})"), file));
+    [notes.lines(verbose), unused_lines(&dump.unused_files(), verbose)].concat()
+}
+
+/// The warnings about files without objects, from their names and reasons. Each reason has one
+/// line, which names all its files only if `verbose`.
+pub fn unused_lines(files: &[(String, String)], verbose: bool) -> Vec<String> {
+    let mut notes = Notes::default();
+    files.iter().for_each(|(file, why)| notes.add(format!("not used ({why})"), file));
+    notes.lines(verbose)
 }
 
 fn in_words(kinds: &[String]) -> String {

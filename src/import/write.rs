@@ -1,5 +1,6 @@
 //! Writes the scenario of an imported cluster.
 
+use clustersim_base::text::printable;
 use clustersim_base::{KubernetesVersion, Name};
 use clustersim_manifest::Syntax;
 use clustersim_manifest::kubectl_yaml;
@@ -77,7 +78,8 @@ fn objects(state: &State) -> Vec<String> {
             }
             None => object.to_json(),
         };
-        serde_json::to_string(&value).expect("a tree of JSON can be written")
+        // JSON may have control characters that YAML forbids.
+        printable(&serde_json::to_string(&value).expect("a tree of JSON can be written")).into_owned()
     };
     all.into_par_iter().map(text).collect()
 }

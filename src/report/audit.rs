@@ -128,7 +128,11 @@ impl Line {
             }
         }
         // Usual audit policies keep the values of these kinds out of the log.
-        if !["Secret", "ConfigMap"].contains(&kind.name()) {
+        let is_private = ["Secret", "ConfigMap"].contains(&kind.name());
+        // A custom resource, such as a template, can contain Secrets.
+        let has_secret = |body: &Value| body.to_string().contains("\"kind\":\"Secret");
+        let contains_secret = kind.number().is_none() && (has_secret(&self.request) || has_secret(&self.response));
+        if !is_private && !contains_secret {
             event["level"] = "RequestResponse".into();
             event["requestObject"] = self.request;
             event["responseObject"] = self.response;

@@ -102,6 +102,16 @@ pub enum Skip {
     ErrorMessage,
     /// Manifests in a file that does not end in `.yaml`, `.yml` or `.json`.
     Extension,
+    Archive,
+    /// A note, a hidden file, or another file or folder without manifests.
+    Unrelated,
+}
+
+impl Skip {
+    /// Whether the part was probably meant as manifests.
+    pub fn may_hide_objects(self) -> bool {
+        self != Skip::Unrelated
+    }
 }
 
 impl std::fmt::Display for Skip {
@@ -112,6 +122,8 @@ impl std::fmt::Display for Skip {
             Skip::Empty => "it has no objects",
             Skip::ErrorMessage => "it has an error message",
             Skip::Extension => "its name does not end in .yaml, .yml or .json",
+            Skip::Archive => "it is an archive",
+            Skip::Unrelated => "it is hidden, a note, or has no manifests",
         })
     }
 }
@@ -123,10 +135,22 @@ pub fn is_error_message(line: &str) -> bool {
     STARTS.iter().any(|start| line.starts_with(start))
 }
 
+/// Whether a file begins like one of zip, gzip, xz, zstd, bzip2, 7z or rar, or like a tar archive.
+pub fn is_packed(bytes: &[u8]) -> bool {
+    const STARTS: [&[u8]; 7] =
+        [b"PK\x03\x04", b"\x1f\x8b", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"BZh", b"7z\xbc\xaf", b"Rar!\x1a"];
+    STARTS.iter().any(|start| bytes.starts_with(start)) || bytes.get(256..262) == Some(b"\0ustar")
+}
+
+/// Whether the name of a file is that of a note or a script, which may quote manifests.
+pub fn is_prose(name: &str) -> bool {
+    [".md", ".rst", ".adoc", ".html", ".sh"].iter().any(|ending| name.ends_with(ending))
+}
+
 /// Files and folders, each with the reason why it is not read.
 pub type Skipped = Vec<(String, Skip)>;
 
-/// Like [`read`]. Also returns what is left out, although it may have been meant as manifests.
+/// Like [`read`]. Also returns all files and folders that are left out.
 pub fn read_and_skip(named: &str, recursive: bool) -> Result<(Vec<ManifestFile>, Skipped), Vec<InputError>> {
     let (files, mut skipped) = (read(named, recursive)?, Vec::new());
     let with_objects = files.iter().filter(|file| file.objects().next().is_some()).map(|file| &*file.shown).collect();
@@ -145,30 +169,39 @@ fn skip(folder: &Path, recursive: bool, read: &SortedSet<&str>, skipped: &mut Sk
     for path in paths {
         let shown = path.display().to_string();
         let is_hidden = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-        let why = if path.is_dir() && recursive && !path.is_symlink() && !is_hidden {
+        let why = if read.contains(shown.as_str()) {
+            continue;
+        } else if path.is_dir() && recursive && !path.is_symlink() && !path.ends_with(".git") {
             skip(&path, true, read, skipped);
-            None
-        } else if is_hidden || read.contains(shown.as_str()) {
-            None
+            continue;
+        } else if is_hidden || is_prose(&shown) {
+            Skip::Unrelated
+        } else if path.is_dir() && recursive {
+            if in_folder(&path, true).is_ok_and(|files| files.is_empty()) { Skip::Unrelated } else { Skip::Link }
         } else if path.is_dir() {
-            let has_manifests = !in_folder(&path, true).is_ok_and(|files| files.is_empty());
-            has_manifests.then_some(if recursive { Skip::Link } else { Skip::Subfolder })
+            let mut inner = Vec::new();
+            skip(&path, true, read, &mut inner);
+            if inner.iter().any(|(_, why)| why.may_hide_objects()) { Skip::Subfolder } else { Skip::Unrelated }
         } else if is_manifest(&path) {
-            Some(Skip::Empty)
+            Skip::Empty
         } else {
-            let bytes = read_file(&shown, &path).unwrap_or_default();
-            let text = clustersim_manifest::text(&shown, &bytes).unwrap_or_default();
-            let is_prose =
-                path.extension().is_some_and(|it| ["md", "rst", "adoc", "sh"].iter().any(|prose| it == *prose));
-            let has_objects = text.contains("apiVersion") && text.contains("kind");
-            let why = if has_objects {
-                Some(Skip::Extension)
-            } else {
-                text.lines().any(is_error_message).then_some(Skip::ErrorMessage)
-            };
-            why.filter(|_| !is_prose)
+            of_other_file(&shown, &read_file(&shown, &path).unwrap_or_default())
         };
-        skipped.extend(why.map(|why| (shown, why)));
+        skipped.push((shown, why));
+    }
+}
+
+/// Why a file with another ending than those of manifests is left out.
+fn of_other_file(shown: &str, bytes: &[u8]) -> Skip {
+    let text = clustersim_manifest::text(shown, bytes).unwrap_or_default();
+    if is_packed(bytes) {
+        Skip::Archive
+    } else if text.contains("apiVersion") && text.contains("kind") {
+        Skip::Extension
+    } else if text.lines().any(is_error_message) {
+        Skip::ErrorMessage
+    } else {
+        Skip::Unrelated
     }
 }
 

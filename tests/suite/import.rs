@@ -1,6 +1,9 @@
 //! `sim import`: an imported cluster that nobody touches stays as it is.
 
+mod damaged;
 mod formats;
+mod sharing;
+mod unused;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -311,32 +314,14 @@ fn named<'a>(all: &'a mut [Value], kind: &str, start: &str) -> &'a mut Value {
 }
 
 #[test]
-fn credentials_in_arguments_options_and_messages_are_left_out() {
-    let mut all = items(SHOP);
-    named(&mut all, "StorageClass", "")["parameters"] = json!({ "restuserkey": "hunter2", "type": "kept-1" });
-    named(&mut all, "PersistentVolume", "")["spec"]["mountOptions"] = json!(["password=hunter2"]);
-    let pod = named(&mut all, "Pod", "api");
-    pod["metadata"]["annotations"] =
-        json!({ "a/api-token": "hunter2", "cause": "set env PASSWORD=hunter2", "checksum/secret": "kept-2" });
-    pod["status"]["containerStatuses"][0]["lastState"] =
-        json!({ "terminated": { "exitCode": 1, "message": "hunter2" } });
-    let container = &mut pod["spec"]["containers"][0];
-    container["command"] = json!(["sh", "-c", "redis-cli -a hunter2 ping"]);
-    container["args"] =
-        json!(["--token=hunter2", "--requirepass", "hunter2", "-phunter2", "db://a:hunter2@b", "-v=kept-3"]);
-    container["readinessProbe"]["httpGet"]["path"] = json!("/ready?apiKey=hunter2");
-    let cluster = of_text(list(&all)).unwrap();
-    assert_eq!(["hunter2", "kept-"].map(|word| text(&cluster).matches(word).count()), [0, 3]);
-}
-
-#[test]
 fn masking_hides_accounts_and_addresses_and_keeps_what_has_an_effect() {
     let (mut all, role) = (items(SHOP), "node-role.kubernetes.io/control-plane");
     for label in [role, "node-restriction.kubernetes.io/acme"] {
         named(&mut all, "Node", "")["metadata"]["labels"][label] = json!("");
     }
-    named(&mut all, "Pod", "api")["spec"]["containers"][0]["args"] =
-        json!(["--select=app.kubernetes.io/name=acme", "role/123456789012", "203.0.113.7:80", "sleep 15s"]);
+    let container = &mut named(&mut all, "Pod", "api")["spec"]["containers"][0];
+    container["workingDir"] = json!("--select=app.kubernetes.io/name=acme role/123456789012 203.0.113.7:80");
+    container["lifecycle"] = json!({ "preStop": { "exec": { "command": ["sh", "-c", "sleep 15s"] } } });
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, list(&all).to_string()).unwrap();
     let cluster =

@@ -191,6 +191,8 @@ pub struct Answer {
     pub changes: Vec<String>,
     /// The input that was not read, each with the reason.
     pub skipped: Vec<String>,
+    /// The files without objects, such as logs and notes, each with the reason.
+    pub unused_files: Vec<String>,
     /// The gravest verdict of any seed.
     pub verdict: Verdict,
     /// The gravest comes first.
@@ -239,12 +241,14 @@ impl Answer {
         let assumptions = assumptions::sentences(assumed.iter());
         let shown = findings.first().and_then(|first| results.iter().position(|it| it.seed == first.seeds[0]));
         let shown = results.swap_remove(shown.unwrap_or(0));
+        let unused = experiment.question.unused_files.iter().chain(experiment.unused_in_changes());
         Answer {
             format: 1,
             cluster: experiment.plan.name.to_string(),
             changes: experiment.changes.iter().map(|change| change.description.clone()).collect(),
             verdict: seeds.iter().map(|seed| seed.verdict).min().unwrap_or(Verdict::NoHarmFound),
             skipped: experiment.skipped().map(|(file, why)| format!("{file} ({why})")).collect(),
+            unused_files: unused.map(|(file, why)| format!("{file} ({why})")).collect(),
             findings,
             harmed,
             unhealthy_before: shown.unhealthy,

@@ -41,6 +41,8 @@ impl Given {
 pub(super) struct Arrival {
     /// The input that was not read, each with the reason.
     pub skipped: Vec<(String, String)>,
+    /// The files beside the manifests that have none, each with the reason.
+    unused: Vec<(String, String)>,
     given: Vec<Given>,
     /// The objects whose old manifests are derived from them.
     derived: SortedMap<Manager, SortedSet<Key>>,
@@ -62,7 +64,9 @@ impl Arrival {
     /// Reads the manifests of `--apply` or `--base`.
     pub fn read(&mut self, path: &str, question: &Question) -> Result<Vec<ManifestFile>, Vec<InputError>> {
         let (mut files, skipped) = manifest_files::read_and_skip(path, question.recursive)?;
-        self.skipped.extend(skipped.into_iter().map(|(file, why)| (file, why.to_string())));
+        for (file, why) in skipped {
+            if why.may_hide_objects() { &mut self.skipped } else { &mut self.unused }.push((file, why.to_string()));
+        }
         self.reads += 1;
         for file in &mut files {
             file.documents.retain(|document| !plain::is_idle_hook(document));
@@ -186,6 +190,11 @@ impl Experiment {
     /// The files and folders of the dump and of the changes that were not read, with the reasons.
     pub(super) fn skipped(&self) -> impl Iterator<Item = (&String, &String)> {
         self.knowledge.skipped_files.iter().chain(self.arrival.skipped.iter().map(|(file, why)| (file, why)))
+    }
+
+    /// The files of the changes that have no manifests, such as notes, with the reasons.
+    pub fn unused_in_changes(&self) -> &[(String, String)] {
+        &self.arrival.unused
     }
 }
 

@@ -114,7 +114,7 @@ impl Comparison<'_> {
             ),
             (
                 "masked values in {} equal those of the manifests (--base shows changes)",
-                self.masked().iter().map(path_name).collect(),
+                self.masked().iter().chain(self.masked_annotations().iter().map(|it| &it.0)).map(path_name).collect(),
             ),
             ("no program fails because of the change of {}", stored.map(ToString::to_string).collect()),
             ("the load of {} makes no autoscaler act", scaled.map(path_name).collect()),

@@ -52,6 +52,8 @@ pub struct Question {
     pub max_failed: f64,
     /// Whether a kind without objects in the dump has none in the cluster.
     pub complete: bool,
+    /// The files of the cluster that have no objects, such as logs, each with the reason.
+    pub unused_files: Vec<(String, String)>,
 }
 
 /// What is known about a cluster that was built around plain manifests.

@@ -4,7 +4,6 @@
 use std::cell::OnceCell;
 
 use clustersim_base::SortedSet;
-use clustersim_objects::imported::REDACTED;
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object};
@@ -17,11 +16,10 @@ use serde_json::json;
 
 use super::answer::{Class, Finding, Verdict};
 use super::causes::Explanation;
-use super::experiment::targets;
+use super::masked::UNMASK;
 use super::play::Unplayable;
 use super::{Comparison, state};
 
-const UNMASK: &str = "give the old manifests with --base, or use the dump itself";
 /// The kinds that decide whether the pods of their namespace are admitted.
 const ADMITTING: [&str; 4] = ["Namespace", "ResourceQuota", "LimitRange", "ServiceAccount"];
 
@@ -192,33 +190,6 @@ impl Comparison<'_> {
             Some(Finding { class, summary, remedy, subject: key.to_string(), ..finding.clone() }.of(key, &[key]))
         });
         found.collect()
-    }
-
-    /// The applied workloads with masked values that the base does not show.
-    pub(super) fn masked(&self) -> Vec<Key> {
-        let applied = self.with.actions().filter(|action| matches!(action, Action::Apply(_))).flat_map(targets);
-        let base = self.experiment.base.map(|step| targets(self.experiment.action(step))).unwrap_or_default();
-        let has_masked_values = |object: &Object| {
-            let mut json = object.to_json();
-            json["metadata"].take();
-            json.to_string().contains(REDACTED)
-        };
-        applied.filter(|key| !base.contains(key) && self.with.old(key).is_some_and(has_masked_values)).collect()
-    }
-
-    /// The applied workloads whose commands may differ from masked ones.
-    pub(super) fn masked_commands(&self) -> Option<Finding> {
-        let has_masked_command = |key: &&Key| {
-            let spec = self.with.old(key).and_then(Object::pod_spec).into_iter();
-            let containers = spec.flat_map(|spec| spec.containers.iter().chain(&spec.init_containers));
-            let mut words = containers.flat_map(|it| ["command", "args"].map(|field| it.rest.get(field))).flatten();
-            words.any(|words| words.to_string().contains(REDACTED))
-        };
-        let names: Vec<String> = self.masked().iter().filter(has_masked_command).map(path_name).collect();
-        names.first()?;
-        let summary = format!("whether the command of {} changes is not known", listed(names.into_iter()));
-        let why = Explanation::new("the import has masked a part of it").instead(UNMASK);
-        Some(Finding::new(Class::Unknown, "masked-commands", summary, why))
     }
 
     /// Harm from the roll-outs that would follow if masked values differed from the manifests'.

@@ -46,6 +46,7 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
     blocks.extend(list("Effects", &answer.effects));
     blocks.extend(list("Smaller dips", &words(dips, summary)));
     blocks.extend(list("Unhealthy before the change", &answer.unhealthy_before));
+    blocks.extend(list("Files that are not used", &answer.unused_files));
     format!("\n{}\n\n</details>\n\n", blocks.join("\n\n"))
 }
 

@@ -38,6 +38,7 @@ mod later;
 mod later_pods;
 mod managed;
 pub mod markdown;
+mod masked;
 mod motion;
 pub mod node_changes;
 pub mod picture;

@@ -22,7 +22,7 @@ impl Comparison<'_> {
         found.extend(self.missing_references());
         found.extend(self.unknown_fields());
         found.extend(self.changed_services());
-        found.extend(self.masked_commands());
+        found.extend(self.masked_unknowns());
         found.extend(self.webhooks());
         found.extend(self.absent_kinds());
         let is_moving = !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none();

@@ -76,6 +76,10 @@ fn may_equal(known: &Value, new: &Value) -> bool {
             known.len() == new.len()
                 && known.iter().all(|(name, known)| new.get(name).is_some_and(|new| may_equal(known, new)))
         }
+        // An import keeps the beginning of some texts: `sleep 5 <redacted>`.
+        (Value::String(known), Value::String(new)) => {
+            known == new || known.strip_suffix(REDACTED).is_some_and(|beginning| new.starts_with(beginning))
+        }
         _ => known == new || known == REDACTED,
     }
 }

@@ -54,6 +54,8 @@ pub struct Ranking {
     pub changes: Vec<String>,
     /// The input that was not read, each with the reason.
     pub skipped: Vec<String>,
+    /// The files without objects, such as logs and notes, each with the reason.
+    pub unused_files: Vec<String>,
     /// The gravest verdict of any question.
     pub verdict: Verdict,
     /// The gravest comes first.
@@ -141,6 +143,7 @@ impl Ranking {
             unhealthy_before: gravest.unhealthy_before.clone(),
             assumptions,
             skipped,
+            unused_files: gravest.unused_files.clone(),
             seeds: gravest.seeds.iter().map(|seed| seed.seed).collect(),
             gravest,
         }

@@ -214,7 +214,11 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
     blocks.push(format!("**{}.**", escaped(&ranking.tally())));
     blocks.extend(list("Assumed", &ranking.assumptions));
     blocks.push(format!("```sh\n{}\n```", printable(command)));
-    let details = [list("Safe", &ranking.safe), list("Unhealthy before", &ranking.unhealthy_before)];
+    let details = [
+        list("Safe", &ranking.safe),
+        list("Unhealthy before", &ranking.unhealthy_before),
+        list("Files that are not used", &ranking.unused_files),
+    ];
     let details: Vec<String> = details.into_iter().flatten().collect();
     if !details.is_empty() {
         blocks.push(format!("<details><summary>Details</summary>\n\n{}\n\n</details>", details.join("\n\n")));

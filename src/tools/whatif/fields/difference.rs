@@ -3,7 +3,6 @@
 use clustersim_base::SortedSet;
 use clustersim_manifest::upstream::Type;
 use clustersim_objects::Object;
-use clustersim_objects::imported::REDACTED;
 use serde_json::Value;
 
 use super::classes::{self, FieldClass};
@@ -152,7 +151,8 @@ fn name(path: &str) -> String {
     }
 }
 
-/// Whether two values mean the same. An absent field equals its default.
+/// Whether two values mean the same. An absent field equals its default. `apply` keeps a masked
+/// value that may equal the manifest's, so one that is gone has changed.
 fn is_same(field: &str, old: &Value, new: &Value) -> bool {
     let is_default = |value: &Value| match value {
         Value::Null => true,
@@ -174,7 +174,7 @@ fn is_same(field: &str, old: &Value, new: &Value) -> bool {
         (Value::Array(old), Value::Array(new)) => {
             old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_same("", old, new))
         }
-        _ => old == new || (old == REDACTED && new.is_string()) || (is_default(old) && is_default(new)),
+        _ => old == new || (is_default(old) && is_default(new)),
     }
 }
 

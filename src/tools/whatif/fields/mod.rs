@@ -117,6 +117,11 @@ impl Comparison<'_> {
     }
 }
 
+/// Whether a program that can affect pods acts on this annotation.
+pub(super) fn is_unknown_annotation(key: &str) -> bool {
+    classes::of_annotation(key) == classes::FieldClass::Unknown
+}
+
 fn changed(old: Option<&Object>, new: &Object) -> impl Iterator<Item = Changed> + use<> {
     // `runAsNonRoot` depends on the image only if the manifest names no user.
     let has_user = |context: Option<&serde_json::Value>| context.is_some_and(|it| it.int("runAsUser") > 0);

@@ -1,0 +1,114 @@
+//! The words and fields that `--mask` keeps, because they are Kubernetes' own and not a user's.
+
+use clustersim_objects::Kind;
+
+/// Words with a meaning for Kubernetes, in any text.
+const KEPT_WORDS: &str = "\
+    default kube system public node lease cluster critical scheduler kubernetes k8s io linux windows amd64 \
+    arm64 true false yes no latest docker library sha256 cpu memory metadata name pod template hash controller \
+    revision generation job uid redacted sleep bin sh bash ash ec orphan foregroundDeletion role control plane \
+    controlplane master labels annotations privileged baseline restricted runtime localhost unconfined";
+
+/// The further words of the labels, annotations, taints and finalizers below `kubernetes.io`.
+const KEY_WORDS: &str = "\
+    account alpha app apparmor applied apps arch audit basic batch beta bind bound by cause change class cloudprovider \
+    completed completion component config configuration container cost count cronjob deletion deployment desired disk \
+    disruption dockercfg dockerconfigjson domain enforce exclude failure hostname ignored index instance is kubectl last \
+    managed max mirror network not of os out part pid pressure protection provisioned provisioner pv pvc rack ready \
+    region replicas restartedAt scheduled seccomp security seen selected service shutdown source statefulset storage \
+    storageclass timestamp tls token topology tracking type unavailable uninitialized unreachable unschedulable version \
+    volume warn zone";
+
+/// Fields that only contain Kubernetes' own vocabulary or numbers.
+pub const KEPT_FIELDS: [&str; 16] = [
+    "admissionReviewVersions",
+    "apiVersions",
+    "architecture",
+    "capabilities",
+    "divisor",
+    "fieldPath",
+    "ipFamilies",
+    "maxSurge",
+    "maxUnavailable",
+    "minAvailable",
+    "resource",
+    "schedule",
+    "sizeLimit",
+    "sysctls",
+    "timeZone",
+    "tolerance",
+];
+
+/// Fields with maps whose keys users choose.
+pub const USERS_MAPS: [&str; 13] = [
+    "annotations",
+    "binaryData",
+    "data",
+    "disruptedPods",
+    "env",
+    "labels",
+    "matchLabels",
+    "nodeSelector",
+    "options",
+    "parameters",
+    "selector",
+    "stringData",
+    "volumeAttributes",
+];
+
+/// Fields with quantities: by the names of resources, or as the target of an autoscaler.
+pub const AMOUNTS: [&str; 15] = [
+    "allocatable",
+    "allocatedResources",
+    "capacity",
+    "default",
+    "defaultRequest",
+    "hard",
+    "limits",
+    "max",
+    "maxLimitRequestRatio",
+    "min",
+    "overhead",
+    "podFixed",
+    "requests",
+    "target",
+    "used",
+];
+
+pub const NODE_CONDITIONS: [&str; 5] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"];
+
+pub fn is_kept(word: &str) -> bool {
+    KEPT_WORDS.split(' ').any(|kept| kept == word)
+}
+
+/// Whether a capitalized word in this field is one of a fixed set, such as `Always`.
+pub fn is_enumeration(field: &str) -> bool {
+    const ENDINGS: [&str; 7] = ["Policy", "Mode", "Modes", "Type", "Types", "Action", "Actions"];
+    const FIELDS: &str = "\
+        action clusterIP clusterIPs effect medium mountPropagation operations operator phase procMount protocol \
+        qosClass reason recursiveReadOnly scheme scope scopeName scopes sessionAffinity sideEffects status stopSignal \
+        trafficDistribution type whenDeleted whenScaled whenUnsatisfiable";
+    ENDINGS.iter().any(|ending| field.ends_with(ending)) || FIELDS.split(' ').any(|known| known == field)
+}
+
+/// Whether this is the plural of a built-in kind, with or without its group.
+pub fn is_resource(name: &str) -> bool {
+    Kind::built_in().any(|kind| kind.resource() == name || kind.qualified_resource() == name)
+}
+
+fn has_only_known_words(text: &str) -> bool {
+    text.split(['.', '-']).all(|word| is_kept(word) || KEY_WORDS.split(' ').any(|known| known == word))
+}
+
+/// Whether Kubernetes defines this domain of labels, such as `node-role.kubernetes.io`.
+pub fn is_known_domain(domain: &str) -> bool {
+    domain.ends_with("kubernetes.io") && has_only_known_words(domain)
+}
+
+/// Whether Kubernetes defines this key. Users choose the names of roles and containers.
+pub fn is_known_key(key: &str) -> bool {
+    key.split_once('/').is_some_and(|(domain, name)| {
+        let is_users = ["node-role.", "container."].iter().any(|start| domain.starts_with(start));
+        is_known_domain(domain) && !is_users && has_only_known_words(name)
+    })
+}

@@ -1,0 +1,106 @@
+//! Files that people share hold no value of a Secret, and still give the same run.
+
+use std::fs;
+use std::path::Path;
+
+use clustersim_objects::print::look::from_base64;
+
+use crate::cli::{complaints, printed, sim_in, status};
+use crate::runs::for_each;
+
+/// A folder with the scenario of `tests/secrets` in `in/`. `mark` replaces the `ZQ` of its values.
+fn planted(mark: &str) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir_all(folder.path().join("out")).unwrap();
+    fs::create_dir_all(folder.path().join("in")).unwrap();
+    for name in ["scenario.yaml", "listed.yaml"] {
+        let text = fs::read_to_string(Path::new("tests/secrets").join(name)).unwrap();
+        fs::write(folder.path().join("in").join(name), text.replace("ZQ", mark)).unwrap();
+    }
+    folder
+}
+
+/// Both outputs of a command that has read its input.
+fn sim(folder: &Path, line: &str) -> String {
+    let output = sim_in(folder, &line.split(' ').collect::<Vec<_>>());
+    assert!([0, 1, 4].contains(&status(&output)), "{line}: {}", complaints(&output));
+    format!("{}{}", complaints(&output), printed(&output))
+}
+
+/// The files below a folder with their contents, after decompression. Pictures are left out.
+fn contents(folder: &Path) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        let name = path.file_name().unwrap().to_string_lossy().into_owned();
+        if path.is_dir() {
+            found.extend(contents(&path));
+        } else if !name.ends_with(".png") {
+            let bytes = fs::read(&path).unwrap();
+            let bytes = zstd::decode_all(&bytes[..]).unwrap_or(bytes);
+            found.push((name, String::from_utf8_lossy(&bytes).into_owned()));
+        }
+    }
+    found.sort();
+    found
+}
+
+/// Whether a text has a planted value, as it is or in Base64.
+fn has_value(text: &str) -> bool {
+    let is_planted =
+        |bytes: &[u8]| bytes.windows(5).any(|it| it.starts_with(b"ZQ") && it[2..].iter().all(u8::is_ascii_lowercase));
+    let mut words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"+/".contains(letter));
+    words.any(|word| is_planted(word.as_bytes()) || is_planted(&from_base64(word)))
+}
+
+#[test]
+fn no_output_has_a_value_of_a_secret() {
+    assert!(has_value("a: WlFlbmNvZGVk") && has_value("a: ZQfirst"));
+    let commands: [&[&str]; 7] = [
+        &[
+            "run in/scenario.yaml --no-plots --out out/run --audit-log out/audit.jsonl",
+            "get out/run/scenario.json secrets --at 30s -o yaml",
+            "describe out/run/scenario.json secrets --at 3s",
+            "explain out/run secret/login",
+        ],
+        &["run in/listed.yaml --no-plots --until 40s --out out/plain", "check in/scenario.yaml"],
+        &["sweep in/scenario.yaml --seeds 1..3 --out out/sweep"],
+        &["minimize in/scenario.yaml -o out/small.json --set steps=[] --set duration=5s"],
+        &["regress in/scenario.yaml --baselines out --bless --digest"],
+        &["whatif in/listed.yaml --seed 1 --until 1m --apply in/listed.yaml --out out/whatif --markdown out/a.md"],
+        &["whatif in/scenario.yaml --seed 1 --until 1m --apply in/listed.yaml --json --no-output --markdown out/a.md"],
+    ];
+    for_each(&commands, |lines| {
+        let folder = planted("ZQ");
+        let mut texts: Vec<_> = lines.iter().map(|line| (line.to_string(), sim(folder.path(), line))).collect();
+        texts.extend(contents(&folder.path().join("out")));
+        assert!(texts.len() > lines.len(), "{lines:?} writes files");
+        for (name, text) in texts {
+            assert_eq!(text.lines().find(|line| has_value(line)), None, "{name}");
+        }
+    });
+}
+
+#[test]
+fn a_run_folder_gives_the_same_run_again() {
+    let folder = planted("ZQ");
+    let run = |scenario: &str, out: &str| {
+        sim(folder.path(), &format!("run {scenario} --no-plots --out {out}"));
+        contents(&folder.path().join(out))
+    };
+    assert!(run("in/scenario.yaml", "one") == run("one/scenario.json", "two"));
+    let pods = sim(folder.path(), "get one/scenario.json pods --at 45s -o name --field-selector status.phase=Running");
+    assert_eq!(pods, "pod/early\n");
+}
+
+#[test]
+fn no_saved_digest_can_confirm_a_guess() {
+    let saved = for_each(&["ZQ", "YP"], |mark| {
+        let folder = planted(mark);
+        sim(folder.path(), "run in/scenario.yaml --no-plots --out out/run");
+        sim(folder.path(), "sweep in/scenario.yaml --seeds 1..3 --shard 1/2 --out out/sweep");
+        sim(folder.path(), "regress in/scenario.yaml --baselines out --bless --digest");
+        contents(&folder.path().join("out"))
+    });
+    assert!(saved[0].len() > 8);
+    saved[0].iter().zip(&saved[1]).for_each(|(one, other)| assert!(one == other, "{}", one.0));
+}
