@@ -13,6 +13,7 @@ use super::conditions::{are_healthy, awaited, is_met};
 use super::stack::{Dependency, Moment, Stack, Towards};
 use crate::docker::container::Container;
 use crate::docker::engine::{Answer, Api, Engine, Failure, NO_ENGINE, Power};
+use crate::docker::exec::Process;
 use crate::docker::host::{Condition, What};
 use crate::docker::results::describe;
 use crate::docker::spec::Grace;
@@ -309,7 +310,7 @@ impl Operation {
             }
             Pass::Restart => {
                 let restart = |container: &&Container| {
-                    let request = ask(container, Api::Restart { grace });
+                    let request = ask(container, Api::Restart { grace, signal: None });
                     hook(Moment::BeforeStop).into_iter().chain([request]).chain(hook(Moment::AfterStart)).collect()
                 };
                 containers.iter().map(restart).collect()
@@ -338,7 +339,8 @@ impl Operation {
             ComposeVerb::Unpause => to_all(true, Api::Unpause),
             ComposeVerb::Remove { .. } => to_all(false, Api::Remove { force: false }),
             ComposeVerb::Exec { words, index, detached } => {
-                let exec = Api::Exec { words: words.clone(), detached: *detached };
+                let process = Process { words: words.clone(), user: None, workdir: None };
+                let exec = Api::Exec { process, detached: *detached };
                 vec![match containers.iter().filter(|container| container.state.running).nth(*index) {
                     Some(container) => Task::Request(container.spec.name.clone(), exec),
                     None => Task::Fail(format!("service \"{service}\" is not running")),
