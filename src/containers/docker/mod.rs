@@ -35,6 +35,7 @@ mod starting;
 pub mod state;
 pub mod steps;
 pub mod story;
+pub mod template;
 #[cfg(test)]
 mod tests;
 pub mod timing;
