@@ -11,8 +11,8 @@ use super::project::{Health, Project, Service};
 use super::settings::{Conduct, Need};
 use super::units::duration;
 use crate::docker::host::{self, Act, Condition, Dependency, HostPlan, HostRecord, Machine, UpResult, describe};
-use crate::docker::program::{self, Behaviour, Exit, OnStop, Program, Without, is_simulated};
-use crate::docker::shell::syntax;
+use crate::docker::program::{self, Behaviour, Exit, OnStop, Program, Without};
+use crate::docker::shell::survey::Survey;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, Grace, HealthCheck, RestartPolicy};
 use crate::docker::state::{self, ContainerState};
@@ -169,23 +169,8 @@ enum Known<'a> {
     Server,
 }
 
-/// Whether a command line always does the same, so that it can be simulated without its image.
-/// Tools that look at files or at the network don't count, even if the interpreter has them.
 fn is_predictable(words: &[String]) -> bool {
-    const PREDICTABLE: [&str; 10] = ["[", "echo", "false", "kill", "printf", "sleep", "tail", "test", "true", "usleep"];
-    let Some((path, arguments)) = words.split_first() else { return false };
-    let is_known = |name: &str| PREDICTABLE.contains(&name.rsplit('/').next().unwrap_or(name));
-    let all_known = match arguments {
-        [flag, script, ..] if !is_known(path) && flag.ends_with('c') => {
-            syntax::parse(script).is_ok_and(|script| syntax::commands(&script).into_iter().all(is_known))
-        }
-        _ => is_known(path),
-    };
-    // A test of a file depends on the image and volumes. `test` alone is meant for an entrypoint.
-    let parts: Vec<&str> = words.iter().flat_map(|word| word.split_whitespace()).collect();
-    let is_file_test = |flag: &str| flag.len() == 2 && flag.starts_with('-') && !matches!(flag, "-n" | "-z");
-    let reads_files = parts.windows(2).any(|pair| matches!(pair[0], "test" | "[" | "!") && is_file_test(pair[1]));
-    all_known && !reads_files && parts != ["test"] && is_simulated(words)
+    words != ["test"] && Survey::of(words).is_predictable()
 }
 
 fn known<'a>(project: &Project, service: &'a Service) -> Known<'a> {
@@ -229,6 +214,7 @@ fn program(project: &Project, service: &Service) -> Program {
             ready_after: if conduct.never_ready { None } else { Some(conduct.ready_after.unwrap_or(READY)) },
             exit: conduct.exits_after.map(|after| Exit { after, code: conduct.exit_code }),
             failing_runs: conduct.failing_runs,
+            completes_after: None,
             on_stop: match conduct.ignores_stop {
                 true => OnStop::Ignores,
                 false => OnStop::Exits(Exit { after: conduct.stops_after, code: 0 }),

@@ -208,6 +208,7 @@ pub fn lines(played: &Played, services: &[ServiceStory]) -> Vec<Line> {
             | What::State(_)
             | What::Output(_)
             | What::Serves(_)
+            | What::Overrun(_)
             | What::RestartPlanned { .. }
             | What::Waits { .. } => {}
         }

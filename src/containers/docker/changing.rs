@@ -23,6 +23,7 @@ impl Engine {
             note.container = self.containers[at].spec.name.clone();
         }
         self.note(now, at, format!("was renamed from {from}"), self.cause);
+        self.enlist_name(now, at);
         self.event(now, at, "rename", &[("oldName", format!("/{from}"))]);
         self.show(now, at);
         Flow::Next

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use clustersim_base::{Duration, Name, Time};
 
 use super::health::Monitor;
+use super::network::Link;
 use super::sandbox::Sandbox;
 use super::spec::{ContainerSpec, DockerVersion, RestartPolicy};
 use super::state::{ContainerState, Health, Status};
@@ -96,6 +97,7 @@ pub struct Container {
     pub is_gone: bool,
     /// The networks that it belongs to now.
     pub networks: Vec<Name>,
+    pub link: Link,
     pub trail: Trail,
 }
 
@@ -118,9 +120,11 @@ impl Container {
         };
         Container {
             id,
-            sandbox: Sandbox::new(spec.limits.memory.filter(|bytes| *bytes > 0).unwrap_or(memory).min(memory)),
+            sandbox: Sandbox::new(spec.limits.memory.filter(|bytes| *bytes > 0).unwrap_or(memory).min(memory))
+                .probing(spec.probe),
             restarts: RestartManager::new(spec.restart, 0),
             networks: if spec.networks.is_empty() { vec![Name::new("bridge")] } else { spec.networks.clone() },
+            link: Link::default(),
             trail: Trail::default(),
             spec,
             state,

@@ -86,7 +86,7 @@ impl Engine {
         if self.power != Power::Off {
             self.switch_off(now);
         }
-        self.update_needs(now);
+        self.update_all_needs(now);
     }
 
     pub fn start_engine(&mut self, now: Time) {

@@ -12,8 +12,11 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 
 use super::container::Container;
+use super::endpoints::Leases;
 use super::exec::{Exec, Process};
 use super::host::{HostFact, HostPlan, Machine, What};
+use super::network::Directory;
+use super::pace::Pace;
 use super::program::{Behaviour, Program};
 use super::sandbox::{FIRST, Notice};
 use super::signal::Signal;
@@ -140,7 +143,9 @@ pub(super) enum Timer {
         code: i32,
     },
     /// A program that others need is ready.
-    Presence,
+    Presence {
+        at: usize,
+    },
     Restore,
     Ready,
 }
@@ -170,6 +175,9 @@ pub struct Engine {
     pub(super) starts_again: bool,
     /// The networks that were created, or that a container has named.
     pub(super) networks: SortedSet<Name>,
+    pub(super) directory: Directory,
+    pub(super) leases: Leases,
+    pub(super) pace: Pace,
     pub(super) story: Story,
     /// The cause of what the engine is doing.
     pub(super) cause: Option<NoteId>,
@@ -201,6 +209,9 @@ impl Engine {
             power: Power::On,
             starts_again: false,
             networks: ["bridge", "host", "none"].map(Name::new).into(),
+            directory: Directory::default(),
+            leases: Leases::default(),
+            pace: Pace::default(),
             story: Story::default(),
             cause: None,
             causes: SortedMap::new(),
@@ -216,6 +227,7 @@ impl Engine {
     /// Sends a request. The answer comes in [`Engine::answers`] with the same `token`.
     pub fn request(&mut self, now: Time, token: u64, container: &Name, api: Api) {
         self.causes.insert(token, self.cause);
+        self.begin_sample(now);
         if self.power != Power::On {
             return self.answers.push((token, Err(Failure::new(NO_ENGINE))));
         }
@@ -235,17 +247,12 @@ impl Engine {
     /// When the engine or a process next has something to do.
     pub fn deadline(&self) -> Time {
         let timers = self.timers.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-        self.containers.iter().map(|container| container.sandbox.deadline()).min().unwrap_or(Time::NEVER).min(timers)
+        self.next_process().min(timers)
     }
 
     /// Does everything that is due at `now`.
     pub fn wake(&mut self, now: Time) {
-        for at in 0..self.containers.len() {
-            if self.containers[at].sandbox.deadline() <= now {
-                self.containers[at].sandbox.wake(now);
-                self.read_notices(now, at);
-            }
-        }
+        self.wake_processes(now);
         while let Some((_, timer)) = self.timers.pop_first_if(|(at, _), _| *at <= now) {
             self.fire(now, timer);
         }
@@ -276,7 +283,7 @@ impl Engine {
             Timer::ProbeTimeout { exec } => self.probe_timed_out(now, exec),
             Timer::ExecReady { exec } => self.exec_ready(now, exec),
             Timer::ExecEnded { exec, code } => self.exec_ended(now, exec, code),
-            Timer::Presence => self.update_needs(now),
+            Timer::Presence { at } => self.update_needs(now, at),
             Timer::Restore => self.restore(now),
             Timer::Ready => {
                 self.power = Power::On;
@@ -305,9 +312,10 @@ impl Engine {
     }
 
     pub(super) fn find(&self, name: &str) -> Option<usize> {
-        let by_name = |container: &Container| container.spec.name == *name;
-        let by_id = |container: &Container| name.len() >= 12 && container.id.starts_with(name);
-        self.containers.iter().position(|container| !container.is_gone && (by_name(container) || by_id(container)))
+        let by_name = |at: &usize| !self.containers[*at].is_gone && self.containers[*at].spec.name == *name;
+        let by_id = |container: &Container| !container.is_gone && container.id.starts_with(name);
+        let is_id = name.len() >= 12 && name.bytes().all(|digit| digit.is_ascii_hexdigit());
+        self.named(name).find(by_name).or_else(|| self.containers.iter().take_while(|_| is_id).position(by_id))
     }
 
     /// Containers that exist, in the order of their creation.
@@ -387,12 +395,13 @@ impl Engine {
             container.shown = Some(container.state.clone());
             let (name, state) = (container.spec.name.clone(), container.state.clone());
             self.fact(now, &name, What::State(Some(state)));
-            self.update_needs(now);
+            self.update_needs(now, at);
         }
     }
 
     /// Acts on what the processes of a container did.
     pub(super) fn read_notices(&mut self, now: Time, at: usize) {
+        self.schedule(at);
         let name = self.containers[at].spec.name.clone();
         for notice in std::mem::take(&mut self.containers[at].sandbox.notices) {
             match notice {
@@ -423,7 +432,7 @@ impl Engine {
                         let learnt = now + self.timing.draw(&name, Phase::Exit);
                         self.at(learnt, Timer::Exit { at, run });
                     }
-                    self.update_needs(now);
+                    self.update_needs(now, at);
                 }
                 Notice::Ended { process, code } => self.exec_process_ended(now, at, process, code),
             }
@@ -480,6 +489,7 @@ impl Engine {
         self.networks.extend(spec.networks.iter().cloned());
         self.containers.push(Container::new(id.clone(), spec, self.machine.memory));
         let at = self.containers.len() - 1;
+        self.enlist(at);
         self.event(now, at, "create", &[]);
         self.note_state(now, at, "was created");
         self.show(now, at);

@@ -92,7 +92,7 @@ impl Engine {
         }
         let after = container.state.health;
         let next = now + wait(&check, container, version, now);
-        self.at(next, Timer::Probe { at, generation });
+        self.plan_probe(now, at, next, success);
         if after != before {
             let word = if after == Some(Health::Healthy) { "healthy" } else { "unhealthy" };
             self.event(now, at, &format!("health_status: {word}"), &[]);

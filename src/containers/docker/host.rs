@@ -237,6 +237,8 @@ pub enum What {
     },
     EngineEnded,
     EngineReady,
+    /// The run was given up for this reason, since it would have taken too many steps.
+    Overrun(String),
 }
 
 /// Something that the run does next, besides what the engine does by itself.
@@ -269,7 +271,7 @@ pub fn play(plan: &HostPlan) -> HostRecord {
         }
         let planned = next.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
         now = engine.deadline().min(up.deadline()).min(planned).max(now);
-        if now > plan.until {
+        if now > plan.until || now == Time::NEVER || engine.is_overrun(now, plan.until) {
             break;
         }
         engine.wake(now);

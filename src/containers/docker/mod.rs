@@ -17,6 +17,7 @@ pub mod daemon;
 #[cfg(test)]
 mod docker_cases;
 mod ending;
+pub mod endpoints;
 pub mod engine;
 pub mod exec;
 pub mod flags;
@@ -24,6 +25,7 @@ pub mod health;
 pub mod host;
 mod network;
 mod options;
+pub mod pace;
 pub mod program;
 pub mod query;
 pub mod results;

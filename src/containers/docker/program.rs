@@ -2,7 +2,7 @@
 
 use clustersim_base::{Duration, Name, Time};
 
-use super::shell::{syntax, tools};
+use super::shell::survey::Survey;
 use super::signal::Signal;
 
 /// What the first process of a container does.
@@ -24,17 +24,7 @@ impl Program {
 
 /// Whether the interpreter knows every command of a command line.
 pub fn is_simulated(words: &[String]) -> bool {
-    let Some((path, arguments)) = words.split_first() else { return false };
-    let name = path.rsplit('/').next().unwrap_or(path);
-    if !matches!(name, "sh" | "ash" | "bash") {
-        return tools::exists(name);
-    }
-    match arguments {
-        [flag, script, ..] if flag.ends_with('c') => {
-            syntax::parse(script).is_ok_and(|node| syntax::commands(&node).iter().all(|name| tools::exists(name)))
-        }
-        _ => false,
-    }
+    !Survey::of(words).has_unknown
 }
 
 /// A described behaviour. The default is a server that is ready after 2 s, runs until it is
@@ -47,6 +37,9 @@ pub struct Behaviour {
     pub exit: Option<Exit>,
     /// Only the first so many runs end by themselves; later ones run on. `None`: all runs.
     pub failing_runs: Option<u32>,
+    /// The runs that don't end by `exit` complete with code 0, once they have had everything that
+    /// they need for this long. `None`: they run on.
+    pub completes_after: Option<Duration>,
     /// The answer to TERM, INT, QUIT and the stop signal of the container.
     pub on_stop: OnStop,
     /// The memory that the process uses once it is ready, in bytes.
@@ -61,6 +54,7 @@ impl Default for Behaviour {
             ready_after: Some(Duration::from_secs(2)),
             exit: None,
             failing_runs: None,
+            completes_after: None,
             on_stop: OnStop::Exits(Exit { after: Duration::ZERO, code: 0 }),
             memory: 0,
             needs: Vec::new(),
@@ -108,6 +102,8 @@ pub struct BehaviourRun {
     stop_signal: Option<Signal>,
     /// The end that is already certain.
     end: Option<(Time, i32)>,
+    /// Since when it has had everything that it needs, if it is to complete.
+    works_since: Option<Time>,
     /// Since when each needed container is missing.
     missing: Vec<(Name, Time)>,
 }
@@ -124,7 +120,8 @@ impl BehaviourRun {
     pub fn new(now: Time, behaviour: &Behaviour, run: u32, stop_signal: Option<Signal>) -> BehaviourRun {
         let ends = behaviour.failing_runs.is_none_or(|runs| run < runs);
         let end = behaviour.exit.filter(|_| ends).map(|exit| (now + exit.after, exit.code));
-        BehaviourRun { behaviour: behaviour.clone(), started: now, stop_signal, end, missing: Vec::new() }
+        let works_since = end.is_none().then_some(now);
+        BehaviourRun { behaviour: behaviour.clone(), started: now, stop_signal, end, works_since, missing: Vec::new() }
     }
 
     /// When health checks begin to succeed.
@@ -137,6 +134,10 @@ impl BehaviourRun {
         now >= self.ready_at() && self.missing.is_empty()
     }
 
+    pub fn lacks_something(&self) -> bool {
+        !self.missing.is_empty()
+    }
+
     /// The time and code of the first end that is planned now.
     fn planned(&self) -> Option<(Time, i32)> {
         let lacking = self.missing.iter().filter_map(|(name, since)| {
@@ -146,7 +147,8 @@ impl BehaviourRun {
                 Without::Exits(exit) => Some((*since + exit.after, exit.code)),
             }
         });
-        lacking.chain(self.end).min()
+        let work = self.works_since.zip(self.behaviour.completes_after).filter(|_| self.missing.is_empty());
+        lacking.chain(self.end).chain(work.map(|(since, after)| (since + after, 0))).min()
     }
 
     pub fn deadline(&self) -> Time {
@@ -156,6 +158,9 @@ impl BehaviourRun {
 
     /// Tells which of the needed containers are missing now.
     pub fn set_missing(&mut self, now: Time, missing: &[Name]) {
+        if self.lacks_something() {
+            self.works_since = self.works_since.map(|_| now);
+        }
         let needed = self.behaviour.needs.iter().map(|need| &need.container).filter(|name| missing.contains(name));
         let since = |name: &Name| self.missing.iter().find(|(known, _)| known == name).map_or(now, |(_, since)| *since);
         self.missing = needed.map(|name| (name.clone(), since(name))).collect();

@@ -11,9 +11,10 @@ use clustersim_base::{Duration, SortedMap, Time};
 
 use super::program::{BehaviourRun, is_simulated};
 use super::shell::interpreter::{Shell, Turn};
+use super::shell::survey::Survey;
 use super::shell::tools::{self, Effect, Files};
 use super::signal::{DefaultAction, Signal};
-use super::spec::{FileKind, Image};
+use super::spec::{FileKind, Image, Probe};
 
 /// The number of the first process of a container.
 pub const FIRST: u32 = 1;
@@ -74,8 +75,19 @@ struct Process {
     stopped: bool,
 }
 
+/// The cost of simulating scripts, in commands.
+#[derive(Debug, Default)]
+pub struct Work {
+    pub commands: u64,
+    /// Further commands, in long stretches without a wait.
+    pub computed: u64,
+}
+
 #[derive(Debug)]
 pub struct Sandbox {
+    /// The work since the engine last took it.
+    pub work: Work,
+    probe: Probe,
     pub notices: Vec<Notice>,
     processes: SortedMap<u32, Process>,
     /// Processes that have something to do now.
@@ -95,6 +107,8 @@ impl Sandbox {
     /// An empty sandbox with this limit on memory, in bytes.
     pub fn new(memory: u64) -> Sandbox {
         Sandbox {
+            work: Work::default(),
+            probe: Probe::Guessed,
             notices: Vec::new(),
             processes: SortedMap::new(),
             ready: VecDeque::new(),
@@ -105,6 +119,11 @@ impl Sandbox {
             memory,
             unfinished: SortedMap::new(),
         }
+    }
+
+    /// Sets where the results of health checks come from.
+    pub fn probing(self, probe: Probe) -> Sandbox {
+        Sandbox { probe, ..self }
     }
 
     /// Starts process 1 with a command. The files of earlier runs are still there.
@@ -142,10 +161,24 @@ impl Sandbox {
         image: Option<&Image>,
         is_probe: bool,
     ) -> Result<u32, StartError> {
-        let job = match image {
-            _ if self.behaviour().is_some() => Job::Answer { is_probe },
-            None if !is_simulated(words) => Job::Answer { is_probe },
-            image => self.job(words, image.unwrap_or(&Image::default()))?,
+        let probe = match (is_probe, self.probe, self.behaviour()) {
+            (false, _, None) | (_, Probe::Guessed, None) if image.is_some() || is_simulated(words) => Probe::Simulated,
+            (false, _, _) | (_, Probe::Guessed, _) => match Survey::of(words) {
+                survey if survey.is_predictable() => Probe::OnceReady,
+                survey if survey.may_succeed => Probe::Assumed,
+                _ => Probe::Fails,
+            },
+            (true, probe, _) => probe,
+        };
+        let fails =
+            || Job::Tool { effect: Effect { after: ANSWER, code: 1, ..Effect::default() }, out_of_memory: false };
+        let job = match probe {
+            Probe::Guessed | Probe::Assumed => Job::Answer { is_probe },
+            Probe::Fails => fails(),
+            Probe::OnceReady if is_probe && self.behaviour().is_some_and(|run| !run.is_ready(now)) => fails(),
+            Probe::OnceReady | Probe::Simulated | Probe::WithFiles => {
+                self.job(words, image.unwrap_or(&Image::default()))?
+            }
         };
         let process = self.add(now, None, job);
         self.settle(now);
@@ -156,6 +189,8 @@ impl Sandbox {
     fn job(&mut self, words: &[String], image: &Image) -> Result<Job, StartError> {
         let path = words.first().map(String::as_str).unwrap_or_default();
         let name = path.rsplit('/').next().unwrap_or(path);
+        // An unknown image is assumed to have the shell that a command asks for.
+        let path = if name == "bash" && *image == Image::default() { "/bin/sh" } else { path };
         if !path.contains('/') && !tools::exists(name) {
             return Err(StartError {
                 code: 127,
@@ -266,6 +301,7 @@ impl Sandbox {
         if self.frozen {
             return;
         }
+        self.work.commands += self.processes.len() as u64;
         let due = self.processes.iter().filter(|(_, process)| !process.stopped && process.due <= now);
         self.ready.extend(due.map(|(number, _)| *number));
         self.settle(now);
@@ -399,6 +435,9 @@ impl Sandbox {
         let Some(process) = self.processes.get_mut(&number) else { return };
         let Job::Shell(shell) = &mut process.job else { return };
         let turn = shell.turn(&mut self.files);
+        let done = shell.variables.work.take();
+        *if matches!(turn, Turn::Busy | Turn::Spins) { &mut self.work.computed } else { &mut self.work.commands } +=
+            done;
         let (printed, memory) = (std::mem::take(&mut shell.printed), shell.memory());
         process.due = Time::NEVER;
         let (child, background) = match turn {
@@ -470,6 +509,21 @@ impl Sandbox {
             Some(Job::Init { child }) if *child == number => self.end(parent, code),
             _ => {}
         }
+    }
+
+    /// How a command ends if it is left alone: after which time, and with which code. `None` if it
+    /// does not end, or not within a thousand waits.
+    pub fn rehearse(words: &[String]) -> Option<(Duration, i32)> {
+        let (mut sandbox, mut now) = (Sandbox::new(u64::MAX - 1), Time::ZERO);
+        sandbox.start(now, words, &Image::default(), false).ok()?;
+        for _ in 0..1000 {
+            if let Some(Notice::Ended { process: FIRST, code }) = sandbox.notices.pop() {
+                return Some((now.since(Time::ZERO), code));
+            }
+            now = Some(sandbox.deadline()).filter(|due| *due < Time::NEVER && sandbox.work.computed < 20_000)?;
+            sandbox.wake(now);
+        }
+        None
     }
 
     /// Reports complete lines.

@@ -3,6 +3,7 @@
 use clustersim_base::{Duration, Name, SortedMap};
 use serde::Serialize;
 
+use super::endpoints::{Binding, Endpoint};
 use super::program::Program;
 use super::shell::tools;
 use super::signal::Signal;
@@ -39,6 +40,10 @@ pub struct ContainerSpec {
     pub restart: RestartPolicy,
     /// `None` if neither the image nor the user gave a check, or if it was turned off.
     pub health: Option<HealthCheck>,
+    /// Where the results of the health check come from.
+    pub probe: Probe,
+    /// Probes are left out while their result cannot change. They then have no events.
+    pub probe_rests: bool,
     /// `--stop-signal`. `None` sends TERM.
     pub stop_signal: Option<Signal>,
     /// `--stop-timeout`. `None` waits 10 s.
@@ -52,6 +57,9 @@ pub struct ContainerSpec {
     pub networks: Vec<Name>,
     /// Further names in DNS: its Compose service, or `--network-alias`.
     pub aliases: Vec<Name>,
+    /// Its places on the networks whose addresses matter.
+    pub endpoints: Vec<Endpoint>,
+    pub bindings: Vec<Binding>,
     /// `-u`, which must exist in the image.
     pub user: Option<String>,
 }
@@ -65,6 +73,8 @@ impl ContainerSpec {
             program,
             restart: RestartPolicy::No,
             health: None,
+            probe: Probe::Guessed,
+            probe_rests: false,
             stop_signal: None,
             stop_timeout: None,
             init: false,
@@ -72,6 +82,8 @@ impl ContainerSpec {
             limits: Limits::default(),
             networks: Vec::new(),
             aliases: Vec::new(),
+            endpoints: Vec::new(),
+            bindings: Vec::new(),
             user: None,
         }
     }
@@ -126,6 +138,23 @@ impl HealthCheck {
             start_interval: Duration::from_secs(5),
         }
     }
+}
+
+/// Where the result of a probe comes from.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Probe {
+    /// Its command is simulated if the interpreter knows it.
+    Guessed,
+    /// It succeeds while the program is ready.
+    Assumed,
+    /// Its command is simulated, and always does the same.
+    Simulated,
+    /// It fails while the program is not ready, and is simulated otherwise.
+    OnceReady,
+    /// Its command is simulated, and reads files that the program writes.
+    WithFiles,
+    /// It cannot succeed, whatever the unknown tools in it do.
+    Fails,
 }
 
 /// Limits on resources. `None` means no limit.

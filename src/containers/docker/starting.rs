@@ -15,6 +15,10 @@ const LAUNCH: Duration = Duration::from_millis(5);
 
 impl Engine {
     pub(super) fn start(&mut self, number: u64, at: usize, by_hand: bool) -> Flow {
+        if self.awaits_network(at) {
+            self.put_back(number, [Step::Start { by_hand }]);
+            return Flow::After(LAUNCH * 10);
+        }
         let container = &mut self.containers[at];
         if by_hand && container.state.paused {
             return Flow::End(Err(Failure::new("cannot start a paused container, try unpause instead")));
@@ -37,6 +41,9 @@ impl Engine {
 
     pub(super) fn connected(&mut self, now: Time, at: usize) -> Flow {
         self.network_events(now, at, "connect");
+        if let Err(text) = self.take_endpoints(at) {
+            return self.not_started(now, at, Failure::start(128, text));
+        }
         if let Some(user) = self.containers[at].spec.user.clone().filter(|user| self.lacks_user(at, user)) {
             let text = format!("unable to find user {user}: no matching entries in passwd file");
             return self.not_started(now, at, Failure::start(128, text));
@@ -121,7 +128,7 @@ impl Engine {
         if let Some(ready) =
             self.containers[at].sandbox.behaviour().map(|run| run.ready_at()).filter(|ready| *ready > now)
         {
-            self.at(ready, Timer::Presence);
+            self.at(ready, Timer::Presence { at });
         }
         self.unlock(now, at);
         if self.power == Power::Ending {

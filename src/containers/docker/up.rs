@@ -13,7 +13,7 @@ use clustersim_base::{Name, Time};
 
 pub use self::command::{ComposeCommand, ComposeVerb};
 use self::operation::{End, Operation, Project};
-pub use self::stack::{Dependency, Moment, Service, Stack};
+pub use self::stack::{Dependency, Moment, Service, Stack, Towards};
 use super::engine::{Answer, Engine, Failure};
 use super::host::{UpResult, What};
 use super::timing::Phase;

@@ -94,7 +94,7 @@ fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
                 continue;
             }
             (What::Serves(_) | What::Output(_) | What::RestartPlanned { .. }, _)
-            | (What::Waits { .. } | What::Skips { .. } | What::Answer { .. }, _) => continue,
+            | (What::Waits { .. } | What::Skips { .. } | What::Answer { .. } | What::Overrun(_), _) => continue,
         }
         for lane in &mut lanes {
             let colour = lane.state.map(|state| colour(state, lane.serves, has_engine));

@@ -328,6 +328,7 @@ fn behaviour(written: &DockerContainer) -> Behaviour {
         ready_after: ready_after.filter(|_| !written.never_ready),
         exit: written.exits_after.map(|span| Exit { after: span.0, code: written.exit_code }),
         failing_runs: written.failing_runs,
+        completes_after: None,
         on_stop: match written.ignores_stop {
             true => OnStop::Ignores,
             false => OnStop::Exits(Exit { after: written.stops_after.map_or(Duration::ZERO, |span| span.0), code: 0 }),

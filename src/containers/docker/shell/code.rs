@@ -8,6 +8,8 @@ use super::syntax::{Node, Part, Simple, Word};
 #[derive(Debug)]
 pub enum Step {
     Simple(Simple),
+    /// With `set -e`, ends the shell if the last command failed.
+    Check,
     Jump(usize),
     /// Jumps if the last exit code was 0 (`success`), or if it was not.
     JumpIf {
@@ -41,6 +43,8 @@ pub fn compile(node: &Node) -> Rc<Vec<Step>> {
 struct Writer {
     steps: Vec<Step>,
     loops: Vec<Loop>,
+    /// The exit code of what is being written is tested, so that `set -e` does not apply.
+    is_tested: bool,
 }
 
 /// A loop that is being written: where `continue` goes, and the `break`s that need its end.
@@ -57,13 +61,13 @@ impl Writer {
             Node::And(left, right) => self.either(left, right, false),
             Node::Or(left, right) => self.either(left, right, true),
             Node::Not(inner) => {
-                self.node(inner);
+                self.tested(inner);
                 self.steps.push(Step::Not);
             }
             Node::Background(inner) => self.steps.push(Step::Background(compile(inner))),
-            Node::Subshell(inner) => self.steps.push(Step::Subshell(compile(inner))),
+            Node::Subshell(inner) => self.checked(Step::Subshell(compile(inner))),
             Node::If { condition, then, otherwise } => {
-                self.node(condition);
+                self.tested(condition);
                 let skip = self.hole();
                 self.node(then);
                 let end = self.hole();
@@ -76,7 +80,7 @@ impl Writer {
             }
             Node::Loop { condition, until, body } => {
                 let start = self.steps.len();
-                self.node(condition);
+                self.tested(condition);
                 let leave = self.hole();
                 self.body(body, start);
                 self.steps[leave] = Step::JumpIf { success: *until, to: self.steps.len() };
@@ -90,6 +94,17 @@ impl Writer {
                 self.steps.push(Step::Forget);
             }
         }
+    }
+
+    fn tested(&mut self, node: &Node) {
+        let before = std::mem::replace(&mut self.is_tested, true);
+        self.node(node);
+        self.is_tested = before;
+    }
+
+    fn checked(&mut self, step: Step) {
+        self.steps.push(step);
+        self.steps.extend((!self.is_tested).then_some(Step::Check));
     }
 
     /// Writes a body that goes back to `start`. Its `break`s go to the step after it.
@@ -111,7 +126,7 @@ impl Writer {
 
     /// Runs `right` only if the exit code of `left` asks for it.
     fn either(&mut self, left: &Node, right: &Node, skip_after: bool) {
-        self.node(left);
+        self.tested(left);
         let skip = self.hole();
         self.node(right);
         self.steps[skip] = Step::JumpIf { success: skip_after, to: self.steps.len() };
@@ -129,7 +144,7 @@ impl Writer {
                 self.hole();
             }
             ("continue", Some(around)) => self.steps.push(Step::Jump(around.start)),
-            _ => self.steps.push(Step::Simple(simple.clone())),
+            _ => self.checked(Step::Simple(simple.clone())),
         }
     }
 }

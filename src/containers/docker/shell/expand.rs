@@ -1,5 +1,8 @@
 //! Expansion of words: parameters, command substitution, arithmetic and splitting.
 
+use std::cell::Cell;
+use std::rc::Rc;
+
 use clustersim_base::SortedMap;
 
 use super::interpreter::output_of;
@@ -8,6 +11,9 @@ use super::tools::Files;
 
 /// The longest value, in bytes. A real shell goes on until memory runs out.
 pub const LONGEST: usize = 32 << 20;
+
+/// The length of text whose expansion costs as much as a command.
+const BYTES_PER_COMMAND: u64 = 64;
 
 /// What a shell knows when it expands a word.
 #[derive(Clone, Debug, Default)]
@@ -21,6 +27,12 @@ pub struct Variables {
     pub background: Option<u32>,
     /// `$0`, `$1`, ...
     pub arguments: Vec<String>,
+    /// `set -e`.
+    pub is_strict: bool,
+    /// The number of `$(...)` around the shell.
+    pub depth: u32,
+    /// Counts the commands of this shell and its copies.
+    pub work: Rc<Cell<u64>>,
 }
 
 impl Variables {
@@ -47,6 +59,7 @@ impl Variables {
             for part in word {
                 let (text, quoted) = self.part(part, files)?;
                 length += text.len();
+                self.work.set(self.work.get() + text.len() as u64 / BYTES_PER_COMMAND);
                 if length > LONGEST {
                     return Err("out of memory".to_owned());
                 }

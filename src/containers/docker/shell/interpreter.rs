@@ -7,7 +7,7 @@ use clustersim_base::{SortedMap, SortedSet};
 
 use super::code::{Step, compile};
 use super::expand::{LONGEST, Variables};
-use super::syntax::{Node, Simple, parse};
+use super::syntax::{Call, Node, Simple, call, parse, strictness};
 use super::tools::{self, Effect, Files};
 use crate::docker::signal::Signal;
 
@@ -18,6 +18,8 @@ const STEPS_PER_TURN: u32 = 5000;
 const ENDLESS: u64 = 1_000_000;
 /// A shell that has printed this many bytes, or set a variable to as many, lets time pass.
 const MUCH: usize = 4096;
+/// A record keeps no more lines, so a loop that only prints has no further effect.
+const PRINTS: u32 = 10_000;
 
 /// Why a shell stopped running.
 #[derive(Debug)]
@@ -93,6 +95,7 @@ pub struct Shell {
     is_large: bool,
     /// Counts what could change the course of a loop.
     changes: u64,
+    prints: u32,
     /// The jump back that was last taken, and the changes until then.
     last_jump: (usize, u64),
 }
@@ -115,23 +118,19 @@ impl Shell {
             steps: 0,
             is_large: false,
             changes: 0,
+            prints: 0,
             last_jump: (usize::MAX, 0),
         }
     }
 
     /// The shell for `sh -c SCRIPT NAME ARGUMENTS`, or `None` if the words don't call a shell.
     pub fn of_command(words: &[String]) -> Option<Result<Shell, String>> {
-        let (name, rest) = words.split_first()?;
-        if !matches!(name.rsplit('/').next(), Some("sh" | "ash" | "bash")) {
-            return None;
-        }
-        let at = rest.iter().position(|flag| flag.starts_with('-') && flag.ends_with('c'))?;
-        let script = rest.get(at + 1)?;
-        let mut arguments = rest[at + 2..].to_vec();
+        let Call { script, arguments, is_strict } = call(words)?;
+        let mut arguments = arguments.to_vec();
         if arguments.is_empty() {
             arguments.push("sh".to_owned());
         }
-        let variables = Variables { arguments, ..Variables::default() };
+        let variables = Variables { arguments, is_strict, ..Variables::default() };
         Some(parse(script).map(|node| Shell::new(&node, variables)))
     }
 
@@ -190,13 +189,14 @@ impl Shell {
 
     /// Runs until the shell needs something from outside.
     pub fn turn(&mut self, files: &mut Files) -> Turn {
-        for _ in 0..STEPS_PER_TURN {
+        let mut left = STEPS_PER_TURN;
+        while left > 0 {
             if self.waits != Waits::No {
                 self.steps = 0;
                 return Turn::Waits;
             }
             if self.printed.len() > MUCH || std::mem::take(&mut self.is_large) {
-                return Turn::Busy;
+                break;
             }
             self.begin_trap();
             let Some(frame) = self.frames.last_mut() else { return self.end(self.variables.status) };
@@ -211,7 +211,15 @@ impl Shell {
             };
             let place = frame.at;
             frame.at += 1;
+            if !matches!(step, Step::Check) {
+                left -= 1;
+                self.variables.work.set(self.variables.work.get() + 1);
+            }
             match step {
+                Step::Check if self.variables.is_strict && self.variables.status != 0 => {
+                    return self.end(self.variables.status);
+                }
+                Step::Check => {}
                 Step::Simple(simple) => match self.simple(simple, files) {
                     Ok(None) => {}
                     Ok(Some(turn)) => return turn,
@@ -255,7 +263,7 @@ impl Shell {
                 }
             }
         }
-        self.steps += u64::from(STEPS_PER_TURN);
+        self.steps += u64::from(STEPS_PER_TURN - left);
         if self.steps > ENDLESS { Turn::Spins } else { Turn::Busy }
     }
 
@@ -303,12 +311,18 @@ impl Shell {
             let value = self.variables.text(word, files)?;
             self.set(name, value);
         }
-        self.variables.status = 0;
+        let before = std::mem::take(&mut self.variables.status);
         let Some((name, arguments)) = words.split_first() else { return Ok(None) };
         match name.as_str() {
-            ":" | "true" | "cd" | "set" | "umask" => return Ok(None),
+            ":" | "true" | "cd" | "umask" => return Ok(None),
+            "set" => {
+                self.variables.is_strict = strictness(arguments).unwrap_or(self.variables.is_strict);
+                return Ok(None);
+            }
             "exit" => {
-                let status = arguments.first().map_or(Ok(self.status_before_trap()), |code| code.parse::<i32>());
+                let status = arguments
+                    .first()
+                    .map_or(Ok(self.status_before_trap().unwrap_or(before)), |code| code.parse::<i32>());
                 let status = status.map_err(|_| "exit: that is no number")? & 0xff;
                 return Ok(Some(self.end(status)));
             }
@@ -352,11 +366,15 @@ impl Shell {
         if let Some(redirection) = &simple.output {
             let path = self.variables.text(&redirection.file, files)?;
             let content = if redirection.append { files.remove(&path).unwrap_or_default() } else { String::new() };
+            let is_dropped = path.starts_with("/dev/");
             if content.len() + effect.output.len() > LONGEST {
                 return Err(format!("{path}: No space left on device"));
             }
-            files.insert(path, content + &std::mem::take(&mut effect.output));
-            self.changes += 1;
+            let content = content + &std::mem::take(&mut effect.output);
+            if !is_dropped {
+                self.changes += u64::from(files.get(&path) != Some(&content));
+                files.insert(path, content);
+            }
         }
         self.changes += u64::from(files.len() != before);
         if replaces {
@@ -367,18 +385,18 @@ impl Shell {
             return Ok(Some(Turn::Tool(effect)));
         }
         self.printed.push_str(&effect.output);
-        self.changes += u64::from(!effect.output.is_empty());
+        self.prints += u32::from(!effect.output.is_empty() && self.prints <= PRINTS);
+        self.changes += u64::from(!effect.output.is_empty() && self.prints <= PRINTS);
         self.variables.status = effect.code;
         Ok((!effect.signals.is_empty()).then_some(Turn::Signals(effect.signals)))
     }
 
     /// `exit` without a number in a trap uses the status from before the trap.
-    fn status_before_trap(&self) -> i32 {
-        let before = self.frames.iter().rev().find_map(|frame| match frame.after {
+    fn status_before_trap(&self) -> Option<i32> {
+        self.frames.iter().rev().find_map(|frame| match frame.after {
             After::Restores(status) | After::Ends(status) => Some(status),
             After::Nothing => None,
-        });
-        before.unwrap_or(self.variables.status)
+        })
     }
 
     fn trap(&mut self, arguments: &[String]) -> Result<(), String> {
@@ -423,10 +441,15 @@ impl Shell {
 
 /// The most commands in `$(...)`. Our choice.
 const MOST_TURNS: u32 = 10_000;
+/// The deepest nesting of `$(...)`, which `eval` can repeat without an end.
+const DEEPEST: u32 = 10;
 
 /// What a script prints in `$(...)`. Only commands that take no time can be used there.
 pub fn output_of(script: &Node, variables: Variables, files: &mut Files) -> Result<String, String> {
-    let mut shell = Shell::new(script, variables);
+    if variables.depth == DEEPEST {
+        return Err(format!("more than {DEEPEST} levels of $(...) are not simulated"));
+    }
+    let mut shell = Shell::new(script, Variables { depth: variables.depth + 1, ..variables });
     // A loop may wait for something that never changes here.
     for _ in 0..MOST_TURNS {
         match shell.turn(files) {

@@ -4,9 +4,11 @@
 //! A shell is a process of a [`super::sandbox::Sandbox`]: it runs until it waits, and the sandbox
 //! wakes it. [`syntax`] reads a script, [`code`] turns it into steps that can be interrupted,
 //! [`expand`] expands words, and [`tools`] has the commands that are no part of the shell.
+//! [`survey`] finds out what a script can do, without running it.
 
 pub mod code;
 pub mod expand;
 pub mod interpreter;
+pub mod survey;
 pub mod syntax;
 pub mod tools;

@@ -58,7 +58,7 @@ pub enum Part {
 
 /// Reads a script. The error says what the interpreter doesn't know.
 pub fn parse(text: &str) -> Result<Node, String> {
-    let mut reader = Reader { letters: text.chars().collect(), at: 0, depth: 0 };
+    let mut reader = Reader { letters: text.chars().collect(), at: 0, depth: 0, links: 0 };
     let node = reader.list(&[])?;
     reader.blanks(true);
     match reader.peek() {
@@ -67,42 +67,44 @@ pub fn parse(text: &str) -> Result<Node, String> {
     }
 }
 
-/// The names of all commands that a script calls by name, except for those of the shell itself.
-pub fn commands(node: &Node) -> Vec<&str> {
-    const BUILT_IN: [&str; 19] = [
-        ":", "break", "cd", "continue", "eval", "exec", "exit", "export", "local", "readonly", "return", "set",
-        "shift", "trap", "true", "umask", "unset", "wait", "",
-    ];
-    let mut found = Vec::new();
-    let mut left = vec![node];
-    while let Some(node) = left.pop() {
-        match node {
-            Node::Simple(Simple { words, .. }) => {
-                let texts = words.iter().map(|word| match word.as_slice() {
-                    [Part::Text(name)] => name.as_str(),
-                    _ => "",
-                });
-                // `exec` calls the command after it.
-                found.extend(texts.skip_while(|name| *name == "exec").take(1));
-            }
-            Node::Sequence(nodes) => left.extend(nodes),
-            Node::And(one, other) | Node::Or(one, other) => left.extend([&**one, &**other]),
-            Node::Not(inner) | Node::Background(inner) | Node::Subshell(inner) => left.push(inner),
-            Node::If { condition, then, otherwise } => {
-                left.extend([&**condition, &**then]);
-                left.extend(otherwise.as_deref());
-            }
-            Node::Loop { condition, body, .. } => left.extend([&**condition, &**body]),
-            Node::For { body, .. } => left.push(body),
-        }
+/// A command line of the form `sh -c SCRIPT NAME ARGUMENTS`.
+pub struct Call<'a> {
+    pub script: &'a str,
+    pub arguments: &'a [String],
+    /// `-e`: the shell ends when a command fails.
+    pub is_strict: bool,
+}
+
+/// The script of a command line. `None` if the words don't call a shell with one.
+pub fn call(words: &[String]) -> Option<Call<'_>> {
+    let (name, rest) = words.split_first()?;
+    if !matches!(name.rsplit('/').next(), Some("sh" | "ash" | "bash")) {
+        return None;
     }
-    found.retain(|name| !BUILT_IN.contains(name));
-    found
+    let is_value = |at: usize| at > 0 && rest[at - 1].starts_with('-') && rest[at - 1].ends_with('o');
+    let at = (0..rest.len()).find(|at| !rest[*at].starts_with('-') && !is_value(*at))?;
+    let has = |letter| rest[..at].iter().any(|flag| is_flag(flag, '-', letter));
+    let is_strict = strictness(&rest[..at]).unwrap_or(false);
+    has('c').then(|| Call { script: &rest[at], arguments: &rest[at + 1..], is_strict })
+}
+
+fn is_flag(word: &str, sign: char, letter: char) -> bool {
+    word.strip_prefix(sign).is_some_and(|letters| !letters.starts_with('-') && letters.contains(letter))
+}
+
+/// Whether the options of a shell or of `set` turn `-e` on or off.
+pub fn strictness(options: &[String]) -> Option<bool> {
+    let options = &options[..options.iter().position(|word| word == "--").unwrap_or(options.len())];
+    let has = |sign| {
+        options.iter().any(|word| is_flag(word, sign, 'e'))
+            || options.windows(2).any(|pair| is_flag(&pair[0], sign, 'o') && pair[1] == "errexit")
+    };
+    has('-').then_some(true).or(has('+').then_some(false))
 }
 
 /// Splits a command line into words, as a shell does for a command without expansions.
 pub fn words(line: &str) -> Result<Vec<String>, String> {
-    let mut reader = Reader { letters: line.chars().collect(), at: 0, depth: 0 };
+    let mut reader = Reader { letters: line.chars().collect(), at: 0, depth: 0, links: 0 };
     let mut words = Vec::new();
     loop {
         reader.blanks(true);
@@ -126,11 +128,14 @@ pub fn words(line: &str) -> Result<Vec<String>, String> {
 
 /// The deepest nesting of commands and expansions.
 const DEEPEST: u32 = 50;
+/// The most `&&` and `||` in a script. Each can make its tree deeper.
+const MOST_LINKS: u32 = 200;
 
 struct Reader {
     letters: Vec<char>,
     at: usize,
     depth: u32,
+    links: u32,
 }
 
 const RESERVED: [&str; 12] = ["then", "else", "elif", "fi", "do", "done", "in", "case", "esac", "function", "{", "}"];
@@ -226,6 +231,10 @@ impl Reader {
                 break;
             }
             self.at += 2;
+            self.links += 1;
+            if self.links > MOST_LINKS {
+                return Err(format!("more than {MOST_LINKS} of && and || are not simulated"));
+            }
             self.blanks(true);
             let right = Box::new(self.command()?);
             left = if is_and { Node::And(Box::new(left), right) } else { Node::Or(Box::new(left), right) };

@@ -25,9 +25,9 @@ const TOOL: Duration = Duration::from_millis(1);
 const FILL_PER_MIB: Duration = Duration::from_micros(400);
 
 /// Names of busybox's tools that scripts use but that change nothing that is simulated.
-const QUIET: [&str; 22] = [
+const QUIET: [&str; 25] = [
     "chmod", "chown", "cp", "date", "df", "env", "free", "hostname", "id", "ln", "ls", "mkdir", "mount", "mv", "nc",
-    "ps", "rmdir", "stat", "sync", "uname", "uptime", "wget",
+    "printenv", "ps", "pwd", "rmdir", "stat", "sync", "uname", "uptime", "wget", "whoami",
 ];
 const KNOWN: [&str; 18] = [
     "[", "ash", "busybox", "cat", "dd", "echo", "false", "kill", "printf", "rm", "seq", "sh", "sleep", "tail", "test",
@@ -117,7 +117,7 @@ fn sequence(first: i64, last: i64) -> String {
 }
 
 /// `0.5`, `2`, `3m`.
-fn seconds(text: &str) -> Option<f64> {
+pub fn seconds(text: &str) -> Option<f64> {
     let (number, unit) = match text.char_indices().last()? {
         (at, 's') => (&text[..at], 1.0),
         (at, 'm') => (&text[..at], 60.0),

@@ -104,6 +104,8 @@ pub struct Operation {
     /// The service of each open request, and the rest of its lane.
     requests: SortedMap<u64, (usize, Lane)>,
     began_pass: Time,
+    /// The count of changes on the host at the last look. `None` if a new service waits.
+    looked: Option<u64>,
     code: i32,
 }
 
@@ -141,6 +143,7 @@ impl Operation {
             looking: SortedSet::new(),
             requests: SortedMap::new(),
             began_pass: Time::ZERO,
+            looked: None,
             code: 0,
         }
     }
@@ -224,6 +227,7 @@ impl Operation {
         }
         if pass == Pass::Wait || !self.services[at].awaited.is_empty() {
             self.looking.insert(at);
+            self.looked = None;
             self.next_look = self.next_look.min(now + LOOK);
         } else {
             self.work(project, engine, now, at);
@@ -426,7 +430,11 @@ impl Operation {
     /// Looks at the conditions that services wait for.
     pub fn look(&mut self, project: &Project, engine: &mut Engine, now: Time) {
         self.next_look = Time::NEVER;
-        for at in self.looking.clone() {
+        let is_late = matches!(self.command.wait, Some(Grace::For(limit)) if now.since(self.began_pass) >= limit);
+        let has_changed = self.looked.replace(engine.directory.changes) != self.looked;
+        let looking = if has_changed || is_late { self.looking.clone() } else { SortedSet::new() };
+        engine.pace.steps += looking.len() as u64 / 4;
+        for at in looking {
             let is_over = match self.passes[0] {
                 Pass::Wait => self.is_up(project, engine, now, at),
                 Pass::Create(_) | Pass::Start | Pass::Restart | Pass::Stop | Pass::Down | Pass::Each => {

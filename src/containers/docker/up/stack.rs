@@ -31,7 +31,7 @@ pub enum Moment {
 }
 
 impl Service {
-    pub(super) fn failure(&self, moment: Moment) -> Option<String> {
+    pub fn failure(&self, moment: Moment) -> Option<String> {
         self.failures.iter().find(|(when, _)| *when == moment).map(|(_, message)| message.clone())
     }
 
@@ -98,7 +98,7 @@ impl<'a> Stack<'a> {
     }
 
     /// The services that follow each service, in ascending order.
-    pub(super) fn followers(&self, towards: Towards) -> Vec<Vec<usize>> {
+    pub fn followers(&self, towards: Towards) -> Vec<Vec<usize>> {
         let mut followers = vec![Vec::new(); self.services.len()];
         for (at, service) in self.services.iter().enumerate() {
             for dependency in &service.depends_on {
