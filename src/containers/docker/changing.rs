@@ -3,37 +3,52 @@
 use clustersim_base::{Name, Time};
 
 use super::container::RestartManager;
-use super::engine::{Engine, Failure, check_memory};
+use super::engine::{Engine, Failure, check_name};
+use super::host::What;
+use super::resources::Resources;
 use super::spec::RestartPolicy;
 use super::steps::Flow;
 
 impl Engine {
     pub(super) fn rename(&mut self, now: Time, at: usize, to: Name) -> Flow {
-        if self.containers[at].state.restarting {
-            return self.refuse(at, "is restarting, wait until the container is running");
-        }
-        if self.containers[at].spec.name == to {
+        let container = &self.containers[at];
+        if container.spec.name == to {
             return Flow::End(Err(Failure::new("Renaming a container with the same name as its current name")));
         }
-        if let Err(conflict) = self.check_free(&to) {
-            return Flow::End(Err(conflict));
+        if let Err(failure) = check_name(&to, &format!("/{to}")).and_then(|()| self.check_free(&to)) {
+            return Flow::End(Err(Failure::new(format!("Error when allocating new name: {}", failure.text))));
         }
-        let from = std::mem::replace(&mut self.containers[at].spec.name, to);
+        // The container counts as running, but its network sandbox is gone until the next run.
+        if container.state.restarting {
+            let sandbox: String = container.id.chars().rev().collect();
+            return Flow::End(Err(Failure::new(format!("sandbox {sandbox} not found"))));
+        }
+        let from = std::mem::replace(&mut self.containers[at].spec.name, to.clone());
         for note in self.story.notes.iter_mut().filter(|note| note.container == from) {
             note.container = self.containers[at].spec.name.clone();
         }
         self.note(now, at, format!("was renamed from {from}"), self.cause);
         self.enlist_name(now, at);
         self.event(now, at, "rename", &[("oldName", format!("/{from}"))]);
+        self.fact(now, &from, What::State(None));
+        if self.containers[at].serves {
+            self.fact(now, &from, What::Serves(false));
+            self.fact(now, &to, What::Serves(true));
+        }
+        self.containers[at].shown = None;
         self.show(now, at);
         Flow::Next
     }
 
-    pub(super) fn update(&mut self, now: Time, at: usize, policy: Option<RestartPolicy>, memory: Option<u64>) -> Flow {
-        if let Err(failure) = check_memory(memory) {
-            return Flow::End(Err(failure));
+    pub(super) fn update(&mut self, now: Time, at: usize, policy: Option<RestartPolicy>, new: &Resources) -> Flow {
+        if let Err(text) = new.check(self.machine.cpus, true) {
+            return Flow::End(Err(Failure::new(text)));
         }
         let container = &mut self.containers[at];
+        let mut resources = container.spec.config.resources.clone();
+        if let Err(text) = resources.update(new) {
+            return Flow::End(Err(Failure::new(format!("Cannot update container {}: {text}", container.id))));
+        }
         if let Some(policy) = policy {
             if container.spec.auto_remove && policy != RestartPolicy::No {
                 let cause = "Restart policy cannot be updated because AutoRemove is enabled for the container";
@@ -48,10 +63,9 @@ impl Engine {
             return Flow::End(Err(Failure::new(text)));
         }
         container.spec.restart = policy.unwrap_or(container.spec.restart);
-        if let Some(bytes) = memory.filter(|bytes| *bytes > 0) {
-            container.spec.limits.memory = Some(bytes);
-            container.sandbox.memory = bytes.min(self.machine.memory);
-        }
+        container.spec.limits = resources.limits();
+        container.spec.config.resources = resources;
+        container.sandbox.memory = container.spec.limits.memory.unwrap_or(u64::MAX).min(self.machine.memory);
         self.note(now, at, "was updated", self.cause);
         self.event(now, at, "update", &[]);
         Flow::Next

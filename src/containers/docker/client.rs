@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Name, SortedMap, Time};
+use clustersim_base::{Name, SortedMap, SortedSet, Time};
 
 use super::command::{Command, Verb};
 use super::engine::{Answer, Api, Engine, Failure, FailureKind};
 use super::host::What;
+use super::query::Query;
 use super::spec::{ContainerSpec, DockerVersion};
 use super::state::Status;
 
@@ -56,6 +57,9 @@ impl Client {
             Verb::Query(query) => {
                 let printed = engine.query(now, query);
                 (call.code, call.stdout, call.stderr) = (printed.code, printed.stdout, printed.stderr);
+                if let (Query::Logs { container, follows: true, .. }, 0) = (query, call.code) {
+                    call.left.push_back(container.clone());
+                }
             }
             Verb::CreateNetwork(network) => {
                 if let Err(failure) = engine.create_network(network) {
@@ -180,9 +184,9 @@ fn api(verb: &Verb) -> Option<Api> {
         Verb::Unpause(_) => Api::Unpause,
         Verb::Remove { force, .. } => Api::Remove { force: *force },
         Verb::Rename { to, .. } => Api::Rename(to.clone()),
-        Verb::Update { restart, memory, .. } => Api::Update { restart: *restart, memory: *memory },
+        Verb::Update { restart, resources, .. } => Api::Update { restart: *restart, resources: resources.clone() },
         Verb::Network { network, connects, .. } => Api::Network { network: network.clone(), connects: *connects },
-        Verb::Wait(_) => Api::Wait,
+        Verb::Wait(_) | Verb::Query(Query::Logs { .. }) => Api::Wait,
         Verb::Exec { process, detached, .. } => Api::Exec { process: process.clone(), detached: *detached },
         Verb::Create(_) | Verb::Run { .. } | Verb::Query(_) | Verb::CreateNetwork(_) => {
             return None;
@@ -195,7 +199,7 @@ impl Call {
         match (&self.command.verb, answer) {
             (_, Answer::Id(id)) => self.stdout.push(id.clone()),
             (Verb::Wait(_), Answer::Code(code)) => self.stdout.push(code.to_string()),
-            (Verb::Exec { detached: true, .. }, _) | (Verb::Rename { .. } | Verb::Network { .. }, _) => {}
+            (Verb::Exec { detached: true, .. } | Verb::Rename { .. } | Verb::Network { .. } | Verb::Query(_), _) => {}
             (_, Answer::Exec { code, output }) => {
                 self.code = *code;
                 self.stdout.extend(output.lines().map(str::to_owned));
@@ -209,7 +213,10 @@ impl Call {
     /// Notes an error in the client's words. `creating`: the container of `docker run` was not
     /// made.
     fn fail(&mut self, version: DockerVersion, container: &Name, failure: Failure, creating: bool) {
-        let Failure { text, kind } = failure;
+        let Failure { mut text, kind } = failure;
+        if let (Verb::Restart { .. }, FailureKind::Start(_) | FailureKind::NotAFolder) = (&self.command.verb, kind) {
+            text = format!("Cannot restart container {container}: {text}");
+        }
         let answer = match text.starts_with("Cannot connect") {
             true => text,
             false => format!("Error response from daemon: {text}"),
@@ -218,6 +225,10 @@ impl Call {
         match (&self.command.verb, kind) {
             (Verb::Run { .. }, FailureKind::Start(code)) => {
                 self.code = if code == 128 { 125 } else { code };
+                self.stderr.push(format!("docker: {answer}."));
+            }
+            (Verb::Run { .. }, FailureKind::NotAFolder) => {
+                self.code = 125;
                 self.stderr.push(format!("docker: {answer}."));
             }
             (Verb::Run { .. }, _) => {
@@ -244,11 +255,14 @@ impl Call {
                 let cause = format!("Cannot kill container: {container}: No such container: {container}");
                 self.stderr.push(format!("Error response from daemon: {cause}"));
             }
-            (Verb::Exec { .. }, FailureKind::Start(code)) => {
+            (Verb::Exec { detached: false, .. }, FailureKind::Start(code)) => {
                 self.code = code;
                 self.stdout.push(answer.trim_start_matches("Error response from daemon: ").to_owned());
             }
-            (Verb::Start { .. }, _) => {
+            (Verb::Rename { .. }, _) => {
+                self.stderr.extend([answer, format!("Error: failed to rename container named {container}")]);
+            }
+            (Verb::Start { attached: false, .. }, _) => {
                 self.not_started.push(container.to_string());
                 self.stderr.push(answer);
             }
@@ -262,10 +276,18 @@ impl Call {
             let names = std::mem::take(&mut self.not_started).join(", ");
             self.stderr.push(format!("Error: failed to start containers: {names}"));
         }
+        if let Verb::Stop { containers, .. } | Verb::Kill { containers, .. } | Verb::Remove { containers, .. } =
+            &self.command.verb
+        {
+            // The client prints the results in the order of its arguments.
+            let done: SortedSet<String> = std::mem::take(&mut self.stdout).into_iter().collect();
+            self.stdout = containers.iter().map(Name::to_string).filter(|name| done.contains(name)).collect();
+        }
         // A detached run prints only the id; one in the foreground prints what the container does.
         let attached = match &self.command.verb {
             Verb::Run { detached: false, spec, .. } => Some(&spec.name),
             Verb::Start { attached: true, containers } => containers.first(),
+            Verb::Query(Query::Logs { container, follows: true, .. }) => Some(container),
             _ => None,
         };
         if let Some(name) = attached {
@@ -274,7 +296,10 @@ impl Call {
                 What::Output(line) => Some(line.clone()),
                 _ => None,
             });
-            self.stdout = printed.collect();
+            if !matches!(self.command.verb, Verb::Query(_)) {
+                self.stdout.clear();
+            }
+            self.stdout.extend(printed);
         }
         self
     }

@@ -10,6 +10,7 @@ use super::exec::Process;
 use super::flags::{self, Flags, Given};
 use super::options;
 use super::query::Query;
+use super::resources::Resources;
 use super::shell::syntax;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, RestartPolicy};
@@ -59,11 +60,11 @@ pub enum Verb {
         container: Name,
         to: Name,
     },
-    /// Changes the restart policy and the memory limit. Other values are accepted without effect.
+    /// Changes the restart policy and the resources that are set.
     Update {
         containers: Vec<Name>,
         restart: Option<RestartPolicy>,
-        memory: Option<u64>,
+        resources: Box<Resources>,
     },
     CreateNetwork(Name),
     /// `docker network connect`, or `disconnect`.
@@ -115,6 +116,7 @@ impl Command {
         let Some((verb, rest)) = words.split_first() else {
             return Err(wrong("expected a command of docker".to_owned()));
         };
+        let verb = if names_container && matches!(verb.as_str(), "ls" | "list") { "ps" } else { verb };
         let verb = Reader { verb, version, names_container }.verb(rest)?;
         Ok(Command { line: line.to_owned(), verb })
     }
@@ -170,23 +172,28 @@ pub(super) fn names(arguments: &[String]) -> Vec<Name> {
 }
 
 impl Reader<'_> {
-    /// An error of the client. `docker run` ends with 125 before a container exists.
+    /// An error in the options.
     pub(super) fn refuse(&self, text: impl fmt::Display) -> Refusal {
-        let (verb, is_run) = (self.verb, self.verb == "run");
+        let verb = self.verb;
         let text = match self.version {
             DockerVersion::V20_10 => format!("{text}\nSee 'docker {verb} --help'."),
             DockerVersion::Current => format!("{text}\n\nRun 'docker {verb} --help' for more information"),
         };
-        Refusal { code: if is_run { 125 } else { 1 }, text }
+        Refusal { code: 125, text }
+    }
+
+    /// An error in the number of arguments.
+    fn miscounted(&self, bound: &str, count: usize) -> Refusal {
+        let text = format!("\"docker {}\" requires {bound} {}.", self.verb, plain_count(count, "argument"));
+        Refusal { code: 1, ..self.refuse(text) }
     }
 
     /// An error that names the program, as the client does for `run` after it has read the options.
     pub(super) fn conflict(&self, text: &str) -> Refusal {
-        if self.verb == "run" { self.refuse(format!("docker: {text}")) } else { self.refuse(text) }
-    }
-
-    pub(super) fn invalid(&self, option: &str, value: &str) -> Refusal {
-        self.refuse(format!("invalid argument \"{value}\" for \"--{option}\" flag"))
+        match self.verb {
+            "run" | "create" => self.refuse(format!("docker: {text}")),
+            _ => Refusal { code: 1, text: text.trim_end_matches('.').to_owned() },
+        }
     }
 
     /// Separates options from arguments. `at_least` arguments must be there.
@@ -211,8 +218,7 @@ impl Reader<'_> {
         let anywhere = !matches!(self.verb, "run" | "create" | "exec");
         let given = Flags { known, anywhere }.read(words).map_err(|text| self.refuse(text))?;
         if given.1.len() < at_least {
-            let arguments = plain_count(at_least, "argument");
-            return Err(self.refuse(format!("\"docker {}\" requires at least {arguments}.", self.verb)));
+            return Err(self.miscounted("at least", at_least));
         }
         Ok(given)
     }
@@ -240,8 +246,7 @@ impl Reader<'_> {
             "stop" | "restart" => {
                 let (options, arguments) = self.read(words, 1)?;
                 let containers = names(&arguments);
-                let seconds = last(&options, "time").or(last(&options, "timeout"));
-                let grace = seconds.map(|text| self.grace("time", text)).transpose()?;
+                let grace = options::grace(&options, "time").or(options::grace(&options, "timeout"));
                 let signal = last(&options, "signal").map(|text| self.signal(text)).transpose()?;
                 match self.verb {
                     "stop" => Verb::Stop { containers, grace, signal },
@@ -250,7 +255,7 @@ impl Reader<'_> {
             }
             "kill" => {
                 let (options, arguments) = self.read(words, 1)?;
-                let signal = last(&options, "signal").map_or(Ok(Signal::KILL), |text| self.signal(text))?;
+                let signal = self.kill_signal(&options, &arguments[0])?;
                 Verb::Kill { containers: names(&arguments), signal }
             }
             "pause" => Verb::Pause(names(&self.read(words, 1)?.1)),
@@ -259,14 +264,23 @@ impl Reader<'_> {
                 let (options, arguments) = self.read(words, 1)?;
                 Verb::Remove { containers: names(&arguments), force: is_set(&options, "force") }
             }
-            "rename" => match self.read(words, 2)?.1.as_slice() {
-                [from, to] => Verb::Rename { container: Name::new(from), to: Name::new(to) },
-                _ => return Err(self.refuse("\"docker rename\" requires exactly 2 arguments.")),
+            "rename" => match self.read(words, 0)?.1.as_slice() {
+                [from, to] if from.trim().is_empty() || to.trim().is_empty() => {
+                    return Err(Refusal { code: 1, text: "Error: Neither old nor new names may be empty".to_owned() });
+                }
+                [from, to] => {
+                    Verb::Rename { container: Name::new(from), to: Name::new(to.strip_prefix('/').unwrap_or(to)) }
+                }
+                _ => return Err(self.miscounted("exactly", 2)),
             },
             "update" => {
                 let (options, arguments) = self.read(words, 1)?;
+                if options.is_empty() {
+                    return Err(self.conflict("you must provide one or more flags when using this command"));
+                }
                 let restart = last(&options, "restart").map(|text| self.policy(text)).transpose()?;
-                Verb::Update { containers: names(&arguments), restart, memory: self.memory(&options)? }
+                let resources = Box::new(Resources::of_options(&options));
+                Verb::Update { containers: names(&arguments), restart, resources }
             }
             "network" => match self.read(words, 1)?.1.as_slice() {
                 [verb, network] if verb == "create" => Verb::CreateNetwork(Name::new(network)),

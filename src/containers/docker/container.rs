@@ -63,6 +63,7 @@ pub struct Container {
     /// 64 hexadecimal digits.
     pub id: String,
     pub spec: ContainerSpec,
+    pub created: Time,
     pub sandbox: Sandbox,
     /// What the engine knows. `docker inspect` shows it when the container is not locked.
     pub state: ContainerState,
@@ -89,6 +90,8 @@ pub struct Container {
     /// It runs, is ready, and has what it needs.
     pub serves: bool,
     pub is_starting: bool,
+    /// The engine was killed during a start, and containerd kept the unfinished task.
+    pub has_stale_task: bool,
     /// The number of lines that its programs printed.
     pub printed: u32,
     pub is_removing: bool,
@@ -102,7 +105,7 @@ pub struct Container {
 }
 
 impl Container {
-    pub fn new(id: String, spec: ContainerSpec, memory: u64) -> Container {
+    pub fn new(id: String, spec: ContainerSpec, memory: u64, created: Time) -> Container {
         let state = ContainerState {
             status: Status::Created,
             running: false,
@@ -127,6 +130,7 @@ impl Container {
             link: Link::default(),
             trail: Trail::default(),
             spec,
+            created,
             state,
             shown: None,
             health: Monitor::default(),
@@ -142,6 +146,7 @@ impl Container {
             restart_plan: 0,
             serves: false,
             is_starting: false,
+            has_stale_task: false,
             printed: 0,
             is_removing: false,
             is_kept: false,
@@ -192,7 +197,6 @@ impl Container {
     pub fn reset_restarts(&mut self) {
         self.restarts = RestartManager::new(self.spec.restart, 0);
         self.state.restart_count = 0;
-        self.state.oom_killed = false;
         self.manually_stopped = false;
     }
 

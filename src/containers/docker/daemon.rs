@@ -5,6 +5,7 @@ use clustersim_base::{Duration, Name, Time};
 use super::engine::{Engine, Power, Timer};
 use super::host::What;
 use super::signal::Signal;
+use super::spec::DockerVersion;
 use super::steps::Step;
 
 /// From the start of the engine until it starts containers, and until it answers.
@@ -17,13 +18,18 @@ const UNKNOWN: i32 = 255;
 const LOOK: Duration = Duration::from_millis(100);
 
 impl Engine {
-    /// The engine gets a signal. After TERM it stops the containers first, unless `live-restore` is
-    /// on; any other signal ends it at once, and the containers go on without it.
+    /// The engine gets a signal. After TERM or INT it stops the containers first, unless
+    /// `live-restore` is on. HUP only reloads its configuration. Any other signal ends it at once,
+    /// and the containers go on without it.
     pub fn end(&mut self, now: Time, signal: Signal) {
-        if self.power != Power::On {
+        if self.power != Power::On || signal == Signal::HUP {
             return;
         }
-        if signal != Signal::TERM || self.machine.live_restore {
+        let is_orderly = matches!(signal, Signal::TERM | Signal::INT);
+        if !is_orderly && !self.machine.live_restore && self.version == DockerVersion::V20_10 {
+            self.containers.iter_mut().for_each(|container| container.has_stale_task = container.is_starting);
+        }
+        if !is_orderly || self.machine.live_restore {
             return self.switch_off(now);
         }
         self.power = Power::Ending;
@@ -54,6 +60,7 @@ impl Engine {
                 // it.
                 container.sandbox.lose_power();
             }
+            container.health.abandon();
             container.locked = false;
             container.is_starting = false;
             container.queue.clear();
@@ -110,15 +117,14 @@ impl Engine {
             }
             if !container.sandbox.is_running() {
                 // It ended, or waited for its next run, while the engine was away.
-                let unknown = if container.state.restarting { container.state.exit_code } else { UNKNOWN };
+                let has_waited = container.state.restarting && !container.has_stale_task;
+                let unknown = if has_waited { container.state.exit_code } else { UNKNOWN };
                 let (code, ended) = container.ended.unwrap_or((unknown, now));
                 container.set_ended(code, ended, false);
-                self.stop_health(at);
                 self.show(now, at);
             } else if adopts {
                 self.renew_restarts(at);
-                self.stop_health(at);
-                self.begin_health(now, at);
+                self.update_health(now, at);
                 self.show(now, at);
             } else {
                 // Left over from an engine that was killed. This counts as a stop by hand.
@@ -147,5 +153,14 @@ impl Engine {
             }
         }
         self.at(now + READY.saturating_sub(RESTORE), Timer::Ready);
+    }
+
+    /// The engine answers once it has started the containers.
+    pub(super) fn become_ready(&mut self, now: Time) {
+        if self.containers().any(|container| container.is_starting && !container.state.restarting) {
+            return self.at(now + LOOK, Timer::Ready);
+        }
+        self.power = Power::On;
+        self.fact(now, &Name::default(), What::EngineReady);
     }
 }

@@ -18,6 +18,7 @@ use super::host::{HostFact, HostPlan, Machine, What};
 use super::network::Directory;
 use super::pace::Pace;
 use super::program::{Behaviour, Program};
+use super::resources::Resources;
 use super::sandbox::{FIRST, Notice};
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
@@ -46,7 +47,7 @@ pub enum Api {
     Unpause,
     Remove { force: bool },
     Rename(Name),
-    Update { restart: Option<RestartPolicy>, memory: Option<u64> },
+    Update { restart: Option<RestartPolicy>, resources: Box<Resources> },
     Network { network: Name, connects: bool },
     Wait,
     Exec { process: Process, detached: bool },
@@ -79,6 +80,8 @@ pub enum FailureKind {
     NoContainer,
     /// The container exists, but it could not be started. Has Docker's exit code.
     Start(i32),
+    /// The path of its command leads through a file. The container has 127, and the client 125.
+    NotAFolder,
     Other,
 }
 
@@ -123,6 +126,11 @@ pub(super) enum Timer {
     Exit {
         at: usize,
         run: u32,
+    },
+    /// The engine learns that the kernel killed a process of the run after this many exits.
+    OutOfMemory {
+        at: usize,
+        exits: u32,
     },
     Restart {
         at: usize,
@@ -252,6 +260,7 @@ impl Engine {
 
     /// Does everything that is due at `now`.
     pub fn wake(&mut self, now: Time) {
+        self.timing.now = now;
         self.wake_processes(now);
         while let Some((_, timer)) = self.timers.pop_first_if(|(at, _), _| *at <= now) {
             self.fire(now, timer);
@@ -273,6 +282,7 @@ impl Engine {
                     self.begin(now, at, None, [Step::HandleExit]);
                 }
             }
+            Timer::OutOfMemory { at, exits } => self.learn_out_of_memory(now, at, exits),
             Timer::Restart { at, plan } => {
                 if self.containers[at].restart_plan == plan && self.containers[at].state.restarting {
                     self.cause = self.containers[at].trail.restart;
@@ -285,10 +295,7 @@ impl Engine {
             Timer::ExecEnded { exec, code } => self.exec_ended(now, exec, code),
             Timer::Presence { at } => self.update_needs(now, at),
             Timer::Restore => self.restore(now),
-            Timer::Ready => {
-                self.power = Power::On;
-                self.fact(now, &Name::default(), What::EngineReady);
-            }
+            Timer::Ready => self.become_ready(now),
         }
     }
 
@@ -414,16 +421,7 @@ impl Engine {
                     }
                 }
                 Notice::Printed { process, line } => self.exec_printed(at, process, &line),
-                Notice::OutOfMemory { process } => {
-                    // The event races with the exit of process 1: the flag was missing in 2 of 12
-                    // runs.
-                    let seen = process != FIRST || !self.timing.loses_race(&name);
-                    self.containers[at].out_of_memory |= seen;
-                    self.containers[at].trail.out_of_memory |= process == FIRST;
-                    if seen {
-                        self.event(now, at, "oom", &[]);
-                    }
-                }
+                Notice::OutOfMemory { process } => self.out_of_memory(now, at, process),
                 Notice::Ended { process: FIRST, code } => {
                     self.containers[at].ended = Some((code, now));
                     self.note_exit(now, at, code);
@@ -445,11 +443,7 @@ impl Engine {
         if spec.name.is_empty() {
             spec.name = Name::new(&format!("container-{}", self.containers.len() + 1));
         }
-        let valid = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.' | '-');
-        if spec.name.len() < 2 || !spec.name.chars().all(valid) || spec.name.starts_with(['_', '.', '-']) {
-            let text = format!("Invalid container name ({}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", spec.name);
-            return Err(Failure::new(text));
-        }
+        check_name(&spec.name, &spec.name)?;
         if let Some(behaviour) = self.behaviours.get(&spec.name) {
             spec.program = Program::Behaviour(behaviour.clone());
         } else if let Program::Command(words) = &mut spec.program {
@@ -462,13 +456,10 @@ impl Engine {
                 None => spec.program = Program::of_unknown_image(words),
             }
         }
-        let cpus = u64::from(self.machine.cpus);
-        if spec.limits.milli_cpus.is_some_and(|milli| milli > cpus * 1000 || (1..10).contains(&milli)) {
-            let text = format!("Range of CPUs is from 0.01 to {cpus}.00, as there are only {cpus} CPUs available");
-            return Err(Failure::new(text));
-        }
-        check_memory(spec.limits.memory)?;
-        self.check_free(&spec.name)
+        spec.config.resources.complete(spec.limits);
+        spec.config.resources.check(self.machine.cpus, false).map_err(Failure::new)?;
+        self.check_free(&spec.name)?;
+        known.unwrap_or(&Image::default()).check_workdir(&spec.config.workdir).map_err(Failure::new)
     }
 
     /// Fails if a container has this name.
@@ -487,7 +478,7 @@ impl Engine {
         let mut stream = self.seed.stream(&format!("docker/id/{}/{}", self.containers.len(), spec.name));
         let id: String = (0..4).map(|_| format!("{:016x}", stream.next_u64())).collect();
         self.networks.extend(spec.networks.iter().cloned());
-        self.containers.push(Container::new(id.clone(), spec, self.machine.memory));
+        self.containers.push(Container::new(id.clone(), spec, self.machine.memory, now));
         let at = self.containers.len() - 1;
         self.enlist(at);
         self.event(now, at, "create", &[]);
@@ -497,10 +488,12 @@ impl Engine {
     }
 }
 
-/// Rejects a limit below `linuxMinMemory` (moby `daemon/daemon_unix.go`). 0 is no limit.
-pub(super) fn check_memory(limit: Option<u64>) -> Result<(), Failure> {
-    if limit.is_some_and(|bytes| bytes > 0 && bytes < 6 << 20) {
-        return Err(Failure::new("Minimum memory limit allowed is 6MB"));
+/// Checks the name of a container. `shown` is how the error spells it.
+pub(super) fn check_name(name: &str, shown: &str) -> Result<(), Failure> {
+    let valid = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.' | '-');
+    if name.len() < 2 || !name.chars().all(valid) || name.starts_with(['_', '.', '-']) {
+        let text = format!("Invalid container name ({shown}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed");
+        return Err(Failure::new(text));
     }
     Ok(())
 }

@@ -3,18 +3,41 @@
 use clustersim_base::Time;
 
 use super::engine::{Answer, Engine, Failure, Timer};
-use super::sandbox::StartError;
+use super::launch::{Context, check_user};
 use super::signal::Signal;
+use super::spec::{DockerVersion, Image};
 use super::state::Status;
 use super::steps::Flow;
 use super::timing::Phase;
 
+const NOT_STARTED: &str = "OCI runtime exec failed: exec failed: unable to start container process";
+/// The exit code in the log of a probe that timed out or could not start.
+const NO_RESULT: i32 = -1;
+
 /// What `docker exec` asks for. `None` stands for the container's own value.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Process {
     pub words: Vec<String>,
     pub user: Option<String>,
     pub workdir: Option<String>,
+    /// Further variables: `NAME=VALUE`.
+    pub environment: Vec<String>,
+}
+
+impl Process {
+    /// Checks the user and the working directory. `made` is the folder that the engine has created.
+    fn check(&self, image: Option<&Image>, made: &str) -> Result<(), String> {
+        check_user(self.user.as_deref().unwrap_or_default(), &[], image.is_some())?;
+        match (self.workdir.as_deref().filter(|path| !made.starts_with(path)), image) {
+            (Some(path), _) if !path.starts_with('/') => {
+                Err("OCI runtime exec failed: exec failed: Cwd must be an absolute path: unknown".to_owned())
+            }
+            (Some(path), Some(image)) => {
+                image.check_exec_workdir(path).map_err(|text| format!("{NOT_STARTED}: {text}"))
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 /// Why the engine started the process.
@@ -34,7 +57,9 @@ pub enum Purpose {
 #[derive(Debug)]
 pub struct Exec {
     at: usize,
-    words: Vec<String>,
+    asked: Process,
+    /// The time of its `exec_die` event, if a recording is repeated.
+    recorded_end: Option<Time>,
     purpose: Purpose,
     /// Its number in the container, while it runs.
     process: Option<u32>,
@@ -47,7 +72,7 @@ impl Engine {
     pub(super) fn exec(&mut self, now: Time, number: u64, at: usize, process: Process, detached: bool) -> Flow {
         match self.containers[at].status() {
             Status::Running => {
-                self.begin_exec(now, at, process.words, Purpose::Request { request: number, detached });
+                self.begin_exec(now, at, process, Purpose::Request { request: number, detached });
                 Flow::Parked
             }
             Status::Paused => {
@@ -59,13 +84,19 @@ impl Engine {
         }
     }
 
-    pub(super) fn begin_exec(&mut self, now: Time, at: usize, words: Vec<String>, purpose: Purpose) -> u64 {
-        let text = words.join(" ");
+    pub(super) fn begin_exec(&mut self, now: Time, at: usize, asked: Process, purpose: Purpose) -> u64 {
+        // The engine writes a space between the program and its arguments, even without any.
+        let text = asked.words.join(" ")
+            + if asked.words.len() == 1 && self.version == DockerVersion::V20_10 { " " } else { "" };
         let exec = self.number();
         let id = [("execID", format!("{exec:016x}"))];
         self.event(now, at, &format!("exec_create: {text}"), &id);
         self.event(now, at, &format!("exec_start: {text}"), &id);
-        self.execs.insert(exec, Exec { at, words, purpose, process: None, timed_out: false, output: String::new() });
+        let recorded_end = self.timing.recorded(&self.containers[at].spec.name, Phase::ExecExit);
+        self.execs.insert(
+            exec,
+            Exec { at, asked, recorded_end, purpose, process: None, timed_out: false, output: String::new() },
+        );
         let ready = now + self.draw(at, Phase::Exec);
         self.at(ready, Timer::ExecReady { exec });
         exec
@@ -73,7 +104,7 @@ impl Engine {
 
     /// The process begins, unless the container has ended meanwhile.
     pub(super) fn exec_ready(&mut self, now: Time, exec: u64) {
-        let Some(Exec { at, words, purpose, .. }) = self.execs.get(&exec) else { return };
+        let Some(Exec { at, asked, purpose, .. }) = self.execs.get(&exec) else { return };
         let (at, purpose) = (*at, *purpose);
         let is_probe = matches!(purpose, Purpose::Probe { .. });
         let container = &mut self.containers[at];
@@ -81,7 +112,13 @@ impl Engine {
             return self.exec_ended(now, exec, Signal::KILL.exit_code());
         }
         let image = self.images.get(&container.spec.image);
-        match container.sandbox.exec(now, words, image, is_probe) {
+        let config = &container.spec.config;
+        let workdir = asked.workdir.as_deref().unwrap_or(&config.workdir);
+        container.sandbox.context = Context::new(workdir, config.environment.iter().chain(&asked.environment));
+        let started = asked.check(image, &config.workdir).and_then(|()| {
+            container.sandbox.exec(now, &asked.words, image, is_probe).map_err(|error| error.failure(NOT_STARTED).text)
+        });
+        match started {
             Ok(process) => {
                 if let Purpose::Request { request, detached: true } = purpose {
                     self.finish(request, Ok(Answer::Done));
@@ -91,21 +128,17 @@ impl Engine {
                 }
                 self.read_notices(now, at);
             }
-            Err(error) => self.exec_failed(now, exec, &error),
+            Err(text) => self.exec_failed(now, exec, text),
         }
     }
 
-    /// There is no such program. No `exec_die` event follows.
-    fn exec_failed(&mut self, now: Time, exec: u64, error: &StartError) {
+    /// The process could not be started. No `exec_die` event follows.
+    fn exec_failed(&mut self, now: Time, exec: u64, text: String) {
         let Some(exec) = self.execs.remove(&exec) else { return };
         match exec.purpose {
-            Purpose::Probe { began, generation } => self.probed(now, exec.at, began, generation, false),
-            Purpose::Request { request, .. } => {
-                let text =
-                    format!("OCI runtime exec failed: exec failed: unable to start container process: {}", error.text);
-                // The client has one exit code for all of these errors.
-                self.finish(request, Err(Failure::start(126, text + ": unknown")));
-            }
+            Purpose::Probe { began, generation } => self.probed(now, exec.at, began, generation, NO_RESULT),
+            // The client has one exit code for all of these errors.
+            Purpose::Request { request, .. } => self.finish(request, Err(Failure::start(126, text))),
         }
     }
 
@@ -119,8 +152,8 @@ impl Engine {
     /// A process that an exec started has ended; the engine learns it a moment later.
     pub(super) fn exec_process_ended(&mut self, now: Time, at: usize, process: u32, code: i32) {
         let found = self.execs.iter().find(|(_, exec)| exec.at == at && exec.process == Some(process));
-        let Some(exec) = found.map(|(exec, _)| *exec) else { return };
-        let learnt = now + self.draw(at, Phase::ExecExit);
+        let Some((exec, recorded)) = found.map(|(number, exec)| (*number, exec.recorded_end)) else { return };
+        let learnt = recorded.map_or_else(|| now + self.draw(at, Phase::ExecExit), |end| end.max(now));
         self.at(learnt, Timer::ExecEnded { exec, code });
     }
 
@@ -130,11 +163,18 @@ impl Engine {
         self.event(now, exec.at, "exec_die", &[id, ("exitCode", code.to_string())]);
         match exec.purpose {
             Purpose::Request { request, .. } => self.finish(request, Ok(Answer::Exec { code, output: exec.output })),
-            // A probe that ended because the container did says nothing about its health.
-            Purpose::Probe { .. } if self.containers[exec.at].ended.is_some() => {}
             Purpose::Probe { began, generation } => {
-                self.probed(now, exec.at, began, generation, code == 0 && !exec.timed_out);
+                self.probed(now, exec.at, began, generation, if exec.timed_out { NO_RESULT } else { code });
             }
+        }
+    }
+
+    /// Ends the probes that run in a container.
+    pub(super) fn end_probes(&mut self, now: Time, at: usize) {
+        let probes =
+            self.execs.iter().filter(|(_, exec)| exec.at == at && matches!(exec.purpose, Purpose::Probe { .. }));
+        for exec in probes.map(|(number, _)| *number).collect::<Vec<_>>() {
+            self.probe_timed_out(now, exec);
         }
     }
 

@@ -1,6 +1,8 @@
 //! The options of `docker` commands, read as its client reads them (spf13/pflag): `--name=x`,
 //! `--name x`, `-it`, `-m16m`.
 
+use super::numbers;
+
 /// An option: its name, its letter if it has one, and whether a value follows.
 pub type Flag = (&'static str, Option<char>, bool);
 
@@ -45,7 +47,7 @@ impl Flags {
                     None if flag.2 => words.next().ok_or_else(|| format!("flag needs an argument: --{name}"))?.clone(),
                     None => "true".to_owned(),
                 };
-                given.push((flag.0, value));
+                given.push((flag.0, checked(flag, value)?));
             } else if word.len() > 1 && word.starts_with('-') {
                 let letters = &word[1..];
                 for (at, letter) in letters.char_indices() {
@@ -61,7 +63,7 @@ impl Flags {
                         "" => words.next().ok_or_else(missing)?.clone(),
                         value => value.to_owned(),
                     };
-                    given.push((flag.0, value));
+                    given.push((flag.0, checked(flag, value)?));
                     break;
                 }
             } else {
@@ -74,6 +76,16 @@ impl Flags {
         }
         Ok((given, arguments))
     }
+}
+
+/// Checks a value that must be a number or a boolean. A boolean becomes `true` or `false`.
+fn checked(&(name, letter, has_value): &Flag, value: String) -> Result<String, String> {
+    let parsed = match has_value {
+        true => numbers::of_option(name, &value).transpose().map(|_| value.clone()),
+        false => numbers::boolean(&value).map(|value| value.to_string()),
+    };
+    let letter = letter.map(|letter| format!("-{letter}, ")).unwrap_or_default();
+    parsed.map_err(|why| format!("invalid argument \"{value}\" for \"{letter}--{name}\" flag: {why}"))
 }
 
 /// Options that `run` and `create` share (docker/cli `cli/command/container/opts.go`).
@@ -190,9 +202,18 @@ pub const REMOVE: &[Flag] = &[("force", Some('f'), false), ("link", Some('l'), f
 pub const NETWORK: &[Flag] =
     &[("driver", Some('d'), true), ("force", Some('f'), false), ("internal", None, false), ("subnet", None, true)];
 pub const UPDATE: &[Flag] = &[
+    ("blkio-weight", None, true),
+    ("cpu-period", None, true),
+    ("cpu-quota", None, true),
+    ("cpu-rt-period", None, true),
+    ("cpu-rt-runtime", None, true),
     ("cpu-shares", Some('c'), true),
     ("cpus", None, true),
+    ("cpuset-cpus", None, true),
+    ("cpuset-mems", None, true),
+    ("kernel-memory", None, true),
     ("memory", Some('m'), true),
+    ("memory-reservation", None, true),
     ("memory-swap", None, true),
     ("pids-limit", None, true),
     ("restart", None, true),
@@ -219,6 +240,8 @@ pub const LIST: &[Flag] = &[
     ("all", Some('a'), false),
     ("filter", Some('f'), true),
     ("format", None, true),
+    ("last", Some('n'), true),
+    ("latest", Some('l'), false),
     ("no-trunc", None, false),
     ("quiet", Some('q'), false),
 ];

@@ -1,11 +1,13 @@
 //! Health checks (moby `daemon/health.go`): a command that the engine runs in the container again
 //! and again. The wait counts from the end of one probe to the beginning of the next.
 
+use std::collections::VecDeque;
+
 use clustersim_base::{Duration, Time};
 
 use super::container::Container;
 use super::engine::{Engine, Timer};
-use super::exec::Purpose;
+use super::exec::{Process, Purpose};
 use super::spec::{DockerVersion, HealthCheck};
 use super::state::Health;
 
@@ -15,6 +17,26 @@ pub struct Monitor {
     is_open: bool,
     /// Changes whenever the probes stop, so that a late result is ignored.
     pub generation: u32,
+    /// The last results, for `docker inspect`.
+    pub log: VecDeque<ProbeResult>,
+}
+
+#[derive(Debug)]
+pub struct ProbeResult {
+    pub start: Time,
+    pub end: Time,
+    pub code: i32,
+}
+
+/// `maxLogEntries`.
+const KEPT_RESULTS: usize = 5;
+
+impl Monitor {
+    /// The engine has ended: the probes stop, and the status stays.
+    pub(super) fn abandon(&mut self) {
+        self.is_open = false;
+        self.generation += 1;
+    }
 }
 
 /// The wait before the next probe. Newer releases probe more often in the start period.
@@ -63,22 +85,33 @@ impl Engine {
 
     pub(super) fn probe(&mut self, now: Time, at: usize, generation: u32) {
         let container = &self.containers[at];
-        if container.health.generation != generation || !container.health.is_open {
+        // The engine holds the container's lock while it handles an exit, and then ends the probes.
+        if container.health.generation != generation || !container.health.is_open || container.ended.is_some() {
             return;
         }
         let Some(check) = container.spec.health.clone() else { return };
-        let exec = self.begin_exec(now, at, check.test, Purpose::Probe { began: now, generation });
+        let exec = self.begin_exec(
+            now,
+            at,
+            Process { words: check.test, ..Process::default() },
+            Purpose::Probe { began: now, generation },
+        );
         self.at(now + check.timeout, Timer::ProbeTimeout { exec });
     }
 
     /// Counts the result of a probe. Only exit code 0 is a success.
-    pub(super) fn probed(&mut self, now: Time, at: usize, began: Time, generation: u32, success: bool) {
+    pub(super) fn probed(&mut self, now: Time, at: usize, began: Time, generation: u32, code: i32) {
+        let success = code == 0;
         let version = self.version;
         let container = &mut self.containers[at];
         if container.health.generation != generation {
             return;
         }
         let Some(check) = container.spec.health.clone() else { return };
+        if container.health.log.len() == KEPT_RESULTS {
+            container.health.log.pop_front();
+        }
+        container.health.log.push_back(ProbeResult { start: began, end: now, code });
         let before = container.state.health;
         let started = container.state.started_at.unwrap_or(began);
         if success {

@@ -58,7 +58,7 @@ pub struct HostPlan {
     pub images: SortedMap<String, Image>,
     /// The behaviour of containers that commands create, by name.
     pub behaviours: BTreeMap<Name, Behaviour>,
-    /// Measured durations, for repeating a real run. Usually empty.
+    /// Measured times, for repeating a real run. Usually empty.
     pub measured: Measured,
     /// The latencies of a user's host, instead of the recorded ones.
     pub calibration: Option<Calibration>,

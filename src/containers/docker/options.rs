@@ -1,90 +1,171 @@
 //! The values of options that describe a container or a process in it (docker/cli
-//! `cli/command/container/opts.go`).
+//! `cli/command/container/opts.go`). Errors that the engine would find on every host are reported
+//! here too, so that a scenario is refused before it runs.
 
-use clustersim_base::{Duration, Name};
-use clustersim_objects::schedule::duration;
+use std::fmt;
+
+use clustersim_base::{Duration, Name, SortedMap};
 
 use super::command::{Options, Reader, Refusal, is_set, last};
 use super::exec::Process;
+use super::numbers;
 use super::program::Program;
-use super::shell::tools;
+use super::resources::Resources;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, Grace, HealthCheck, RestartPolicy};
+
+/// The options of a container that only its start and `docker inspect` read.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Config {
+    /// The number of words at the beginning of the command that are its entry point.
+    pub entrypoint: usize,
+    /// `NAME=VALUE`.
+    pub environment: Vec<String>,
+    pub labels: SortedMap<String, String>,
+    pub workdir: String,
+    pub groups: Vec<String>,
+    pub hostname: Option<String>,
+    pub tty: bool,
+    /// Only shown. The kernel of a cgroup v2 host ignores it too.
+    pub oom_kill_disabled: bool,
+    /// The stop signal as it was written.
+    pub stop_signal: Option<String>,
+    pub resources: Resources,
+}
+
+/// The value of an option that takes a number. The reader of options has checked it.
+pub(super) fn number(options: &Options, name: &str) -> Option<i64> {
+    numbers::of_option(name, last(options, name)?)?.ok()
+}
+
+/// The values of an option that may be repeated.
+pub(super) fn all(options: &Options, name: &str) -> Vec<String> {
+    options.iter().filter(|(given, _)| *given == name).map(|(_, value)| value.clone()).collect()
+}
 
 /// The process of `docker exec`.
 pub(super) fn process(options: &Options, words: &[String]) -> Process {
     let value = |name| last(options, name).map(str::to_owned);
-    Process { words: words.to_vec(), user: value("user"), workdir: value("workdir") }
+    Process { words: words.to_vec(), user: value("user"), workdir: value("workdir"), environment: all(options, "env") }
+}
+
+/// A time-out in seconds. A negative one never ends.
+pub(super) fn grace(options: &Options, name: &str) -> Option<Grace> {
+    let span = |seconds| Grace::For(Duration::from_secs(1) * seconds);
+    number(options, name).map(|seconds| u64::try_from(seconds).map_or(Grace::Forever, span))
 }
 
 impl Reader<'_> {
-    pub(super) fn signal(&self, text: &str) -> Result<Signal, Refusal> {
-        let unknown = || Refusal { code: 1, text: format!("Error response from daemon: Invalid signal: {text}") };
-        Signal::parse(text).ok_or_else(unknown)
+    /// An error that the engine returns.
+    pub(super) fn rejected(&self, text: impl fmt::Display) -> Refusal {
+        let text = format!("Error response from daemon: {text}");
+        if self.verb == "run" { self.conflict(&format!("{text}.")) } else { Refusal { code: 1, text } }
     }
 
-    pub(super) fn grace(&self, option: &str, text: &str) -> Result<Grace, Refusal> {
-        match text.parse::<i64>().map_err(|_| self.invalid(option, text))? {
-            seconds if seconds < 0 => Ok(Grace::Forever),
-            seconds => Ok(Grace::For(Duration::from_secs(seconds.unsigned_abs()))),
+    pub(super) fn signal(&self, text: &str) -> Result<Signal, Refusal> {
+        Signal::parse(text).ok_or_else(|| self.rejected(format!("Invalid signal: {text}")))
+    }
+
+    /// The signal of `docker kill`. The engine reads any number, and then looks whether Linux has
+    /// such a signal.
+    pub(super) fn kill_signal(&self, options: &Options, container: &str) -> Result<Signal, Refusal> {
+        let Some(text) = last(options, "signal").filter(|text| !text.is_empty()) else { return Ok(Signal::KILL) };
+        match text.parse::<i64>() {
+            Ok(number @ (..0 | 32 | 33 | 65..)) => Err(self.rejected(format!(
+                "Cannot kill container: {container}: The linux daemon does not support signal {}",
+                number.cast_unsigned()
+            ))),
+            _ => self.signal(text),
         }
     }
 
     pub(super) fn policy(&self, text: &str) -> Result<RestartPolicy, Refusal> {
-        let (name, count) = text.split_once(':').map_or((text, None), |(name, count)| (name, Some(count)));
-        let max_retries = match count.map(str::parse::<u32>) {
-            None => 0,
-            Some(Ok(count)) => count,
-            Some(Err(_)) => return Err(self.conflict("maximum retry count must be an integer.")),
-        };
-        Ok(match name {
-            "no" | "" => RestartPolicy::No,
-            "on-failure" => RestartPolicy::OnFailure { max_retries },
-            "always" if count.is_none() => RestartPolicy::Always,
-            "unless-stopped" if count.is_none() => RestartPolicy::UnlessStopped,
-            "always" | "unless-stopped" => {
-                let text = format!("maximum retry count cannot be used with restart policy '{name}'");
-                return Err(self.conflict(&format!("Error response from daemon: {text}.")));
+        let (name, count) = text.split_once(':').unwrap_or((text, "0"));
+        if count.contains(':') {
+            return Err(self.conflict("invalid restart policy format."));
+        }
+        let count: i64 = count.parse().map_err(|_| self.conflict("maximum retry count must be an integer."))?;
+        match (name, u64::try_from(count)) {
+            ("", _) | ("no", Ok(0)) => Ok(RestartPolicy::No),
+            ("always", Ok(0)) => Ok(RestartPolicy::Always),
+            ("unless-stopped", Ok(0)) => Ok(RestartPolicy::UnlessStopped),
+            ("on-failure", Ok(count)) => {
+                Ok(RestartPolicy::OnFailure { max_retries: u32::try_from(count).unwrap_or(u32::MAX) })
             }
-            other => {
-                return Err(self.conflict(&format!("Error response from daemon: invalid restart policy '{other}'.")));
+            ("on-failure", Err(_)) => Err(self.rejected("maximum retry count cannot be negative")),
+            ("no" | "always" | "unless-stopped", _) => {
+                Err(self.rejected(format!("maximum retry count cannot be used with restart policy '{name}'")))
             }
-        })
-    }
-
-    pub(super) fn memory(&self, options: &Options) -> Result<Option<u64>, Refusal> {
-        last(options, "memory").map(|text| tools::bytes(text).ok_or_else(|| self.invalid("memory", text))).transpose()
+            _ => Err(self.rejected(format!("invalid restart policy '{name}'"))),
+        }
     }
 
     fn health(&self, options: &Options) -> Result<Option<HealthCheck>, Refusal> {
-        let Some(command) = last(options, "health-cmd") else { return Ok(None) };
-        if is_set(options, "no-healthcheck") {
+        if is_set(options, "no-healthcheck") && options.iter().any(|(name, _)| name.starts_with("health-")) {
             return Err(self.conflict("--no-healthcheck conflicts with --health-* options."));
         }
-        let mut check = HealthCheck::new(["/bin/sh", "-c", command].map(str::to_owned).to_vec());
-        let span = |name: &str, default: Duration| match last(options, name) {
-            // Zero means the default, as in the API.
-            Some(text) => match duration(text).ok_or_else(|| self.invalid(name, text))? {
-                Duration::ZERO => Ok(default),
-                span => Ok(span),
-            },
-            None => Ok(default),
+        // Zero means the default, as in the API.
+        let value = |name: &str| match u64::try_from(number(options, name).unwrap_or(0)) {
+            Ok(value) => Ok(Some(value).filter(|value| *value > 0)),
+            Err(_) => Err(self.conflict(&format!("--{name} cannot be negative."))),
         };
-        check.interval = span("health-interval", check.interval)?;
-        check.timeout = span("health-timeout", check.timeout)?;
-        check.start_period = span("health-start-period", check.start_period)?;
-        check.start_interval = span("health-start-interval", check.start_interval)?;
-        if let Some(text) = last(options, "health-retries") {
-            let retries: u32 = text.parse().map_err(|_| self.invalid("health-retries", text))?;
-            check.retries = if retries == 0 { check.retries } else { retries };
+        let command = last(options, "health-cmd").unwrap_or_default();
+        let mut check = HealthCheck::new(["/bin/sh", "-c", command].map(str::to_owned).to_vec());
+        for (name, field, span) in [
+            ("health-interval", "Interval", &mut check.interval),
+            ("health-timeout", "Timeout", &mut check.timeout),
+            ("health-start-period", "StartPeriod", &mut check.start_period),
+            ("health-start-interval", "StartInterval", &mut check.start_interval),
+        ] {
+            match value(name)? {
+                Some(..1_000_000) => {
+                    return Err(self.rejected(format!("{field} in Healthcheck cannot be less than 1ms")));
+                }
+                given => *span = given.map_or(*span, Duration::from_nanos),
+            }
         }
-        Ok(Some(check))
+        check.retries =
+            value("health-retries")?.map_or(check.retries, |count| u32::try_from(count).unwrap_or(u32::MAX));
+        Ok(Some(check).filter(|_| !command.is_empty()))
+    }
+
+    fn config(&self, options: &Options) -> Result<Config, Refusal> {
+        if let Some(value) = number(options, "memory-swappiness").filter(|value| !(-1..=100).contains(value)) {
+            return Err(self.conflict(&format!("invalid value: {value}. Valid memory swappiness range is 0-100.")));
+        }
+        if let Some(value) = number(options, "oom-score-adj").filter(|value| !(-1000..=1000).contains(value)) {
+            return Err(self.rejected(format!("Invalid value {value}, range for oom score adj is [-1000, 1000]")));
+        }
+        let workdir = last(options, "workdir").unwrap_or_default().to_owned();
+        if !workdir.is_empty() && !workdir.starts_with('/') {
+            let text = format!("the working directory '{workdir}' is invalid, it needs to be an absolute path");
+            return Err(self.rejected(text));
+        }
+        let label = |text: &String| {
+            let (key, value) = text.split_once('=').unwrap_or((text, ""));
+            (key.to_owned(), value.to_owned())
+        };
+        Ok(Config {
+            entrypoint: usize::from(last(options, "entrypoint").is_some_and(|path| !path.is_empty())),
+            environment: all(options, "env"),
+            labels: all(options, "label").iter().map(label).collect(),
+            workdir,
+            groups: all(options, "group-add"),
+            hostname: last(options, "hostname").map(str::to_owned),
+            tty: is_set(options, "tty"),
+            oom_kill_disabled: is_set(options, "oom-kill-disable"),
+            stop_signal: last(options, "stop-signal").map(str::to_owned),
+            resources: Resources::of_options(options),
+        })
     }
 
     pub(super) fn container(&self, options: &Options, arguments: &[String]) -> Result<ContainerSpec, Refusal> {
         let mut words = arguments[1..].to_vec();
-        if let Some(entrypoint) = last(options, "entrypoint") {
+        if let Some(entrypoint) = last(options, "entrypoint").filter(|path| !path.is_empty()) {
             words.insert(0, entrypoint.to_owned());
+        }
+        if is_set(options, "detach") && last(options, "attach").is_some() {
+            return Err(Refusal { code: 1, text: "Conflicting options: -a and -d".to_owned() });
         }
         let name = last(options, "name").unwrap_or_default();
         let mut spec = ContainerSpec::new(name, &arguments[0], Program::Command(words));
@@ -95,21 +176,15 @@ impl Reader<'_> {
         }
         spec.health = self.health(options)?;
         spec.stop_signal = last(options, "stop-signal").map(|text| self.signal(text)).transpose()?;
-        spec.stop_timeout = last(options, "stop-timeout").map(|text| self.grace("stop-timeout", text)).transpose()?;
+        spec.stop_timeout = grace(options, "stop-timeout");
         spec.init = is_set(options, "init");
         spec.user = last(options, "user").map(str::to_owned);
         let networks = options.iter().filter(|(name, _)| matches!(*name, "network" | "net"));
         spec.networks = networks.map(|(_, name)| Name::new(name)).collect();
         let aliases = options.iter().filter(|(name, _)| *name == "network-alias");
         spec.aliases = aliases.map(|(_, name)| Name::new(name)).collect();
-        if let Some(text) = last(options, "cpus") {
-            let cpus = text.parse::<f64>().ok().filter(|cpus| cpus.is_finite() && *cpus >= 0.0);
-            spec.limits.milli_cpus = Some((cpus.ok_or_else(|| self.invalid("cpus", text))? * 1000.0 + 0.5) as u64);
-        }
-        spec.limits.memory = self.memory(options)?;
-        if let Some(text) = last(options, "cpu-shares") {
-            spec.limits.cpu_shares = Some(text.parse().map_err(|_| self.invalid("cpu-shares", text))?);
-        }
+        spec.config = self.config(options)?;
+        spec.limits = spec.config.resources.limits();
         Ok(spec)
     }
 }

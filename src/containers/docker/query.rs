@@ -2,20 +2,28 @@
 
 use clustersim_base::{Name, Time};
 
-use super::client::status_word;
 use super::command::{Reader, Refusal, is_set, last, names};
-use super::engine::Engine;
+use super::engine::{Engine, NO_ENGINE, Power};
 use super::host::What;
-use super::spec::RestartPolicy;
+use super::listing::Listing;
+use super::template::{Data, Template};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Query {
-    /// Prints a template with fields of `docker inspect`, such as `{{.State.ExitCode}}`.
-    Inspect { containers: Vec<Name>, format: String },
-    /// Prints the last lines of a container.
-    Logs { container: Name, tail: usize },
-    /// Prints the ids of containers whose names contain the text.
-    List { name: String, all: bool },
+    /// Prints a template such as `{{.State.ExitCode}}`, or JSON without one. `only_containers`:
+    /// the command says that the names are those of containers.
+    Inspect {
+        containers: Vec<Name>,
+        format: Option<String>,
+        only_containers: bool,
+    },
+    /// Prints the last lines of a container. `follows` waits for its end first.
+    Logs {
+        container: Name,
+        tail: usize,
+        follows: bool,
+    },
+    List(Listing),
 }
 
 /// The exit code of a command, and its lines.
@@ -26,13 +34,20 @@ pub struct Printed {
     pub stderr: Vec<String>,
 }
 
+impl Printed {
+    fn fail(&mut self, text: String) {
+        self.code = 1;
+        self.stderr.push(text);
+    }
+}
+
 impl Query {
     /// The containers that it names.
     pub fn containers(&self) -> &[Name] {
         match self {
             Query::Inspect { containers, .. } => containers,
             Query::Logs { container, .. } => std::slice::from_ref(container),
-            Query::List { .. } => &[],
+            Query::List(_) => &[],
         }
     }
 }
@@ -40,104 +55,76 @@ impl Query {
 impl Reader<'_> {
     pub(super) fn query(&self, words: &[String]) -> Result<Query, Refusal> {
         let (options, arguments) = self.read(words, usize::from(self.verb != "ps"))?;
-        let _ = self.names_container;
         Ok(match self.verb {
             "inspect" => {
-                let format = last(&options, "format").unwrap_or("{{.State.Status}}").to_owned();
-                Query::Inspect { containers: names(&arguments), format }
+                let format = last(&options, "format").filter(|format| !matches!(*format, "" | "json"));
+                let wrong = |text| Refusal { code: 64, text: format!("template parsing error: {text}") };
+                format.map(Template::parse).transpose().map_err(wrong)?;
+                let only_containers = self.names_container || last(&options, "type") == Some("container");
+                Query::Inspect { containers: names(&arguments), format: format.map(str::to_owned), only_containers }
             }
             "logs" => {
-                let tail = match last(&options, "tail") {
-                    None | Some("all") => usize::MAX,
-                    Some(text) => text.parse().map_err(|_| self.invalid("tail", text))?,
-                };
-                Query::Logs { container: Name::new(&arguments[0]), tail }
+                // The engine takes everything but a count as "all".
+                let tail = last(&options, "tail").and_then(|text| text.parse().ok()).unwrap_or(usize::MAX);
+                Query::Logs { container: Name::new(&arguments[0]), tail, follows: is_set(&options, "follow") }
             }
-            _ => {
-                let name = last(&options, "filter").and_then(|filter| filter.strip_prefix("name=")).unwrap_or_default();
-                Query::List { name: name.to_owned(), all: is_set(&options, "all") }
-            }
+            _ => Query::List(self.listing(&options)?),
         })
     }
 }
 
 impl Engine {
-    pub(super) fn query(&self, _now: Time, query: &Query) -> Printed {
+    pub(super) fn query(&self, now: Time, query: &Query) -> Printed {
         let mut printed = Printed::default();
         match query {
-            Query::Inspect { containers, format } => inspect(self, containers, format, &mut printed),
-            Query::Logs { container, tail } => logs(self, container, *tail, &mut printed),
-            Query::List { name, all } => {
-                let shown = self.containers().filter(|container| *all || container.state.running);
-                let found = shown.filter(|container| container.spec.name.contains(name.as_str()));
-                printed.stdout = found.map(|container| container.id[..12].to_owned()).collect();
+            _ if self.power != Power::On => printed.fail(NO_ENGINE.to_owned()),
+            Query::Inspect { containers, format, only_containers } => {
+                let kind = if *only_containers { "container" } else { "object" };
+                self.inspect(containers, format.as_deref(), kind, &mut printed);
             }
+            Query::Logs { container, tail, .. } => match self.find(container) {
+                Some(at) => printed.stdout = self.logs(&self.containers[at].spec.name, *tail),
+                None => printed.fail(format!("Error: No such container: {container}")),
+            },
+            Query::List(listing) => match self.list(now, listing) {
+                Ok(lines) => printed.stdout = lines,
+                Err(text) => printed.fail(text),
+            },
         }
         printed
     }
-}
 
-/// Prints the lines of a container since it was created.
-fn logs(engine: &Engine, container: &Name, tail: usize, call: &mut Printed) {
-    let Some(at) = engine.find(container) else {
-        call.code = 1;
-        return call.stderr.push(format!("Error: No such container: {container}"));
-    };
-    let name = &engine.containers[at].spec.name;
-    let facts = engine.facts.iter().rev().filter(|fact| fact.subject == *name);
-    let facts = facts.take_while(|fact| !matches!(&fact.what, What::Event(event) if event.action == "create"));
-    let lines = facts.filter_map(|fact| match &fact.what {
-        What::Output(line) => Some(line.clone()),
-        _ => None,
-    });
-    call.stdout = lines.take(tail).collect();
-    call.stdout.reverse();
-}
-
-fn inspect(engine: &Engine, containers: &[Name], format: &str, call: &mut Printed) {
-    for name in containers {
-        let Some(at) = engine.find(name) else {
-            call.code = 1;
-            call.stderr.push(format!("Error: No such object: {name}"));
-            continue;
-        };
-        let container = &engine.containers[at];
-        let state = container.shown.as_ref().unwrap_or(&container.state);
-        let health = state.health.map_or("<nil>".to_owned(), |health| format!("{health:?}").to_lowercase());
-        let fields = [
-            (".State.Status", status_word(state.status).to_owned()),
-            (".State.Running", state.running.to_string()),
-            (".State.Paused", state.paused.to_string()),
-            (".State.Restarting", state.restarting.to_string()),
-            (".State.OOMKilled", state.oom_killed.to_string()),
-            (".State.Dead", state.dead.to_string()),
-            (".State.ExitCode", state.exit_code.to_string()),
-            (".State.Error", state.error.clone()),
-            (".State.Health.Status", health),
-            (".State.Health.FailingStreak", state.failing_streak.to_string()),
-            (".RestartCount", state.restart_count.to_string()),
-            (".HostConfig.RestartPolicy.Name", policy_word(container.spec.restart).to_owned()),
-            (".Name", format!("/{}", container.spec.name)),
-            (".Id", container.id.clone()),
-        ];
-        let mut text = format.to_owned();
-        for (field, value) in fields {
-            text = text.replace(&format!("{{{{{field}}}}}"), &value);
+    /// The last lines that a container printed since it was created, under all of its names.
+    fn logs(&self, name: &str, tail: usize) -> Vec<String> {
+        let (mut name, mut lines) = (name, Vec::new());
+        for fact in self.facts.iter().rev() {
+            match &fact.what {
+                _ if lines.len() == tail => break,
+                _ if fact.subject != *name => {}
+                What::Output(line) => lines.push(line.clone()),
+                What::Event(event) if event.action == "create" => break,
+                What::Event(event) => name = event.attribute("oldName").map_or(name, |old| old.trim_start_matches('/')),
+                _ => {}
+            }
         }
-        if text.contains("{{") {
-            call.code = 1;
-            call.stderr.push(format!("the template {format} has fields that are not simulated"));
-        } else {
-            call.stdout.push(text);
-        }
+        lines.reverse();
+        lines
     }
-}
 
-fn policy_word(policy: RestartPolicy) -> &'static str {
-    match policy {
-        RestartPolicy::No => "no",
-        RestartPolicy::OnFailure { .. } => "on-failure",
-        RestartPolicy::Always => "always",
-        RestartPolicy::UnlessStopped => "unless-stopped",
+    fn inspect(&self, containers: &[Name], format: Option<&str>, kind: &str, printed: &mut Printed) {
+        let mut found = Vec::new();
+        for name in containers {
+            match self.find(name) {
+                Some(at) => found.push(self.containers[at].inspected()),
+                None => printed.fail(format!("Error: No such {kind}: {name}")),
+            }
+        }
+        let Some(format) = format else { return printed.stdout.push(Data::List(found).pretty_json()) };
+        for data in &found {
+            match Template::parse(format).and_then(|template| template.inspect(data)) {
+                Ok(text) => printed.stdout.push(text),
+                Err(text) => printed.fail(format!("template parsing error: {text}")),
+            }
+        }
     }
 }

@@ -184,7 +184,7 @@ impl HostResults {
                 (What::Event(event), _) if event.action == "create" => {
                     lives.push(Life { name: subject.clone(), starts: 0, exits: Vec::new(), state: None });
                 }
-                (What::Event(event), None) if event.action == "rename" => {
+                (What::Event(event), _) if event.action == "rename" => {
                     let old = event.attribute("oldName").map_or("", |old| old.trim_start_matches('/'));
                     if let Some(life) = lives.iter_mut().rev().find(|life| life.name == *old) {
                         life.name = subject.clone();

@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 
 use clustersim_base::{Duration, SortedMap, Time};
 
+use super::launch::{Context, StartError};
 use super::program::{BehaviourRun, is_simulated};
 use super::shell::interpreter::{Shell, Turn};
 use super::shell::survey::Survey;
@@ -38,13 +39,6 @@ pub enum Notice {
     Printed { process: u32, line: String },
     /// The kernel killed a process because memory ran out.
     OutOfMemory { process: u32 },
-}
-
-/// Why a command could not be started: Docker's exit code, and runc's words.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StartError {
-    pub code: i32,
-    pub text: String,
 }
 
 #[derive(Debug)]
@@ -99,6 +93,7 @@ pub struct Sandbox {
     held: Vec<(u32, Signal)>,
     /// The limit in bytes.
     pub memory: u64,
+    pub context: Context,
     /// The beginning of a line, by the process that the engine started.
     unfinished: SortedMap<u32, String>,
 }
@@ -117,6 +112,7 @@ impl Sandbox {
             frozen: false,
             held: Vec::new(),
             memory,
+            context: Context::default(),
             unfinished: SortedMap::new(),
         }
     }
@@ -128,7 +124,10 @@ impl Sandbox {
 
     /// Starts process 1 with a command. The files of earlier runs are still there.
     pub fn start(&mut self, now: Time, words: &[String], image: &Image, init: bool) -> Result<(), StartError> {
-        let job = self.job(words, image)?;
+        let job = match self.job(words, image) {
+            Err(error) if init => self.tool(error.below_init()),
+            job => job?,
+        };
         self.begin(now, job, init);
         Ok(())
     }
@@ -191,33 +190,15 @@ impl Sandbox {
         let name = path.rsplit('/').next().unwrap_or(path);
         // An unknown image is assumed to have the shell that a command asks for.
         let path = if name == "bash" && *image == Image::default() { "/bin/sh" } else { path };
-        if !path.contains('/') && !tools::exists(name) {
-            return Err(StartError {
-                code: 127,
-                text: format!("exec: \"{path}\": executable file not found in $PATH"),
-            });
-        }
-        if path.contains('/') {
-            match image.kind_of(path) {
-                Some(FileKind::Program) => {}
-                Some(FileKind::UnknownFormat) => {
-                    let output = format!("exec {path}: exec format error\n");
-                    return Ok(Job::Tool {
-                        effect: Effect { code: 1, output, ..Effect::default() },
-                        out_of_memory: false,
-                    });
-                }
-                Some(FileKind::Data | FileKind::Folder) => {
-                    return Err(StartError { code: 126, text: format!("exec: \"{path}\": permission denied") });
-                }
-                None => {
-                    let text = format!("exec: \"{path}\": stat {path}: no such file or directory");
-                    return Err(StartError { code: 127, text });
-                }
-            }
+        if image.program(&self.context.workdir, path)? == FileKind::UnknownFormat {
+            let output = format!("exec {path}: exec format error\n");
+            return Ok(self.tool(Effect { code: 1, output, ..Effect::default() }));
         }
         Ok(match Shell::of_command(words) {
-            Some(Ok(shell)) => Job::Shell(Box::new(shell)),
+            Some(Ok(mut shell)) => {
+                shell.variables.named.clone_from(&self.context.environment);
+                Job::Shell(Box::new(shell))
+            }
             Some(Err(error)) => {
                 let effect = Effect { code: 2, output: format!("sh: {error}\n"), ..Effect::default() };
                 Job::Tool { effect, out_of_memory: false }
@@ -378,9 +359,8 @@ impl Sandbox {
             DefaultAction::Stops => process.stopped = !protected || signal == Signal::STOP,
             DefaultAction::Continues => {
                 process.stopped = false;
-                if process.due <= now {
-                    self.ready.push_back(number);
-                }
+                // Signals and the ends of children may have come meanwhile.
+                self.ready.push_back(number);
             }
             DefaultAction::Ends | DefaultAction::Nothing => {}
         }

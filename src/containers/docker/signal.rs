@@ -52,6 +52,7 @@ pub enum DefaultAction {
 }
 
 impl Signal {
+    pub const HUP: Signal = Signal(1);
     pub const INT: Signal = Signal(2);
     pub const QUIT: Signal = Signal(3);
     pub const KILL: Signal = Signal(9);
@@ -66,11 +67,18 @@ impl Signal {
         }
         let upper = text.to_ascii_uppercase();
         let name = upper.strip_prefix("SIG").unwrap_or(&upper);
+        let name = match name {
+            "CLD" => "CHLD",
+            "IOT" => "ABRT",
+            "POLL" => "IO",
+            name => name,
+        };
+        let offset = |prefix, most| name.strip_prefix(prefix)?.parse::<u8>().ok().filter(|it| (1..=most).contains(it));
         let known = NAMES.iter().find(|(known, _)| *known == name).map(|(_, number)| *number);
         let real_time = || match name {
             "RTMIN" => Some(34),
             "RTMAX" => Some(64),
-            other => other.strip_prefix("RTMIN+")?.parse::<u8>().ok().filter(|add| *add <= 15).map(|add| 34 + add),
+            _ => offset("RTMIN+", 15).map(|add| 34 + add).or(offset("RTMAX-", 14).map(|less| 64 - less)),
         };
         known.or_else(real_time).map(Signal)
     }

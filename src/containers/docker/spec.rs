@@ -4,6 +4,7 @@ use clustersim_base::{Duration, Name, SortedMap};
 use serde::Serialize;
 
 use super::endpoints::{Binding, Endpoint};
+use super::options::Config;
 use super::program::Program;
 use super::shell::tools;
 use super::signal::Signal;
@@ -62,6 +63,7 @@ pub struct ContainerSpec {
     pub bindings: Vec<Binding>,
     /// `-u`, which must exist in the image.
     pub user: Option<String>,
+    pub config: Config,
 }
 
 impl ContainerSpec {
@@ -85,6 +87,7 @@ impl ContainerSpec {
             endpoints: Vec::new(),
             bindings: Vec::new(),
             user: None,
+            config: Config::default(),
         }
     }
 }

@@ -4,6 +4,7 @@
 use clustersim_base::{Duration, Time};
 
 use super::engine::{Answer, Engine, Failure, FailureKind, Power, Timer};
+use super::launch::{Context, check_user};
 use super::program::{BehaviourRun, Program};
 use super::spec::DockerVersion;
 use super::steps::{Flow, Step};
@@ -26,13 +27,15 @@ impl Engine {
         if container.is_removing || container.state.dead {
             return Flow::End(Err(Failure::new("container is marked for removal and cannot be started")));
         }
-        if container.state.running && !container.state.restarting {
+        // A container that waits for its next run counts as running.
+        if container.state.running && (by_hand || !container.state.restarting) {
             return Flow::End(Ok(Answer::Done));
         }
         container.restart_plan += 1;
-        // A start while the container waits for its next run keeps the count and the back-off.
-        if by_hand && !container.state.restarting {
+        if by_hand {
             container.reset_restarts();
+            // Release 20.10 keeps the flag until the next exit.
+            container.state.oom_killed &= self.version == DockerVersion::V20_10;
         }
         container.is_starting = true;
         self.put_back(number, [Step::Connected, Step::Launch, Step::Started]);
@@ -44,8 +47,14 @@ impl Engine {
         if let Err(text) = self.take_endpoints(at) {
             return self.not_started(now, at, Failure::start(128, text));
         }
-        if let Some(user) = self.containers[at].spec.user.clone().filter(|user| self.lacks_user(at, user)) {
-            let text = format!("unable to find user {user}: no matching entries in passwd file");
+        let container = &mut self.containers[at];
+        if std::mem::take(&mut container.has_stale_task) {
+            let failure = Failure::new(format!("task {}: already exists", container.id));
+            return self.not_started(now, at, failure);
+        }
+        let spec = &container.spec;
+        let is_known = self.images.contains_key(&spec.image);
+        if let Err(text) = check_user(spec.user.as_deref().unwrap_or_default(), &spec.config.groups, is_known) {
             return self.not_started(now, at, Failure::start(128, text));
         }
         let name = self.containers[at].spec.name.clone();
@@ -53,17 +62,19 @@ impl Engine {
         Flow::After(self.timing.draw_set_up(&name, starts).saturating_sub(LAUNCH))
     }
 
-    /// Whether an image lacks this user. Only images with known files are checked: they have
-    /// `root` and `nobody`.
-    pub(super) fn lacks_user(&self, at: usize, user: &str) -> bool {
-        let name = user.split(':').next().unwrap_or(user);
-        self.images.contains_key(&self.containers[at].spec.image)
-            && name.parse::<u32>().is_err()
-            && !matches!(name, "root" | "nobody" | "daemon")
-    }
-
     pub(super) fn launch(&mut self, now: Time, at: usize) -> Flow {
+        let cause = match self.version {
+            DockerVersion::V20_10 => "failed to create shim task",
+            DockerVersion::Current => "failed to create task for container: failed to create shim task",
+        };
+        let cause =
+            format!("{cause}: OCI runtime create failed: runc create failed: unable to start container process");
         let container = &mut self.containers[at];
+        let config = &container.spec.config;
+        if let Some(text) = config.resources.refused_by_kernel(&container.id) {
+            return self.not_started(now, at, Failure::start(128, format!("{cause}: {text}: unknown")));
+        }
+        container.sandbox.context = Context::new(&config.workdir, &config.environment);
         let image = self.images.get(&container.spec.image).cloned().unwrap_or_default();
         let init = container.spec.init;
         let launched = match &container.spec.program {
@@ -75,13 +86,7 @@ impl Engine {
             }
         };
         if let Err(error) = launched {
-            let cause = match self.version {
-                DockerVersion::V20_10 => "failed to create shim task",
-                DockerVersion::Current => "failed to create task for container: failed to create shim task",
-            };
-            let cause =
-                format!("{cause}: OCI runtime create failed: runc create failed: unable to start container process");
-            return self.not_started(now, at, Failure::start(error.code, format!("{cause}: {}: unknown", error.text)));
+            return self.not_started(now, at, error.failure(&cause));
         }
         container.runs += 1;
         container.state.started_at = Some(now);
@@ -101,8 +106,10 @@ impl Engine {
         container.state.error = failure.text.clone();
         container.state.running = false;
         container.state.restarting = false;
-        if let FailureKind::Start(code) = failure.kind {
-            container.state.exit_code = code;
+        match failure.kind {
+            FailureKind::Start(code) => container.state.exit_code = code,
+            FailureKind::NotAFolder => container.state.exit_code = 127,
+            FailureKind::NoContainer | FailureKind::Other => {}
         }
         let removes = container.spec.auto_remove;
         self.unlock(now, at);

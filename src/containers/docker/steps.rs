@@ -9,6 +9,7 @@ use clustersim_base::{Duration, Name, Time};
 
 use super::engine::{Answer, Api, Engine, Failure, Timer};
 use super::exec::Process;
+use super::resources::Resources;
 use super::signal::Signal;
 use super::spec::{Grace, RestartPolicy};
 use super::state::Status;
@@ -55,7 +56,7 @@ pub enum Step {
     Rename(Name),
     Update {
         restart: Option<RestartPolicy>,
-        memory: Option<u64>,
+        resources: Box<Resources>,
     },
     Network {
         network: Name,
@@ -105,7 +106,7 @@ impl Step {
             Api::Unpause => vec![Step::Unpause],
             Api::Remove { force } => vec![Step::Remove { force }],
             Api::Rename(to) => vec![Step::Rename(to)],
-            Api::Update { restart, memory } => vec![Step::Update { restart, memory }],
+            Api::Update { restart, resources } => vec![Step::Update { restart, resources }],
             Api::Network { network, connects } => vec![Step::Network { network, connects }],
             Api::Wait => vec![Step::Wait],
             Api::Exec { process, detached } => vec![Step::Exec { process, detached }],
@@ -262,6 +263,7 @@ impl Engine {
                 container.sandbox.freeze();
                 container.state.paused = true;
                 self.update_health(now, at);
+                self.end_probes(now, at);
                 self.event(now, at, "pause", &[]);
                 self.note_state(now, at, "was paused");
                 self.unlock(now, at);
@@ -282,7 +284,7 @@ impl Engine {
             Step::Remove { force } => self.remove(now, number, at, force),
             Step::Removed => self.removed(now, at),
             Step::Rename(to) => self.rename(now, at, to),
-            Step::Update { restart, memory } => self.update(now, at, restart, memory),
+            Step::Update { restart, resources } => self.update(now, at, restart, &resources),
             Step::Network { network, connects } => self.change_network(now, at, network, connects),
             Step::Wait => {
                 let container = &self.containers[at];

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Name, SortedMap, Stream};
+use clustersim_base::{Duration, Name, SortedMap, Stream, Time};
 
 /// A part of an operation that takes time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -32,6 +32,8 @@ pub enum Phase {
     /// From the end of that process to its `exec_die` event.
     ExecExit,
     Remove,
+    /// From a kill for memory to the `oom` event.
+    OutOfMemory,
 }
 
 impl Phase {
@@ -48,6 +50,7 @@ impl Phase {
             Phase::Exec => 48_000,
             Phase::ExecExit => 10_000,
             Phase::Remove => 10_000,
+            Phase::OutOfMemory => 0,
         })
     }
 }
@@ -55,8 +58,13 @@ impl Phase {
 /// The time of a start in thousandths of the time alone, by the number of starts in progress.
 const STARTS: [(u64, u64); 4] = [(1, 1000), (2, 1190), (4, 1980), (8, 3520)];
 
-/// Measured durations that replace the draws, in the order of their use. For repeating a real run.
-pub type Measured = SortedMap<(Name, Phase), VecDeque<Duration>>;
+/// The times at which the phases of a real run ended, in the order of their use. They replace the
+/// draws. The name for [`Phase::OutOfMemory`] is `CONTAINER/RUN`.
+pub type Measured = SortedMap<(Name, Phase), VecDeque<Time>>;
+
+/// The longest time that a measurement may put between the end of a process and its `die` event,
+/// or between a kill for memory and its `oom` event. More would hide a wrong result.
+const LATEST_NOTICE: Duration = Duration::from_millis(2500);
 
 /// Latencies of whole operations on a user's host, from `sim calibrate`. No list is empty.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -79,7 +87,7 @@ impl Calibration {
                 (&self.stop, &[Phase::Signal, Phase::Exit, Phase::Release, Phase::Release])
             }
             Phase::Remove => (&self.remove, &[Phase::Remove]),
-            Phase::Client | Phase::Pause | Phase::Exec | Phase::ExecExit => return None,
+            Phase::Client | Phase::Pause | Phase::Exec | Phase::ExecExit | Phase::OutOfMemory => return None,
         };
         let whole = parts.iter().map(|part| part.median().nanos()).sum();
         Some(samples[stream.index(samples.len())].scale(phase.median().nanos(), whole))
@@ -88,6 +96,8 @@ impl Calibration {
 
 #[derive(Debug)]
 pub struct Timing {
+    /// The engine's time, from which measured phases last.
+    pub now: Time,
     calibration: Option<Calibration>,
     seed: Seed,
     streams: SortedMap<Name, Stream>,
@@ -96,12 +106,18 @@ pub struct Timing {
 
 impl Timing {
     pub fn new(seed: Seed, measured: Measured, calibration: Option<Calibration>) -> Timing {
-        Timing { calibration, seed, streams: SortedMap::new(), measured }
+        Timing { now: Time::ZERO, calibration, seed, streams: SortedMap::new(), measured }
+    }
+
+    /// Takes the measured end of the next such phase.
+    pub fn recorded(&mut self, container: &Name, phase: Phase) -> Option<Time> {
+        self.measured.get_mut(&(container.clone(), phase))?.pop_front()
     }
 
     /// Draws the length of a phase. Without a calibration: the median less 5 %, plus up to 25 %.
     pub fn draw(&mut self, container: &Name, phase: Phase) -> Duration {
-        let measured = self.measured.get_mut(&(container.clone(), phase)).and_then(VecDeque::pop_front);
+        let longest = if phase == Phase::Exit { LATEST_NOTICE } else { Duration::MAX };
+        let measured = self.recorded(container, phase).map(|end| end.since(self.now).min(longest));
         let stream = self.streams.entry(container.clone());
         let stream = stream.or_insert_with(|| self.seed.stream(&format!("docker/timing/{container}")));
         let calibrated = self.calibration.as_ref().and_then(|it| it.draw(phase, stream));
@@ -109,11 +125,15 @@ impl Timing {
         measured.unwrap_or(drawn)
     }
 
-    /// Whether the engine misses that process 1 was killed because memory ran out. The kernel's
-    /// message races with the exit; 2 of 12 recorded runs missed it.
-    pub fn loses_race(&mut self, container: &Name) -> bool {
+    /// When the engine learns of a kill for memory in a run, or `None` if it never does. The
+    /// message races with the exit of process 1: 2 of 12 recorded runs missed it.
+    pub fn out_of_memory(&mut self, container: &Name, run: u32, ends_run: bool) -> Option<Duration> {
+        if let Some(learnt) = self.recorded(&Name::new(&format!("{container}/{run}")), Phase::OutOfMemory) {
+            return Some(learnt.since(self.now).min(LATEST_NOTICE));
+        }
         let stream = self.streams.entry(Name::new(&format!("{container}/oom")));
-        stream.or_insert_with(|| self.seed.stream(&format!("docker/oom/{container}"))).below(6) == 0
+        let stream = stream.or_insert_with(|| self.seed.stream(&format!("docker/oom/{container}")));
+        (!ends_run || stream.below(6) != 0).then(|| Phase::OutOfMemory.median())
     }
 
     /// Draws the set-up of a start while `starts` containers, this one included, are starting.

@@ -5,12 +5,13 @@
 //! the recording. What happens near the end of a recording may have come just after it.
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use serde_json::Value;
 
-use super::recording::{end, image, list, text, time};
+use super::recording::{act_time, end, engine_end, image, list, text, time};
 use crate::docker::client::status_word;
 use crate::docker::host::{Act, HostPlan, HostRecord, What, play};
+use crate::docker::results::HostResults;
 use crate::docker::spec::DockerVersion;
 use crate::docker::state::{ContainerState, EventKind};
 
@@ -19,14 +20,17 @@ const TAIL: Duration = Duration::from_millis(600);
 /// How much a wait may differ: the recording machine was busy.
 const TOLERANCE: Duration = Duration::from_millis(900);
 
+/// Two `oom` events within this time are about one kill.
+const REPEAT: Duration = Duration::from_millis(150);
+
 /// The events of one kind with their times, in order.
 type Series = SortedMap<(String, String), Vec<(Time, String)>>;
 
 pub fn compare(case: &Value, refused: &SortedMap<usize, (i32, String)>, record: &HostRecord) -> Vec<String> {
     let mut found = Vec::new();
-    let ended = list(case, "steps").iter().find(|step| text(step, "command").starts_with("(daemon gets"));
+    let ended = engine_end(case);
     // The stream of events ends with the engine. What it does afterwards is in a table.
-    let until = ended.map_or(end(case), |step| time(&step["at_ms"]));
+    let until = ended.unwrap_or(end(case));
     events(case, record, until, &mut found);
     if ended.is_none() {
         states(case, record, until, &mut found);
@@ -49,7 +53,11 @@ fn recorded_events(case: &Value) -> Series {
         words
             .extend(["exitCode", "signal"].iter().map(|name| text(attributes, name)).filter(|value| !value.is_empty()));
         let key = (text(event, "container").to_owned(), execs.get(exec).cloned().unwrap_or_default());
-        series.entry(key).or_default().push((time(&event["t_ms"]), words.join(" ")));
+        let (at, words, events) = (time(&event["t_ms"]), words.join(" "), series.entry(key).or_default());
+        // The kernel may send several messages about one kill.
+        if action != "oom" || !events.last().is_some_and(|(before, last)| *last == words && at < *before + REPEAT) {
+            events.push((at, words));
+        }
     }
     series
 }
@@ -82,7 +90,7 @@ fn events(case: &Value, record: &HostRecord, until: Time, found: &mut Vec<String
         let name = if key.1.is_empty() { key.0.clone() } else { format!("{}, {}", key.0, key.1) };
         let common = real.len().min(ours.len());
         // A probe that was killed ends with 137, or 127 if its process was gone already.
-        let same = |one: &str, other: &str| one.replace("exec_die 127", "exec_die 137") == other;
+        let same = |one: &str, other: &str| one == other || one.replace("exec_die 127", "exec_die 137") == other;
         if let Some(at) = (0..common).find(|at| !same(&real[*at].1, &ours[*at].1)) {
             let texts = |events: &[(Time, String)]| {
                 let shown = events.iter().skip(at.saturating_sub(1)).take(4);
@@ -101,15 +109,20 @@ fn events(case: &Value, record: &HostRecord, until: Time, found: &mut Vec<String
     }
 }
 
-/// Compares the waits that the engine decides: before a restart, and from a stop signal to KILL.
+/// Compares the waits that the engine decides: before a restart, from a stop signal to KILL, and
+/// between probes. The end of a run must come at the recorded time.
 fn waits(name: &str, real: &[(Time, String)], ours: &[(Time, String)], found: &mut Vec<String>) {
     for at in 1..real.len() {
         let is_wait = match (real[at - 1].1.as_str(), real[at].1.as_str()) {
             ("network disconnect", "network connect") => true,
             (before, "container kill 9") => before.starts_with("container kill"),
-            _ => false,
+            (_, event) => event.starts_with("container exec_create") || event.starts_with("container die"),
         };
-        let (recorded, simulated) = (real[at].0 - real[at - 1].0, ours[at].0 - ours[at - 1].0);
+        let since = |events: &[(Time, String)]| match real[at].1.starts_with("container die") {
+            true => events[at].0.since(Time::ZERO),
+            false => events[at].0 - events[at - 1].0,
+        };
+        let (recorded, simulated) = (since(real), since(ours));
         let differ = recorded.saturating_sub(simulated).max(simulated.saturating_sub(recorded));
         if is_wait && differ > TOLERANCE {
             found.push(format!("{name}: {} after {simulated}, recorded {recorded}", real[at].1));
@@ -126,7 +139,7 @@ fn recorded_state(row: &Value) -> String {
     let flag = |name: &str| if row[name].as_bool().unwrap_or(false) { format!(" {name}") } else { String::new() };
     let flags: String = ["running", "paused", "restarting", "oomKilled", "dead"].into_iter().map(flag).collect();
     let health = row["health"].as_str().map(|health| format!(" {health} {}", row["failingStreak"])).unwrap_or_default();
-    let error = text(row, "error");
+    let error = without_ids(text(row, "error"));
     format!("{status}{flags} exit {} restarts {}{health} {error}", row["exitCode"], row["restartCount"])
 }
 
@@ -143,7 +156,7 @@ fn simulated_state(state: Option<&ContainerState>) -> String {
     let word = |health| format!("{health:?}").to_lowercase();
     let health = state.health.map(|health| format!(" {} {}", word(health), state.failing_streak)).unwrap_or_default();
     let (status, code, restarts) = (status_word(state.status), state.exit_code, state.restart_count);
-    format!("{status}{flags} exit {code} restarts {restarts}{health} {}", state.error)
+    format!("{status}{flags} exit {code} restarts {restarts}{health} {}", without_ids(&state.error))
 }
 
 fn states(case: &Value, record: &HostRecord, until: Time, found: &mut Vec<String>) {
@@ -174,7 +187,10 @@ fn states(case: &Value, record: &HostRecord, until: Time, found: &mut Vec<String
                 }
             }
         }
-        if let Some((at, state)) = ours.get(next).filter(|(at, _)| found.is_empty() && *at + TAIL < until) {
+        // A recorder that follows an id does not see the old name of a container vanish.
+        let is_renamed = list(case, "events").iter().any(|event| event["action"] == "rename");
+        let last = ours.get(next).filter(|(_, state)| !is_renamed || state != "<absent>");
+        if let Some((at, state)) = last.filter(|(at, _)| found.is_empty() && *at + TAIL < until) {
             found.push(format!("{name}: not recorded: {state} ({at})"));
         }
     }
@@ -203,6 +219,26 @@ fn without_ids(text: &str) -> String {
     (out + rest).trim().to_owned()
 }
 
+/// Output without what depends on the machine or on a race: ids, paths on the host, times, process
+/// ids, the client's log and warnings, and the shell's notes about its children.
+fn comparable(command: &str, output: &str) -> Vec<String> {
+    let output = without_ids(output.split("\n\nUsage:").next().unwrap_or_default());
+    let output = output.replace("<path>/data/overlay2/<id>/merged", "");
+    let is_noise = |line: &str| {
+        ["time=\"", "WARNING: ", "IPv4 forwarding"].iter().any(|start| line.starts_with(start))
+            || matches!(line, "Killed" | "Terminated" | "Aborted" | "Segmentation fault" | "Hangup")
+    };
+    let masked = |piece: &str| {
+        let word = piece.trim_end_matches(|letter: char| !letter.is_ascii_alphanumeric());
+        let is_time = word.starts_with("20") && word.ends_with('Z');
+        let is_pid = command.contains("State") && word.parse::<u32>().is_ok_and(|number| number > 255);
+        if is_time || is_pid { format!("<varies>{}", &piece[word.len()..]) } else { piece.to_owned() }
+    };
+    // A time has colons in it, and a process id in JSON has one before it.
+    let line = |line: &str| line.replace("\":", "\" ").split_inclusive([' ', '"', ',', '=', '|']).map(masked).collect();
+    output.lines().filter(|it| !is_noise(it)).map(line).collect()
+}
+
 fn steps(case: &Value, refused: &SortedMap<usize, (i32, String)>, record: &HostRecord, found: &mut Vec<String>) {
     let mut answers: Vec<_> = record
         .facts
@@ -215,18 +251,26 @@ fn steps(case: &Value, refused: &SortedMap<usize, (i32, String)>, record: &HostR
     for (number, step) in list(case, "steps").iter().enumerate() {
         let command = text(step, "command");
         let Some(code) = step["rc"].as_i64() else { continue };
-        let output = (without_ids(text(step, "stdout")), without_ids(text(step, "stderr")));
-        let (ours, at) = if let Some((code, text)) = refused.get(&number) {
-            ((i64::from(*code), (String::new(), without_ids(text))), time(&step["done_ms"]))
+        let lines = |output: &str| comparable(command, output);
+        let mut real = (code, lines(text(step, "stdout")), lines(text(step, "stderr")));
+        let (mut ours, at) = if let Some((code, text)) = refused.get(&number) {
+            ((i64::from(*code), Vec::new(), lines(text)), time(&step["done_ms"]))
         } else if let Some(place) = answers.iter().position(|(_, line, ..)| *line == command) {
             let (at, _, code, stdout, stderr) = answers.remove(place);
-            ((i64::from(code), (without_ids(stdout), without_ids(stderr))), at)
+            ((i64::from(code), lines(stdout), lines(stderr)), at)
         } else {
             found.push(format!("{command}: no answer, recorded {code}"));
             continue;
         };
-        if ours != (code, output.clone()) {
-            found.push(format!("{command}: {ours:?}, recorded {:?}", (code, output)));
+        // A simulated process has one stream of output.
+        let shows_process = matches!(command.split(' ').nth(1), Some("run" | "start" | "exec" | "logs"));
+        if shows_process && ours.2.is_empty() && !real.2.is_empty() {
+            real.1.append(&mut real.2);
+            real.1.order();
+            ours.1.order();
+        }
+        if ours != real {
+            found.push(format!("{command}: {ours:?}, recorded {real:?}"));
         }
         let (began, done) = (time(&step["at_ms"]), time(&step["done_ms"]));
         let (recorded, simulated) = (done.since(began), at.since(began));
@@ -240,8 +284,18 @@ fn steps(case: &Value, refused: &SortedMap<usize, (i32, String)>, record: &HostR
 /// Compares the table of all containers after a restart of the engine.
 fn after(case: &Value, record: &HostRecord, found: &mut Vec<String>) {
     let Some(table) = case["extra"]["after"].as_object() else { return };
+    let Some(ready) = record.facts.iter().rfind(|fact| fact.what == What::EngineReady).map(|fact| fact.at) else {
+        return found.push("the engine did not start again".to_owned());
+    };
+    // The start of the real engine takes some seconds more or less, so the table is compared at
+    // the same time after it.
+    let answers = act_time(case, "(daemon answers").unwrap_or(ready);
+    if ready.since(answers).max(answers.since(ready)) > TOLERANCE * 8 {
+        found.push(format!("the engine answers at {ready}, recorded {answers}"));
+    }
+    let results = HostResults::new(record.clone(), &[], Vec::new(), Seed(1));
     for (name, row) in table {
-        let ours = record.containers.iter().find(|(known, _)| *known == **name).map(|(_, state)| state);
+        let ours = results.state_at(&Name::new(name), ready + end(case).since(answers));
         let Some(state) = ours else {
             if row != "absent" {
                 found.push(format!("{name}: gone, recorded {row}"));
@@ -250,7 +304,8 @@ fn after(case: &Value, record: &HostRecord, found: &mut Vec<String>) {
         };
         // A container that restarts all the time may be in any of its states.
         let status = text(row, "status");
-        let is_looping = row["restartCount"].as_u64().is_some_and(|count| count > 3);
+        let (restarts, recorded) = (u64::from(state.restart_count), row["restartCount"].as_u64().unwrap_or(0));
+        let is_looping = state.running && matches!(status, "running" | "restarting") && restarts + recorded > 0;
         let ours = (status_word(state.status), i64::from(state.exit_code), state.paused, state.oom_killed);
         let flag = |field: &str| row[field].as_bool().unwrap_or(false);
         let real = (status, row["exitCode"].as_i64().unwrap_or(0), flag("paused"), flag("oomKilled"));
@@ -261,7 +316,7 @@ fn after(case: &Value, record: &HostRecord, found: &mut Vec<String>) {
         if row["health"].as_str() != health.as_deref() {
             found.push(format!("{name}: health {health:?}, recorded {}", row["health"]));
         }
-        if !is_looping && row["restartCount"].as_u64() != Some(u64::from(state.restart_count)) {
+        if restarts.abs_diff(recorded) > if is_looping { 3 } else { 0 } {
             found.push(format!("{name}: {} restarts, recorded {}", state.restart_count, row["restartCount"]));
         }
     }
@@ -281,7 +336,7 @@ pub fn out_of_memory(case: &Value) -> Vec<String> {
             let plan = HostPlan {
                 seed: Seed(seed),
                 version: DockerVersion::V20_10,
-                images: [("gt/base:1".to_owned(), image())].into(),
+                images: [("gt/base:1".to_owned(), image(case))].into(),
                 acts: vec![(Time::ZERO, act)],
                 ..HostPlan::default()
             };

@@ -6,6 +6,7 @@
 //! `tests/docker-cases/lifecycle-differences.txt` has them with a reason.
 
 mod compare;
+mod latencies;
 mod recording;
 
 use clustersim_base::random::Seed;
@@ -18,14 +19,32 @@ use super::container::RestartManager;
 use super::host::play;
 use super::spec::RestartPolicy;
 
-/// How often a case is played until it ends as recorded.
-const SEEDS: u64 = 8;
+#[test]
+fn a_recording_with_another_result_does_not_agree() {
+    let cases = read_cases(&clustersim_test_support::repository().join("tests/docker-cases/lifecycle"));
+    // The latencies come from the recording, and must not make up for any of these.
+    for (name, recorded, changed) in [
+        ("stop-t2-ignored", "stop -t 2", "stop -t 1"),
+        ("stop-t2-ignored", "stop -t 2", "stop -t 4"),
+        ("rp-onfailure3-11s-1", "sleep 11", "sleep 7"),
+        ("rp-onfailure3-11s-1", "sleep 11", "sleep 13"),
+        ("rp-reset-after-10s", "sleep 12", "sleep 8"),
+        ("hc-healthy", "--health-interval 2s", "--health-interval 500ms"),
+        ("oom-exec", "-m 16m", "-m 1g"),
+    ] {
+        let case = cases.iter().find(|case| case["name"] == name).expect("a recorded case").to_string();
+        assert!(case.contains(recorded), "{name} lacks {recorded}");
+        let case = serde_json::from_str(&case.replace(recorded, changed)).expect("JSON");
+        assert!(!check(&case).is_empty(), "{name} agrees with {changed}");
+    }
+}
 
 #[test]
 fn the_engine_behaves_as_recorded() {
     let ours = clustersim_test_support::repository().join("tests/docker-cases");
     let other = other_cases("SIM_DOCKER_CASES");
-    let cases = read_cases(&other.as_ref().unwrap_or(&ours).join("lifecycle"));
+    let folder = other.as_ref().unwrap_or(&ours);
+    let cases = [read_cases(&folder.join("lifecycle")), read_cases(&folder.join("commands"))].concat();
     let known = exceptions(&ours.join("lifecycle-differences.txt"));
     let mut differing = SortedMap::new();
     for case in &cases {
@@ -47,24 +66,28 @@ fn the_engine_behaves_as_recorded() {
 
 /// Plays a case and returns how it differs.
 fn check(case: &Value) -> Vec<String> {
-    match text(case, "name") {
-        "rp-backoff-exact" => return check_waits(case),
-        "oom-flag-race" => return compare::out_of_memory(case),
-        _ => {}
+    if case["long"].is_array() {
+        return check_waits(case);
     }
+    if case["extra"]["pid1_killed"].is_array() {
+        return compare::out_of_memory(case);
+    }
+    let case = &recording::with_current_names(case);
     let (mut plan, refused) = match recording::plan(case) {
         Ok(found) => found,
         Err(error) => return vec![error],
     };
-    // A race can end in several ways. One of these seeds has to end as recorded.
+    // A race can end in several ways. One of the attempts has to end as recorded.
     let mut differing = Vec::new();
-    for seed in 1..=SEEDS {
-        plan.seed = Seed(seed);
+    for share in latencies::ATTEMPTS {
+        (plan.seed, plan.measured) = (Seed(share), latencies::measured(case, share));
         let found = compare::compare(case, &refused, &play(&plan));
         if found.is_empty() {
             return Vec::new();
         }
-        differing = if seed == 1 { found } else { differing };
+        if differing.is_empty() || found.len() < differing.len() {
+            differing = found;
+        }
     }
     differing
 }

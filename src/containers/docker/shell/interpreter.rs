@@ -10,6 +10,7 @@ use super::expand::{LONGEST, Variables};
 use super::syntax::{Call, Node, Simple, call, parse, strictness};
 use super::tools::{self, Effect, Files};
 use crate::docker::signal::Signal;
+use crate::docker::spec::Image;
 
 /// Steps that run before the shell lets time pass. A step takes about 2 µs, so this is 10 ms.
 const STEPS_PER_TURN: u32 = 5000;
@@ -359,8 +360,10 @@ impl Shell {
         }
         let before = files.len();
         let Some(mut effect) = tools::run(command, files) else {
-            self.variables.status = 127;
-            self.printed.push_str(&format!("sh: {}: not found\n", command[0]));
+            let is_there = Image::default().kind_of(&command[0]).is_some();
+            let (status, why) = if is_there { (126, "Permission denied") } else { (127, "not found") };
+            self.variables.status = status;
+            self.printed.push_str(&format!("sh: {}: {why}\n", command[0]));
             return Ok(None);
         };
         if let Some(redirection) = &simple.output {

@@ -343,7 +343,7 @@ impl Operation {
             ComposeVerb::Unpause => to_all(true, Api::Unpause),
             ComposeVerb::Remove { .. } => to_all(false, Api::Remove { force: false }),
             ComposeVerb::Exec { words, index, detached } => {
-                let process = Process { words: words.clone(), user: None, workdir: None };
+                let process = Process { words: words.clone(), ..Process::default() };
                 let exec = Api::Exec { process, detached: *detached };
                 vec![match containers.iter().filter(|container| container.state.running).nth(*index) {
                     Some(container) => Task::Request(container.spec.name.clone(), exec),
