@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use clustersim_base::Digest;
 
-use super::archive;
+use super::archive::Unpacked;
 use super::files::{
     Contents, Entry, Found, Layer, Node, Snapshot, Tree, clean, combine, digest_texts, digest_tree, join,
 };
 use super::glob::{Pattern, has_wildcards, literal};
 use super::ignore::Ignore;
+use super::limits::{Budget, check_path};
 use super::outcome::Input;
 
 /// A source of a `COPY`.
@@ -24,6 +25,11 @@ pub struct Picked {
 }
 
 impl Picked {
+    /// The number of files and folders. Unknown ones count as one.
+    pub fn count(&self) -> usize {
+        self.files.as_ref().map_or(1, Tree::len)
+    }
+
     /// Stands for the files.
     pub fn content(&self) -> Digest {
         match &self.files {
@@ -59,7 +65,14 @@ pub enum PickError {
 
 /// Finds the files that a source names. A pattern can name several, or none. With `deep`, as
 /// for `COPY --parents`, `**` matches any number of folders.
-pub fn pick(files: &Snapshot, source: &str, exclude: &Ignore, deep: bool) -> Result<Vec<Picked>, PickError> {
+pub fn pick(
+    files: &Snapshot,
+    source: &str,
+    exclude: &Ignore,
+    deep: bool,
+    budget: &Budget,
+) -> Result<Vec<Picked>, PickError> {
+    check_path(source).and_then(|()| budget.copy(1)).map_err(PickError::Invalid)?;
     let paths = if has_wildcards(source) {
         let cleaned = clean(source);
         let pattern = if deep { Pattern::ignore(&cleaned) } else { Pattern::new(&cleaned) };
@@ -89,6 +102,7 @@ pub fn pick(files: &Snapshot, source: &str, exclude: &Ignore, deep: bool) -> Res
             return Err(PickError::Missing(path));
         }
         if let Ok(tree) = &mut found {
+            budget.copy(tree.len()).map_err(PickError::Invalid)?;
             tree.retain(|name, _| name.is_empty() || exclude.rule_for(name).is_none());
         }
         let name = path.rsplit('/').next().unwrap_or_default().to_owned();
@@ -110,6 +124,7 @@ pub struct Target<'a> {
     pub parents: bool,
     /// Unpacks archives.
     pub unpack: bool,
+    pub budget: &'a Budget,
 }
 
 impl Target<'_> {
@@ -134,8 +149,15 @@ impl Target<'_> {
     }
 
     /// Adds the source to the layer on top of `below`.
-    pub fn place(&self, source: &Picked, layer: &mut Layer, below: &Snapshot, contents: &dyn Contents) {
+    pub fn place(
+        &self,
+        source: &Picked,
+        layer: &mut Layer,
+        below: &Snapshot,
+        contents: &dyn Contents,
+    ) -> Result<(), String> {
         let (mut target, is_folder) = self.resolve();
+        check_path(&target)?;
         if self.parents {
             let above = source.path.rsplit_once('/').map_or("", |(above, _)| above);
             target = join(&target, above);
@@ -143,32 +165,14 @@ impl Target<'_> {
         let tree = match &source.files {
             Ok(tree) => tree,
             Err(unknown) => {
-                let before = match layer.changes.get(&target) {
-                    Some(Some(Entry { node: Node::Unknown(before), .. })) => Some(*before),
-                    _ => None,
-                };
-                let node = Node::Unknown(combine(before.into_iter().chain([*unknown])));
-                // Nobody knows whether the source is a file or a folder: the target may be either.
-                layer.add(&target, Entry { node, ..Entry::FOLDER }, below);
-                if target.is_empty() {
-                    layer.unknown = Some(combine(layer.unknown.into_iter().chain([*unknown])));
-                }
-                return;
+                add_unknown(layer, &target, *unknown, below);
+                return Ok(());
             }
         };
         match tree.get("") {
             Some(file) if !file.is_folder() => {
-                if let Some(unpacked) = self.archive(file, contents) {
-                    layer.add(&target, Entry::FOLDER, below);
-                    match unpacked {
-                        Ok(tree) => {
-                            tree.iter().for_each(|(name, entry)| layer.add(&join(&target, name), entry.clone(), below))
-                        }
-                        Err(unknown) => {
-                            layer.add(&target, Entry { node: Node::Unknown(unknown), ..Entry::FOLDER }, below);
-                        }
-                    }
-                    return;
+                if self.unpack(source, file, &target, layer, below, contents)? {
+                    return Ok(());
                 }
                 let inside = is_folder || self.parents || has_folder(layer, below, &target);
                 let path = if inside { join(&target, &source.name) } else { target };
@@ -180,17 +184,51 @@ impl Target<'_> {
                     layer.add(&target, self.own(&Entry::FOLDER), below);
                 }
                 for (name, entry) in tree.iter().filter(|(name, _)| !name.is_empty()) {
-                    layer.add(&join(&target, name), self.own(entry), below);
+                    let path = join(&target, name);
+                    check_path(&path)?;
+                    layer.add(&path, self.own(entry), below);
                 }
             }
         }
+        Ok(())
     }
 
-    /// The files of an archive that `ADD` unpacks. The error stands for one that can't be read.
-    fn archive(&self, file: &Entry, contents: &dyn Contents) -> Option<Result<Tree, Digest>> {
-        let Node::File { content, .. } = file.node else { return None };
-        let bytes = self.unpack.then(|| contents.bytes(content))??;
-        archive::unpack(&bytes).map(|files| files.map_err(|_| content))
+    /// Adds the files of an archive, if the file is one and the instruction unpacks it.
+    fn unpack(
+        &self,
+        source: &Picked,
+        file: &Entry,
+        target: &str,
+        layer: &mut Layer,
+        below: &Snapshot,
+        contents: &dyn Contents,
+    ) -> Result<bool, String> {
+        let (Node::File { content, .. }, true) = (&file.node, self.unpack) else { return Ok(false) };
+        match contents.unpacked(*content) {
+            Unpacked::NoArchive => return Ok(false),
+            Unpacked::Files(tree) => {
+                self.budget.admit(*content, tree.len());
+                self.budget.copy(tree.len())?;
+                layer.add(target, Entry::FOLDER, below);
+                tree.iter().for_each(|(name, entry)| layer.add(&join(target, name), entry.clone(), below));
+            }
+            Unpacked::Unknown => add_unknown(layer, target, *content, below),
+            Unpacked::TooLarge(message) => return Err(format!("{} {message}", source.path)),
+        }
+        Ok(true)
+    }
+}
+
+/// Adds unknown files. They may be a file or a folder, and so may the target.
+fn add_unknown(layer: &mut Layer, target: &str, unknown: Digest, below: &Snapshot) {
+    let before = match layer.changes.get(target) {
+        Some(Some(Entry { node: Node::Unknown(before), .. })) => Some(*before),
+        _ => None,
+    };
+    let node = Node::Unknown(combine(before.into_iter().chain([unknown])));
+    layer.add(target, Entry { node, ..Entry::FOLDER }, below);
+    if target.is_empty() {
+        layer.unknown = Some(combine(layer.unknown.into_iter().chain([unknown])));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads a build context from disk. Digests of files are kept between runs, so that a large context
 //! is read only once.
 
+use std::cell::RefCell;
 use std::fs::{self, Metadata};
 use std::io::Read;
 use std::os::unix::fs::MetadataExt;
@@ -12,9 +13,13 @@ use clustersim_manifest::{InputError, Place};
 use serde::{Deserialize, Serialize};
 use sha2::Digest as _;
 
-use super::context::{Context, Sum, begin_sum};
-use super::files::{Contents, Entry, Node, join};
-use super::ignore::Ignore;
+use super::Builder;
+use super::archive::{self, Unpacked};
+use super::context::{Context, Sum, begin_sum, with_sum};
+use super::dockerfile::Dialect;
+use super::files::{Contents, Entry, Node, join, read_parts};
+use super::ignore::{Ignore, Verdict};
+use super::limits::MAX_TEXT;
 
 /// The maximum number of files in a context.
 const MAX_FILES: usize = 5_000_000;
@@ -24,15 +29,42 @@ const MAX_FILES: usize = 5_000_000;
 pub struct OnDisk {
     pub context: Context,
     pub ignore: Ignore,
-    root: PathBuf,
-    /// A path for each content.
-    paths: SortedMap<Digest, String>,
+    pub root: PathBuf,
+    /// A file for each content.
+    paths: SortedMap<Digest, PathBuf>,
+    known: Known,
+    /// Archives are read once, although a question needs several builds.
+    archives: RefCell<SortedMap<Digest, Unpacked>>,
 }
 
 impl Contents for OnDisk {
+    /// Only for small files such as `/etc/passwd`: the rest of a large one is left out.
     fn bytes(&self, content: Digest) -> Option<Vec<u8>> {
-        fs::read(self.root.join(self.paths.get(&content)?)).ok()
+        read_up_to(self.paths.get(&content)?, MAX_TEXT).ok()
     }
+
+    fn open(&self, content: Digest) -> Option<Box<dyn Read>> {
+        Some(Box::new(std::io::BufReader::new(fs::File::open(self.paths.get(&content)?).ok()?)))
+    }
+
+    fn unpacked(&self, content: Digest) -> Unpacked {
+        let unpack = || self.open(content).map_or(Unpacked::NoArchive, archive::unpack);
+        self.archives.borrow_mut().entry(content).or_insert_with(unpack).clone()
+    }
+}
+
+impl OnDisk {
+    /// The same folder with other rules. Only files that were left out are read.
+    pub fn with_rules(&self, ignore: Ignore) -> Result<OnDisk, Vec<InputError>> {
+        walk(&self.root, ignore, &self.known)
+    }
+}
+
+/// Reads a file up to one byte beyond a limit, so that the caller can refuse a larger one.
+pub fn read_up_to(path: &Path, limit: usize) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    fs::File::open(path)?.take(limit as u64 + 1).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// What identifies the state of a file. The system changes the time of the last status change
@@ -68,44 +100,66 @@ const VERSION: u32 = 1;
 /// they may have changed once more within the same tick of the file system's clock.
 const UNSAFE_SECONDS: i64 = 2;
 
-/// Reads the folder `root`, with the `.dockerignore` that belongs to the Dockerfile. `cache` is the
-/// folder for digests.
+fn fail(path: &Path, message: impl ToString) -> Vec<InputError> {
+    vec![InputError::new(&path.display().to_string(), None, "", message.to_string())]
+}
+
+/// Reads the folder `root` for BuildKit, with the `.dockerignore` that belongs to the Dockerfile.
+/// `cache` is the folder for digests.
 pub fn read(root: &Path, dockerfile: &Path, cache: Option<&Path>) -> Result<OnDisk, Vec<InputError>> {
-    let fail = |path: &Path, error: std::io::Error| {
-        vec![InputError::new(&path.display().to_string(), None, "", error.to_string())]
-    };
+    read_for(root, dockerfile, cache, Dialect::default())
+}
+
+/// Like [`read`], for any builder.
+pub fn read_for(
+    root: &Path,
+    dockerfile: &Path,
+    cache: Option<&Path>,
+    dialect: Dialect,
+) -> Result<OnDisk, Vec<InputError>> {
     if !fs::metadata(root).map_err(|error| fail(root, error))?.is_dir() {
-        let message = "is not a folder".to_owned();
-        return Err(vec![InputError::new(&root.display().to_string(), None, "", message)]);
+        return Err(fail(root, "is not a folder"));
     }
-    let ignore = ignore(root, dockerfile).map_err(|error| vec![error])?;
+    let mut ignore = Ignore::default().of(dialect);
+    if let Some(path) = ignore_files(root, dockerfile, dialect.0).iter().find(|path| path.is_file()) {
+        let bytes = read_up_to(path, MAX_TEXT).map_err(|error| fail(path, error))?;
+        ignore = rules(&path.display().to_string(), &bytes, dialect)?;
+    }
     let absolute = fs::canonicalize(root).map_err(|error| fail(root, error))?;
     let cache = cache.map(|folder| {
         folder.join(format!("{}.context", super::files::digest_texts([absolute.to_string_lossy().as_ref()])))
     });
     let known = cache.as_deref().and_then(load).unwrap_or_default();
-    let mut reader = Reader { root, ignore: &ignore, known: &known, found: Known::new(), files: SortedMap::new() };
-    reader.folder("").map_err(|(path, error)| fail(&root.join(path), error))?;
-    let Reader { found, files, .. } = reader;
-    if let Some(path) = cache.filter(|_| found != known) {
+    let read = walk(root, ignore, &known)?;
+    if let Some(path) = cache.filter(|_| read.known != known) {
         // The digests only save time: without them, the next run reads the files again.
-        let _ = save(&path, &found);
+        let _ = save(&path, &read.known);
     }
-    let paths = found.iter().map(|(path, (_, content, _))| (*content, path.clone())).collect();
-    Ok(OnDisk { context: Context::new(files), ignore, root: root.to_owned(), paths })
+    Ok(read)
 }
 
-/// BuildKit prefers `NAME.dockerignore` beside the Dockerfile.
-fn ignore(root: &Path, dockerfile: &Path) -> Result<Ignore, InputError> {
+fn walk(root: &Path, ignore: Ignore, known: &Known) -> Result<OnDisk, Vec<InputError>> {
+    let (files, paths) = Default::default();
+    let mut reader = Reader { ignore: &ignore, known, found: Known::new(), files, paths };
+    reader.folder(root, "", &Verdict::default()).map_err(|(path, error)| fail(&path, error))?;
+    let Reader { found, files, paths, .. } = reader;
+    let context = Context::sent(files, &ignore);
+    Ok(OnDisk { context, ignore, root: root.to_owned(), paths, known: found, archives: RefCell::default() })
+}
+
+/// The files that can have the rules. The first that exists counts: BuildKit prefers
+/// `NAME.dockerignore` beside the Dockerfile.
+pub fn ignore_files(root: &Path, dockerfile: &Path, builder: Builder) -> Vec<PathBuf> {
     let mut own = dockerfile.as_os_str().to_owned();
     own.push(".dockerignore");
-    for path in [PathBuf::from(own), root.join(".dockerignore")] {
-        let Ok(bytes) = fs::read(&path) else { continue };
-        let name = path.display().to_string();
-        let wrong = |(line, message)| InputError::new(&name, Some(Place { line, column: 1 }), "", message);
-        return Ignore::parse(&String::from_utf8_lossy(&bytes)).map_err(wrong);
-    }
-    Ok(Ignore::default())
+    let own = (builder == Builder::BuildKit).then(|| PathBuf::from(own));
+    own.into_iter().chain([root.join(".dockerignore")]).collect()
+}
+
+/// Reads the rules of the file with this name.
+pub fn rules(name: &str, bytes: &[u8], dialect: Dialect) -> Result<Ignore, Vec<InputError>> {
+    let wrong = |(line, message)| vec![InputError::new(name, Some(Place { line, column: 1 }), "", message)];
+    Ok(Ignore::parse(&String::from_utf8_lossy(bytes)).map_err(wrong)?.of(dialect))
 }
 
 fn load(path: &Path) -> Option<Known> {
@@ -125,48 +179,50 @@ fn save(path: &Path, found: &Known) -> std::io::Result<()> {
 }
 
 struct Reader<'a> {
-    root: &'a Path,
     ignore: &'a Ignore,
     known: &'a Known,
     found: Known,
+    /// The files that are sent, and all folders that are entered.
     files: SortedMap<String, (Entry, Sum)>,
+    paths: SortedMap<Digest, PathBuf>,
 }
 
-/// An error, and the path below the root.
-type Wrong = (String, std::io::Error);
+/// An error, and the file.
+type Wrong = (PathBuf, std::io::Error);
 
 impl Reader<'_> {
-    fn folder(&mut self, folder: &str) -> Result<(), Wrong> {
-        let fail = |error| (folder.to_owned(), error);
+    /// Reads the folder at `place`, whose path in the context is `folder`.
+    fn folder(&mut self, place: &Path, folder: &str, above: &Verdict) -> Result<(), Wrong> {
+        let fail = |error| (place.to_owned(), error);
         let mut names = Vec::new();
-        for entry in fs::read_dir(self.root.join(folder)).map_err(fail)? {
-            let entry = entry.map_err(fail)?;
-            // Only UTF-8 names can appear in a Dockerfile.
-            names.extend(entry.file_name().into_string());
+        for entry in fs::read_dir(place).map_err(fail)? {
+            names.push(entry.map_err(fail)?.file_name());
         }
         names.order();
         for name in names {
-            let path = join(folder, &name);
-            let at = self.root.join(&path);
-            let fail = |error| (path.clone(), error);
+            let (path, at) = (join(folder, &name.to_string_lossy()), place.join(name));
+            let verdict = self.ignore.decide(above, &path);
+            if !verdict.is_entered() {
+                continue;
+            }
+            let fail = |error| (at.clone(), error);
             let file = fs::symlink_metadata(&at).map_err(fail)?;
-            let is_sent = self.ignore.rule_for(&path).is_none();
             if file.is_dir() {
-                if is_sent {
-                    self.add(&path, Entry { mode: file.mode() & 0o7777, ..Entry::FOLDER });
+                self.add(&path, Entry { mode: file.mode() & 0o7777, ..Entry::FOLDER });
+                match self.folder(&at, &path, &verdict) {
+                    // The client skips a folder that is left out and can't be read.
+                    Err((place, _)) if place == at && !verdict.is_sent() => {}
+                    result => result?,
                 }
-                if is_sent || self.ignore.has_exceptions() {
-                    self.folder(&path)?;
-                }
-            } else if is_sent && file.is_symlink() {
+            } else if verdict.is_sent() && file.is_symlink() {
                 let target = fs::read_link(&at).map_err(fail)?.to_string_lossy().into_owned();
-                self.add(&path, Entry { node: Node::Link(target), mode: 0o777, uid: 0, gid: 0 });
-            } else if is_sent && file.is_file() {
-                self.file(path, &file)?;
+                self.add(&path, Entry::link(target));
+            } else if verdict.is_sent() && file.is_file() {
+                self.file(&at, path, &file).map_err(fail)?;
             }
             if self.files.len() > MAX_FILES {
                 let message = format!("the context has more than {MAX_FILES} files; leave some out with .dockerignore");
-                return Err((String::new(), std::io::Error::other(message)));
+                return Err((at, std::io::Error::other(message)));
             }
         }
         Ok(())
@@ -174,51 +230,35 @@ impl Reader<'_> {
 
     /// Adds a folder or link: its sum has no content.
     fn add(&mut self, path: &str, entry: Entry) {
-        let sum = begin_sum(path, &entry, "").finalize().into();
-        self.insert(path, entry, sum);
+        self.files.insert(path.to_owned(), with_sum(path, entry, b""));
     }
 
-    fn insert(&mut self, path: &str, entry: Entry, sum: Sum) {
-        // A file may be sent although the folder above it is left out.
-        if let Some((folder, _)) = path.rsplit_once('/')
-            && !self.files.contains_key(folder)
-        {
-            self.add(folder, Entry::FOLDER);
-        }
-        self.files.insert(path.to_owned(), (entry, sum));
-    }
-
-    fn file(&mut self, path: String, file: &Metadata) -> Result<(), Wrong> {
+    fn file(&mut self, place: &Path, path: String, file: &Metadata) -> std::io::Result<()> {
         let stamp = Stamp::of(file);
         let mut entry = Entry::file(stamp.size, Digest::default());
         entry.mode = stamp.mode & 0o7777;
         let known = self.known.get(&path).filter(|(known, ..)| *known == stamp);
         let (content, sum) = match known {
             Some((_, content, sum)) => (*content, *sum),
-            None => digests(&self.root.join(&path), &path, &entry).map_err(|error| (path.clone(), error))?,
+            None => digests(&mut fs::File::open(place)?, &path, &entry)?,
         };
         entry.node = Node::File { size: stamp.size, content };
-        self.insert(&path, entry, sum);
+        self.files.insert(path.clone(), (entry, sum));
         self.found.insert(path, (stamp, content, sum));
+        self.paths.insert(content, place.to_owned());
         Ok(())
     }
 }
 
 /// The digest of a file's content, and the sum of the classic builder.
-fn digests(file: &Path, path: &str, entry: &Entry) -> std::io::Result<(Digest, Sum)> {
-    let mut file = fs::File::open(file)?;
+pub fn digests(file: &mut dyn Read, path: &str, entry: &Entry) -> std::io::Result<(Digest, Sum)> {
     let mut content = Digester::default();
     let mut sum = begin_sum(path, entry, "");
-    let mut buffer = vec![0; 1 << 16];
-    loop {
-        match file.read(&mut buffer)? {
-            0 => return Ok((content.digest(), sum.finalize().into())),
-            count => {
-                content.bytes(&buffer[..count]);
-                sum.update(&buffer[..count]);
-            }
-        }
-    }
+    read_parts(file, &mut |part| {
+        content.bytes(part);
+        sum.update(part);
+    })?;
+    Ok((content.digest(), sum.finalize().into()))
 }
 
 #[cfg(test)]

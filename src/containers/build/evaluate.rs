@@ -4,7 +4,11 @@ use clustersim_base::{Duration, Order};
 
 use super::config::{Config, HealthConfig, ports};
 use super::dockerfile::Instruction;
+use super::limits::check_variables;
 use super::{Builder, Release};
+
+/// The maximum number of ports in one `EXPOSE`: all of TCP and UDP.
+const MAX_PORTS: usize = 2 << 16;
 
 /// Expands the variables of an argument.
 pub type Expand<'a> = &'a dyn Fn(&str) -> Result<String, String>;
@@ -36,6 +40,7 @@ impl Metadata {
         };
         Ok(Some(match instruction {
             Instruction::Env(variables) => {
+                check_variables(variables.len())?;
                 let variables = pairs(variables)?;
                 variables.iter().for_each(|(name, value)| config.set_variable(name, value));
                 format!("ENV{}", join(&variables))
@@ -67,6 +72,9 @@ impl Metadata {
                 let mut all: Vec<String> = Vec::new();
                 for word in &words {
                     all.extend(if is_unknown(word) { vec![word.clone()] } else { ports(word)? });
+                    if all.len() > MAX_PORTS {
+                        return Err(format!("too many ports; the limit is {MAX_PORTS}"));
+                    }
                 }
                 all.order();
                 all.dedup();

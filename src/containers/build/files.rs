@@ -1,10 +1,13 @@
 //! Files of a build context and of images, without their contents: a digest stands for them.
 
+use std::io::Read;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use clustersim_base::digest::Digester;
 use clustersim_base::{Digest, SortedMap};
+
+use super::archive::{self, Unpacked};
 
 /// A file, folder or symbolic link.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,6 +38,10 @@ impl Entry {
 
     pub fn file(size: u64, content: Digest) -> Entry {
         Entry { node: Node::File { size, content }, mode: 0o644, uid: 0, gid: 0 }
+    }
+
+    pub fn link(target: String) -> Entry {
+        Entry { node: Node::Link(target), mode: 0o777, uid: 0, gid: 0 }
     }
 
     pub fn is_folder(&self) -> bool {
@@ -118,6 +125,33 @@ pub fn digest_tree(tree: &Tree) -> Digest {
 pub trait Contents {
     /// `None` if the content is not at hand.
     fn bytes(&self, content: Digest) -> Option<Vec<u8>>;
+
+    /// The content as a stream, for files that may not fit in memory.
+    fn open(&self, content: Digest) -> Option<Box<dyn Read>> {
+        Some(Box::new(std::io::Cursor::new(self.bytes(content)?)))
+    }
+
+    /// The files that `ADD` finds in the content.
+    fn unpacked(&self, content: Digest) -> Unpacked {
+        self.open(content).map_or(Unpacked::NoArchive, archive::unpack)
+    }
+}
+
+/// Passes a stream to `part` piece by piece, and returns its length.
+pub fn read_parts(stream: &mut dyn Read, part: &mut dyn FnMut(&[u8])) -> std::io::Result<u64> {
+    let (mut buffer, mut length) = (vec![0; 1 << 12], 0);
+    loop {
+        let count = stream.read(&mut buffer)?;
+        if count == 0 {
+            return Ok(length);
+        }
+        part(&buffer[..count]);
+        length += count as u64;
+        // Most files are small, and don't need a large buffer.
+        if count == buffer.len() && count < 1 << 18 {
+            buffer = vec![0; 4 * count];
+        }
+    }
 }
 
 /// What a step changed in the file system.
@@ -290,7 +324,8 @@ impl Snapshot {
             let range = layer.changes.range::<str>((Bound::Excluded(prefix.as_str()), Bound::Unbounded));
             let inside = range.take_while(|(name, _)| name.starts_with(&prefix));
             let found = here.into_iter().chain(inside.map(|(name, change)| (&name[prefix.len()..], change)));
-            let shown: Vec<_> = found.filter(|(name, _)| !matches!(above(&changes, name), Above::Hidden)).collect();
+            let is_shown = |name: &str| changes.is_empty() || !matches!(above(&changes, name), Above::Hidden);
+            let shown: Vec<_> = found.filter(|(name, _)| is_shown(name)).collect();
             for (name, change) in shown {
                 changes.entry(name.to_owned()).or_insert_with(|| change.clone());
             }
@@ -328,9 +363,8 @@ enum Above {
 }
 
 fn above(changes: &Changes, path: &str) -> Above {
-    let parents = std::iter::successors(path.rsplit_once('/'), |(above, _)| above.rsplit_once('/'));
     let root = (!path.is_empty()).then_some("");
-    for parent in parents.map(|(above, _)| above).chain(root) {
+    for parent in folders_above(path).chain(root) {
         match changes.get(parent) {
             Some(Some(Entry { node: Node::Unknown(identity), .. })) => return Above::Unknown(*identity),
             Some(change) if change.as_ref().is_none_or(|entry| !entry.is_open()) => return Above::Hidden,
@@ -338,6 +372,16 @@ fn above(changes: &Changes, path: &str) -> Above {
         }
     }
     Above::Open
+}
+
+/// The folders above a path, the nearest first, without the root.
+pub fn folders_above(path: &str) -> impl Iterator<Item = &str> {
+    path.rmatch_indices('/').map(|(end, _)| &path[..end])
+}
+
+/// Whether a path is this folder or lies below it.
+pub fn is_within(path: &str, folder: &str) -> bool {
+    folder.is_empty() || path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Joins two paths.

@@ -1,9 +1,20 @@
 //! Patterns of paths. [`Pattern`] has the rules of Go's `path/filepath.Match`, which `COPY` uses,
 //! and with [`Pattern::ignore`] those of `.dockerignore` (moby/patternmatcher), which adds `**`.
 
+use super::limits::MAX_PATH;
+
+/// The maximum number of wildcards in a pattern.
+const MAX_WILDCARDS: usize = 100;
+
 /// A pattern of a whole path.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Pattern(Vec<Token>);
+pub struct Pattern {
+    /// The plain text before the first wildcard and after the last. Most paths fail here.
+    prefix: String,
+    suffix: String,
+    /// The tokens between them.
+    middle: Vec<Token>,
+}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Token {
@@ -54,23 +65,31 @@ impl Pattern {
         parse(text, true)
     }
 
-    /// Whether the whole path matches. Takes time proportional to the product of both lengths.
-    pub fn matches(&self, path: &str) -> bool {
-        // Most patterns are plain names.
-        let mut letters = path.chars();
-        let same = self.0.iter().take_while(|token| {
-            let Token::Letter(letter) = token else { return false };
-            letters.next() == Some(*letter)
-        });
-        let same = same.count();
-        if matches!(self.0.get(same), Some(Token::Letter(_))) {
-            return false;
+    /// The pattern as Docker 23 and later read it: `**` before plain text matches any beginning, so
+    /// `**.log` matches `d/a.log`.
+    pub fn with_open_beginning(mut self, text: &str) -> Pattern {
+        if self.prefix.is_empty() && self.middle == [Token::Folders] && !text.starts_with("**/") {
+            self.middle = vec![Token::All];
         }
-        let path: Vec<char> = path.chars().collect();
+        self
+    }
+
+    /// Whether the whole path matches. Takes at most time proportional to the product of both
+    /// lengths.
+    pub fn matches(&self, path: &str) -> bool {
+        let rest = path.strip_prefix(self.prefix.as_str()).and_then(|rest| rest.strip_suffix(self.suffix.as_str()));
+        let Some(rest) = rest else { return false };
+        if self.middle.is_empty() {
+            return rest.is_empty();
+        }
+        let path: Vec<char> = rest.chars().collect();
         let mut reached = vec![false; path.len() + 1];
-        reached[same] = true;
-        for token in &self.0[same..] {
+        reached[0] = true;
+        for token in &self.middle {
             advance(token, &path, &mut reached);
+            if !reached.contains(&true) {
+                return false;
+            }
         }
         reached[path.len()]
     }
@@ -117,6 +136,9 @@ fn fits(token: &Token, letter: char) -> bool {
 }
 
 fn parse(text: &str, ignore: bool) -> Result<Pattern, String> {
+    if text.len() > MAX_PATH || text.matches(['*', '?', '[']).count() > MAX_WILDCARDS {
+        return Err(format!("a pattern is too long; the limit is {MAX_PATH} bytes and {MAX_WILDCARDS} wildcards"));
+    }
     let invalid = || format!("syntax error in pattern {text:?}");
     let mut letters = text.chars().peekable();
     let mut tokens = Vec::new();
@@ -158,7 +180,12 @@ fn parse(text: &str, ignore: bool) -> Result<Pattern, String> {
             letter => Token::Letter(letter),
         });
     }
-    Ok(Pattern(tokens))
+    let plain = |token: &Token| if let Token::Letter(letter) = token { Some(*letter) } else { None };
+    let prefix: String = tokens.iter().map_while(plain).collect();
+    let mut middle = tokens.split_off(prefix.chars().count());
+    let end = middle.iter().rposition(|token| plain(token).is_none()).map_or(0, |last| last + 1);
+    let suffix = middle.split_off(end).iter().filter_map(plain).collect();
+    Ok(Pattern { prefix, suffix, middle })
 }
 
 #[cfg(test)]

@@ -25,6 +25,7 @@ pub mod files;
 mod glob;
 pub mod ignore;
 pub mod image_file;
+pub mod limits;
 pub mod outcome;
 pub mod question;
 pub mod report;
@@ -33,6 +34,7 @@ pub mod series;
 pub mod since;
 pub mod stages;
 pub mod store;
+pub mod texts;
 pub mod times;
 
 #[cfg(test)]
@@ -75,6 +77,8 @@ pub struct Options {
     pub platform: String,
     /// Runs every step, and keeps the results for later builds.
     pub no_cache: bool,
+    /// The names of stages whose steps all run (`--no-cache-filter`). Only for BuildKit.
+    pub no_cache_stages: Vec<String>,
     /// Names of images whose layers may be used (`--cache-from`). Only the classic builder finds
     /// them in the history of an image; BuildKit needs the cache that was exported with it.
     pub cache_from: Vec<String>,
@@ -94,12 +98,18 @@ impl Default for Options {
             labels: Vec::new(),
             platform: DEFAULT_PLATFORM.to_owned(),
             no_cache: false,
+            no_cache_stages: Vec::new(),
             cache_from: Vec::new(),
         }
     }
 }
 
 impl Options {
+    /// Whether the steps of the stage with this name may come from the cache.
+    pub fn uses_cache(&self, stage: &str) -> bool {
+        !self.no_cache && !self.no_cache_stages.iter().any(|name| name.eq_ignore_ascii_case(stage))
+    }
+
     /// The value of a build argument. The last one counts.
     pub fn argument(&self, name: &str) -> Option<&str> {
         self.arguments.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value.as_str())

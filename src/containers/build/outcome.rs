@@ -43,6 +43,8 @@ pub struct Step {
     pub layer: Option<Arc<Layer>>,
     /// What decides whether the step is cached.
     pub inputs: Vec<Input>,
+    /// Whether the step is independent of the one below it, as `COPY --link` is.
+    pub linked: bool,
 }
 
 /// A part of what decides whether a step is cached. Two steps with equal inputs have equal keys.

@@ -9,6 +9,7 @@ use super::store::Stored;
 use super::{Builder, Options};
 
 /// Everything that a build reads.
+#[derive(Clone, Copy)]
 pub struct Sources<'a> {
     pub file: &'a Dockerfile,
     pub options: &'a Options,
@@ -22,6 +23,11 @@ pub trait Bases {
     /// The image with this name. If it is unknown, `unknown_base` is set, and its files
     /// are a layer of unknown files.
     fn image(&self, name: &str) -> Stored;
+
+    /// The image for `FROM --platform`.
+    fn image_for(&self, name: &str, _platform: &str) -> Stored {
+        self.image(name)
+    }
 }
 
 /// The command of a `RUN`, and what it sees.

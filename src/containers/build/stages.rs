@@ -3,6 +3,7 @@
 use clustersim_objects::image_reference;
 
 use super::dockerfile::{Dockerfile, Fault, Instruction, Lexer, Quotes, Stage, Variable};
+use super::limits::{Budget, check_variables};
 use super::{Builder, Options, Release};
 
 /// `FROM scratch`: an empty image.
@@ -20,6 +21,8 @@ pub enum Base {
 /// The stages of a file with their bases, and what can be used in `FROM`.
 pub struct Plan {
     pub bases: Vec<Base>,
+    /// The platform of each stage: that of `FROM --platform`, or of the build.
+    pub platforms: Vec<String>,
     /// The stage that becomes the image.
     pub target: usize,
     /// Whether the build needs the stage. The classic builder builds all up to the target.
@@ -38,21 +41,32 @@ impl Plan {
         }
         let mut variables = platform_variables(&options.platform, options.builder);
         let lexer = Lexer { escape: file.escape, quotes: Quotes::Remove };
+        let budget = Budget::default();
+        let expand = |text: &str, variables: &[(String, String)]| {
+            let counted = |name: &str| {
+                // The lexer reports the limit.
+                let _ = budget.expand(variables.len());
+                look_up(variables)(name)
+            };
+            lexer.text_within(text, &counted, &budget)
+        };
         for step in &file.arguments {
             let Instruction::Arg(pairs) = &step.instruction else { continue };
             for (name, default) in pairs {
-                let expanded = default.as_ref().map(|text| lexer.text(text, &look_up(&variables))).transpose();
+                let expanded = default.as_ref().map(|text| expand(text, &variables)).transpose();
+                let within = check_variables(variables.len()).and_then(|()| budget.expand(variables.len()));
+                let expanded = within.and(expanded);
                 let expanded = expanded.map_err(|message| Fault::new(step.line, message))?;
                 if let Some(value) = options.argument(name).map(str::to_owned).or(expanded) {
                     set(&mut variables, name, value);
                 }
             }
         }
-        let mut bases = Vec::new();
+        let (mut bases, mut platforms) = (Vec::new(), Vec::new());
         for (index, stage) in file.stages.iter().enumerate() {
-            let expand =
-                |text: &str| lexer.text(text, &look_up(&variables)).map_err(|message| Fault::new(stage.line, message));
-            if !stage.platform.is_empty() && expand(&stage.platform)?.is_empty() {
+            let expand = |text: &str| expand(text, &variables).map_err(|message| Fault::new(stage.line, message));
+            let platform = if stage.platform.is_empty() { options.platform.clone() } else { expand(&stage.platform)? };
+            if !stage.platform.is_empty() && platform.is_empty() {
                 // The classic builder does not set BUILDPLATFORM.
                 let rule = "platform specifier component must match \"^[A-Za-z0-9_-]+$\": invalid argument";
                 let message = match (options.builder, options.release) {
@@ -63,6 +77,7 @@ impl Plan {
                 };
                 return Err(Fault::new(stage.line, message));
             }
+            platforms.push(platform);
             let name = expand(&stage.base)?;
             if name.is_empty() {
                 return Err(Fault::new(stage.line, format!("base name ({}) should not be blank", stage.base)));
@@ -88,7 +103,7 @@ impl Plan {
             Builder::Classic => (0..file.stages.len()).map(|stage| stage <= target).collect(),
             Builder::BuildKit => needed(&file.stages, &bases, target)?,
         };
-        Ok(Plan { bases, target, needed, variables })
+        Ok(Plan { bases, platforms, target, needed, variables })
     }
 
     /// The value of `ARG NAME=DEFAULT` within a stage: that of `--build-arg`, the default, or that

@@ -7,6 +7,7 @@ use crate::build::Release;
 use crate::build::copy::{PickError, Picked, Target, file_input, owner, pick, stage_input};
 use crate::build::dockerfile::{Copy, Fault, Heredoc, Quotes, Step as Line};
 use crate::build::files::{Entry, Layer, Snapshot, clean, combine, digest_of, digest_texts};
+use crate::build::glob::has_wildcards;
 use crate::build::ignore::Ignore;
 use crate::build::outcome::{Input, Kind};
 use crate::build::stages::find;
@@ -19,6 +20,7 @@ impl BuildKit<'_> {
             return (state.files.clone(), state.result, state.last);
         }
         let files = self.images.entry(name.to_owned()).or_insert_with(|| self.sources.bases.image(name).files);
+        self.budget.admit_layers(digest_texts([name]), files);
         let layers = files.layers.iter().map(|layer| layer.identity());
         (files.clone(), combine(layers.chain([digest_texts([name])])), None)
     }
@@ -50,6 +52,7 @@ impl BuildKit<'_> {
         let files = from.as_ref().map_or(&sources.context.files, |(files, ..)| files);
 
         let mut picked: Vec<Picked> = Vec::new();
+        let mut names = Vec::new();
         let mut inputs = vec![Input::Below(self.state.last)];
         for path in &paths {
             if is_remote(path) {
@@ -65,7 +68,7 @@ impl BuildKit<'_> {
                 picked.push(Picked { path: path.clone(), name, files: Err(unknown) });
                 continue;
             }
-            let found = pick(files, path, &exclude, copy.parents).map_err(|error| match error {
+            let found = pick(files, path, &exclude, copy.parents, &self.budget).map_err(|error| match error {
                 PickError::Missing(path) => {
                     let fault = wrong(self.missing(&path));
                     Fault { missing: from.is_none().then_some(path), ..fault }
@@ -75,6 +78,11 @@ impl BuildKit<'_> {
             if let Some((_, _, last)) = &from {
                 inputs.extend(found.iter().map(|picked| stage_input(*last, picked)));
             }
+            // The names that a pattern finds are part of the key: a renamed file is a change.
+            let matched = found.iter().filter(|_| has_wildcards(path));
+            names.extend(
+                matched.map(|picked| digest_texts([if copy.parents { &picked.path } else { &picked.name }.as_str()])),
+            );
             picked.extend(found);
         }
         if from.is_none() {
@@ -97,7 +105,7 @@ impl BuildKit<'_> {
         let working_dir = self.state.metadata.config.working_dir.clone();
         let own = combine([below, digest_texts([flags.as_str(), &working_dir])]);
         let contents = picked.iter().map(Picked::content);
-        let by_content = combine([own].into_iter().chain(contents));
+        let by_content = combine([own].into_iter().chain(contents).chain(names));
         let keys = match &from {
             Some((_, result, _)) => vec![combine([own, *result]), by_content],
             None => vec![by_content],
@@ -121,14 +129,17 @@ impl BuildKit<'_> {
                 mode,
                 parents: copy.parents,
                 unpack: copy.unpack.unwrap_or(name == "ADD"),
+                budget: &builder.budget,
             };
             let mut layer = Layer::default();
-            picked.iter().for_each(|picked| place.place(picked, &mut layer, below, sources.contents));
+            for picked in &picked {
+                place.place(picked, &mut layer, below, sources.contents).map_err(wrong)?;
+            }
             for (name, text) in &documents {
                 let file = Entry::file(text.len() as u64, digest_of(text));
                 let files = Ok([(String::new(), file)].into());
                 let document = Picked { path: name.clone(), name: name.clone(), files };
-                place.place(&document, &mut layer, below, sources.contents);
+                place.place(&document, &mut layer, below, sources.contents).map_err(wrong)?;
             }
             if place.is_known(builder.state.unknown_base.as_deref()) {
                 return Ok(layer);
@@ -147,6 +158,7 @@ impl BuildKit<'_> {
 
     fn document(&self, heredoc: &Heredoc) -> Result<String, String> {
         let text = heredoc.content();
+        self.budget.inherit(16 * text.len())?;
         if heredoc.expand { self.expand_with(&text, Quotes::Ignore, false) } else { Ok(text) }
     }
 }

@@ -16,6 +16,7 @@ use crate::build::config::{Config, DEFAULT_PATH, History};
 use crate::build::dockerfile::{Fault, Instruction, Lexer, Quotes, Step as Line, Variable, parse_trigger};
 use crate::build::evaluate::Metadata;
 use crate::build::files::{Entry, Layer, Snapshot, combine, digest_texts};
+use crate::build::limits::{Budget, check_layers, check_path, check_variables, weight, weight_of_variables};
 use crate::build::outcome::{Built, Failure, Image, Input, Kind, Step};
 use crate::build::runner::{Runner, Sources};
 use crate::build::stages::{Base, Plan, set};
@@ -54,6 +55,9 @@ impl Cache {
 /// The build argument that puts the cache into the image, for `--cache-from` in later builds.
 pub const INLINE_CACHE: &str = "BUILDKIT_INLINE_CACHE";
 
+/// The build argument with the time that `WORKDIR` gives to new folders.
+pub const EPOCH: &str = "SOURCE_DATE_EPOCH";
+
 /// Builds an image. Results are added to the cache.
 pub fn build(sources: &Sources, cache: &mut Cache, runner: &mut dyn Runner) -> Result<Built, Failure> {
     let failure = |fault: Fault| Failure { fault, status: 1, steps: Vec::new() };
@@ -67,7 +71,9 @@ pub fn build(sources: &Sources, cache: &mut Cache, runner: &mut dyn Runner) -> R
         results: vec![None; sources.file.stages.len()],
         state: State::default(),
         images: SortedMap::new(),
+        budget: Budget::default(),
     };
+    builder.budget.admit_layers(Digest::default(), &sources.context.files);
     let built = builder.stages();
     let BuildKit { steps, mut results, .. } = builder;
     if let Err(fault) = built {
@@ -123,6 +129,7 @@ struct BuildKit<'a> {
     state: State,
     /// The files of images from which a step copies.
     images: SortedMap<String, Snapshot>,
+    budget: Budget,
 }
 
 /// What is known of a step before it runs.
@@ -160,6 +167,10 @@ impl BuildKit<'_> {
         let stages = &self.sources.file.stages;
         for (index, stage) in stages.iter().enumerate().filter(|(index, _)| self.plan.needed[*index]) {
             let triggers = self.from(index)?;
+            let State { metadata, history, .. } = &self.state;
+            self.budget
+                .inherit(weight(&metadata.config, history))
+                .map_err(|message| Fault::new(stage.line, message))?;
             for trigger in &triggers {
                 let line = parse_trigger(trigger, stage.line, (Builder::BuildKit, self.sources.options.release))?;
                 self.step(index, &line)?;
@@ -187,11 +198,14 @@ impl BuildKit<'_> {
             }
             Base::Image(name) => {
                 total += 1;
-                let stored = self.sources.bases.image(name);
+                let platform = &self.plan.platforms[index];
+                let stored = self.sources.bases.image_for(name, platform);
+                self.budget.admit_layers(digest_texts([name.as_str()]), &stored.files);
                 let layers: Vec<Digest> = stored.files.layers.iter().map(|layer| layer.identity()).collect();
                 // Images with the same layers are the same to the cache. An unknown image is known
                 // by its name alone.
-                let named = stored.unknown_base.as_ref().map(|name| digest_texts([name.as_str(), &stage.platform]));
+                let other = if *platform == self.sources.options.platform { "" } else { platform };
+                let named = stored.unknown_base.as_ref().map(|name| digest_texts([name.as_str(), other]));
                 let result = combine(named.into_iter().chain(layers.iter().copied()));
                 self.steps.push(Step {
                     kind: Kind::Base,
@@ -205,6 +219,7 @@ impl BuildKit<'_> {
                     result,
                     layer: None,
                     inputs: vec![Input::Source(name.clone(), result)],
+                    linked: false,
                 });
                 State {
                     result,
@@ -241,15 +256,22 @@ impl BuildKit<'_> {
     fn expand_with(&self, text: &str, quotes: Quotes, keep_unset: bool) -> Result<String, String> {
         let lexer = Lexer { escape: self.sources.file.escape, quotes };
         let state = &self.state;
-        lexer.text(text, &|name| match state.variables.iter().find(|(key, _)| key == name) {
-            Some((_, value)) => Variable::Set(value.clone()),
+        let look_up = |name: &str| match self.variable(name) {
+            Some(value) => Variable::Set(value),
             None if keep_unset => Variable::Unknown,
             // The base image may set it.
             None if state.unknown_base.is_some() && !state.arguments.iter().any(|(key, _)| key == name) => {
                 Variable::Unknown
             }
             None => Variable::Unset,
-        })
+        };
+        lexer.text_within(text, &look_up, &self.budget)
+    }
+
+    fn variable(&self, name: &str) -> Option<String> {
+        // The search counts as work. The lexer reports the limit.
+        let _ = self.budget.expand(self.state.variables.len() + self.state.arguments.len());
+        self.state.variables.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone())
     }
 
     fn expand(&self, text: &str) -> Result<String, String> {
@@ -260,10 +282,7 @@ impl BuildKit<'_> {
     /// variables, because the files must be found.
     fn expand_source(&self, text: &str) -> Result<String, String> {
         let lexer = Lexer { escape: self.sources.file.escape, quotes: Quotes::Remove };
-        lexer.text(text, &|name| match self.state.variables.iter().find(|(key, _)| key == name) {
-            Some((_, value)) => Variable::Set(value.clone()),
-            None => Variable::Unset,
-        })
+        lexer.text_within(text, &|name| self.variable(name).map_or(Variable::Unset, Variable::Set), &self.budget)
     }
 
     /// The instruction as BuildKit prints it.
@@ -279,7 +298,22 @@ impl BuildKit<'_> {
         self.state.history.push(History { created_by: text, empty_layer });
     }
 
+    /// Performs an instruction within the limits.
     fn step(&mut self, stage: usize, line: &Line) -> Result<(), Fault> {
+        self.instruction(stage, line)?;
+        let State { variables, arguments, files, metadata, history, .. } = &self.state;
+        let shell: usize = metadata.config.shell.iter().map(String::len).sum();
+        let names: usize = arguments.iter().map(|(name, _)| name.len()).sum();
+        let is_expose = matches!(line.instruction, Instruction::Expose(_));
+        let ports = history.last().filter(|_| is_expose).map_or(0, |entry| entry.created_by.len());
+        check_variables(variables.len().max(arguments.len()))
+            .and_then(|()| check_layers(files.layers.len()))
+            .and_then(|()| self.budget.expand(2 * ports))
+            .and_then(|()| self.budget.inherit(weight_of_variables(variables) + shell + names))
+            .map_err(|message| Fault::new(line.line, message))
+    }
+
+    fn instruction(&mut self, stage: usize, line: &Line) -> Result<(), Fault> {
         let wrong = |message: String| Fault::new(line.line, message);
         let mut metadata = std::mem::take(&mut self.state.metadata);
         let rules = (Builder::BuildKit, self.sources.options.release);
@@ -289,6 +323,7 @@ impl BuildKit<'_> {
             if let Instruction::Env(names) = &line.instruction {
                 for (name, _) in names {
                     let name = self.expand(name).map_err(wrong)?;
+                    self.budget.expand(self.state.variables.len()).map_err(wrong)?;
                     let value = self.state.metadata.config.variable(&name).unwrap_or_default().to_owned();
                     set(&mut self.state.variables, &name, value);
                 }
@@ -309,13 +344,16 @@ impl BuildKit<'_> {
                     self.state.metadata.config.working_dir = path;
                 }
                 let folder = self.state.metadata.config.working_dir.clone();
+                check_path(&folder).map_err(wrong)?;
                 self.note(format!("WORKDIR {folder}"), folder == "/");
                 if folder == "/" {
                     return Ok(());
                 }
                 let user = &self.state.metadata.config.user;
-                let key = combine([self.state.result, digest_texts(["mkdir", &folder, user])]);
-                let inputs = vec![Input::Text(text.clone()), Input::Below(self.state.last)];
+                let epoch = self.sources.options.argument(EPOCH).filter(|_| rules.1 == Release::Current);
+                let key = combine([self.state.result, digest_texts(["mkdir", &folder, user].into_iter().chain(epoch))]);
+                let mut inputs = vec![Input::Text(text.clone()), Input::Below(self.state.last)];
+                inputs.extend(epoch.map(|epoch| Input::Variable(EPOCH.to_owned(), epoch.to_owned())));
                 let task = Task { kind: Kind::Workdir, text, inputs, keys: vec![key], linked: false };
                 self.perform(stage, line.line, task, |builder| {
                     let mut layer = Layer::default();
@@ -334,8 +372,11 @@ impl BuildKit<'_> {
     fn arguments(&mut self, pairs: &[(String, Option<String>)]) -> Result<(), String> {
         let mut text = "ARG".to_owned();
         for (name, default) in pairs {
+            check_variables(self.state.arguments.len())?;
+            self.budget.expand(self.state.arguments.len() + self.plan.variables.len())?;
             let default = default.as_ref().map(|value| self.expand(value)).transpose()?;
             let value = self.plan.argument(self.sources.options, name, default.as_deref());
+            self.budget.expand(value.as_ref().map_or(0, String::len))?;
             // Engine 20.10 writes the default, newer ones the value.
             let shown = if self.sources.options.release == Release::Docker20 { &default } else { &value };
             text.push_str(&format!(" {name}"));
@@ -375,8 +416,10 @@ impl BuildKit<'_> {
             result: keys[0],
             layer: None,
             inputs,
+            linked,
         });
-        let known = keys.iter().find_map(|key| self.cache.results.get(key)).filter(|_| !self.sources.options.no_cache);
+        let uses_cache = self.sources.options.uses_cache(&self.sources.file.stages[stage].name);
+        let known = keys.iter().find_map(|key| self.cache.results.get(key)).filter(|_| uses_cache);
         let (result, layer) = match known.cloned() {
             Some(known) => {
                 self.steps[at].cached = true;

@@ -1,11 +1,12 @@
 //! `RUN` in BuildKit, with its mounts and heredocs.
 
-use clustersim_base::Digest;
+use clustersim_base::{Digest, SortedMap};
 
 use super::{BuildKit, Task};
 use crate::build::copy::{Picked, file_input, stage_input};
 use crate::build::dockerfile::{self, Fault, Mount, MountKind, Run, Step as Line};
 use crate::build::files::{Tree, clean, combine, digest_texts};
+use crate::build::limits::check_path;
 use crate::build::outcome::{Input, Kind};
 use crate::build::runner::{Execution, Mounted};
 use crate::build::{Builder, Release};
@@ -44,8 +45,9 @@ impl BuildKit<'_> {
         let key = combine(key);
         inputs.extend(variables.iter().map(|(name, value)| Input::Variable(name.clone(), value.clone())));
 
+        let by_name: SortedMap<&str, &String> = variables.iter().map(|(name, value)| (name.as_str(), value)).collect();
         let value = |name: &str, default: &Option<String>| {
-            let set = variables.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone());
+            let set = by_name.get(name).map(|value| (*value).clone());
             set.or_else(|| default.clone()).unwrap_or_default()
         };
         let arguments = &self.state.arguments;
@@ -89,7 +91,7 @@ impl BuildKit<'_> {
         let options =
             [&mount.target, &mount.id, &mount.source, &mount.from, &mount.variable].map(|text| self.expand(text));
         let options: Vec<String> = options.into_iter().collect::<Result<_, _>>()?;
-        let kind = format!("{:?}", mount.kind);
+        let kind = format!("{:?}{}", mount.kind, mount.attributes);
         let own = digest_texts(options.iter().map(String::as_str).chain([kind.as_str()]));
         let (source, from) = (&options[2], &options[3]);
         let mut mounted = Mounted { target: options[0].clone(), ..Mounted::default() };
@@ -110,11 +112,13 @@ impl BuildKit<'_> {
             }
             (files, last)
         };
+        check_path(source)?;
         let path = files.resolve(&clean(source));
         let picked = Picked { name: String::new(), files: files.below(&path), path };
         if !picked.path.is_empty() && picked.files.as_ref().is_ok_and(Tree::is_empty) {
             return Err(self.missing(&picked.path));
         }
+        self.budget.copy(picked.count())?;
         let digest = combine([own, picked.content()]);
         mounted.files = picked.files.clone().unwrap_or_default();
         let input = if from.is_empty() { file_input(&[picked]) } else { stage_input(last, &picked) };

@@ -12,6 +12,7 @@ use crate::build::config::{Config, DEFAULT_PATH, History};
 use crate::build::dockerfile::{Fault, Instruction, Lexer, Quotes, Step as Line, Variable, parse_trigger};
 use crate::build::evaluate::Metadata;
 use crate::build::files::{Entry, Layer, Snapshot, digest_texts};
+use crate::build::limits::{Budget, check_layers, check_path, check_variables, weight};
 use crate::build::outcome::{Built, Failure, Image, Input, Kind, Step};
 use crate::build::runner::{Runner, Sources};
 use crate::build::stages::{Base, Plan};
@@ -35,7 +36,9 @@ pub fn build(sources: &Sources, store: &mut Store, runner: &mut dyn Runner) -> R
         results: Vec::new(),
         state: State::default(),
         used_arguments: Vec::new(),
+        budget: Budget::default(),
     };
+    builder.budget.admit_layers(Digest::default(), &sources.context.files);
     match builder.stages() {
         Ok(()) => {}
         Err((fault, status)) => return Err(Failure { fault, status, steps: builder.steps }),
@@ -87,11 +90,12 @@ struct Classic<'a> {
     results: Vec<State>,
     state: State,
     used_arguments: Vec<String>,
+    budget: Budget,
 }
 
 /// Build arguments that need no `ARG`, and are not part of the cache's key (moby's
 /// `builtinAllowedBuildArgs`).
-const PROXIES: [&str; 8] =
+pub const PROXIES: [&str; 8] =
     ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "FTP_PROXY", "ftp_proxy", "NO_PROXY", "no_proxy"];
 
 impl Classic<'_> {
@@ -103,6 +107,7 @@ impl Classic<'_> {
         }
         for (index, stage) in stages.iter().enumerate() {
             self.from(index)?;
+            self.check_limits(stage.line)?;
             for line in &stage.steps {
                 self.step(index, line)?;
             }
@@ -138,7 +143,7 @@ impl Classic<'_> {
                 State { arguments: Vec::new(), metadata, ..base }
             }
             Base::Image(name) => {
-                let id = self.base_image(name);
+                let id = self.base_image(name, &self.plan.platforms[index]);
                 let stored = &self.store.images[&id];
                 input = Input::Source(name.clone(), id);
                 State {
@@ -175,11 +180,11 @@ impl Classic<'_> {
     }
 
     /// The id of a base image. An unknown image gets an entry without configuration.
-    fn base_image(&mut self, name: &str) -> Digest {
+    fn base_image(&mut self, name: &str, platform: &str) -> Digest {
         if let Some(id) = self.store.names.get(name).or_else(|| self.store.names.get(&format!("{name}:latest"))) {
             return *id;
         }
-        let stored = self.sources.bases.image(name);
+        let stored = self.sources.bases.image_for(name, platform);
         let id = self.store.add(stored);
         self.store.names.insert(name.to_owned(), id);
         id
@@ -200,6 +205,7 @@ impl Classic<'_> {
             result: self.state.image.unwrap_or_default(),
             layer: None,
             inputs,
+            linked: false,
         });
     }
 
@@ -226,19 +232,41 @@ impl Classic<'_> {
     /// With `keep_unknown`, variables that the Dockerfile doesn't declare stay in the text.
     fn expand_with(&self, text: &str, keep_unknown: bool) -> Result<String, String> {
         let lexer = Lexer { escape: self.sources.file.escape, quotes: Quotes::Remove };
-        let arguments = self.build_variables();
-        lexer.text(text, &|name| {
-            let argument = || arguments.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone());
-            let is_declared = self.state.arguments.iter().any(|(key, _)| key == name);
-            match self.state.metadata.config.variable(name).map(str::to_owned).or_else(argument) {
+        let State { metadata, arguments, .. } = &self.state;
+        let look_up = |name: &str| {
+            // The search counts as work. The lexer reports the limit.
+            let _ = self.budget.expand(metadata.config.env.len() + arguments.len());
+            let declared = arguments.iter().find(|(key, _)| key == name);
+            let default = declared.and_then(|(_, default)| default.as_deref());
+            let is_visible = declared.is_some() || PROXIES.contains(&name);
+            let argument = || self.plan.argument(self.sources.options, name, default).filter(|_| is_visible);
+            match metadata.config.variable(name).map(str::to_owned).or_else(argument) {
                 Some(value) => Variable::Set(value),
-                None if keep_unknown && !is_declared => Variable::Unknown,
+                None if keep_unknown && declared.is_none() => Variable::Unknown,
                 None => Variable::Unset,
             }
-        })
+        };
+        lexer.text_within(text, &look_up, &self.budget)
+    }
+
+    /// Each step makes an image with its own copy of the configuration and history.
+    fn check_limits(&self, line: u32) -> Result<(), Wrong> {
+        let State { metadata, arguments, files, history, .. } = &self.state;
+        let variables = metadata.config.env.len() + arguments.len();
+        let searched = 2 * arguments.len() * (variables + self.plan.variables.len());
+        let inherited = weight(&metadata.config, history) + metadata.author.len() + searched + self.steps.len();
+        check_variables(variables)
+            .and_then(|()| check_layers(files.layers.len()))
+            .and_then(|()| self.budget.inherit(inherited))
+            .map_err(|message| (Fault::new(line, message), 1))
     }
 
     fn step(&mut self, stage: usize, line: &Line) -> Result<(), Wrong> {
+        self.instruction(stage, line)?;
+        self.check_limits(line.line)
+    }
+
+    fn instruction(&mut self, stage: usize, line: &Line) -> Result<(), Wrong> {
         let wrong = |message: String| (Fault::new(line.line, message), 1);
         let mut metadata = self.state.metadata.clone();
         let rules = (Builder::Classic, self.sources.options.release);
@@ -254,6 +282,8 @@ impl Classic<'_> {
             Instruction::Arg(pairs) => {
                 let mut text = "ARG".to_owned();
                 for (name, default) in pairs {
+                    let known = self.state.arguments.len();
+                    check_variables(known).and_then(|()| self.budget.expand(known)).map_err(wrong)?;
                     let default = default.as_ref().map(|value| self.expand(value)).transpose().map_err(wrong)?;
                     text.push_str(&format!(" {name}"));
                     if let Some(value) = &default {
@@ -270,6 +300,7 @@ impl Classic<'_> {
                 let path = self.expand(path).map_err(wrong)?;
                 self.state.metadata.config.enter(&path);
                 let folder = self.state.metadata.config.working_dir.clone();
+                check_path(&folder).map_err(wrong)?;
                 let text = format!("WORKDIR {folder}");
                 self.record(stage, line.line, &line.text, Kind::Workdir, vec![Input::Text(text.clone()), below]);
                 let path = self.state.files.resolve(&folder);

@@ -49,7 +49,7 @@ impl Classic<'_> {
             if from.is_none() && leaves(path) {
                 return Err(wrong(format!("{name} failed: forbidden path outside the build context: {path} ()")));
             }
-            let found = pick(files, path, &Ignore::default(), false).map_err(|error| match error {
+            let found = pick(files, path, &Ignore::default(), false, &self.budget).map_err(|error| match error {
                 PickError::Missing(path) if from.is_none() => {
                     let rule = "file not found in build context or excluded by .dockerignore";
                     let (fault, status) = wrong(format!("{name} failed: {rule}: stat {path}: file does not exist"));
@@ -90,9 +90,12 @@ impl Classic<'_> {
             mode: None,
             parents: false,
             unpack: name == "ADD",
+            budget: &self.budget,
         };
         let mut layer = Layer::default();
-        picked.iter().for_each(|picked| place.place(picked, &mut layer, &self.state.files, sources.contents));
+        for picked in &picked {
+            place.place(picked, &mut layer, &self.state.files, sources.contents).map_err(wrong)?;
+        }
         if !place.is_known(self.state.unknown_base.as_deref()) {
             // The files may be anywhere in the image.
             let contents = digest_texts(hashes.iter().map(String::as_str));
@@ -107,7 +110,7 @@ impl Classic<'_> {
         match find(&self.sources.file.stages[..self.results.len()], name) {
             Some(stage) => (self.results[stage].files.clone(), self.results[stage].last),
             None => {
-                let id = self.base_image(name);
+                let id = self.base_image(name, &self.sources.options.platform);
                 (self.store.images[&id].files.clone(), None)
             }
         }

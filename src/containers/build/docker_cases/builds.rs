@@ -1,5 +1,7 @@
 //! Plays a recorded case: a build, a change, and the next build.
 
+use std::path::Path;
+
 use clustersim_base::{Digest, SortedMap};
 use serde_json::{Value, json};
 
@@ -8,9 +10,10 @@ use crate::build::buildkit::{self, Cache};
 use crate::build::classic;
 use crate::build::config::Config;
 use crate::build::context::{Context, begin_sum};
-use crate::build::dockerfile::{Lexer, Quotes, Variable, parse};
+use crate::build::disk::ignore_files;
+use crate::build::dockerfile::{Lexer, Quotes, Variable, parse, parse_named};
 use crate::build::evaluate::Metadata;
-use crate::build::files::{Contents, Entry, Layer, Node, Snapshot, Tree};
+use crate::build::files::{Contents, Entry, Layer, Node, Snapshot, Tree, clean, is_within};
 use crate::build::ignore::Ignore;
 use crate::build::outcome::{Built, Failure, Image, Kind, Step};
 use crate::build::runner::{Bases, Execution, Sources};
@@ -63,7 +66,7 @@ impl Engine {
     }
 
     /// The context without what `.dockerignore` leaves out.
-    fn context(&self) -> Context {
+    fn context(&self, options: &Options, name: &str) -> Context {
         let text = |path: &str| match self.files.get(path).map(|entry| &entry.node) {
             Some(Node::File { content, .. }) => {
                 let bytes = self.blobs.bytes(*content);
@@ -71,8 +74,9 @@ impl Engine {
             }
             _ => String::new(),
         };
-        let ignore = Ignore::parse(&text(".dockerignore")).expect("the file is valid");
-        let sent = self.files.iter().filter(|(path, _)| ignore.rule_for(path).is_none());
+        let files = ignore_files(Path::new(""), Path::new(name), options.builder);
+        let rules = files.iter().filter_map(|path| path.to_str()).find(|path| self.files.contains_key(*path));
+        let ignore = Ignore::parse(&rules.map(text).unwrap_or_default()).expect("the file is valid");
         let with_sum = |(path, entry): (&String, &Entry)| {
             let mut sum = begin_sum(path, entry, "");
             if let Node::File { content, .. } = entry.node {
@@ -80,13 +84,22 @@ impl Engine {
             }
             (path.clone(), (entry.clone(), sha2::Digest::finalize(sum).into()))
         };
-        Context::new(sent.map(with_sum).collect())
+        Context::sent(self.files.iter().map(with_sum).collect(), &ignore.of((options.builder, options.release)))
     }
 
     /// Builds an image. Commands that the shell does not know are returned.
     pub fn build(&mut self, dockerfile: &str, options: &Options) -> (Result<Built, Failure>, Vec<String>) {
-        let context = self.context();
-        let file = match parse(dockerfile, (options.builder, options.release)) {
+        self.build_named(dockerfile, "Dockerfile", options)
+    }
+
+    fn build_named(
+        &mut self,
+        dockerfile: &str,
+        name: &str,
+        options: &Options,
+    ) -> (Result<Built, Failure>, Vec<String>) {
+        let context = self.context(options, name);
+        let file = match parse_named(dockerfile, name, (options.builder, options.release)) {
             Ok(file) => file,
             Err(fault) => return (Err(Failure { fault, status: 1, steps: Vec::new() }), Vec::new()),
         };
@@ -139,7 +152,11 @@ impl Engine {
                 let entry = self.files.remove(*from).ok_or("no such file")?;
                 self.files.insert((*to).to_owned(), entry);
             }
-            ["rm", .., path] => drop(self.files.remove(*path)),
+            ["rm" | "rmdir", .., path] => write(self, &clean(path), &Value::Null, false),
+            ["mkdir", .., path] => write(self, &clean(path), &json!({"dir": 1}), false),
+            ["ln", _, target, path] => write(self, &clean(path), &json!({"link": target}), false),
+            // The client makes root the owner of all files.
+            ["chown", ..] => {}
             ["docker", "tag", from, to] => {
                 let id = *self.store.names.get(*from).ok_or("no such image")?;
                 self.store.names.insert((*to).to_owned(), id);
@@ -190,8 +207,9 @@ fn options(builder: Builder, arguments: &str) -> (Options, String) {
     let lexer = Lexer { escape: '\\', quotes: Quotes::Remove };
     let words = lexer.words(arguments, &|_| Variable::Unknown).expect("the quotes are closed");
     let mut words = words.iter().map(String::as_str);
-    while let Some(flag) = words.next() {
-        let mut value = || words.next().unwrap_or_else(|| panic!("{flag} has no value")).to_owned();
+    while let Some(word) = words.next() {
+        let (flag, joined) = word.split_once('=').map_or((word, None), |(flag, value)| (flag, Some(value)));
+        let mut value = || joined.or_else(|| words.next()).unwrap_or_else(|| panic!("{flag} has no value")).to_owned();
         let mut pair = || {
             let value = value();
             let (name, value) = value.split_once('=').unwrap_or((&value, ""));
@@ -203,10 +221,15 @@ fn options(builder: Builder, arguments: &str) -> (Options, String) {
             "--target" => options.target = value(),
             "--no-cache" => options.no_cache = true,
             "--cache-from" => options.cache_from.push(value()),
-            "-f" => file = value(),
+            "-f" | "--file" => file = clean(&value()),
+            "--platform" => options.platform = value(),
             // Limits of the containers of a build are no part of the cache's key.
-            "--memory" | "-m" | "--cpu-shares" | "--network" => drop(value()),
-            "--pull" | "--force-rm" | "--rm" => {}
+            "--memory" | "-m" | "--memory-swap" | "--cpu-shares" | "-c" | "--cpu-quota" | "--cpu-period" => {
+                drop(value())
+            }
+            "--network" | "--shm-size" | "--ulimit" | "--cpuset-cpus" | "--add-host" => drop(value()),
+            "-t" | "--tag" | "--progress" | "--secret" | "--ssh" | "--iidfile" => drop(value()),
+            "--pull" | "--force-rm" | "--rm" | "--compress" => {}
             other => panic!("unknown flag {other}"),
         }
     }
@@ -217,7 +240,7 @@ fn options(builder: Builder, arguments: &str) -> (Options, String) {
 fn write(engine: &mut Engine, path: &str, content: &Value, keeps_time: bool) {
     let entry = match content {
         Value::Null => {
-            engine.files.remove(path);
+            engine.files.retain(|file, _| !is_within(file, path));
             return;
         }
         Value::String(text) => engine.blobs.file(text.as_bytes()),
@@ -321,7 +344,7 @@ pub fn play(case: &Value) -> Vec<String> {
             }
             _ => vec![String::new()],
         };
-        let (built, unknown) = engine.build(&text, &options);
+        let (built, unknown) = engine.build_named(&text, &file, &options);
         if !unknown.is_empty() {
             comparison.differences.push(format!("the shell does not know {unknown:?}"));
         }
@@ -383,7 +406,7 @@ fn change(engine: &mut Engine, change: &Value, arguments: &mut String) -> Result
             "remove" | "delete" => {
                 let one = value.as_str().into_iter();
                 for path in value.as_array().into_iter().flatten().filter_map(Value::as_str).chain(one) {
-                    engine.files.remove(path);
+                    write(engine, path, &Value::Null, false);
                 }
             }
             "chmod" => {

@@ -90,6 +90,8 @@ pub struct Mount {
     pub id: String,
     /// For secrets: the variable that gets the value.
     pub variable: String,
+    /// The owner, mode and size, as they are written. They are part of the cache's key.
+    pub attributes: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -415,6 +417,7 @@ fn mount(text: &str) -> Result<Mount, FlagError> {
         writable: false,
         id: String::new(),
         variable: String::new(),
+        attributes: String::new(),
     };
     let mut writable = None;
     for field in text.split(',') {
@@ -441,7 +444,8 @@ fn mount(text: &str) -> Result<Mount, FlagError> {
             "readwrite" | "rw" => writable = Some(value != "false"),
             "id" => mount.id = value,
             "env" => mount.variable = value,
-            "required" | "size" | "sharing" | "mode" | "uid" | "gid" => {}
+            "size" | "mode" | "uid" | "gid" => mount.attributes.push_str(field.trim()),
+            "required" | "sharing" => {}
             other => {
                 let known = ["type", "from", "source", "target", "readonly", "id", "required", "sharing", "mode"];
                 return Err((format!("unexpected key '{other}' in '{}'", field.trim()), nearest(other, known)));

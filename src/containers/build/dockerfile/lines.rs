@@ -5,6 +5,8 @@
 use super::words::{Lexer, Quotes, Variable};
 use super::{Fault, SPACES};
 
+const MAX_HEREDOCS: usize = 100;
+
 /// An instruction with its continued lines joined, before its arguments are read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Line {
@@ -69,6 +71,12 @@ pub fn read(text: &str, with_heredocs: bool) -> Result<Lines, Fault> {
             continued = more;
         }
         let mut heredocs = if with_heredocs { heredocs_of(&joined, directives.escape) } else { Vec::new() };
+        if heredocs.len() > MAX_HEREDOCS {
+            return Err(Fault::new(
+                number,
+                format!("too many heredocs in one instruction; the limit is {MAX_HEREDOCS}"),
+            ));
+        }
         for heredoc in &mut heredocs {
             loop {
                 let Some((raw, _)) = rest.next() else { return Err(Fault::new(number, "unterminated heredoc")) };

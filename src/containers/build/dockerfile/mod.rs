@@ -15,6 +15,7 @@ pub use instruction::{Command, Copy, Healthcheck, Instruction, Mount, MountKind,
 pub use lines::{Heredoc, heredoc};
 pub use words::{Lexer, Quotes, Variable};
 
+use super::limits::{MAX_LINES, check_text};
 use super::{Builder, Release};
 
 /// What separates words, besides quotes.
@@ -86,7 +87,22 @@ pub type Dialect = (Builder, Release);
 
 /// Reads a Dockerfile.
 pub fn parse(text: &str, dialect: Dialect) -> Result<Dockerfile, Fault> {
+    parse_named(text, "Dockerfile", dialect)
+}
+
+/// Reads a Dockerfile with another name. The classic builder has the name in one of its errors.
+pub fn parse_named(text: &str, name: &str, dialect: Dialect) -> Result<Dockerfile, Fault> {
+    if text.is_empty() {
+        return Err(match dialect.0 {
+            Builder::BuildKit => Fault::new(0, "the Dockerfile cannot be empty"),
+            Builder::Classic => Fault::new(0, format!("the Dockerfile ({name}) cannot be empty")),
+        });
+    }
+    check_text(text.len()).map_err(|message| Fault::new(0, message))?;
     let lines = lines::read(text, dialect.1 == Release::Current)?;
+    if let Some(line) = lines.lines.get(MAX_LINES) {
+        return Err(Fault::new(line.number, format!("too many instructions; the limit is {MAX_LINES}")));
+    }
     if lines.lines.is_empty() {
         return Err(Fault::new(0, "file with no instructions"));
     }

@@ -1,6 +1,8 @@
 //! The patterns of `${NAME#PATTERN}`, `${NAME%PATTERN}` and `${NAME/PATTERN/TEXT}`: `*` is any
 //! text and `?` any character.
 
+use crate::build::limits::Budget;
+
 /// Which end of a value is removed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Trim {
@@ -37,56 +39,53 @@ fn tokens(pattern: &str) -> Result<Vec<Token>, String> {
     Ok(tokens)
 }
 
-/// Whether the whole text matches. Takes time proportional to the product of both lengths.
-fn matches(tokens: &[Token], text: &[char]) -> bool {
-    let mut reached = vec![false; text.len() + 1];
-    reached[0] = true;
+/// The lengths of all beginnings of the text that match, in ascending order.
+fn matches(tokens: &[Token], text: &[char], budget: &Budget) -> Result<Vec<usize>, String> {
+    let mut reached = vec![0];
     for token in tokens {
-        match token {
-            Token::Any => {
-                let first = reached.iter().position(|reached| *reached).unwrap_or(reached.len());
-                reached[first..].fill(true);
-            }
+        let Some(&first) = reached.first() else { break };
+        reached = match token {
+            Token::Any => (first..=text.len()).collect(),
             Token::One | Token::Letter(_) => {
-                let fits = |letter: char| *token == Token::One || *token == Token::Letter(letter);
-                for at in (0..text.len()).rev() {
-                    reached[at + 1] = reached[at] && fits(text[at]);
-                }
-                reached[0] = false;
+                let fits = |letter: &char| *token == Token::One || *token == Token::Letter(*letter);
+                reached.into_iter().filter(|at| text.get(*at).is_some_and(fits)).map(|at| at + 1).collect()
             }
-        }
+        };
+        budget.expand(4 + reached.len())?;
     }
-    reached[text.len()]
+    Ok(reached)
 }
 
 /// Removes the shortest part that matches, or the longest if the pattern begins with a second `#`
 /// or `%`.
-pub fn trim(value: &str, word: &str, side: Trim) -> Result<String, String> {
+pub fn trim(value: &str, word: &str, side: Trim, budget: &Budget) -> Result<String, String> {
     let sign = if side == Trim::Beginning { '#' } else { '%' };
     let (longest, pattern) = word.strip_prefix(sign).map_or((false, word), |pattern| (true, pattern));
-    let tokens = tokens(pattern)?;
-    let letters: Vec<char> = value.chars().collect();
-    let part = |length: usize| match side {
-        Trim::Beginning => (&letters[..length], &letters[length..]),
-        Trim::End => (&letters[letters.len() - length..], &letters[..letters.len() - length]),
-    };
-    let fits = |length: &usize| matches(&tokens, part(*length).0);
-    let length = if longest { (0..=letters.len()).rev().find(fits) } else { (0..=letters.len()).find(fits) };
-    Ok(length.map_or_else(|| value.to_owned(), |length| part(length).1.iter().collect()))
+    let mut tokens = tokens(pattern)?;
+    let mut letters: Vec<char> = value.chars().collect();
+    if side == Trim::End {
+        tokens.reverse();
+        letters.reverse();
+    }
+    let lengths = matches(&tokens, &letters, budget)?;
+    let length = if longest { lengths.last() } else { lengths.first() };
+    let rest = letters[length.copied().unwrap_or(0)..].iter();
+    Ok(if side == Trim::End { rest.rev().collect() } else { rest.collect() })
 }
 
 /// Replaces the first part that matches, or all. A match is as long as possible.
-pub fn replace(value: &str, pattern: &str, with: &str, all: bool) -> Result<String, String> {
+pub fn replace(value: &str, pattern: &str, with: &str, all: bool, budget: &Budget) -> Result<String, String> {
     let tokens = tokens(pattern)?;
     let letters: Vec<char> = value.chars().collect();
     let mut replaced = String::new();
     let (mut at, mut done) = (0, false);
     while at < letters.len() {
-        let end = (at + 1..=letters.len()).rev().find(|end| !done && matches(&tokens, &letters[at..*end]));
-        match end {
-            Some(end) => {
+        let length = if done { None } else { matches(&tokens, &letters[at..], budget)?.pop() };
+        match length.filter(|length| *length > 0) {
+            Some(length) => {
+                budget.expand(with.len())?;
                 replaced.push_str(with);
-                at = end;
+                at += length;
                 done = !all;
             }
             None => {

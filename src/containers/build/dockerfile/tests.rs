@@ -51,7 +51,8 @@ fn errors_have_the_words_of_the_builder() {
     for (text, line, message) in [
         ("FROM a\nRUN b\nNOPE x", 3, "unknown instruction: NOPE"),
         ("# c\nRUN a", 2, "no build stage in current context"),
-        ("", 0, "file with no instructions"),
+        ("", 0, "the Dockerfile cannot be empty"),
+        ("# c\n\n", 0, "file with no instructions"),
         ("ARG a", 0, "dockerfile contains no stages to build"),
         ("FROM a b", 1, "FROM requires either one or three arguments"),
         ("FROM a AS 1", 1, "invalid name for build stage: \"1\", name can't start with a number or contain symbols"),
@@ -70,6 +71,8 @@ fn errors_have_the_words_of_the_builder() {
         assert_eq!((fault.line, fault.message.starts_with(message)), (line, true), "{text:?}: {}", fault.message);
     }
     assert_eq!(parse("FROM a\nCOPPY a b", NEW).expect_err("wrong").suggestion.as_deref(), Some("COPY"));
+    let empty = parse_named("", "Other", (Builder::Classic, Release::Docker20)).expect_err("empty");
+    assert_eq!(empty.message, "the Dockerfile (Other) cannot be empty");
     let old = parse("FROM a\nRUN <<EOF\necho 1\nEOF", (Builder::BuildKit, Release::Docker20)).expect_err("old");
     assert_eq!((old.line, old.message.as_str()), (3, "unknown instruction: ECHO"));
 }

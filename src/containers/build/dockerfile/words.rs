@@ -5,6 +5,10 @@ use std::iter::Peekable;
 use std::str::Chars;
 
 use super::pattern::{Trim, replace, trim};
+use crate::build::limits::Budget;
+
+/// The maximum depth of variables within variables: `${A:-${B:-x}}` has 2.
+const MAX_NESTING: usize = 64;
 
 /// What happens to quotes and escape characters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -41,19 +45,29 @@ pub type Variables<'a> = &'a dyn Fn(&str) -> Variable;
 impl Lexer {
     /// The text with its variables expanded.
     pub fn text(&self, text: &str, variables: Variables) -> Result<String, String> {
-        self.run(text, variables).map(|words| words.all)
+        self.text_within(text, variables, &Budget::default())
+    }
+
+    /// Like [`Lexer::text`], as a part of a build whose variables share one limit.
+    pub fn text_within(&self, text: &str, variables: Variables, budget: &Budget) -> Result<String, String> {
+        self.run(text, variables, budget, false).map(|words| words.all)
     }
 
     /// The words after the expansion: a variable can add several.
     pub fn words(&self, text: &str, variables: Variables) -> Result<Vec<String>, String> {
-        self.run(text, variables).map(Words::finish)
+        self.run(text, variables, &Budget::default(), true).map(Words::finish)
     }
 
-    fn run(&self, text: &str, variables: Variables) -> Result<Words, String> {
+    fn run(&self, text: &str, variables: Variables, budget: &Budget, splits: bool) -> Result<Words, String> {
         let keep_escapes = self.quotes == Quotes::Keep;
-        let mut reader = Reader { lexer: *self, rest: text.chars().peekable(), variables };
-        reader.until(None, keep_escapes).map_err(|error| format!("failed to process {text:?}: {error}"))
+        let mut reader = Reader { lexer: *self, rest: text.chars().peekable(), variables, budget, splits, depth: 0 };
+        reader.until(None, keep_escapes).map_err(|error| format!("failed to process {:?}: {error}", beginning(text)))
     }
+}
+
+/// As much of a text as an error message shows.
+fn beginning(text: &str) -> String {
+    text.char_indices().nth(200).map_or_else(|| text.to_owned(), |(end, _)| format!("{}...", &text[..end]))
 }
 
 /// The text so far, as a whole and as words.
@@ -93,6 +107,10 @@ struct Reader<'a> {
     lexer: Lexer,
     rest: Peekable<Chars<'a>>,
     variables: Variables<'a>,
+    budget: &'a Budget,
+    /// Whether the caller needs the words, and not only the whole text.
+    splits: bool,
+    depth: usize,
 }
 
 impl Reader<'_> {
@@ -106,7 +124,8 @@ impl Reader<'_> {
             }
             let quotes = self.lexer.quotes != Quotes::Ignore;
             match letter {
-                '$' => self.variable()?.chars().for_each(|letter| words.push(letter)),
+                '$' if self.splits => self.variable()?.chars().for_each(|letter| words.push(letter)),
+                '$' => words.all.push_str(&self.variable()?),
                 '\'' if quotes => words.push_quoted(&self.single_quoted()?),
                 '"' if quotes => words.push_quoted(&self.double_quoted(keep_escapes)?),
                 _ => {
@@ -185,10 +204,26 @@ impl Reader<'_> {
 
     /// Reads `$NAME` or `${NAME...}` with its modifier.
     fn variable(&mut self) -> Result<String, String> {
+        if self.depth == MAX_NESTING {
+            return Err(format!("variables are nested too deeply; the limit is {MAX_NESTING}"));
+        }
+        self.depth += 1;
+        let value = self.substitute()?;
+        self.depth -= 1;
+        Ok(value)
+    }
+
+    fn look_up(&self, name: &str) -> Result<Variable, String> {
+        let variable = (self.variables)(name);
+        self.budget.expand(if let Variable::Set(value) = &variable { value.len() } else { 0 })?;
+        Ok(variable)
+    }
+
+    fn substitute(&mut self) -> Result<String, String> {
         self.rest.next();
         if self.rest.peek() != Some(&'{') {
             let name = self.name();
-            return Ok(match (self.variables)(&name) {
+            return Ok(match self.look_up(&name)? {
                 _ if name.is_empty() => "$".to_owned(),
                 Variable::Set(value) => value,
                 Variable::Unknown => format!("${name}"),
@@ -202,7 +237,7 @@ impl Reader<'_> {
             Some(_) => {}
         }
         let name = self.name();
-        let (value, unknown) = match (self.variables)(&name) {
+        let (value, unknown) = match self.look_up(&name)? {
             Variable::Set(value) => (Some(value), false),
             Variable::Unset => (None, false),
             Variable::Unknown => (None, true),
@@ -235,8 +270,8 @@ impl Reader<'_> {
             '?' if !word.is_empty() => Err(format!("{name}: {word}")),
             '?' if empty_is_unset => Err(format!("{name}: is not allowed to be empty")),
             '?' => Err(format!("{name}: is not allowed to be unset")),
-            '#' => trim(&value, &word, Trim::Beginning),
-            _ => trim(&value, &word, Trim::End),
+            '#' => trim(&value, &word, Trim::Beginning, self.budget),
+            _ => trim(&value, &word, Trim::End, self.budget),
         }
     }
 
@@ -248,11 +283,12 @@ impl Reader<'_> {
         if unknown {
             return Ok(format!("${{{name}/{pattern}/{with}}}"));
         }
-        replace(&value.unwrap_or_default(), &pattern, &with, all)
+        replace(&value.unwrap_or_default(), &pattern, &with, all, self.budget)
     }
 
     fn missing(&mut self, error: String, what: &str) -> String {
-        if self.rest.peek().is_none() { format!("syntax error: missing {what}") } else { error }
+        let is_cut = self.rest.peek().is_none() && self.budget.expand(0).is_ok();
+        if is_cut { format!("syntax error: missing {what}") } else { error }
     }
 
     /// A name, a number, or a special parameter such as `$@`.
