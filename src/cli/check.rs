@@ -4,7 +4,7 @@ use clap::Args;
 use clustersim_base::words::count;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 
-use super::compose::ComposeOptions;
+use super::compose::{ComposeOptions, Selection};
 use super::{Outcome, print_errors, print_out};
 
 /// Check scenarios for errors without running them.
@@ -16,10 +16,12 @@ use super::{Outcome, print_errors, print_out};
 #[command(after_help = "\
 Exit status: 0 all scenarios are valid; 2 some are not.
 
-Example: sim check node-failure my.yaml --set duration=2m")]
+Examples:
+  sim check node-failure my.yaml --set duration=2m
+  sim check compose.yaml -f compose.prod.yaml --profile debug")]
 pub struct Check {
     /// Scenario files, names of shipped scenarios (see `sim list`), manifests, or Compose files.
-    #[arg(required = true)]
+    #[arg(required_unless_present = "files")]
     scenarios: Vec<String>,
     /// Change a field before checking: cluster.nodes[0].count=5. Can be repeated.
     #[arg(long, value_name = "PATH=VALUE")]
@@ -29,13 +31,19 @@ pub struct Check {
     verbose: bool,
     #[command(flatten)]
     plain: super::plain::PlainOptions,
+    #[command(flatten)]
+    compose: Selection,
 }
 
 impl Check {
     pub fn run(self) -> Outcome {
         let mut outcome = Outcome::Held;
+        let compose = ComposeOptions::from(self.compose);
+        if let Some(project) = compose.find(None).filter(|_| self.scenarios.is_empty()) {
+            return project.check(project.main_file());
+        }
         for name in &self.scenarios {
-            if let Some(project) = ComposeOptions::default().find(Some(name)) {
+            if let Some(project) = compose.find(Some(name)) {
                 if project.check(name) == Outcome::BadInput {
                     outcome = Outcome::BadInput;
                 }
@@ -43,6 +51,11 @@ impl Check {
             }
             match self.plain.load(name, &self.set) {
                 Ok(loaded) => {
+                    if let Err(error) = compose.unused() {
+                        eprintln!("error: {name}: {error}");
+                        outcome = Outcome::BadInput;
+                        continue;
+                    }
                     for warning in clustersim_scenario::warnings::lines(&loaded, self.verbose) {
                         print_out(&format!("warning: {warning}\n"));
                     }

@@ -18,10 +18,10 @@ pub const EXAMPLE: (&str, &str, &str) = (
     include_str!("compose.yaml"),
 );
 
-/// The options of `sim run` and `sim explain` for Compose files.
+/// The options that select the files and services of a Compose project.
 #[derive(Args, Clone, Default)]
 #[command(next_help_heading = "Compose files")]
-pub struct ComposeOptions {
+pub struct Selection {
     /// Merge this Compose file over those before it. Can be repeated. Without it, sim reads
     /// compose.override.yaml beside the file, as docker compose does.
     #[arg(long = "file", short, value_name = "FILE")]
@@ -32,6 +32,14 @@ pub struct ComposeOptions {
     /// Read the variables of this file instead of .env. Can be repeated.
     #[arg(long, value_name = "FILE")]
     env_file: Vec<String>,
+}
+
+/// The options of `sim run` and `sim explain` for Compose files.
+#[derive(Args, Clone, Default)]
+#[command(next_help_heading = "Compose files")]
+pub struct ComposeOptions {
+    #[command(flatten)]
+    selection: Selection,
     /// Kill the containers of a service at a time: 'db@30s'. Can be repeated.
     #[arg(long, value_name = "SERVICE@TIME")]
     kill: Vec<String>,
@@ -54,6 +62,12 @@ pub struct Common {
     pub colours: bool,
 }
 
+impl From<Selection> for ComposeOptions {
+    fn from(selection: Selection) -> ComposeOptions {
+        ComposeOptions { selection, kill: Vec::new() }
+    }
+}
+
 impl ComposeOptions {
     /// Finds the files of a Compose project. `None` if the argument is something else, such as a
     /// scenario.
@@ -70,7 +84,9 @@ impl ComposeOptions {
                 vec!["-".to_owned()]
             }
             Some(folder) if Path::new(folder).is_dir() => {
-                let env = std::fs::read_to_string(Path::new(folder).join(".env")).unwrap_or_default();
+                let env = self.selection.env_file.last().cloned().unwrap_or_else(|| format!("{folder}/.env"));
+                // A pipe can only be read once.
+                let env = if exists(&env) { compose::read_disk(&env).unwrap_or_default() } else { Vec::new() };
                 find::listed(folder, &env).unwrap_or_else(|| find::in_folder(folder, &exists))
             }
             Some(name) if !exists(name) && name == EXAMPLE.0 => {
@@ -78,11 +94,13 @@ impl ComposeOptions {
                 vec![format!("{name}.yaml")]
             }
             Some(file) if !exists(file) => return None,
-            Some(file) if !std::fs::read(file).is_ok_and(|bytes| compose::is_project(file, &bytes)) => return None,
-            Some(file) if self.files.is_empty() => find::with_override(file, &exists),
+            Some(file) if !compose::read_disk(file).is_ok_and(|bytes| compose::is_project(file, &bytes)) => {
+                return None;
+            }
+            Some(file) if self.selection.files.is_empty() => find::with_override(file, &exists),
             Some(file) => vec![file.to_owned()],
         };
-        files.extend(self.files.iter().cloned());
+        files.extend(self.selection.files.iter().cloned());
         (!files.is_empty()).then(|| Found { files, input, options: self.clone() })
     }
 
@@ -90,9 +108,9 @@ impl ComposeOptions {
     /// been found, so that a missing Compose file is reported as missing.
     pub fn unused(&self) -> Result<(), String> {
         let given = [
-            ("--file", !self.files.is_empty()),
-            ("--profile", !self.profile.is_empty()),
-            ("--env-file", !self.env_file.is_empty()),
+            ("--file", !self.selection.files.is_empty()),
+            ("--profile", !self.selection.profile.is_empty()),
+            ("--env-file", !self.selection.env_file.is_empty()),
             ("--kill", !self.kill.is_empty()),
         ];
         match given.iter().find(|(_, is_given)| *is_given) {
@@ -103,6 +121,10 @@ impl ComposeOptions {
 }
 
 impl Found {
+    pub fn main_file(&self) -> &str {
+        &self.files[0]
+    }
+
     fn load(&self) -> Result<Project, Vec<clustersim_manifest::InputError>> {
         let main = Path::new(&self.files[0]);
         let folder = main.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -113,12 +135,12 @@ impl Found {
         let request = Request {
             files: self.files.clone(),
             folder_name: folder_name.unwrap_or_default(),
-            env_files: self.options.env_file.clone(),
-            profiles: self.options.profile.clone(),
+            env_files: self.options.selection.env_file.clone(),
+            profiles: self.options.selection.profile.clone(),
         };
         let read = |file: &str| match &self.input {
             Some(input) if file == self.files[0] => Ok(input.clone()),
-            _ => std::fs::read(file),
+            _ => compose::read_disk(file),
         };
         compose::load(&request, &read, &shell_variable)
     }

@@ -1,21 +1,24 @@
-//! Checks that a project makes sense as a whole: references to what is not there, cycles, and names
-//! or ports that two containers can't share. The errors have Docker Compose's words.
+//! Checks that a project makes sense as a whole: references to what is not there, settings that
+//! exclude each other, cycles, and names that two containers can't share. The errors have Docker
+//! Compose's words.
 
-use clustersim_base::SortedMap;
-use clustersim_manifest::{Entry, Errors, InputError, Node, Path};
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_manifest::{Entry, Errors, InputError, Node, Path, Value};
 
-use super::ports::Port;
+use super::limits::MAX_CONTAINERS;
+use super::merge::{as_map, names_as_map};
 use super::project::{Disabled, Service};
-use super::tree::{entries, items, scalar, wrong};
+use super::tree::{entries, entries_at, items_at, scalar, wrong};
+use super::units;
 use super::volumes::{self, Source};
 
-/// The sections with names that the user chooses.
-const NAMED: [&str; 5] = ["services", "networks", "volumes", "secrets", "configs"];
+/// The sections whose names have a limited set of characters.
+const NAMED: [&str; 4] = ["services", "volumes", "secrets", "configs"];
 
 /// Checks names and the settings of volumes, secrets and configs.
 pub fn resources(model: &Node, errors: &mut Errors) {
     for section in NAMED {
-        for entry in model.get(section).map(entries).unwrap_or_default() {
+        for entry in entries_at(model, section) {
             let is_plain = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
             if entry.key.is_empty() || !entry.key.chars().all(is_plain) {
                 let message = format!("additional properties '{}' not allowed", entry.key);
@@ -24,77 +27,158 @@ pub fn resources(model: &Node, errors: &mut Errors) {
             }
         }
     }
-    for (section, sources) in
-        [("secrets", &["file", "environment"][..]), ("configs", &["file", "environment", "content"])]
-    {
-        for entry in model.get(section).map(entries).unwrap_or_default() {
-            if !is_external(&entry.node) && sources.iter().all(|source| entry.node.get(source).is_none()) {
-                let message = format!("one of {} must be set", sources.join("|"));
+    for section in ["networks", "volumes", "secrets", "configs"] {
+        for entry in entries_at(model, section) {
+            if let Some(message) = contradiction(section, &entry.node) {
                 errors.push(wrong(entry.key_place, &Path::new(section).key(&entry.key), message));
             }
         }
     }
-    for section in ["networks", "volumes"] {
-        for entry in model.get(section).map(entries).unwrap_or_default() {
-            let other = ["driver", "driver_opts", "labels"].into_iter().find(|key| entry.node.get(key).is_some());
-            if let Some(other) = other.filter(|_| is_external(&entry.node)) {
-                let message = format!("conflicting parameters \"external\" and \"{other}\" specified");
-                errors.push(wrong(entry.key_place, &Path::new(section).key(&entry.key), message));
-            }
+}
+
+/// What is wrong with a network, a volume, a secret or a config.
+fn contradiction(section: &str, node: &Node) -> Option<String> {
+    if node.get("name").zip(node.at("external.name")).is_some_and(|(own, other)| own.value != other.value) {
+        return Some("name and external.name conflict; only use name".to_owned());
+    }
+    let sources: &[&str] = match section {
+        "secrets" => &["file", "environment"],
+        "configs" => &["file", "environment", "content"],
+        "volumes" if is_external(node) => {
+            let other = ["driver", "driver_opts", "labels"].into_iter().find(|key| node.get(key).is_some())?;
+            return Some(format!("conflicting parameters \"external\" and \"{other}\" specified"));
         }
+        _ => return None,
+    };
+    match sources.iter().filter(|source| node.get(source).is_some()).count() {
+        0 if !is_external(node) => Some(format!("one of {} must be set", sources.join("|"))),
+        0 | 1 => None,
+        _ => Some(format!("{} attributes are mutually exclusive", sources.join("|"))),
     }
 }
 
 /// Whether `up` expects that a network, volume, secret or config exists.
 pub fn is_external(node: &Node) -> bool {
-    node.get("external").is_some_and(|external| scalar(external) != "false")
+    node.get("external").is_some_and(|external| units::flag(&scalar(external)) != Ok(false))
 }
 
-/// Checks what a service refers to in other sections.
-pub fn references(model: &Node, service: &Entry, errors: &mut Errors) {
-    let path = Path::new("services").key(&service.key);
-    let mut refer = |section: &str, kind: &str, name: &str, node: &Node| {
-        let known = model.get(section).map(entries).unwrap_or_default();
-        if known.iter().all(|entry| entry.key != name) {
-            let message = format!("service \"{}\" refers to undefined {kind} {name}", service.key);
-            let error = wrong(node.place, &path, message);
-            errors.push(error.suggesting(name, known.iter().map(|entry| entry.key.as_str())));
+/// Reports a name that is not defined, with the nearest one that is.
+pub fn undefined(error: InputError, name: &str, known: &mut dyn Iterator<Item = &str>, errors: &mut Errors) {
+    /// Comparing two names takes quadratic time.
+    const MOST_COMPARED: usize = 500;
+    let known = known.take(if errors.is_full() { 0 } else { MOST_COMPARED }).filter(|known| known.len() <= 100);
+    errors.push(error.suggesting(name, known));
+}
+
+/// Checks what the services refer to in other sections, and their settings against each other.
+pub fn references(model: &Node, disabled: &[Disabled], errors: &mut Errors) {
+    let names = |section: &str| entries_at(model, section).iter().map(|entry| entry.key.as_str()).collect();
+    let [secrets, configs, models, volumes]: [SortedSet<&str>; 4] =
+        ["secrets", "configs", "models", "volumes"].map(names);
+    let is_active = |service: &&Entry| disabled.iter().all(|off| off.name != service.key);
+    for service in entries_at(model, "services").iter().filter(is_active) {
+        let path = Path::new("services").key(&service.key);
+        let mut refer = |known: &SortedSet<&str>, kind: &str, name: &str, node: &Node| {
+            if !known.contains(name) {
+                let message = format!("service \"{}\" refers to undefined {kind} {name}", service.key);
+                let error = wrong(node.get("source").unwrap_or(node).place, &path, message);
+                undefined(error, name, &mut known.iter().copied(), errors);
+            }
+        };
+        let of_build = service.node.get("build").map_or(&[][..], |build| items_at(build, "secrets"));
+        for (items, known, kind) in [
+            (items_at(&service.node, "secrets"), &secrets, "secret"),
+            (items_at(&service.node, "configs"), &configs, "config"),
+            (of_build, &secrets, "build secret"),
+        ] {
+            items.iter().for_each(|item| refer(known, kind, &scalar(item.get("source").unwrap_or(item)), item));
         }
-    };
-    for (section, kind) in [("secrets", "secret"), ("configs", "config")] {
-        for item in service.node.get(section).map(items).unwrap_or_default() {
-            refer(section, kind, &item.get("source").map_or_else(|| scalar(item), scalar), item);
+        if let Some(mut used) = service.node.get("models").cloned() {
+            names_as_map(&mut used, false);
+            entries(&used).iter().for_each(|entry| refer(&models, "model", &entry.key, &entry.node));
         }
-    }
-    for (index, item) in service.node.get("volumes").map(items).unwrap_or_default().iter().enumerate() {
-        match volumes::source(item) {
-            Ok(Source::Named(name)) => refer("volumes", "volume", &name, item),
-            Ok(Source::Other) => {}
-            Err(message) => {
-                return errors.push(wrong(item.place, &path.key("volumes").index(index), message));
+        for item in items_at(&service.node, "volumes") {
+            if let Ok(Source::Named(name)) = volumes::source(item) {
+                refer(&volumes, "volume", &name, item);
+            }
+        }
+        mounts(&service.node, &path, errors);
+        build(model, service, &path, errors);
+        for rule in service.node.get("develop").map_or(&[][..], |develop| items_at(develop, "watch")) {
+            let syncs = rule.get("action").is_some_and(|action| scalar(action).starts_with("sync"));
+            if syncs && rule.get("target").is_none_or(|target| scalar(target).is_empty()) {
+                let message = "target is required for non-rebuild actions".to_owned();
+                errors.push(wrong(rule.place, &path.join("develop.watch"), message));
             }
         }
     }
 }
 
-/// The maximum number of containers on a host.
-const MAX_CONTAINERS: u64 = 1000;
+/// A path in a container has one mount.
+fn mounts(service: &Node, path: &Path, errors: &mut Errors) {
+    let mut targets = SortedMap::new();
+    for key in ["tmpfs", "volumes"] {
+        for (index, item) in items_at(service, key).iter().enumerate() {
+            let target = match key {
+                "tmpfs" => scalar(item).split(':').next().unwrap_or_default().to_owned(),
+                _ => volumes::target(item),
+            };
+            let at = path.key(key).index(index);
+            if let Some(first) = targets.insert(target.clone(), at.clone()) {
+                let message = format!("target {target} already mounted as {}", first.as_str());
+                errors.push(wrong(item.get("target").unwrap_or(item).place, &at, message));
+            }
+        }
+    }
+}
+
+fn build(model: &Node, service: &Entry, path: &Path, errors: &mut Errors) {
+    let Some(build) = service.node.get("build").filter(|build| matches!(build.value, Value::Map(_))) else { return };
+    let (name, path) = (&service.key, path.key("build"));
+    let is_given = |key: &str| build.get(key).is_some_and(|node| !scalar(node).is_empty());
+    if is_given("dockerfile") && is_given("dockerfile_inline") {
+        let message = format!("service \"{name}\" declares mutually exclusive dockerfile and dockerfile_inline");
+        errors.push(wrong(build.place, &path, message));
+    }
+    let platforms = items_at(build, "platforms");
+    if let Some(platform) = service.node.get("platform").filter(|platform| !scalar(platform).is_empty())
+        && !platforms.is_empty()
+        && platforms.iter().all(|built| built.value != platform.value)
+    {
+        let message = format!("service.build.platforms MUST include service.platform \"{}\"", scalar(platform));
+        errors.push(wrong(platform.place, &path, message));
+    }
+    let Some(mut contexts) = build.get("additional_contexts").cloned() else { return };
+    as_map(&mut contexts, &['=']);
+    for Entry { key, node, .. } in entries(&contexts) {
+        let Some(other) = node.as_str().and_then(|context| context.strip_prefix("service:")) else { continue };
+        let kind = match model.get("services").and_then(|services| services.get(other)) {
+            None => "unknown",
+            Some(other) if other.get("build").is_none() => "non-buildable",
+            Some(_) => continue,
+        };
+        let message = format!("service \"{name}\" declares {kind} service \"{other}\" as additional contexts {key}");
+        errors.push(wrong(node.place, &path, message));
+    }
+}
 
 /// Checks the services that `up` starts, against each other.
 pub fn services(services: &[Service], disabled: &[Disabled], errors: &mut Errors) {
     let containers: u64 = services.iter().map(|service| u64::from(service.replicas)).sum();
     if containers > MAX_CONTAINERS {
         let message = format!("{containers} containers are more than the limit of {MAX_CONTAINERS}");
-        return errors.push(wrong(services[0].place, &Path::new("services"), message));
+        let largest = services.iter().max_by_key(|service| service.replicas).and_then(|service| service.place);
+        return errors.push(wrong(largest, &Path::new("services"), message));
     }
-    dependencies(services, disabled, errors);
+    let index: Index = services.iter().map(|service| (service.name.as_str(), service)).collect();
+    dependencies(&index, disabled, errors);
     let path = |service: &Service| Path::new("services").key(&service.name);
     for service in services {
         for need in service.conduct.iter().flat_map(|conduct| &conduct.needs) {
-            if services.iter().all(|other| other.name != need.service) {
+            if !index.contains_key(need.service.as_str()) {
                 let message = format!("service \"{}\" needs undefined service \"{}\"", service.name, need.service);
                 let error = wrong(service.place, &path(service).key("x-sim"), message);
-                errors.push(error.suggesting(&need.service, services.iter().map(|service| service.name.as_str())));
+                undefined(error, &need.service, &mut index.keys().copied(), errors);
             }
         }
     }
@@ -116,24 +200,6 @@ pub fn services(services: &[Service], disabled: &[Disabled], errors: &mut Errors
             errors.push(wrong(service.place, &at, message));
         }
     }
-    let mut taken: Vec<(&Port, &Service)> = Vec::new();
-    for service in services.iter().filter(|service| service.networks != ["host"] && service.replicas > 0) {
-        for port in &service.ports {
-            let again = taken.iter().find(|(other, _)| port.conflicts(other)).map(|(_, by)| by.name.as_str());
-            let own = (service.replicas > 1 && port.conflicts(port)).then_some(service.name.as_str());
-            if let Some(by) = again.or(own) {
-                let address = if port.host_ip.is_empty() { "0.0.0.0" } else { &port.host_ip };
-                let number = port.published.map_or(port.target, |(first, _)| first);
-                let by =
-                    if by == service.name { "another container of it".to_owned() } else { format!("service {by}") };
-                let message = format!(
-                    "Bind for {address}:{number} failed: port is already allocated, since {by} publishes it, too"
-                );
-                errors.push(wrong(service.place, &path(service).key("ports"), message));
-            }
-            taken.push((port, service));
-        }
-    }
 }
 
 fn is_container_name(name: &str) -> bool {
@@ -141,65 +207,54 @@ fn is_container_name(name: &str) -> bool {
     name.as_bytes().windows(2).any(|pair| pair[0].is_ascii_alphanumeric() && is_part(&pair[1]))
 }
 
-fn dependencies(services: &[Service], disabled: &[Disabled], errors: &mut Errors) {
+/// The services by name.
+type Index<'a> = SortedMap<&'a str, &'a Service>;
+
+fn dependencies(services: &Index, disabled: &[Disabled], errors: &mut Errors) {
     let before = errors.count();
-    for service in services {
+    let disabled: SortedMap<&str, &Disabled> = disabled.iter().map(|off| (off.name.as_str(), off)).collect();
+    for service in services.values() {
         for dependency in &service.depends_on {
-            let name = &dependency.service;
-            let off = disabled.iter().find(|service| service.name == *name);
-            if services.iter().any(|service| service.name == *name) || off.is_some() && !dependency.required {
+            let name = dependency.service.as_str();
+            let off = disabled.get(name);
+            if services.contains_key(name) || off.is_some() && !dependency.required {
                 continue;
             }
             let message = format!("service \"{}\" depends on undefined service \"{name}\"", service.name);
             let path = Path::new("services").key(&service.name).key("depends_on");
             let error = wrong(dependency.place, &path, message);
-            errors.push(match off {
-                Some(off) => error.expecting(format!("--profile {}", off.profiles.join(" or --profile "))),
-                None => error.suggesting(name, services.iter().map(|service| service.name.as_str())),
-            });
+            match off {
+                Some(off) => errors.push(error.expecting(format!("--profile {}", off.profiles.join(" or --profile ")))),
+                None => undefined(error, name, &mut services.keys().copied(), errors),
+            }
         }
     }
-    if errors.count() == before
-        && let Some(error) = cycle(services)
-    {
-        errors.push(error);
+    if errors.count() > before {
+        return;
+    }
+    let mut is_done = SortedMap::new();
+    if let Some(cycle) = services.keys().find_map(|name| follow(services, name, &mut Vec::new(), &mut is_done)) {
+        let message = format!("dependency cycle detected: {}", cycle.join(" -> "));
+        errors.push(wrong(services[cycle[0]].place, &Path::new("services").key(cycle[0]).key("depends_on"), message));
     }
 }
 
-/// Finds services that wait for each other.
-fn cycle(services: &[Service]) -> Option<InputError> {
-    let mut done: Vec<&str> = Vec::new();
-    for service in services {
-        let mut chain = Vec::new();
-        if let Some(cycle) = follow(services, service, &mut chain, &mut done) {
-            let message = format!("dependency cycle detected: {}", cycle.join(" -> "));
-            let first = services.iter().find(|service| service.name == cycle[0])?;
-            return Some(wrong(first.place, &Path::new("services").key(cycle[0]).key("depends_on"), message));
-        }
-    }
-    None
-}
-
+/// Finds services that wait for each other. `is_done` is false for those of the `chain`.
 fn follow<'a>(
-    services: &'a [Service],
-    service: &'a Service,
+    services: &Index<'a>,
+    name: &'a str,
     chain: &mut Vec<&'a str>,
-    done: &mut Vec<&'a str>,
+    is_done: &mut SortedMap<&'a str, bool>,
 ) -> Option<Vec<&'a str>> {
-    if done.contains(&service.name.as_str()) {
-        return None;
-    }
-    if let Some(index) = chain.iter().position(|name| *name == service.name) {
-        return Some(chain[index..].iter().copied().chain([service.name.as_str()]).collect());
-    }
-    chain.push(&service.name);
-    for dependency in &service.depends_on {
-        let next = services.iter().find(|service| service.name == dependency.service);
-        if let Some(cycle) = next.and_then(|next| follow(services, next, chain, done)) {
-            return Some(cycle);
-        }
-    }
+    match is_done.get(name) {
+        Some(true) => return None,
+        Some(false) => return Some(chain.iter().copied().skip_while(|link| *link != name).chain([name]).collect()),
+        None => is_done.insert(name, false),
+    };
+    chain.push(name);
+    let mut needed = services.get(name).into_iter().flat_map(|service| &service.depends_on);
+    let cycle = needed.find_map(|dependency| follow(services, &dependency.service, chain, is_done));
     chain.pop();
-    done.push(&service.name);
-    None
+    is_done.insert(name, true);
+    cycle
 }

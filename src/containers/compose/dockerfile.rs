@@ -55,7 +55,7 @@ fn of_target(file: &Dockerfile, target: &str, timings: Option<&HealthCheck>) -> 
         match file.stages[..at].iter().rposition(|earlier| earlier.name == stage.base.to_lowercase()) {
             Some(earlier) => at = earlier,
             // Official images have no health check. Those of others are unknown.
-            None if is_official(&stage.base) && !stage.base.contains('$') => return Some(Health::Off),
+            None if is_official(&stage.base) && !stage.base.contains(['$', '%']) => return Some(Health::Off),
             None => return None,
         }
     }

@@ -1,29 +1,61 @@
 //! Files of variables: `.env`, `--env-file` and the `env_file` of services.
+//!
+//! The syntax is that of compose-go's package `dotenv`. Unlike Docker Compose's errors, ours don't
+//! quote the line, since it may be a part of a secret.
 
 use clustersim_base::SortedMap;
+use clustersim_manifest::{InputError, Place};
 
+use super::limits::Budget;
 use super::template::{self, Lookup, TemplateError};
 
 /// Variables by name.
 pub type Variables = SortedMap<String, String>;
 
+/// The key `format` of an `env_file`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Format {
+    /// With quotes, comments after values, and variables.
+    Usual,
+    /// As `docker run --env-file` reads it: the value is the rest of the line.
+    Raw,
+}
+
 /// Reads a file of variables. Values can refer to other variables: first to those of `environment`,
-/// which also gives the value of names without one, then to lines above, then to `earlier` files.
-/// An error has the line and the reason.
-pub fn parse(text: &str, environment: &mut Lookup, earlier: &Variables) -> Result<Variables, (u32, String)> {
-    let mut reader = Reader { text, at: 0, found: Variables::new(), earlier };
+/// which also gives the value of names without one, then to lines above.
+pub fn parse(
+    (file, bytes): (&str, &[u8]),
+    format: Format,
+    environment: &mut Lookup,
+    budget: &Budget,
+) -> Result<Variables, InputError> {
+    let text = match clustersim_manifest::text(file, bytes) {
+        Ok(text) => text,
+        // Docker Compose passes other bytes on, for example Latin-1 in a comment.
+        Err(_) if format == Format::Usual => String::from_utf8_lossy(bytes),
+        Err(error) => return Err(error),
+    };
+    let mut reader = Reader { text: &text, at: 0, found: Variables::new(), budget };
     while reader.skip_to_statement() {
-        let line = reader.line();
-        reader.statement(environment).map_err(|message| (line, message))?;
+        let read = budget.spend(1, 0).and_then(|()| match format {
+            Format::Usual => reader.statement(environment),
+            Format::Raw => reader.raw_statement(),
+        });
+        read.map_err(|message| InputError::new(file, Some(reader.place()), "", message))?;
     }
     Ok(reader.found)
 }
 
 struct Reader<'a> {
     text: &'a str,
+    /// After an error, this is its position.
     at: usize,
     found: Variables,
-    earlier: &'a Variables,
+    budget: &'a Budget,
+}
+
+fn is_blank(letter: char) -> bool {
+    matches!(letter, ' ' | '\t' | '\x0b' | '\x0c' | '\r' | '\u{85}' | '\u{a0}')
 }
 
 impl<'a> Reader<'a> {
@@ -31,135 +63,159 @@ impl<'a> Reader<'a> {
         &self.text[self.at..]
     }
 
-    fn line(&self) -> u32 {
-        self.text[..self.at].matches('\n').count() as u32 + 1
+    fn place(&self) -> Place {
+        let before = &self.text[..self.at];
+        let column = before.chars().rev().take_while(|letter| *letter != '\n').count();
+        Place { line: before.matches('\n').count() as u32 + 1, column: column as u32 + 1 }
     }
 
-    fn end_of_line(&self) -> usize {
-        self.rest().find('\n').map_or(self.text.len(), |length| self.at + length)
+    fn rest_of_line(&self) -> &'a str {
+        self.rest().split('\n').next().unwrap_or_default()
+    }
+
+    fn skip(&mut self, is_skipped: fn(char) -> bool) {
+        self.at = self.text.len() - self.rest().trim_start_matches(is_skipped).len();
     }
 
     /// Skips blank space and comments. Returns false at the end of the file.
     fn skip_to_statement(&mut self) -> bool {
         loop {
-            let rest = self.rest();
-            self.at += rest.len() - rest.trim_start().len();
+            self.skip(char::is_whitespace);
             if !self.rest().starts_with('#') {
                 return self.at < self.text.len();
             }
-            self.at = self.end_of_line();
+            self.at += self.rest_of_line().len();
         }
     }
 
-    fn statement(&mut self, environment: &mut Lookup) -> Result<(), String> {
-        if let Some(after) = self.rest().strip_prefix("export").filter(|after| after.starts_with([' ', '\t'])) {
-            self.at = self.text.len() - after.trim_start_matches([' ', '\t']).len();
+    fn raw_statement(&mut self) -> Result<(), String> {
+        let line = self.rest_of_line();
+        let line = line.strip_suffix('\r').unwrap_or(line);
+        let (name, value) = line.split_once('=').map_or((line, None), |(name, value)| (name, Some(value)));
+        if name.is_empty() {
+            return Err("no variable name on this line".to_owned());
         }
-        let line = &self.text[self.at..self.end_of_line()];
-        let Some(separator) = line.find(['=', ':']) else {
-            // A name alone takes its value from the environment.
-            let name = checked_name(line.split(" #").next().unwrap_or(line))?;
-            if let Some(value) = environment(name) {
-                self.found.insert(name.to_owned(), value);
+        if name.contains([' ', '\t']) {
+            return Err("the name of the variable contains whitespaces".to_owned());
+        }
+        self.found.extend(value.map(|value| (name.to_owned(), value.to_owned())));
+        self.at += line.len();
+        Ok(())
+    }
+
+    fn statement(&mut self, environment: &mut Lookup) -> Result<(), String> {
+        if self.rest().strip_prefix("export").is_some_and(|after| after.starts_with(char::is_whitespace)) {
+            self.at += "export".len();
+            self.skip(is_blank);
+        }
+        let rest = self.rest();
+        let is_part = |letter: char| letter.is_alphanumeric() || is_blank(letter) || "_.-[]".contains(letter);
+        let (name, after) = rest.split_at(rest.find(|letter| !is_part(letter)).unwrap_or(rest.len()));
+        let separator = after.chars().next();
+        if let Some(letter) = separator.filter(|letter| !matches!(letter, '=' | ':' | '\n')) {
+            self.at += name.len();
+            return Err(format!("unexpected character {:?} in variable name", letter.to_string()));
+        }
+        let name = name.trim_end();
+        // A last line without a separator and a line end is a value without a name.
+        if separator.is_some() && name.contains(' ') {
+            return Err("key cannot contain a space".to_owned());
+        }
+        self.at = self.text.len() - after.len();
+        let value = match separator {
+            None | Some('\n') => environment(name),
+            Some(_) => {
+                self.at += 1;
+                self.skip(is_blank);
+                Some(self.value(environment)?)
             }
-            self.at = self.end_of_line();
-            return Ok(());
         };
-        let name = checked_name(&line[..separator])?.to_owned();
-        let value = &line[separator + 1..];
-        self.at += separator + 1 + value.len() - value.trim_start().len();
-        let value = self.value(environment)?;
-        self.found.insert(name, value);
+        self.budget.spend(0, value.as_ref().map_or(0, String::len))?;
+        self.found.extend(value.map(|value| (name.to_owned(), value)));
         Ok(())
     }
 
     fn value(&mut self, environment: &mut Lookup) -> Result<String, String> {
         let rest = self.rest();
-        match rest.chars().next() {
+        let (value, length) = match rest.chars().next() {
             Some(quote @ ('"' | '\'')) => {
-                let inside = &rest[1..];
-                let length = closing_quote(inside, quote)
-                    .ok_or_else(|| format!("unterminated quoted value {}", inside.lines().next().unwrap_or("")))?;
-                self.at += length + 2;
-                let inside = &inside[..length];
-                if quote == '\'' { Ok(inside.to_owned()) } else { self.expand(&unescaped(inside), environment) }
+                let (inside, length) = quoted(&rest[1..], quote).ok_or("unterminated quoted value")?;
+                (if quote == '"' { self.expand(&inside, environment)? } else { inside }, length + 2)
             }
             _ => {
-                let end = self.end_of_line();
-                let line = &self.text[self.at..end];
-                self.at = end;
-                // A comment begins with a number sign after blank space.
-                let comment = line.match_indices('#').map(|(index, _)| index);
-                let ends = comment.into_iter().find(|&index| index == 0 || line[..index].ends_with([' ', '\t']));
-                self.expand(line[..ends.unwrap_or(line.len())].trim(), environment)
+                let line = self.rest_of_line();
+                // Only a space before a number sign begins a comment.
+                (self.expand(line.split(" #").next().unwrap_or(line).trim_end(), environment)?, line.len())
             }
-        }
+        };
+        self.at += length;
+        Ok(value)
     }
 
     /// Replaces the variables of a value.
     fn expand(&self, text: &str, environment: &mut Lookup) -> Result<String, String> {
-        let mut lookup =
-            |name: &str| environment(name).or_else(|| self.found.get(name).or(self.earlier.get(name)).cloned());
-        template::substitute(text, &mut lookup, &mut |_| {}).map_err(|error| match error {
-            TemplateError::Malformed => format!("invalid template: {text}"),
-            TemplateError::Missing(name, message) => {
-                format!("required variable {name} is missing a value: {message}")
+        let mut lookup = |name: &str| environment(name).or_else(|| self.found.get(name).cloned());
+        match template::substitute(text, &mut lookup, &mut |_| {}, self.budget) {
+            Ok(filled) => Ok(filled.text),
+            Err(TemplateError::Malformed) => {
+                Err("invalid template. You may need to escape any $ with another $, or use single quotes".to_owned())
             }
-        })
+            Err(TemplateError::Refused(message)) => Err(message),
+        }
     }
 }
 
-fn checked_name(text: &str) -> Result<&str, String> {
-    let name = text.trim();
-    if name.contains([' ', '\t']) {
-        return Err("key cannot contain a space".to_owned());
-    }
-    match name.chars().find(|letter| !letter.is_alphanumeric() && !matches!(letter, '_' | '.' | '-' | '[' | ']')) {
-        Some(letter) => Err(format!("unexpected character {letter:?} in variable name {name:?}")),
-        None if name.is_empty() => Err("a variable has no name".to_owned()),
-        None => Ok(name),
-    }
-}
-
-fn closing_quote(text: &str, quote: char) -> Option<usize> {
-    let mut escaped = false;
-    text.char_indices().find_map(|(index, letter)| {
-        let ends = letter == quote && !escaped;
-        escaped = letter == '\\' && !escaped;
-        ends.then_some(index)
-    })
-}
-
-/// Resolves the escape sequences of a text in double quotes. An escaped dollar sign is doubled, so
-/// that no variable begins there.
-fn unescaped(text: &str) -> String {
-    let mut result = String::with_capacity(text.len());
-    let mut letters = text.chars();
-    while let Some(letter) = letters.next() {
+/// The text up to the closing quote with its escape sequences resolved, and its length in the file.
+/// An escaped dollar sign is doubled, so that no variable begins there.
+fn quoted(text: &str, quote: char) -> Option<(String, usize)> {
+    const ESCAPES: [(char, &str); 9] = [
+        ('a', "\x07"),
+        ('b', "\x08"),
+        ('f', "\x0c"),
+        ('n', "\n"),
+        ('r', "\r"),
+        ('t', "\t"),
+        ('v', "\x0b"),
+        ('$', "$$"),
+        ('\\', "\\"),
+    ];
+    let mut result = String::new();
+    let mut letters = text.char_indices();
+    loop {
+        let (index, letter) = letters.next()?;
+        if letter == quote {
+            return Some((result, index));
+        }
         if letter != '\\' {
             result.push(letter);
             continue;
         }
-        match letters.next() {
-            Some('n') => result.push('\n'),
-            Some('r') => result.push('\r'),
-            Some('t') => result.push('\t'),
-            Some('$') => result.push_str("$$"),
-            Some(escaped @ ('"' | '\\')) => result.push(escaped),
-            Some(other) => result.extend(['\\', other]),
-            None => result.push('\\'),
+        let (_, escaped) = letters.next()?;
+        let digits = text.get(index + 2..index + 5).filter(|digits| !digits.starts_with('+'));
+        let octal = digits.and_then(|digits| u8::from_str_radix(digits, 8).ok());
+        match (escaped, octal, ESCAPES.iter().find(|(known, _)| *known == escaped)) {
+            _ if escaped == quote => result.push(quote),
+            _ if quote == '\'' => result.extend(['\\', escaped]),
+            ('0', Some(byte), _) => {
+                result.push(char::from(byte));
+                letters.nth(2);
+            }
+            // Docker Compose drops the zero of an incomplete number.
+            ('0', None, _) => result.push('\\'),
+            (_, _, Some((_, meaning))) => result.push_str(meaning),
+            (_, _, None) => result.extend(['\\', escaped]),
         }
     }
-    result
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn of(text: &str) -> Result<Vec<(String, String)>, (u32, String)> {
+    fn of(text: &str) -> Result<Vec<(String, String)>, String> {
         let mut environment = |name: &str| (name == "SHELL_SET").then(|| "shell".to_owned());
-        parse(text, &mut environment, &Variables::new()).map(|found| found.into_iter().collect())
+        let found = parse((".env", text.as_bytes()), Format::Usual, &mut environment, &Budget::default());
+        found.map(|found| found.into_iter().collect()).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -184,10 +240,10 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_line() {
-        assert_eq!(of("A=1\nA B=1").unwrap_err(), (2, "key cannot contain a space".to_owned()));
-        assert_eq!(of("\n\nA=\"x").unwrap_err().0, 3);
-        assert_eq!(of("A='it'\"s\"").unwrap_err().1, "unexpected character '\"' in variable name \"\\\"s\\\"\"");
-        assert!(of("=x").is_err());
+    fn errors_name_the_place_and_quote_no_value() {
+        assert_eq!(of("A=1\nA B=1").unwrap_err(), ".env:2:1: key cannot contain a space");
+        assert_eq!(of("\n\nA=\"secret").unwrap_err(), ".env:3:3: unterminated quoted value");
+        assert_eq!(of("A=one\nsec/ret\n").unwrap_err(), ".env:2:4: unexpected character \"/\" in variable name");
+        assert!(!of("A=secret${").unwrap_err().contains("secret"));
     }
 }

@@ -31,16 +31,16 @@ impl Fields<'_> {
 
     /// A number, which may be written as text.
     pub fn whole<T: FromStr>(&mut self, key: &str) -> Option<T> {
-        self.parsed(key, |text| text.parse().map_err(|_| format!("parsing \"{text}\": invalid syntax")))
+        // Docker Compose drops the fraction of a number that is not written as text.
+        let is_number = self.node.get(key).is_some_and(|node| node.as_str().is_none());
+        self.parsed(key, |text| {
+            let digits = text.split_once('.').filter(|_| is_number).map_or(text, |(digits, _)| digits);
+            digits.parse().map_err(|_| format!("parsing \"{text}\": invalid syntax"))
+        })
     }
 
-    /// A boolean. As text, it may be one of the words of YAML 1.1.
     pub fn flag(&mut self, key: &str) -> Option<bool> {
-        self.parsed(key, |text| match text.to_lowercase().as_str() {
-            "true" | "yes" | "on" | "y" | "1" => Ok(true),
-            "false" | "no" | "off" | "n" | "0" => Ok(false),
-            _ => Err(format!("invalid boolean: {text}")),
-        })
+        self.parsed(key, units::flag)
     }
 
     /// Thousandths of a number such as `0.5`.

@@ -1,7 +1,8 @@
 //! Finds the files of a project as Docker Compose does: by their names, with an override beside
 //! them.
 
-use super::dotenv::{self, Variables};
+use super::dotenv::{self, Format};
+use super::limits::Budget;
 use super::sources::{folder_of, join};
 
 const NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
@@ -14,11 +15,11 @@ pub fn in_folder(folder: &str, exists: &dyn Fn(&str) -> bool) -> Vec<String> {
     main.map_or_else(Vec::new, |main| with_override(&main, exists))
 }
 
-/// The files that `COMPOSE_FILE` lists in `env`, which is the text of the folder's `.env`. They
-/// replace those of [`in_folder`].
-pub fn listed(folder: &str, env: &str) -> Option<Vec<String>> {
+/// The files that `COMPOSE_FILE` lists in `env`, which is the folder's `.env`. They replace
+/// those of [`in_folder`].
+pub fn listed(folder: &str, env: &[u8]) -> Option<Vec<String>> {
     let mut lookup = |_: &str| None::<String>;
-    let variables = dotenv::parse(env, &mut lookup, &Variables::new()).ok()?;
+    let variables = dotenv::parse((".env", env), Format::Usual, &mut lookup, &Budget::default()).ok()?;
     let list = variables.get("COMPOSE_FILE").filter(|list| !list.is_empty())?;
     let separator = variables.get("COMPOSE_PATH_SEPARATOR").filter(|text| !text.is_empty()).map_or(":", String::as_str);
     Some(list.split(separator).map(|file| join(folder, file)).collect())
@@ -50,8 +51,8 @@ mod tests {
 
     #[test]
     fn a_variable_can_list_the_files() {
-        assert_eq!(listed("shop", "COMPOSE_FILE=a.yml:b/c.yml\n").unwrap(), ["shop/a.yml", "shop/b/c.yml"]);
-        assert_eq!(listed(".", "COMPOSE_PATH_SEPARATOR=,\nCOMPOSE_FILE=a.yml,b.yml\n").unwrap(), ["a.yml", "b.yml"]);
-        assert_eq!(listed("shop", "A=1\n"), None);
+        assert_eq!(listed("shop", b"COMPOSE_FILE=a.yml:b/c.yml\n").unwrap(), ["shop/a.yml", "shop/b/c.yml"]);
+        assert_eq!(listed(".", b"COMPOSE_PATH_SEPARATOR=,\nCOMPOSE_FILE=a.yml,b.yml\n").unwrap(), ["a.yml", "b.yml"]);
+        assert_eq!(listed("shop", b"A=1\n"), None);
     }
 }

@@ -1,19 +1,27 @@
-//! The keys of a Compose file and the types of their values, as in Docker Compose 2.40
+//! The keys of a Compose file and the types of their values, as in Docker Compose 5.5
 //! (<https://github.com/compose-spec/compose-spec/blob/main/schema/compose-spec.json>).
 
 use super::shape::Shape::{self, *};
 use super::shape::{Key, key, required};
+use super::values;
 
-const ANYTHING: Shape = Any;
 const SCALAR: Shape = Scalar(false);
 const SCALAR_OR_NULL: Shape = Scalar(true);
 
+const FLAG: Shape = Read(&Flag, values::flag);
+const INTEGER: Shape = Read(&Whole, values::integer);
+const COUNT: Shape = Read(&Whole, values::count);
+const DURATION: Shape = Read(&Text, values::duration);
+
+const UNIQUE_TEXTS: Shape = Unique(&Text);
 const TEXT_OR_LIST: Shape = Either(&[Text, List(&Text)]);
 /// A program with its arguments: a line for a shell or a list.
-const COMMAND: Shape = Either(&[Null, Text, List(&Text)]);
+const COMMAND: Shape = Either(&[Null, Read(&Text, values::command), List(&Text)]);
 /// `{KEY: value}` or `[KEY=value]`.
 const MAP_OR_LIST: Shape = Either(&[Named(&SCALAR_OR_NULL), List(&Text)]);
-const OPTIONS: Shape = Named(&Either(&[Null, Number]));
+/// The same, where Docker Compose doesn't drop repeated items.
+const MAP_OR_SET: Shape = Either(&[Named(&SCALAR_OR_NULL), UNIQUE_TEXTS]);
+const HOSTS: Shape = Either(&[Read(&Named(&TEXT_OR_LIST), values::hosts), Unique(&Read(&Text, values::host))]);
 
 /// The whole file.
 pub const FILE: Shape = Map(&[
@@ -31,17 +39,18 @@ pub const FILE: Shape = Map(&[
 /// The section `include`.
 pub const INCLUDES: Shape = List(&INCLUDE);
 /// The key `extends` of a service.
-pub const EXTENDS: Shape = Either(&[Text, Map(&[required("service", Text), key("file", Text)])]);
+pub const EXTENDS: Shape = Either(&[Text, Open(&[required("service", Text), key("file", Text)])]);
 
 const INCLUDE: Shape =
-    Either(&[Text, Map(&[key("path", TEXT_OR_LIST), key("env_file", TEXT_OR_LIST), key("project_directory", Text)])]);
+    Either(&[Text, Open(&[key("path", PATHS), key("env_file", PATHS), key("project_directory", Text)])]);
+const PATHS: Shape = Either(&[Text, List(&Text), Null]);
 
 const MODEL: Shape =
-    Map(&[key("name", Text), required("model", Text), key("context_size", Whole), key("runtime_flags", List(&Text))]);
+    Map(&[key("name", Text), required("model", Text), key("context_size", Numeral), key("runtime_flags", List(&Text))]);
 
 const SERVICE: Shape = Map(&[
     key("annotations", MAP_OR_LIST),
-    key("attach", Flag),
+    key("attach", FLAG),
     key("blkio_config", BLKIO),
     key("build", Either(&[Text, BUILD])),
     key("cap_add", List(&Text)),
@@ -51,20 +60,20 @@ const SERVICE: Shape = Map(&[
     key("command", COMMAND),
     key("configs", List(&FILE_OF_SERVICE)),
     key("container_name", Text),
-    key("cpu_count", Whole),
-    key("cpu_percent", Whole),
-    key("cpu_period", Number),
-    key("cpu_quota", Number),
-    key("cpu_rt_period", Number),
-    key("cpu_rt_runtime", Number),
-    key("cpu_shares", Number),
-    key("cpus", Number),
+    key("cpu_count", COUNT),
+    key("cpu_percent", Read(&Whole, values::within::<0, 100>)),
+    key("cpu_period", Read(&Number, values::integer)),
+    key("cpu_quota", Read(&Number, values::integer)),
+    key("cpu_rt_period", Read(&Number, values::integer)),
+    key("cpu_rt_runtime", Read(&Number, values::integer)),
+    key("cpu_shares", Read(&Number, values::integer)),
+    key("cpus", Read(&Number, values::number)),
     key("cpuset", Text),
     key("credential_spec", Map(&[key("config", Text), key("file", Text), key("registry", Text)])),
-    key("depends_on", Either(&[UNIQUE_TEXTS_FORM, Named(&DEPENDENCY)])),
+    key("depends_on", Either(&[UNIQUE_TEXTS, Named(&DEPENDENCY)])),
     key("deploy", Either(&[DEPLOY, Null])),
     key("develop", Either(&[Map(&[key("watch", List(&WATCH))]), Null])),
-    key("device_cgroup_rules", UNIQUE_TEXTS_FORM),
+    key("device_cgroup_rules", UNIQUE_TEXTS),
     key("devices", List(&DEVICE)),
     key("dns", TEXT_OR_LIST),
     key("dns_opt", List(&Text)),
@@ -72,73 +81,71 @@ const SERVICE: Shape = Map(&[
     key("domainname", Text),
     key("entrypoint", COMMAND),
     key("env_file", Either(&[Text, List(&ENV_FILE)])),
-    key("environment", MAP_OR_LIST),
-    key("expose", List(&SCALAR)),
+    key("environment", Either(&[Named(&SCALAR_OR_NULL), List(&Read(&Text, values::variable))])),
+    key("expose", List(&Whole)),
     key("extends", EXTENDS),
-    key("external_links", List(&Text)),
-    key("extra_hosts", Either(&[Named(&TEXT_OR_LIST_FORM), List(&Text)])),
+    key("external_links", UNIQUE_TEXTS),
+    key("extra_hosts", HOSTS),
     key("gpus", Either(&[Choice(&["all"]), List(&GPU)])),
-    key("group_add", List(&SCALAR)),
+    key("group_add", Unique(&Whole)),
     key("healthcheck", HEALTH_CHECK),
     key("hostname", Text),
     key("image", Text),
-    key("init", Flag),
+    key("init", FLAG),
     key("ipc", Text),
     key("isolation", Text),
     key("label_file", TEXT_OR_LIST),
     key("labels", MAP_OR_LIST),
     key("links", List(&Text)),
-    key("logging", Map(&[key("driver", Text), key("options", OPTIONS)])),
+    key("logging", Map(&[key("driver", Text), key("options", Named(&Either(&[Null, Number])))])),
     key("mac_address", Text),
-    key("mem_limit", Number),
-    key("mem_reservation", Whole),
-    key("mem_swappiness", Whole),
-    key("memswap_limit", Number),
-    key("models", Either(&[UNIQUE_TEXTS_FORM, Named(&MODEL_OF_SERVICE)])),
+    key("mem_limit", Read(&Number, values::size)),
+    key("mem_reservation", Read(&Whole, values::size)),
+    key("mem_swappiness", Read(&Whole, values::size)),
+    key("memswap_limit", Read(&Number, values::size)),
+    key("models", Either(&[UNIQUE_TEXTS, Named(&MODEL_OF_SERVICE)])),
     key("network_mode", Text),
-    key("networks", Either(&[UNIQUE_TEXTS_FORM, Named(&NETWORK_OF_SERVICE)])),
-    key("oom_kill_disable", Flag),
-    key("oom_score_adj", Whole),
+    key("networks", Either(&[UNIQUE_TEXTS, Named(&NETWORK_OF_SERVICE)])),
+    key("oom_kill_disable", FLAG),
+    key("oom_score_adj", Read(&Whole, values::within::<-1000, 1000>)),
     key("pid", Either(&[Text, Null])),
-    key("pids_limit", Number),
+    key("pids_limit", Read(&Number, values::integer)),
     key("platform", Text),
-    key("ports", List(&PORT)),
+    key("ports", List(&Read(&PORT, values::port))),
     key("post_start", List(&HOOK)),
+    key("pre_start", List(&PRE_START)),
     key("pre_stop", List(&HOOK)),
-    key("privileged", Flag),
+    key("privileged", FLAG),
     key("profiles", List(&Text)),
-    key("provider", Map(&[required("type", Text), key("options", Named(&ANYTHING))])),
-    key("pull_policy", Text),
+    key("provider", Map(&[required("type", Text), key("options", Named(&Either(&[SCALAR, List(&SCALAR)])))])),
+    key("pull_policy", Read(&Text, values::pull_policy)),
     key("pull_refresh_after", Text),
-    key("read_only", Flag),
+    key("read_only", FLAG),
     key("restart", Text),
     key("runtime", Text),
-    key("scale", Whole),
+    key("scale", COUNT),
     key("secrets", List(&FILE_OF_SERVICE)),
-    key("security_opt", List(&Text)),
-    key("shm_size", Number),
-    key("stdin_open", Flag),
-    key("stop_grace_period", Text),
+    key("security_opt", UNIQUE_TEXTS),
+    key("shm_size", Read(&Number, values::size)),
+    key("stdin_open", FLAG),
+    key("stop_grace_period", DURATION),
     key("stop_signal", Text),
-    key("storage_opt", Named(&ANYTHING)),
+    key("storage_opt", Named(&Text)),
     key("sysctls", MAP_OR_LIST),
     key("tmpfs", TEXT_OR_LIST),
-    key("tty", Flag),
+    key("tty", FLAG),
     key("ulimits", ULIMITS),
     key("use_api_socket", Boolean),
     key("user", Text),
     key("userns_mode", Text),
     key("uts", Text),
-    key("volumes", List(&VOLUME_OF_SERVICE)),
-    key("volumes_from", List(&Text)),
+    key("volumes", List(&Read(&VOLUME_OF_SERVICE, values::volume))),
+    key("volumes_from", UNIQUE_TEXTS),
     key("working_dir", Text),
 ]);
 
-const UNIQUE_TEXTS_FORM: Shape = Unique(&Text);
-const TEXT_OR_LIST_FORM: Shape = TEXT_OR_LIST;
-
 const BUILD: Shape = Map(&[
-    key("additional_contexts", MAP_OR_LIST),
+    key("additional_contexts", Either(&[Named(&Text), Unique(&Read(&Text, values::pair))])),
     key("args", MAP_OR_LIST),
     key("cache_from", List(&Text)),
     key("cache_to", List(&Text)),
@@ -146,39 +153,40 @@ const BUILD: Shape = Map(&[
     key("dockerfile", Text),
     key("dockerfile_inline", Text),
     key("entitlements", List(&Text)),
-    key("extra_hosts", Either(&[Named(&TEXT_OR_LIST_FORM), List(&Text)])),
+    key("extra_hosts", HOSTS),
     key("isolation", Text),
     key("labels", MAP_OR_LIST),
     key("network", Text),
-    key("no_cache", Flag),
+    key("no_cache", FLAG),
+    key("no_cache_filter", Either(&[Text, UNIQUE_TEXTS])),
     key("platforms", List(&Text)),
-    key("privileged", Flag),
-    key("provenance", Flag),
-    key("pull", Flag),
-    key("sbom", Flag),
+    key("privileged", FLAG),
+    key("provenance", Either(&[Text, Boolean])),
+    key("pull", FLAG),
+    key("sbom", Either(&[Text, Boolean])),
     key("secrets", List(&FILE_OF_SERVICE)),
-    key("shm_size", Whole),
-    key("ssh", MAP_OR_LIST),
+    key("shm_size", Read(&Whole, values::size)),
+    key("ssh", Either(&[Named(&SCALAR_OR_NULL), Unique(&Read(&Text, values::ssh_key))])),
     key("tags", List(&Text)),
     key("target", Text),
     key("ulimits", ULIMITS),
 ]);
 
-const BLKIO: Shape = Map(&[
+const BLKIO: Shape = Closed(&[
     key("device_read_bps", List(&BLKIO_LIMIT)),
     key("device_read_iops", List(&BLKIO_LIMIT)),
     key("device_write_bps", List(&BLKIO_LIMIT)),
     key("device_write_iops", List(&BLKIO_LIMIT)),
-    key("weight", Whole),
+    key("weight", Read(&Numeral, values::count)),
     key("weight_device", List(&BLKIO_WEIGHT)),
 ]);
-const BLKIO_LIMIT: Shape = Map(&[key("path", Text), key("rate", Whole)]);
-const BLKIO_WEIGHT: Shape = Map(&[key("path", Text), key("weight", Whole)]);
+const BLKIO_LIMIT: Shape = Closed(&[key("path", Text), key("rate", Read(&Whole, values::size))]);
+const BLKIO_WEIGHT: Shape = Closed(&[key("path", Text), key("weight", Read(&Numeral, values::count))]);
 
 const DEPENDENCY: Shape = Map(&[
     required("condition", Choice(&["service_started", "service_healthy", "service_completed_successfully"])),
     key("required", Boolean),
-    key("restart", Flag),
+    key("restart", FLAG),
 ]);
 
 const DEPLOY: Shape = Map(&[
@@ -186,68 +194,96 @@ const DEPLOY: Shape = Map(&[
     key("labels", MAP_OR_LIST),
     key("mode", Text),
     key("placement", Map(&PLACEMENT)),
-    key("replicas", Whole),
+    key("replicas", COUNT),
     key("resources", Map(&[key("limits", Map(&LIMITS)), key("reservations", Map(&RESERVATIONS))])),
     key(
         "restart_policy",
-        Map(&[key("condition", Text), key("delay", Text), key("max_attempts", Whole), key("window", Text)]),
+        Map(&[key("condition", Text), key("delay", DURATION), key("max_attempts", COUNT), key("window", DURATION)]),
     ),
     key("rollback_config", Map(&ROLL_OUT)),
     key("update_config", Map(&ROLL_OUT)),
 ]);
 const PLACEMENT: [Key; 3] = [
     key("constraints", List(&Text)),
-    key("max_replicas_per_node", Whole),
+    key("max_replicas_per_node", COUNT),
     key("preferences", List(&Map(&[key("spread", Text)]))),
 ];
-const LIMITS: [Key; 3] = [key("cpus", Number), key("memory", Text), key("pids", Whole)];
-const RESERVATIONS: [Key; 4] =
-    [key("cpus", Number), key("devices", List(&GPU)), key("generic_resources", List(&ANYTHING)), key("memory", Text)];
+const LIMITS: [Key; 3] =
+    [key("cpus", Read(&Number, values::number)), key("memory", Read(&Text, values::size)), key("pids", INTEGER)];
+const RESERVATIONS: [Key; 4] = [
+    key("cpus", Read(&Number, values::number)),
+    key("devices", List(&RESERVED_DEVICE)),
+    key("generic_resources", List(&GENERIC_RESOURCE)),
+    key("memory", Read(&Text, values::size)),
+];
 const ROLL_OUT: [Key; 6] = [
-    key("delay", Text),
+    key("delay", DURATION),
     key("failure_action", Text),
-    key("max_failure_ratio", Number),
-    key("monitor", Text),
+    key("max_failure_ratio", Read(&Number, values::number)),
+    key("monitor", DURATION),
     key("order", Choice(&["start-first", "stop-first"])),
-    key("parallelism", Whole),
+    key("parallelism", COUNT),
 ];
 
 const WATCH: Shape = Map(&[
     required("action", Choice(&["rebuild", "sync", "restart", "sync+restart", "sync+exec"])),
     key("exec", HOOK),
-    key("ignore", TEXT_OR_LIST),
-    key("include", TEXT_OR_LIST),
+    key("ignore", Either(&[Text, UNIQUE_TEXTS])),
+    key("include", Either(&[Text, UNIQUE_TEXTS])),
     key("initial_sync", Boolean),
-    required("path", Text),
+    required("path", Read(&Text, values::not_blank)),
     key("target", Text),
 ]);
 
-const DEVICE: Shape = Either(&[Text, Map(&[key("permissions", Text), required("source", Text), key("target", Text)])]);
-
-const GPU: Shape = Map(&[
-    key("capabilities", List(&Text)),
-    key("count", Whole),
-    key("device_ids", List(&Text)),
-    key("driver", Text),
-    key("options", MAP_OR_LIST),
+const DEVICE: Shape = Either(&[
+    Read(&Text, values::device),
+    Map(&[key("permissions", Text), required("source", Text), required("target", Text)]),
 ]);
 
-const ENV_FILE: Shape = Either(&[Text, Map(&[key("format", Text), required("path", Text), key("required", Flag)])]);
+const GPU: Shape = Read(&Open(&device_request(key("capabilities", UNIQUE_TEXTS))), values::device_request);
+const RESERVED_DEVICE: Shape =
+    Read(&Map(&device_request(required("capabilities", UNIQUE_TEXTS))), values::device_request);
+
+const fn device_request(capabilities: Key) -> [Key; 5] {
+    [
+        capabilities,
+        key("count", Read(&Whole, values::devices)),
+        key("device_ids", UNIQUE_TEXTS),
+        key("driver", Text),
+        key("options", MAP_OR_SET),
+    ]
+}
+
+const GENERIC_RESOURCE: Shape =
+    Map(&[key("discrete_resource_spec", Map(&[key("kind", Text), key("value", Read(&Number, values::integer))]))]);
+
+const ENV_FILE: Shape = Either(&[Text, Closed(&[key("format", Text), required("path", Text), key("required", FLAG)])]);
 
 const HEALTH_CHECK: Shape = Map(&[
-    key("disable", Flag),
-    key("interval", Text),
-    key("retries", Number),
-    key("start_interval", Text),
-    key("start_period", Text),
-    key("test", Either(&[Text, List(&Text)])),
-    key("timeout", Text),
+    key("disable", FLAG),
+    key("interval", DURATION),
+    key("retries", Read(&Number, values::count)),
+    key("start_interval", DURATION),
+    key("start_period", DURATION),
+    key("test", Either(&[Text, Read(&List(&Text), values::test)])),
+    key("timeout", DURATION),
 ]);
 
 const HOOK: Shape = Map(&[
     required("command", COMMAND),
-    key("environment", MAP_OR_LIST),
-    key("privileged", Flag),
+    key("environment", MAP_OR_SET),
+    key("privileged", FLAG),
+    key("user", Text),
+    key("working_dir", Text),
+]);
+
+/// A hook that runs in a container of its own, before those of the service start.
+const PRE_START: Shape = Map(&[
+    key("command", COMMAND),
+    key("environment", MAP_OR_SET),
+    key("image", Text),
+    key("per_replica", FLAG),
+    key("privileged", FLAG),
     key("user", Text),
     key("working_dir", Text),
 ]);
@@ -256,15 +292,15 @@ const MODEL_OF_SERVICE: Shape = Either(&[Map(&[key("endpoint_var", Text), key("m
 
 const NETWORK_OF_SERVICE: Shape = Either(&[
     Map(&[
-        key("aliases", UNIQUE_TEXTS_FORM),
-        key("driver_opts", OPTIONS),
-        key("gw_priority", Number),
+        key("aliases", List(&Text)),
+        key("driver_opts", Named(&Number)),
+        key("gw_priority", Numeral),
         key("interface_name", Text),
         key("ipv4_address", Text),
         key("ipv6_address", Text),
-        key("link_local_ips", UNIQUE_TEXTS_FORM),
+        key("link_local_ips", List(&Text)),
         key("mac_address", Text),
-        key("priority", Number),
+        key("priority", Numeral),
     ]),
     Null,
 ]);
@@ -273,22 +309,28 @@ const PORT: Shape = Either(&[
     Number,
     Map(&[
         key("app_protocol", Text),
-        key("host_ip", Text),
+        key("host_ip", Read(&Text, values::address)),
         key("mode", Text),
         key("name", Text),
         key("protocol", Text),
         key("published", Whole),
-        key("target", Whole),
+        key("target", COUNT),
     ]),
 ]);
 
 /// A config or secret that a service uses.
 const FILE_OF_SERVICE: Shape = Either(&[
     Text,
-    Map(&[key("gid", Text), key("mode", Number), key("source", Text), key("target", Text), key("uid", Text)]),
+    Map(&[
+        key("gid", Text),
+        key("mode", Read(&Whole, values::mode)),
+        key("source", Text),
+        key("target", Text),
+        key("uid", Text),
+    ]),
 ]);
 
-const ULIMITS: Shape = Named(&Either(&[Whole, Map(&[required("hard", Whole), required("soft", Whole)])]));
+const ULIMITS: Shape = Named(&Either(&[INTEGER, Map(&[required("hard", INTEGER), required("soft", INTEGER)])]));
 
 const VOLUME_OF_SERVICE: Shape = Either(&[
     Text,
@@ -296,7 +338,7 @@ const VOLUME_OF_SERVICE: Shape = Either(&[
         key(
             "bind",
             Map(&[
-                key("create_host_path", Flag),
+                key("create_host_path", FLAG),
                 key("propagation", Text),
                 key("recursive", Choice(&["enabled", "disabled", "writable", "readonly"])),
                 key("selinux", Choice(&["z", "Z"])),
@@ -304,26 +346,26 @@ const VOLUME_OF_SERVICE: Shape = Either(&[
         ),
         key("consistency", Text),
         key("image", Map(&[key("subpath", Text)])),
-        key("read_only", Flag),
+        key("read_only", FLAG),
         key("source", Text),
         key("target", Text),
-        key("tmpfs", Map(&[key("mode", Number), key("size", Whole)])),
+        key("tmpfs", Map(&[key("mode", Read(&Numeral, values::count)), key("size", Read(&Whole, values::size))])),
         required("type", Choice(&["bind", "volume", "tmpfs", "cluster", "npipe", "image"])),
-        key("volume", Map(&[key("labels", MAP_OR_LIST), key("nocopy", Flag), key("subpath", Text)])),
+        key("volume", Map(&[key("labels", MAP_OR_SET), key("nocopy", FLAG), key("subpath", Text)])),
     ]),
 ]);
 
-const EXTERNAL: Shape = Either(&[Flag, Map(&[key("name", Text)])]);
+const EXTERNAL: Shape = Either(&[FLAG, Map(&[key("name", Text)])]);
 
 const NETWORK: Shape = Either(&[
     Map(&[
-        key("attachable", Flag),
+        key("attachable", FLAG),
         key("driver", Text),
-        key("driver_opts", OPTIONS),
-        key("enable_ipv4", Flag),
-        key("enable_ipv6", Flag),
+        key("driver_opts", Named(&Number)),
+        key("enable_ipv4", FLAG),
+        key("enable_ipv6", FLAG),
         key("external", EXTERNAL),
-        key("internal", Flag),
+        key("internal", FLAG),
         key(
             "ipam",
             Map(&[
@@ -349,9 +391,9 @@ const NETWORK: Shape = Either(&[
 const VOLUME: Shape = Either(&[
     Map(&[
         key("driver", Text),
-        key("driver_opts", OPTIONS),
+        key("driver_opts", Named(&Number)),
         key("external", EXTERNAL),
-        key("labels", MAP_OR_LIST),
+        key("labels", MAP_OR_SET),
         key("name", Text),
     ]),
     Null,
@@ -359,11 +401,11 @@ const VOLUME: Shape = Either(&[
 
 const SECRET: Shape = Map(&[
     key("driver", Text),
-    key("driver_opts", OPTIONS),
+    key("driver_opts", Named(&Number)),
     key("environment", Text),
     key("external", EXTERNAL),
     key("file", Text),
-    key("labels", MAP_OR_LIST),
+    key("labels", MAP_OR_SET),
     key("name", Text),
     key("template_driver", Text),
 ]);
@@ -373,7 +415,7 @@ const CONFIG: Shape = Map(&[
     key("environment", Text),
     key("external", EXTERNAL),
     key("file", Text),
-    key("labels", MAP_OR_LIST),
+    key("labels", MAP_OR_SET),
     key("name", Text),
     key("template_driver", Text),
 ]);

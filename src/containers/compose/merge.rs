@@ -2,10 +2,11 @@
 //! specification (<https://github.com/compose-spec/compose-spec/blob/main/13-merge.md>): maps are
 //! merged, lists are joined, other values are replaced.
 
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{Entry, InputError, Node, Path, Value};
 
 use super::ports;
-use super::tree::{entries, items, put, scalar, text, wrong};
+use super::tree::{get_mut, index_of, items, put, scalar, text, wrong};
 use super::volumes;
 
 /// Merges a whole file into the files before it.
@@ -13,9 +14,9 @@ pub fn files(base: &mut Node, over: Node) -> Result<(), InputError> {
     merge(base, over, &Path::default(), &[])
 }
 
-/// Merges a service into the one that it extends, or into the same one of an earlier file.
-pub fn services(base: &mut Node, over: Node, path: &Path) -> Result<(), InputError> {
-    merge(base, over, path, &["services", "*"])
+/// Merges a service, a network or the like into the one that it extends or that was included.
+pub fn resource(base: &mut Node, over: Node, section: &str, name: &str) -> Result<(), InputError> {
+    merge(base, over, &Path::new(section).key(name), &[section, "*"])
 }
 
 /// How the two values of a key are merged where the general rule does not apply.
@@ -23,6 +24,8 @@ enum Rule {
     /// Maps are merged, lists joined, other values replaced.
     General,
     Replace,
+    /// A value that can be a map or a scalar: two maps are merged, other values replaced.
+    MapOrScalar,
     /// Both become maps: `[KEY=value]` and `{KEY: value}` are the same.
     Map,
     /// Both become lists.
@@ -40,11 +43,12 @@ fn rule(path: &[&str]) -> Rule {
     match path {
         ["services", "*", "command" | "entrypoint"] | ["services", "*", "healthcheck", "test"] => Rule::Replace,
         ["services", "*", "annotations" | "environment" | "extra_hosts" | "labels" | "sysctls"]
-        | ["services", "*", "build", "additional_contexts" | "args" | "extra_hosts" | "labels"]
+        | ["services", "*", "build", "additional_contexts" | "args" | "extra_hosts" | "labels" | "ssh"]
         | ["services", "*", "deploy", "labels"]
         | ["networks" | "volumes", "*", "labels"] => Rule::Map,
         ["services", "*", "dns" | "dns_search" | "env_file" | "label_file" | "tmpfs"] => Rule::List,
         ["services", "*", "depends_on" | "networks" | "models"] => Rule::Names,
+        ["services", "*", "ulimits", _] | ["services", "*", "gpus"] | [_, "*", "external"] => Rule::MapOrScalar,
         ["services", "*", "build"] => Rule::Build,
         ["services", "*", "logging"] => Rule::Logging,
         _ => Rule::General,
@@ -63,8 +67,14 @@ fn merge(base: &mut Node, mut over: Node, path: &Path, pattern: &[&str]) -> Resu
             return Ok(());
         }
         Rule::Map => {
-            as_map(base);
-            as_map(&mut over);
+            let separators: &[char] = if pattern.last() == Some(&"extra_hosts") { &['=', ':'] } else { &['='] };
+            as_map(base, separators);
+            as_map(&mut over, separators);
+        }
+        Rule::MapOrScalar if base.type_name() == over.type_name() => {}
+        Rule::MapOrScalar => {
+            *base = over;
+            return Ok(());
         }
         Rule::List => {
             as_list(base);
@@ -89,23 +99,26 @@ fn merge(base: &mut Node, mut over: Node, path: &Path, pattern: &[&str]) -> Resu
     }
     match (&mut base.value, over.value) {
         (Value::Map(into), Value::Map(added)) => {
+            let known = index_of(into);
             for entry in added {
-                let Some(old) = into.iter_mut().find(|old| old.key == entry.key) else {
+                let Some(old) = known.get(&entry.key).map(|index| &mut into[*index]) else {
                     into.push(entry);
                     continue;
                 };
-                if entry.key.starts_with("x-") {
+                let chosen = matches!(pattern, ["services" | "networks" | "volumes" | "secrets" | "configs"]);
+                if entry.key.starts_with("x-") && !chosen {
                     *old = entry;
                     continue;
                 }
-                let chosen = matches!(pattern, ["services" | "networks" | "volumes" | "secrets" | "configs"]);
                 let below: Vec<&str> =
                     pattern.iter().copied().chain([if chosen { "*" } else { entry.key.as_str() }]).collect();
                 merge(&mut old.node, entry.node, &path.key(&entry.key), &below)?;
             }
         }
-        (Value::List(into), Value::List(mut added)) => {
-            into.append(&mut added);
+        (Value::List(into), Value::List(added)) => {
+            let mut known: SortedSet<String> = into.iter().map(|item| item.to_json().to_string()).collect();
+            let is_unified = identity(pattern).is_some();
+            into.extend(added.into_iter().filter(|item| known.insert(item.to_json().to_string()) || is_unified));
             unify(into, pattern);
         }
         (Value::Map(_) | Value::List(_), _) => {
@@ -116,10 +129,9 @@ fn merge(base: &mut Node, mut over: Node, path: &Path, pattern: &[&str]) -> Resu
     Ok(())
 }
 
-/// Drops repeated items of a list, such as two publications of one port. The last one counts, in
-/// the place of the first.
-pub fn unify(list: &mut Vec<Node>, pattern: &[&str]) {
-    let identity: fn(&Node) -> String = match pattern {
+/// What makes two items of a list the same. `None` if only equal items are.
+fn identity(pattern: &[&str]) -> Option<fn(&Node) -> String> {
+    Some(match pattern {
         ["services", "*", "ports"] => ports::identity,
         ["services", "*", "volumes"] => volumes::target,
         ["services", "*", "secrets" | "configs"] => {
@@ -131,37 +143,49 @@ pub fn unify(list: &mut Vec<Node>, pattern: &[&str]) {
             "cap_add" | "cap_drop" | "devices" | "dns" | "dns_opt" | "dns_search" | "env_file" | "expose" | "links"
             | "profiles" | "tmpfs",
         ] => |node: &Node| node.get("path").map_or_else(|| node.to_json().to_string().replace('"', ""), scalar),
-        _ => return,
-    };
-    let mut known: Vec<String> = Vec::new();
-    let mut kept: Vec<Node> = Vec::new();
-    for node in std::mem::take(list) {
-        let key = identity(&node);
-        match known.iter().position(|known| *known == key) {
-            Some(index) => kept[index] = node,
-            None => {
-                known.push(key);
-                kept.push(node);
-            }
-        }
-    }
-    *list = kept;
+        _ => return None,
+    })
 }
 
-/// Turns `[KEY=value, OTHER]` into `{KEY: value, OTHER: null}`.
-pub fn as_map(node: &mut Node) {
-    let Value::List(items) = &node.value else { return };
-    let mut map = Node { value: Value::Map(Vec::new()), place: node.place };
-    for item in items {
+/// Drops repeated items of a list, such as two publications of one port. The last one counts, in
+/// the place of the first.
+fn unify(list: &mut Vec<Node>, pattern: &[&str]) {
+    if let Some(identity) = identity(pattern) {
+        *list = last_of_each(std::mem::take(list), identity);
+    }
+}
+
+fn last_of_each<T>(all: Vec<T>, identity: fn(&T) -> String) -> Vec<T> {
+    let mut known = SortedMap::new();
+    let mut kept = Vec::new();
+    for item in all {
+        match *known.entry(identity(&item)).or_insert(kept.len()) {
+            index if index < kept.len() => kept[index] = item,
+            _ => kept.push(item),
+        }
+    }
+    kept
+}
+
+/// Turns `[KEY=value, OTHER]` into `{KEY: value, OTHER: null}`. The first of the `separators` that
+/// an item has splits it.
+pub fn as_map(node: &mut Node, separators: &[char]) {
+    let items = match &node.value {
+        Value::List(items) => items.as_slice(),
+        Value::String(_) => std::slice::from_ref(&*node),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Map(_) => return,
+    };
+    let entry = |item: &Node| {
         let whole = scalar(item);
-        let separator = if whole.contains('=') { '=' } else { ':' };
-        let (key, value) = match whole.split_once(separator) {
+        let (key, value) = match separators.iter().find_map(|separator| whole.split_once(*separator)) {
             Some((key, value)) => (key, Value::String(value.to_owned())),
+            // The check of types refuses an item that is a map or a list.
+            None if whole.is_empty() => ("", item.value.clone()),
             None => (whole.as_str(), Value::Null),
         };
-        put(&mut map, key, Node { value, place: item.place });
-    }
-    *node = map;
+        Entry { key: key.to_owned(), key_place: item.place, node: Node { value, place: item.place } }
+    };
+    node.value = Value::Map(last_of_each(items.iter().map(entry).collect(), |entry| entry.key.clone()));
 }
 
 /// Turns a single value into a list of one.
@@ -184,7 +208,7 @@ pub fn names_as_map(node: &mut Node, are_dependencies: bool) {
         }
         Entry { key: scalar(item), key_place: item.place, node: value }
     });
-    node.value = Value::Map(map.collect());
+    node.value = Value::Map(last_of_each(map.collect(), |entry| entry.key.clone()));
 }
 
 fn build_as_map(node: &mut Node) {
@@ -197,12 +221,9 @@ fn build_as_map(node: &mut Node) {
 
 /// Applies [`unify`] to the lists of all services.
 pub fn unify_services(root: &mut Node) {
-    let Some(services) = super::tree::get_mut(root, "services") else { return };
-    let names: Vec<String> = entries(services).iter().map(|entry| entry.key.clone()).collect();
-    for name in names {
-        let Some(Value::Map(keys)) = super::tree::get_mut(services, &name).map(|service| &mut service.value) else {
-            continue;
-        };
+    let Some(Value::Map(services)) = get_mut(root, "services").map(|node| &mut node.value) else { return };
+    for service in services {
+        let Value::Map(keys) = &mut service.node.value else { continue };
         for entry in keys {
             if let Value::List(list) = &mut entry.node.value {
                 unify(list, &["services", "*", &entry.key]);

@@ -1,53 +1,66 @@
-//! Compose files: reads them as Docker Compose 2.40 does, and simulates them on one Docker host.
+//! Compose files: reads them as Docker Compose 5.5 does, and simulates them on one Docker host.
 //!
 //! [`load`] turns files into a [`Project`]: `sources` parses them, `load` fills in variables and
 //! resolves `include` and `extends`, `merge` lays files over each other, `shape` checks names and
-//! types against `keys`, `service` reads each service, and `check` looks at the whole.
+//! types against `keys`, `conceal` takes out the values of variables that a run doesn't need,
+//! `service` reads each service, and `check` looks at the whole.
 //!
 //! Everything here is pure: other files and the variables of the shell come from functions that the
 //! caller passes. An error has the words of Docker Compose where it has some, and the file, line
 //! and column.
 
 mod check;
+mod conceal;
 mod dockerfile;
 mod dotenv;
+mod extends;
 mod fields;
 pub mod find;
+mod include;
 mod keys;
+mod limits;
 mod load;
 mod merge;
 mod paths;
 pub mod play;
 mod ports;
 mod project;
+mod published;
 mod resolved;
 mod service;
 mod settings;
 mod shape;
 mod sources;
+mod stand_ins;
 mod story;
+mod syntax;
 mod template;
 #[cfg(test)]
 mod tests;
 mod text;
 mod tree;
 mod units;
+mod values;
+mod variables;
 mod volumes;
 mod words;
 
 use clustersim_base::{Order, SortedMap, SortedSet};
-use clustersim_manifest::{Entry, Errors, InputError, Node, Path, parse_compose};
+use clustersim_manifest::{Errors, InputError, Node, Path, Value, parse_compose};
 
-use self::dotenv::Variables;
-use self::load::{Loaded, Loader, Scope};
+use self::load::{Loaded, Loader, one};
 pub use self::ports::Port;
 pub use self::project::{Dependency, Disabled, Health, Project, Resource, Service};
 pub use self::settings::{Conduct, Need, Settings};
-pub use self::sources::ReadFile;
-use self::sources::{Sources, folder_of};
+use self::sources::folder_of;
+pub use self::sources::{ReadFile, read_disk};
 pub use self::text::Summary;
-use self::tree::{entries, items, scalar};
+use self::tree::{entries, entries_at, get_mut, items_at, scalar};
 pub use self::units::duration;
+use self::variables::{EnvFiles, Environment, Scope};
+
+/// The variable with the name of the project.
+const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
 
 /// What to load.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -59,7 +72,7 @@ pub struct Request {
     pub folder_name: String,
     /// Files of variables instead of `.env`.
     pub env_files: Vec<String>,
-    /// Profiles to activate, in addition to those of `COMPOSE_PROFILES`.
+    /// Profiles to activate, instead of those of `COMPOSE_PROFILES`.
     pub profiles: Vec<String>,
 }
 
@@ -68,9 +81,15 @@ pub struct Request {
 pub fn is_project(file: &str, bytes: &[u8]) -> bool {
     const SECTIONS: [&str; 2] = ["services", "include"];
     const OF_SCENARIOS: [&str; 3] = ["cluster", "workload", "docker"];
-    let text = String::from_utf8_lossy(bytes);
-    let has_line =
-        |key: &&str| text.lines().any(|line| line.strip_prefix(*key).is_some_and(|rest| rest.starts_with(':')));
+    let text = clustersim_manifest::text(file, bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes));
+    let is_content = |line: &&str| !line.trim_start().is_empty() && !line.trim_start().starts_with(['#', '-', '%']);
+    let margin = text.lines().find(is_content).map_or("", |line| &line[..line.len() - line.trim_start().len()]);
+    let has_line = |key: &&str| {
+        let after_key = text.lines().filter_map(|line| {
+            line.strip_prefix(margin).unwrap_or(line).trim_start_matches(['"', '\'']).strip_prefix(*key)
+        });
+        after_key.into_iter().any(|rest| rest.trim_start_matches(['"', '\'', ' ']).starts_with(':'))
+    };
     if !text.trim_start().starts_with('{') {
         return SECTIONS.iter().any(&has_line) && !OF_SCENARIOS.iter().any(has_line);
     }
@@ -89,47 +108,56 @@ pub fn load<'a>(
     read: &'a ReadFile<'a>,
     shell: &'a dyn Fn(&str) -> Option<String>,
 ) -> Result<Project, Vec<InputError>> {
-    let mut loader = Loader {
-        sources: Sources::new(read),
-        shell,
-        warnings: Vec::new(),
-        unset: SortedSet::new(),
-        from_shell: SortedSet::new(),
-    };
-    let located = |loader: &Loader, errors: Vec<InputError>| {
-        let mut errors: Vec<InputError> = errors.into_iter().map(|error| loader.sources.locate(error)).collect();
-        errors.order_by(|a, b| (&a.file, a.place).cmp(&(&b.file, b.place)));
+    let mut loader = Loader::new(read, shell);
+    project(&mut loader, request).map_err(|errors| {
+        let shown = |error| loader.sources.locate(loader.origins.conceal_error(error));
+        let mut errors: Vec<InputError> = errors.into_iter().map(shown).collect();
+        errors.order_by(|a, b| (&a.file, a.place.is_none(), a.place).cmp(&(&b.file, b.place.is_none(), b.place)));
         errors
+    })
+}
+
+/// Reads a project that has only a `compose.yaml` and a `.env`, from memory and without a shell.
+pub fn load_texts(compose: &[u8], env: &[u8]) -> Result<Project, Vec<InputError>> {
+    let request =
+        Request { files: vec!["compose.yaml".to_owned()], folder_name: "app".to_owned(), ..Request::default() };
+    let read = |file: &str| match file {
+        "compose.yaml" => Ok(compose.to_vec()),
+        ".env" => Ok(env.to_vec()),
+        "." => Err(std::io::ErrorKind::IsADirectory.into()),
+        _ => Err(std::io::ErrorKind::NotFound.into()),
     };
-    project(&mut loader, request).map_err(|errors| located(&loader, errors))
+    load(&request, &read, &|_| None)
 }
 
 fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     let main = request.files.first().map_or("compose.yaml", String::as_str);
-    let scope = scope(loader, request, main)?;
-    let variable = |name: &str| (loader.shell)(name).or_else(|| scope.variables.get(name).cloned());
-    let mut profiles = request.profiles.clone();
-    profiles.extend(variable("COMPOSE_PROFILES").iter().flat_map(|list| list.split(',')).map(str::to_owned));
-    let name = scope.variables.get("COMPOSE_PROJECT_NAME").cloned().unwrap_or_default();
-    let model = loader.files(&request.files, &scope, &[])?;
+    let (scope, name) = scope(loader, request, main)?;
+    let mut model = loader.files(&request.files, &scope, &[])?;
     if entries(&model).is_empty() {
         return Err(vec![InputError::new(main, None, "", "empty compose file".to_owned())]);
     }
     let mut errors = Errors::default();
+    shape::check_and_read(&model, keys::FILE, &Path::default(), &mut errors);
+    if !errors.is_empty() {
+        return Err(errors.into_vec());
+    }
+    let disabled = disabled(&model, request, loader.environments.get("COMPOSE_PROFILES", scope.environment));
     check::resources(&model, &mut errors);
+    check::references(&model, &disabled, &mut errors);
+    if let Some(Value::Map(services)) = get_mut(&mut model, "services").map(|services| &mut services.value) {
+        services.retain(|service| disabled.iter().all(|off| off.name != service.key));
+    }
+    published::count(&model).map_err(one)?;
+    for entry in entries_at(&model, "services") {
+        loader.environments.check_files(&loader.sources, entry, &scope, &mut errors);
+        warn_of_operators(loader, entry);
+    }
+    loader.origins.conceal(&mut model, &name);
     let network_names = names(&model, "networks", &name);
     let mut services = Vec::new();
-    let mut disabled = Vec::new();
     let mut volumes_used = SortedSet::new();
-    for entry in model.get("services").map(entries).unwrap_or_default() {
-        let own: Vec<String> = entry.node.get("profiles").map(items).unwrap_or_default().iter().map(scalar).collect();
-        if !own.is_empty()
-            && !own.iter().any(|profile| profiles.contains(profile))
-            && !profiles.contains(&"*".to_owned())
-        {
-            disabled.push(Disabled { name: entry.key.clone(), profiles: own });
-            continue;
-        }
+    for entry in entries_at(&model, "services") {
         let mut service = service::read(entry, &network_names, &mut errors);
         if let (Health::OfImage(timings), Some(build)) = (&service.health, entry.node.get("build")) {
             let given = entry.node.get("healthcheck").map(|_| timings);
@@ -138,38 +166,29 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
             }
         }
         services.push(service);
-        for volume in entry.node.get("volumes").map(items).unwrap_or_default() {
+        for volume in items_at(&entry.node, "volumes") {
             if let Ok(volumes::Source::Named(name)) = volumes::source(volume) {
                 volumes_used.insert(name);
             }
         }
-        check::references(&model, entry, &mut errors);
-        env_files(loader, entry, &scope, &mut errors);
     }
+    // A Dockerfile that exceeded the limits was skipped.
+    loader.sources.budget.spend(0, 0).map_err(|message| one(InputError::new(main, None, "", message)))?;
     check::services(&services, &disabled, &mut errors);
-    let unset: Vec<String> = std::mem::take(&mut loader.unset).iter().map(|name| format!("\"{name}\"")).collect();
-    match unset.as_slice() {
-        [] => {}
-        [name] => loader.warn(None, "", format!("The {name} variable is not set. Defaulting to a blank string.")),
-        names => {
-            let message = format!("The variables {} are not set. Defaulting to blank strings.", names.join(", "));
-            loader.warn(None, "", message);
-        }
-    }
+    published::check(&model, &services, &loader.sources, &mut errors);
+    warn_of_unset(loader);
+    let networks_used: SortedSet<&String> = services.iter().flat_map(|service| &service.networks).collect();
     let networks = resources(&model, "networks", &network_names);
     let volume_names = names(&model, "volumes", &name);
     let mut project = Project {
-        networks: networks
-            .into_iter()
-            .filter(|network| services.iter().any(|service| service.networks.contains(&network.name)))
-            .collect(),
+        networks: networks.into_iter().filter(|network| networks_used.contains(&network.name)).collect(),
         volumes: resources(&model, "volumes", &volume_names)
             .into_iter()
             .filter(|volume| volumes_used.contains(&volume.key))
             .collect(),
         files: loader.sources.names().map(str::to_owned).collect(),
         warnings: std::mem::take(&mut loader.warnings),
-        from_shell: std::mem::take(&mut loader.from_shell).into_iter().collect(),
+        from_shell: std::mem::take(&mut loader.environments.from_shell).into_iter().collect(),
         name,
         services,
         disabled,
@@ -185,41 +204,72 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     if errors.is_empty() { Ok(project) } else { Err(errors.into_vec()) }
 }
 
-/// Reads the variables of `.env` or `--env-file`, and adds the name of the project to them.
-fn scope(loader: &mut Loader, request: &Request, main: &str) -> Loaded<Scope> {
-    let folder = folder_of(main).to_owned();
-    let mut variables = Variables::new();
-    let usual = [sources::join(&folder, ".env")];
-    let files = if request.env_files.is_empty() { &usual[..] } else { &request.env_files };
-    for file in files {
-        match loader.variables(file, &Variables::new(), &variables).map_err(|error| vec![error])? {
-            Some(found) => variables.extend(found),
-            None if request.env_files.is_empty() => {}
-            None => return Err(vec![InputError::new(file, None, "", "couldn't find env file".to_owned())]),
+/// The services whose profiles are not active. `listed` is the variable `COMPOSE_PROFILES`.
+fn disabled(model: &Node, request: &Request, listed: Option<String>) -> Vec<Disabled> {
+    let active: SortedSet<&str> = match &listed {
+        Some(listed) if request.profiles.is_empty() => listed.split(',').map(str::trim).collect(),
+        _ => request.profiles.iter().map(String::as_str).collect(),
+    };
+    let all = entries_at(model, "services").iter().map(|entry| Disabled {
+        name: entry.key.clone(),
+        profiles: items_at(&entry.node, "profiles").iter().map(scalar).collect(),
+    });
+    let is_active = |profile: &String| active.contains("*") || active.contains(profile.as_str());
+    all.filter(|service| !service.profiles.is_empty() && !service.profiles.iter().any(is_active)).collect()
+}
+
+/// No shell reads the text form of a command, so Docker Compose drops it from `&&` or `>` on.
+fn warn_of_operators(loader: &mut Loader, service: &clustersim_manifest::Entry) {
+    for key in ["entrypoint", "command"] {
+        let Some(line) = service.node.get(key) else { continue };
+        if let Some(Ok((_, Some(operator)))) = line.as_str().map(words::split_to_operator) {
+            let message =
+                format!("Docker Compose drops the rest of the line from '{operator}' on; sh -c '...' runs all");
+            loader.warn(line.place, Path::new("services").key(&service.key).key(key).as_str(), message);
         }
     }
-    let given = (loader.shell)("COMPOSE_PROJECT_NAME").or_else(|| variables.get("COMPOSE_PROJECT_NAME").cloned());
-    let name = match given.filter(|name| !name.is_empty()) {
+}
+
+fn warn_of_unset(loader: &mut Loader) {
+    let unset: Vec<String> = std::mem::take(&mut loader.unset).iter().map(|name| format!("\"{name}\"")).collect();
+    let message = match unset.as_slice() {
+        [] => return,
+        [name] => format!("The {name} variable is not set. Defaulting to a blank string."),
+        names => format!("The variables {} are not set. Defaulting to blank strings.", names.join(", ")),
+    };
+    loader.warn(None, "", message);
+}
+
+/// Reads the variables of `.env` or `--env-file`, and finds the name of the project.
+fn scope(loader: &mut Loader, request: &Request, main: &str) -> Loaded<(Scope, String)> {
+    let refuse = |message: String| Err(one(InputError::new(main, None, "", message)));
+    let folder = folder_of(main).to_owned();
+    let files = match request.env_files.as_slice() {
+        [] => EnvFiles::Usual(sources::join(&folder, ".env")),
+        given => EnvFiles::Given(given.to_vec()),
+    };
+    let unnamed = loader.environments.read(&loader.sources, files, Environment::default()).map_err(one)?;
+    let named = |loader: &mut Loader, name: &str| Scope {
+        folder: folder.clone(),
+        environment: loader.environments.with(unnamed, PROJECT_NAME, name),
+    };
+    let name = match loader.environments.get(PROJECT_NAME, unnamed).filter(|name| !name.is_empty()) {
         Some(name) if normalized(&name) != name => {
-            let message = format!(
+            return refuse(format!(
                 "invalid project name \"{name}\": must consist only of lowercase alphanumeric characters, hyphens, and \
                  underscores as well as start with a letter or number"
-            );
-            return Err(vec![InputError::new(main, None, "", message)]);
+            ));
         }
         Some(name) => name,
         None => {
-            let mut scope = Scope { folder: folder.clone(), variables: variables.clone() };
-            scope.variables.insert("COMPOSE_PROJECT_NAME".to_owned(), normalized(&request.folder_name));
-            let written = normalized(&loader.written_name(&request.files, &scope));
-            if written.is_empty() { normalized(&request.folder_name) } else { written }
+            let scope = named(loader, &normalized(&request.folder_name));
+            normalized(&loader.written_name(&request.files, &scope)?.unwrap_or_else(|| request.folder_name.clone()))
         }
     };
     if name.is_empty() {
-        return Err(vec![InputError::new(main, None, "", "project name must not be empty".to_owned())]);
+        return refuse("project name must not be empty".to_owned());
     }
-    variables.insert("COMPOSE_PROJECT_NAME".to_owned(), name);
-    Ok(Scope { folder, variables })
+    Ok((named(loader, &name), name))
 }
 
 /// Keeps the characters of a name that a project can have.
@@ -229,29 +279,10 @@ fn normalized(name: &str) -> String {
     kept.collect::<String>().trim_start_matches(['_', '-']).to_owned()
 }
 
-/// Checks the files of variables that a service needs.
-fn env_files(loader: &mut Loader, entry: &Entry, scope: &Scope, errors: &mut Errors) {
-    let Some(files) = entry.node.get("env_file") else { return };
-    let path = Path::new("services").key(&entry.key).key("env_file");
-    let single = std::slice::from_ref(files);
-    let list = if items(files).is_empty() { single } else { items(files) };
-    for item in list {
-        let file = item.get("path").map_or_else(|| scalar(item), scalar);
-        let required = item.get("required").is_none_or(|required| scalar(required) != "false");
-        match loader.variables(&file, &scope.variables, &Variables::new()) {
-            Ok(None) if required && !file.is_empty() => {
-                errors.push(tree::wrong(item.place, &path, format!("env file {file} not found")));
-            }
-            Ok(_) => {}
-            Err(error) => errors.push(error),
-        }
-    }
-}
-
 /// The name on the host of each network or volume.
 fn names(model: &Node, section: &str, project: &str) -> SortedMap<String, String> {
     let implied = (section == "networks").then(|| ("default".to_owned(), format!("{project}_default")));
-    let given = model.get(section).map(entries).unwrap_or_default().iter().map(|entry| {
+    let given = entries_at(model, section).iter().map(|entry| {
         let own = entry.node.get("name").or(entry.node.at("external.name")).map(scalar);
         let implied =
             if check::is_external(&entry.node) { entry.key.clone() } else { format!("{project}_{}", entry.key) };
@@ -261,11 +292,11 @@ fn names(model: &Node, section: &str, project: &str) -> SortedMap<String, String
 }
 
 fn resources(model: &Node, section: &str, names: &SortedMap<String, String>) -> Vec<Resource> {
-    let is_external =
-        |key: &str| model.get(section).and_then(|section| section.get(key)).is_some_and(check::is_external);
+    let given = entries_at(model, section).iter();
+    let external: SortedSet<&String> = given.filter(|it| check::is_external(&it.node)).map(|it| &it.key).collect();
     names
         .iter()
-        .map(|(key, name)| Resource { key: key.clone(), name: name.clone(), external: is_external(key) })
+        .map(|(key, name)| Resource { key: key.clone(), name: name.clone(), external: external.contains(key) })
         .collect()
 }
 

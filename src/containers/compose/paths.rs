@@ -4,7 +4,7 @@
 use clustersim_manifest::{Node, Value};
 
 use super::sources::join;
-use super::tree::get_mut;
+use super::tree::{get_mut, put, text};
 
 /// Whether a path is a Git repository, an OCI artifact or an address, and not a local file.
 pub fn is_remote(path: &str) -> bool {
@@ -25,6 +25,15 @@ pub fn rebase(root: &mut Node, folder: &str) {
                 Value::Map(_) => at_key(build, "context", folder),
                 _ => one(build, folder),
             }
+        }
+    });
+}
+
+/// Gives builds without a context the folder of the project, once all its files are merged.
+pub fn default_contexts(root: &mut Node, folder: &str) {
+    for_each(root, "services", |service| {
+        if let Some(build) = get_mut(service, "build").filter(|build| build.get("context").is_none()) {
+            put(build, "context", Node { place: build.place, ..text(folder) });
         }
     });
 }

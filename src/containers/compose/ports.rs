@@ -7,7 +7,7 @@ use clustersim_manifest::{Node, Value};
 use super::tree::scalar;
 
 /// A port of a container, and where it is published on the host.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Port {
     /// The address of the host. Empty: all addresses.
     pub host_ip: String,
@@ -37,20 +37,46 @@ impl Port {
     }
 }
 
+/// An entry of `ports`: its first port, and the number of ports that follow it.
+#[derive(Debug)]
+pub struct Ports {
+    first: Port,
+    more: u16,
+}
+
+impl Ports {
+    pub fn count(&self) -> usize {
+        usize::from(self.more) + 1
+    }
+
+    pub fn each(&self) -> impl Iterator<Item = Port> {
+        (0..=self.more).map(|offset| Port {
+            published: self.first.published.map(|(first, last)| (first + offset, last + offset)),
+            target: self.first.target + offset,
+            ..self.first.clone()
+        })
+    }
+}
+
 /// What makes a publication the same as that of an earlier file.
 pub fn identity(node: &Node) -> String {
-    match read(node).as_deref() {
-        Ok([Port { host_ip, published, target, protocol }]) => {
-            let published = published.map_or_else(String::new, |(first, last)| format!("{first}-{last}"));
-            format!("{host_ip}:{published}:{target}/{protocol}")
+    match entry(node) {
+        Ok(Ports { first: Port { host_ip, published, target, protocol }, more }) => {
+            let host_ip = if host_ip.is_empty() { "0.0.0.0" } else { &host_ip };
+            format!("{host_ip}:{published:?}:{target}+{more}/{protocol}")
         }
-        _ => node.to_json().to_string(),
+        Err(_) => node.to_json().to_string(),
     }
 }
 
 /// Reads an entry of `ports`. A range gives one port for each of its members. The error has Docker
 /// Compose's words.
 pub fn read(node: &Node) -> Result<Vec<Port>, String> {
+    entry(node).map(|ports| ports.each().collect())
+}
+
+/// Reads an entry of `ports` without listing the members of a range.
+pub fn entry(node: &Node) -> Result<Ports, String> {
     if !matches!(node.value, Value::Map(_)) {
         return short(&scalar(node));
     }
@@ -68,12 +94,12 @@ pub fn read(node: &Node) -> Result<Vec<Port>, String> {
     };
     let target = field("target");
     let target = target.parse().map_err(|_| format!("invalid target port: {target}"))?;
-    Ok(vec![Port { host_ip: field("host_ip"), published, target, protocol }])
+    Ok(Ports { first: Port { host_ip: field("host_ip"), published, target, protocol }, more: 0 })
 }
 
-fn short(text: &str) -> Result<Vec<Port>, String> {
+fn short(text: &str) -> Result<Ports, String> {
     let (ports, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
-    let protocol = protocol.to_lowercase();
+    let protocol = if protocol.is_empty() { "tcp".to_owned() } else { protocol.to_lowercase() };
     if !matches!(protocol.as_str(), "tcp" | "udp" | "sctp") {
         return Err(format!("invalid proto: {protocol}"));
     }
@@ -83,7 +109,7 @@ fn short(text: &str) -> Result<Vec<Port>, String> {
         return Err(format!("no port specified: {text}<empty>"));
     }
     let targets = range(target_text).ok_or_else(|| format!("invalid containerPort: {target_text}"))?;
-    let host_ip = host_ip.trim_start_matches('[').trim_end_matches(']').to_owned();
+    let host_ip = host_ip.strip_prefix('[').and_then(|inside| inside.strip_suffix(']')).unwrap_or(host_ip).to_owned();
     if !host_ip.is_empty() && host_ip.parse::<IpAddr>().is_err() {
         return Err(format!("invalid IP address: {host_ip}"));
     }
@@ -100,14 +126,12 @@ fn short(text: &str) -> Result<Vec<Port>, String> {
             "invalid ranges specified for container and host Ports: {target_text} and {published_text}"
         ));
     }
-    let is_range = width(targets) > 0;
-    let port = |target: u16| {
-        let offset = target - targets.0;
-        let published =
-            published.map(|(first, last)| if is_range { (first + offset, first + offset) } else { (first, last) });
-        Port { host_ip: host_ip.clone(), published, target, protocol: protocol.clone() }
-    };
-    Ok((targets.0..=targets.1).map(port).collect())
+    if targets.0 == 0 {
+        return Err("service ports is missing a target port".to_owned());
+    }
+    let more = width(targets);
+    let published = published.map(|(first, last)| (first, last - more));
+    Ok(Ports { first: Port { host_ip, published, target: targets.0, protocol }, more })
 }
 
 /// Reads `80` or `8000-8010`.

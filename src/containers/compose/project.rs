@@ -1,6 +1,6 @@
 //! A project as Docker Compose understands it, after all files were merged.
 
-use clustersim_base::{Duration, Order};
+use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_manifest::{Place, Warning};
 
 use super::ports::Port;
@@ -27,7 +27,7 @@ pub struct Project {
     /// What to simulate, from the section `x-sim`.
     pub settings: Settings,
     pub warnings: Vec<Warning>,
-    /// All of it as one Compose file.
+    /// All of it as one Compose file, without the values of variables that a run doesn't need.
     pub resolved: serde_json::Value,
     /// The variables whose value came from the shell.
     pub from_shell: Vec<String>,
@@ -105,8 +105,10 @@ impl Project {
     /// effect, since they can include each other.
     pub fn sort(&mut self) {
         self.services.order_by(|a, b| a.name.cmp(&b.name));
-        let order: Vec<String> = self.start_order().concat().into_iter().map(str::to_owned).collect();
-        self.services.order_by_key(|service| order.iter().position(|name| *name == service.name));
+        let steps = self.steps();
+        let mut numbered: Vec<_> = steps.into_iter().zip(std::mem::take(&mut self.services)).collect();
+        numbered.order_by_key(|(step, _)| *step);
+        self.services = numbered.into_iter().map(|(_, service)| service).collect();
     }
 
     pub fn service(&self, name: &str) -> Option<&Service> {
@@ -123,38 +125,52 @@ impl Project {
 
     /// The services that depend on one, directly or through others, in the order of starting.
     pub fn dependents(&self, name: &str) -> Vec<&str> {
-        let mut found = vec![name];
-        let mut next = 0;
-        while let Some(&needed) = found.get(next) {
-            next += 1;
-            for service in &self.services {
-                let depends = service.depends_on.iter().any(|dependency| dependency.service == needed);
-                if depends && !found.contains(&service.name.as_str()) {
-                    found.push(&service.name);
-                }
-            }
+        let dependents = self.direct_dependents();
+        let mut is_found = vec![false; self.services.len()];
+        let mut left: Vec<usize> = self.services.iter().position(|service| service.name == name).into_iter().collect();
+        while let Some(needed) = left.pop() {
+            left.extend(dependents[needed].iter().filter(|at| !std::mem::replace(&mut is_found[**at], true)));
         }
-        let is_found = |service: &&Service| service.name != name && found.contains(&service.name.as_str());
-        self.services.iter().filter(is_found).map(|service| service.name.as_str()).collect()
+        self.services.iter().zip(is_found).filter(|(_, is_found)| *is_found).map(|(it, _)| it.name.as_str()).collect()
     }
 
     /// The services in the order in which `up` starts them if nothing fails. Those of one step have
     /// all their dependencies in earlier steps, and are started at the same time.
     pub fn start_order(&self) -> Vec<Vec<&str>> {
-        let mut steps: Vec<Vec<&str>> = Vec::new();
-        let mut done: Vec<&str> = Vec::new();
-        while done.len() < self.services.len() {
-            let is_ready = |service: &&Service| {
-                let is_done = |dependency: &Dependency| {
-                    done.contains(&dependency.service.as_str()) || self.service(&dependency.service).is_none()
-                };
-                !done.contains(&service.name.as_str()) && service.depends_on.iter().all(is_done)
-            };
-            let step: Vec<&str> = self.services.iter().filter(is_ready).map(|service| service.name.as_str()).collect();
-            assert!(!step.is_empty(), "a loaded project has no cycle of dependencies");
-            done.extend(&step);
-            steps.push(step);
+        let mut steps: SortedMap<usize, Vec<&str>> = SortedMap::new();
+        for (step, service) in self.steps().into_iter().zip(&self.services) {
+            steps.entry(step).or_default().push(&service.name);
         }
+        steps.into_values().collect()
+    }
+
+    /// For each service, the indexes of those that name it as a dependency.
+    fn direct_dependents(&self) -> Vec<Vec<usize>> {
+        let index: SortedMap<&str, usize> = self.services.iter().map(|it| it.name.as_str()).zip(0..).collect();
+        let mut dependents = vec![Vec::new(); self.services.len()];
+        for (at, service) in self.services.iter().enumerate() {
+            for needed in service.depends_on.iter().filter_map(|it| index.get(it.service.as_str())) {
+                dependents[*needed].push(at);
+            }
+        }
+        dependents
+    }
+
+    /// For each service, the length of the longest chain of its dependencies.
+    fn steps(&self) -> Vec<usize> {
+        let dependents = self.direct_dependents();
+        let mut awaited = vec![0; dependents.len()];
+        dependents.iter().flatten().for_each(|at| awaited[*at] += 1);
+        let mut ready: Vec<usize> = (0..awaited.len()).filter(|at| awaited[*at] == 0).collect();
+        let mut steps = vec![0; dependents.len()];
+        while let Some(needed) = ready.pop() {
+            for &at in &dependents[needed] {
+                steps[at] = steps[at].max(steps[needed] + 1);
+                awaited[at] -= 1;
+                ready.extend((awaited[at] == 0).then_some(at));
+            }
+        }
+        assert!(awaited.iter().all(|count| *count == 0), "a loaded project has no cycle of dependencies");
         steps
     }
 }

@@ -1,8 +1,9 @@
 //! Reads a service of the merged files.
 
-use clustersim_base::{Duration, Order, SortedMap};
+use clustersim_base::{Duration, Order, SortedMap, SortedSet};
 use clustersim_manifest::{Entry, Errors, Node, Path, Value};
 
+use super::check::undefined;
 use super::fields::Fields;
 use super::merge::names_as_map;
 use super::ports::{self, Port};
@@ -27,9 +28,8 @@ pub fn read(entry: &Entry, network_names: &SortedMap<String, String>, errors: &m
     let image = fields.text("image");
     let container_name = node.get("container_name").map(scalar);
     let init = fields.flag("init").unwrap_or(false);
-    let stop_grace_period = fields.duration("stop_grace_period");
+    let stop_grace_period = stop_grace_period(&mut fields);
     let stop_signal = stop_signal(&mut fields);
-    pull_policy(&mut fields);
     if image.is_none() && build.is_none() && node.get("provider").is_none() {
         let message = format!("service \"{}\" has neither an image nor a build context specified", entry.key);
         errors.push(wrong(place, &path, message));
@@ -74,14 +74,11 @@ fn command(node: &Node, path: &Path, errors: &mut Errors) -> Option<Vec<String>>
     found.filter(|words| !words.is_empty())
 }
 
-/// Checks when the image is pulled. The simulation takes it as present.
-fn pull_policy(fields: &mut Fields) {
-    const KNOWN: [&str; 8] = ["always", "never", "build", "if_not_present", "missing", "refresh", "daily", "weekly"];
-    let Some(policy) = fields.text("pull_policy") else { return };
-    if !KNOWN.iter().any(|known| policy.contains(known)) && !policy.contains("every_") {
-        let message = format!("'{policy}' does not match pattern '{}|every_([0-9]+[wdhms])+'", KNOWN.join("|"));
-        let place = fields.node.get("pull_policy").and_then(|node| node.place);
-        fields.errors.push(wrong(place, &fields.path.key("pull_policy"), message));
+/// With a negative period the engine never sends KILL. A year stands for that.
+fn stop_grace_period(fields: &mut Fields) -> Option<Duration> {
+    match fields.text("stop_grace_period") {
+        Some(text) if text.starts_with('-') => Some(Duration::from_secs(365 * 86_400)),
+        _ => fields.duration("stop_grace_period"),
     }
 }
 
@@ -123,7 +120,7 @@ fn replicas(node: &Node, path: &Path, errors: &mut Errors) -> u32 {
 /// are there, Docker Compose takes this one for 0.
 fn limits(node: &Node, path: &Path, errors: &mut Errors) -> Limits {
     let mut agree = |key: &str, group: &str, name: &str, read: fn(&mut Fields, &str) -> Option<u64>| {
-        let own = read(&mut Fields { node, path, errors }, key);
+        let own = read(&mut Fields { node, path, errors }, key).filter(|limit| *limit > 0);
         let below = path.join(&format!("deploy.resources.{group}"));
         let deployed = node.at("deploy.resources").and_then(|resources| resources.get(group));
         let other = deployed.map(|node| read(&mut Fields { node, path: &below, errors }, name).unwrap_or(0));
@@ -268,14 +265,10 @@ fn restart(node: &Node, path: &Path, errors: &mut Errors) -> RestartPolicy {
 }
 
 fn published(node: &Node, path: &Path, errors: &mut Errors) -> Vec<Port> {
-    let mut found = Vec::new();
+    let (mut found, mut known) = (Vec::new(), SortedSet::new());
     for (index, entry) in node.get("ports").map(items).unwrap_or_default().iter().enumerate() {
         match ports::read(entry) {
-            Ok(ports) => ports.into_iter().for_each(|port| {
-                if !found.contains(&port) {
-                    found.push(port);
-                }
-            }),
+            Ok(ports) => found.extend(ports.into_iter().filter(|port| known.insert(port.clone()))),
             Err(message) => errors.push(wrong(entry.place, &path.key("ports").index(index), message)),
         }
     }
@@ -306,7 +299,7 @@ fn networks(service: &Entry, path: &Path, names: &SortedMap<String, String>, err
         } else {
             let message = format!("service \"{service}\" refers to undefined network {}", entry.key);
             let error = wrong(entry.key_place, &path.key("networks"), message);
-            errors.push(error.suggesting(&entry.key, names.keys().map(String::as_str)));
+            undefined(error, &entry.key, &mut names.keys().map(String::as_str), errors);
         }
     }
     if found.is_empty() {

@@ -1,16 +1,31 @@
 //! The files of a project. All of them share one numbering of lines, so that a value that was
 //! merged from several files still has the position that it came from.
 
-use std::io;
+use std::cell::RefCell;
+use std::io::{self, Read};
 
+use clustersim_base::SortedMap;
 use clustersim_manifest::{Document, Errors, InputError, Node, Place, Value, parse_compose};
 
-/// Reads a file by its path. The command line passes one for the disk; tests have their own.
+use super::limits::{Budget, MAX_FILE_BYTES};
+use super::syntax;
+
+/// Reads a file by its path. The command line passes [`read_disk`]; tests have their own.
 pub type ReadFile<'a> = dyn Fn(&str) -> io::Result<Vec<u8>> + 'a;
 
-/// The files that were read, and the way to read more.
+/// Reads a file up to the first byte beyond the limit of its size.
+pub fn read_disk(path: &str) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// The files that were read, and the way to read more. Each file is read and parsed once.
 pub struct Sources<'a> {
     read: &'a ReadFile<'a>,
+    pub budget: Budget,
+    contents: RefCell<SortedMap<String, io::Result<Vec<u8>>>>,
+    parsed: SortedMap<String, Vec<Document>>,
     /// The number of the line before the first one of each file, and the file's name.
     files: Vec<(u32, String)>,
     next: u32,
@@ -18,11 +33,27 @@ pub struct Sources<'a> {
 
 impl<'a> Sources<'a> {
     pub fn new(read: &'a ReadFile<'a>) -> Sources<'a> {
-        Sources { read, files: Vec::new(), next: 0 }
+        let (budget, contents, parsed) = Default::default();
+        Sources { read, budget, contents, parsed, files: Vec::new(), next: 0 }
     }
 
     pub fn read(&self, path: &str) -> io::Result<Vec<u8>> {
-        (self.read)(path)
+        let too_large = |message: String| io::Error::new(io::ErrorKind::FileTooLarge, message);
+        // Opening a file takes about as long as copying 20 values.
+        self.budget.spend(20, 0).map_err(too_large)?;
+        match self.contents.borrow_mut().entry(path.to_owned()).or_insert_with(|| (self.read)(path)) {
+            Ok(bytes) => {
+                self.budget.spend(0, bytes.len()).map_err(too_large)?;
+                if bytes.len() > MAX_FILE_BYTES {
+                    return Err(too_large(format!(
+                        "the file is larger than the limit of {} MiB",
+                        MAX_FILE_BYTES >> 20
+                    )));
+                }
+                Ok(bytes.clone())
+            }
+            Err(error) => Err(io::Error::new(error.kind(), error.to_string())),
+        }
     }
 
     /// The names of all Compose files that were read, in the order of reading.
@@ -30,15 +61,38 @@ impl<'a> Sources<'a> {
         self.files.iter().map(|(_, name)| name.as_str())
     }
 
-    /// Parses a Compose file. The positions in the result are those of the common numbering.
-    pub fn parse(&mut self, name: &str, bytes: &[u8]) -> Result<Vec<Document>, Vec<InputError>> {
+    /// The documents of a Compose file. Their positions are those of the common numbering.
+    pub fn documents(&mut self, name: &str) -> Result<&[Document], Vec<InputError>> {
+        if !self.parsed.contains_key(name) {
+            let unread = |error| vec![InputError::new(name, None, "", super::io_message(&error))];
+            let bytes = self.read(name).map_err(unread)?;
+            let documents = self.parse(name, &bytes)?;
+            self.parsed.insert(name.to_owned(), documents);
+        }
+        Ok(&self.parsed[name])
+    }
+
+    /// Counts the documents of a file against the limits, and copies them.
+    pub fn copy(&mut self, name: &str) -> Result<Vec<Document>, Vec<InputError>> {
+        self.documents(name)?;
+        for Document { root, tagged } in &self.parsed[name] {
+            let tags = tagged.iter().map(|tagged| tagged.path.as_str().len()).sum();
+            let spent = self.budget.spend_on(root).and_then(|()| self.budget.spend(tagged.len(), tags));
+            spent.map_err(|message| vec![InputError::new("", root.place, "", message)])?;
+        }
+        Ok(self.parsed[name].clone())
+    }
+
+    fn parse(&mut self, name: &str, bytes: &[u8]) -> Result<Vec<Document>, Vec<InputError>> {
         let mut errors = Errors::default();
         let mut documents = parse_compose(name, bytes, &mut errors).map_err(|error| vec![error])?;
+        let text = clustersim_manifest::text(name, bytes).map_err(|error| vec![error])?;
+        syntax::check(name, &text, &documents, &mut errors);
         if !errors.is_empty() {
             return Err(errors.into_vec());
         }
         let before = self.next;
-        let lines = bytes.iter().filter(|byte| **byte == b'\n').count() as u32 + 1;
+        let lines = text.bytes().filter(|byte| matches!(byte, b'\n' | b'\r')).count() as u32 + 1;
         self.next = before.saturating_add(lines);
         self.files.push((before, name.to_owned()));
         for document in &mut documents {

@@ -1,100 +1,165 @@
 //! Variables in texts: `$NAME`, `${NAME}` and the forms with a default (`:-`, `-`), a required
 //! value (`:?`, `?`) or a replacement (`:+`, `+`). `$$` is a dollar sign.
 
+use std::ops::Range;
+
+use super::limits::{Budget, MAX_FILLED_BYTES, MAX_NESTING};
+
 /// Why a text with variables is wrong.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TemplateError {
     /// For example an opening brace without a closing one.
     Malformed,
-    /// A variable that must have a value has none: its name, and the message of the file.
-    Missing(String, String),
+    /// A required variable has no value, or a limit is exceeded. The message has no value of a
+    /// variable.
+    Refused(String),
 }
 
 /// Looks up a variable. `None` if it isn't set, which differs from an empty value.
 pub type Lookup<'a> = dyn FnMut(&str) -> Option<String> + 'a;
 
+/// A text whose variables were replaced.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Filled {
+    pub text: String,
+    /// The values that are not empty, in the order of the text. Defaults are no values.
+    pub uses: Vec<Use>,
+}
+
+/// The place of a variable's value in a text.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Use {
+    pub name: String,
+    pub range: Range<usize>,
+}
+
+/// Stands for the value of a variable. Neither a shell nor Docker Compose gives it a meaning.
+pub fn stand_in(name: &str) -> String {
+    format!("%{name}%")
+}
+
+impl Filled {
+    /// The text with a stand-in for each value.
+    pub fn concealed(&self) -> String {
+        let (mut result, mut at) = (String::new(), 0);
+        for Use { name, range } in &self.uses {
+            result.extend([&self.text[at..range.start], &stand_in(name)]);
+            at = range.end;
+        }
+        result + &self.text[at..]
+    }
+}
+
 /// Replaces the variables of a text. `unset` receives the names of variables that have neither a
 /// value nor a default; an empty text replaces them.
-pub fn substitute(text: &str, lookup: &mut Lookup, unset: &mut dyn FnMut(&str)) -> Result<String, TemplateError> {
-    let mut result = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(at) = rest.find('$') {
-        result.push_str(&rest[..at]);
-        rest = &rest[at + 1..];
-        if let Some(after) = rest.strip_prefix('$') {
-            result.push('$');
-            rest = after;
-        } else if let Some(inside) = rest.strip_prefix('{') {
-            let end = closing_brace(inside).ok_or(TemplateError::Malformed)?;
-            result.push_str(&braced(&inside[..end], lookup, unset)?);
-            rest = &inside[end + 1..];
-        } else {
-            let length = name_length(rest);
-            if length == 0 {
+pub fn substitute(
+    text: &str,
+    lookup: &mut Lookup,
+    unset: &mut dyn FnMut(&str),
+    budget: &Budget,
+) -> Result<Filled, TemplateError> {
+    let mut filler = Filler { lookup, unset, budget, filled: Filled::default() };
+    filler.text(text, 0)?;
+    Ok(filler.filled)
+}
+
+struct Filler<'a, 'l> {
+    lookup: &'a mut Lookup<'l>,
+    unset: &'a mut dyn FnMut(&str),
+    budget: &'a Budget,
+    filled: Filled,
+}
+
+impl Filler<'_, '_> {
+    fn text(&mut self, text: &str, depth: usize) -> Result<(), TemplateError> {
+        if depth > MAX_NESTING {
+            return Err(TemplateError::Refused(format!("variables are nested deeper than the limit of {MAX_NESTING}")));
+        }
+        self.budget.spend(0, text.len()).map_err(TemplateError::Refused)?;
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once('$') {
+            self.filled.text.push_str(before);
+            let (name, after_name) = after.split_at(name_length(after));
+            rest = if let Some(inside) = after.strip_prefix('{') {
+                let end = closing_brace(inside).ok_or(TemplateError::Malformed)?;
+                self.braced(&inside[..end], depth)?;
+                &inside[end + 1..]
+            } else if name.is_empty() {
                 // A dollar sign before anything else stands for itself.
-                result.push('$');
-                continue;
+                self.filled.text.push('$');
+                after.strip_prefix('$').unwrap_or(after)
+            } else {
+                self.braced(name, depth)?;
+                after_name
+            };
+        }
+        self.filled.text.push_str(rest);
+        Ok(())
+    }
+
+    /// Replaces what stands between the braces of `${NAME:-default}`.
+    fn braced(&mut self, inside: &str, depth: usize) -> Result<(), TemplateError> {
+        let (name, modifier) = inside.split_at(name_length(inside));
+        if name.is_empty() {
+            return Err(TemplateError::Malformed);
+        }
+        let found = (self.lookup)(name);
+        self.budget.spend(1, found.as_ref().map_or(0, String::len)).map_err(TemplateError::Refused)?;
+        if modifier.is_empty() {
+            if found.is_none() {
+                (self.unset)(name);
             }
-            result.push_str(&value(&rest[..length], lookup, unset));
-            rest = &rest[length..];
+            return self.value(name, &found.unwrap_or_default());
+        }
+        // With a colon, an empty value counts as none.
+        let operator = modifier.strip_prefix(':');
+        let found = found.filter(|value| operator.is_none() || !value.is_empty());
+        match (operator.unwrap_or(modifier).split_at_checked(1), found) {
+            (Some(("-" | "?", _)), Some(value)) => self.value(name, &value),
+            (Some(("-", argument)), None) | (Some(("+", argument)), Some(_)) => self.text(argument, depth + 1),
+            (Some(("+", _)), None) => Ok(()),
+            (Some(("?", argument)), None) => {
+                self.filled = Filled::default();
+                self.text(argument, depth + 1)?;
+                let reason = self.filled.concealed();
+                let colon = if reason.is_empty() { "" } else { ": " };
+                Err(TemplateError::Refused(format!("required variable {name} is missing a value{colon}{reason}")))
+            }
+            _ => Err(TemplateError::Malformed),
         }
     }
-    result.push_str(rest);
-    Ok(result)
-}
 
-fn value(name: &str, lookup: &mut Lookup, unset: &mut dyn FnMut(&str)) -> String {
-    lookup(name).unwrap_or_else(|| {
-        unset(name);
-        String::new()
-    })
-}
-
-/// The most variables inside the default of another one. Our choice.
-const DEEPEST: usize = 100;
-
-/// Replaces what stands between the braces of `${NAME:-default}`.
-fn braced(inside: &str, lookup: &mut Lookup, unset: &mut dyn FnMut(&str)) -> Result<String, TemplateError> {
-    let (name, modifier) = inside.split_at(name_length(inside));
-    if name.is_empty() || inside.matches("${").count() > DEEPEST {
-        return Err(TemplateError::Malformed);
-    }
-    if modifier.is_empty() {
-        return Ok(value(name, lookup, unset));
-    }
-    // With a colon, an empty value counts as none.
-    let (empty_counts, operator) = match modifier.strip_prefix(':') {
-        Some(operator) => (false, operator),
-        None => (true, modifier),
-    };
-    let found = lookup(name).filter(|value| empty_counts || !value.is_empty());
-    let mut characters = operator.chars();
-    let kind = characters.next();
-    let argument = characters.as_str();
-    match (kind, found) {
-        (Some('-'), Some(value)) | (Some('?'), Some(value)) => Ok(value),
-        (Some('-'), None) | (Some('+'), Some(_)) => substitute(argument, lookup, unset),
-        (Some('+'), None) => Ok(String::new()),
-        (Some('?'), None) => Err(TemplateError::Missing(name.to_owned(), substitute(argument, lookup, unset)?)),
-        _ => Err(TemplateError::Malformed),
+    fn value(&mut self, name: &str, value: &str) -> Result<(), TemplateError> {
+        if value.is_empty() {
+            return Ok(());
+        }
+        let range = self.filled.text.len()..self.filled.text.len() + value.len();
+        if range.end > MAX_FILLED_BYTES {
+            let limit = MAX_FILLED_BYTES >> 20;
+            return Err(TemplateError::Refused(format!("{name} makes the text longer than the limit of {limit} MiB")));
+        }
+        self.filled.text.push_str(value);
+        self.filled.uses.push(Use { name: name.to_owned(), range });
+        Ok(())
     }
 }
 
-/// The index of the brace that closes a text after `${`, with regard to variables inside.
+/// The index of the brace that closes a text after `${`. As in Docker Compose, the character after
+/// an opening brace doesn't count, and the last brace of the line closes what is still open.
 fn closing_brace(text: &str) -> Option<usize> {
-    let mut open = 1;
-    let bytes = text.as_bytes();
-    for (index, byte) in bytes.iter().enumerate() {
-        match byte {
-            b'{' if index > 0 && bytes[index - 1] == b'$' => open += 1,
-            b'}' => open -= 1,
+    let (mut open, mut last, mut follows_opening) = (1, None, false);
+    for (index, byte) in text.bytes().enumerate().take_while(|(_, byte)| *byte != b'\n') {
+        if byte == b'}' {
+            last = Some(index);
+        }
+        match (byte, std::mem::take(&mut follows_opening)) {
+            (b'{', false) => (open, follows_opening) = (open + 1, true),
+            (b'}', false) if open == 1 => break,
+            (b'}', false) => open -= 1,
             _ => {}
         }
-        if open == 0 {
-            return Some(index);
-        }
     }
-    None
+    last
 }
 
 fn name_length(text: &str) -> usize {
@@ -113,7 +178,7 @@ mod tests {
             "EMPTY" => Some(String::new()),
             _ => None,
         };
-        substitute(text, &mut lookup, &mut |_| {})
+        substitute(text, &mut lookup, &mut |_| {}, &Budget::default()).map(|filled| filled.text)
     }
 
     #[test]
@@ -125,6 +190,10 @@ mod tests {
             ("${B:-${C:-${A}}}/${B:-x}", "a/x"),
             ("${E-:2283:2283}", ":2283:2283"),
             ("cost: 5$ or $", "cost: 5$ or $"),
+            ("${A:-{\"a\":{\"b\":1}}} ${B:-{x}}", "a {x}"),
+            ("${A:-{}}z", "az"),
+            ("${B:-{x}", "{x"),
+            ("${B:-a}b}", "ab}"),
         ];
         for (text, expected) in cases {
             assert_eq!(of(text).as_deref(), Ok(expected), "{text}");
@@ -133,11 +202,11 @@ mod tests {
 
     #[test]
     fn malformed_and_missing_variables_are_errors() {
-        for text in ["${A", "${}", "${1}", "${A B}", "${A:b}", "${A:-${B}"] {
+        for text in ["${A", "${}", "${1}", "${A B}", "${A:b}", "${B:-${C}", "${B:-a\nb}", "${Aä}"] {
             assert_eq!(of(text), Err(TemplateError::Malformed), "{text}");
         }
-        let missing = |message: &str| Err(TemplateError::Missing("B".to_owned(), message.to_owned()));
-        assert_eq!(of("${B:?set B to $A}"), missing("set B to a"));
+        let missing = |end: &str| Err(TemplateError::Refused(format!("required variable B is missing a value{end}")));
+        assert_eq!(of("x${B:?set B to $A}"), missing(": set B to %A%"));
         assert_eq!(of("${B?}"), missing(""));
         assert_eq!(of("${EMPTY?x}").as_deref(), Ok(""));
     }
@@ -145,7 +214,8 @@ mod tests {
     #[test]
     fn variables_without_a_value_are_reported() {
         let mut unset = Vec::new();
-        substitute("$X ${Y} ${Z-}", &mut |_| None, &mut |name| unset.push(name.to_owned())).unwrap();
+        substitute("$X ${Y} ${Z-}", &mut |_| None, &mut |name| unset.push(name.to_owned()), &Budget::default())
+            .unwrap();
         assert_eq!(unset, ["X", "Y"]);
     }
 }

@@ -166,7 +166,7 @@ fn the_shell_has_precedence_over_the_file_of_variables() {
     assert_eq!((project.name.as_str(), project.disabled[0].name.as_str()), ("shop", "b"));
 }
 
-/// The words after the path are those of Docker Compose 2.40.1.
+/// The words after the path are those of Docker Compose.
 #[test]
 fn errors_have_the_words_of_docker_compose_and_the_place() {
     let service = |keys: &str| format!("services:\n  a: {{image: x, {keys}}}\n");
@@ -195,7 +195,7 @@ fn errors_have_the_words_of_docker_compose_and_the_place() {
         ),
         (
             "services:\n  a: {image: x, ports: ['80:80']}\n  b: {image: x, ports: ['127.0.0.1:80:81']}\n".to_owned(),
-            "3:3: services.b.ports: Bind for 127.0.0.1:80 failed: port is already allocated, since \
+            "3:25: services.b.ports: Bind for 127.0.0.1:80 failed: port is already allocated, since \
              service a publishes it, too",
         ),
         (
@@ -248,11 +248,6 @@ fn files_that_include_each_other_are_refused() {
     let files = [("compose.yaml", "include: [b.yaml]\n"), ("b.yaml", "include: [compose.yaml]\n")];
     let expected = "b.yaml:1:11: include[0]: include cycle detected: compose.yaml include b.yaml include compose.yaml";
     assert_eq!(loaded(&files).unwrap_err(), expected);
-    let files = [
-        ("compose.yaml", "include: [b.yaml]\nservices:\n  a: {image: x}\n"),
-        ("b.yaml", "services:\n  a: {image: y}\n"),
-    ];
-    assert_eq!(loaded(&files).unwrap_err(), "compose.yaml:3:3: services.a: conflicts with imported resource");
 }
 
 /// Plays a project and returns for each service why it is wrong, or an empty text.

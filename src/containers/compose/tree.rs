@@ -1,6 +1,7 @@
 //! Small changes to trees of values.
 
-use clustersim_manifest::{Entry, InputError, Node, Path, Step, Value, parse_path};
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_manifest::{Entry, InputError, Node, Path, Value};
 
 /// An error about a value. Its place is one of the common numbering of `sources.rs`.
 pub fn wrong(place: Option<clustersim_manifest::Place>, path: &Path, message: String) -> InputError {
@@ -50,38 +51,46 @@ pub fn put(node: &mut Node, key: &str, value: Node) {
     }
 }
 
-/// Removes the value at a path, if there is one.
-pub fn remove_at(root: &mut Node, path: &Path) {
-    let Ok(steps) = parse_path(path.as_str()) else { return };
-    let Some((last, above)) = steps.split_last() else { return };
-    let mut node = root;
-    for step in above {
-        let inner = match (step, &mut node.value) {
-            (Step::Key(key), Value::Map(entries)) => {
-                entries.iter_mut().find(|entry| entry.key == *key).map(|entry| &mut entry.node)
-            }
-            (Step::Index(index), Value::List(items)) => items.get_mut(*index),
-            _ => None,
-        };
-        match inner {
-            Some(inner) => node = inner,
-            None => return,
-        }
+/// Removes the values whose paths are in a set. `path` is that of the node itself.
+pub fn remove_all(node: &mut Node, path: &Path, paths: &SortedSet<&str>) {
+    if paths.range::<&str>(path.as_str()..).next().is_none_or(|next| !next.starts_with(path.as_str())) {
+        return;
     }
-    match last {
-        Step::Key(key) => {
-            remove(node, key);
+    let stays = |node: &mut Node, path: Path| {
+        remove_all(node, &path, paths);
+        !paths.contains(path.as_str())
+    };
+    match &mut node.value {
+        Value::Map(entries) => entries.retain_mut(|entry| stays(&mut entry.node, path.key(&entry.key))),
+        Value::List(items) => {
+            let mut indexes = 0..;
+            items.retain_mut(|item| stays(item, path.index(indexes.next().unwrap_or_default())));
         }
-        Step::Index(index) => {
-            if let Value::List(items) = &mut node.value
-                && *index < items.len()
-            {
-                items.remove(*index);
-            }
-        }
-        // The loader makes paths of keys and indexes only.
-        Step::Name(_) => {}
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
+}
+
+/// The index of each key of a map.
+pub fn index_of(entries: &[Entry]) -> SortedMap<String, usize> {
+    entries.iter().enumerate().map(|(index, entry)| (entry.key.clone(), index)).collect()
+}
+
+/// The entries of the map at a key; none if there is no such map.
+pub fn entries_at<'a>(node: &'a Node, key: &str) -> &'a [Entry] {
+    node.get(key).map(entries).unwrap_or_default()
+}
+
+/// The items of the list at a key, or the single value that stands for such a list.
+pub fn items_at<'a>(node: &'a Node, key: &str) -> &'a [Node] {
+    match node.get(key) {
+        None | Some(Node { value: Value::Null, .. }) => &[],
+        Some(Node { value: Value::List(items), .. }) => items,
+        Some(single) => std::slice::from_ref(single),
+    }
+}
+
+pub fn empty_map() -> Node {
+    Node { value: Value::Map(Vec::new()), place: None }
 }
 
 /// A text without a place in a file.

@@ -1,4 +1,4 @@
-//! Durations and sizes in Compose files.
+//! Durations, booleans and sizes in Compose files.
 
 use clustersim_base::{Duration, go_duration};
 
@@ -7,13 +7,29 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     go_duration::parse(text, &[("d", 86_400e9), ("w", 604_800e9)])
 }
 
+/// Reads a boolean, which may be one of the words of YAML 1.1.
+pub fn flag(text: &str) -> Result<bool, String> {
+    match text.to_lowercase().as_str() {
+        "true" | "yes" | "on" | "y" => Ok(true),
+        "false" | "no" | "off" | "n" => Ok(false),
+        _ => Err(format!("invalid boolean: {text}")),
+    }
+}
+
 /// Reads a size such as `512m`, `1.5gb` or `1073741824`. Units are powers of 1024. The error has
 /// the words of go-units' `RAMInBytes`.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    let digits = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(text.len());
-    let number: f64 = text[..digits].parse().map_err(|_| format!("invalid size: '{text}'"))?;
-    let unit = text[digits..].trim().to_lowercase();
-    let power = match unit.trim_end_matches('b').trim_end_matches('i') {
+    // A negative number means no limit.
+    if text.parse::<i64>().is_ok_and(|number| number < 0) {
+        return Ok(0);
+    }
+    let invalid = || format!("invalid size: '{text}'");
+    let end = text.rfind(|letter: char| letter.is_ascii_digit() || matches!(letter, '.' | ' ')).ok_or_else(invalid)?;
+    let (digits, unit) = (&text[..=end], text[end + 1..].to_lowercase());
+    let number = digits.strip_suffix(' ').unwrap_or(digits).parse::<f64>();
+    let number = number.ok().filter(|number| *number >= 0.0).ok_or_else(invalid)?;
+    let prefix = unit.strip_suffix("ib").filter(|prefix| !prefix.is_empty()).or(unit.strip_suffix('b'));
+    let power = match prefix.unwrap_or(&unit) {
         "" => 0,
         "k" => 1,
         "m" => 2,

@@ -2,6 +2,7 @@
 
 use clustersim_manifest::{Node, Value};
 
+use super::sources::join;
 use super::tree::scalar;
 
 /// Where a volume of a service comes from.
@@ -15,30 +16,42 @@ pub enum Source {
 
 /// The path in the container, which makes a volume the same as that of an earlier file.
 pub fn target(node: &Node) -> String {
-    match &node.value {
+    let written = match &node.value {
         Value::Map(_) => node.get("target").map(scalar).unwrap_or_default(),
         _ => {
             let text = scalar(node);
             parts(&text).get(usize::from(parts(&text).len() > 1)).copied().unwrap_or_default().to_owned()
         }
-    }
+    };
+    join("", &written)
 }
 
 /// The source of a volume. The error has Docker Compose's words.
 pub fn source(node: &Node) -> Result<Source, String> {
     let named = |name: &str| if name.is_empty() { Source::Other } else { Source::Named(name.to_owned()) };
     if let Value::Map(_) = node.value {
-        return Ok(match node.get("type").map(scalar).as_deref() {
-            Some("volume") => named(&node.get("source").map(scalar).unwrap_or_default()),
-            _ => Source::Other,
-        });
+        let source = node.get("source").map(scalar).unwrap_or_default();
+        return match node.get("type").and_then(Node::as_str) {
+            _ if node.get("target").is_none() => Err("service volume is missing a mount target".to_owned()),
+            Some("bind") if source.is_empty() => {
+                Err("invalid mount config for type \"bind\": field Source must not be empty".to_owned())
+            }
+            Some("volume") => Ok(named(&source)),
+            _ => Ok(Source::Other),
+        };
     }
     let text = scalar(node);
     if text.is_empty() {
         return Err("invalid empty volume spec".to_owned());
     }
+    if text.len() <= 2 {
+        return Ok(Source::Other);
+    }
     if parts(&text).contains(&"") {
         return Err(format!("invalid spec: {text}: empty section between colons"));
+    }
+    if parts(&text).len() > 3 {
+        return Err(format!("invalid spec: {text}: too many colons"));
     }
     Ok(match parts(&text).as_slice() {
         [source, _, ..] if !source.starts_with(['/', '.', '~', '\\']) && !is_drive(source) => named(source),

@@ -45,7 +45,7 @@ impl Lowering<'_> {
         let read = |file: &str| match &inline {
             Some(text) if file == request.files[0] => Ok(text.clone()),
             Some(_) => Err(io::Error::from(io::ErrorKind::NotFound)),
-            None => std::fs::read(file),
+            None => compose::read_disk(file),
         };
         let project = match compose::load(&request, &read, &|_| None) {
             Ok(project) => project,
