@@ -2,7 +2,8 @@
 
 use clap::Args;
 use clustersim_base::words::count;
-use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
+use clustersim_scenario::InputError;
+use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action};
 
 use super::compose::{ComposeOptions, Selection};
 use super::{Outcome, print_errors, print_out};
@@ -60,6 +61,12 @@ impl Check {
                         print_out(&format!("warning: {warning}\n"));
                     }
                     let plan = &loaded.plan;
+                    let refused = plan.steps.iter().filter(|it| matches!(it.action, Action::Refused(_))).count();
+                    if refused > 0 {
+                        let message = format!("kubectl refuses {}", count(refused, "object"));
+                        outcome = print_errors(&[InputError::new(name, None, "", message)]);
+                        continue;
+                    }
                     if let Some(study) = &plan.study {
                         print_out(&format!(
                             "{name}: the scheduler alone, policy {}, {} nodes, {} pods of {}, {} expectations: ok\n",

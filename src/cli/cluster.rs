@@ -7,6 +7,7 @@ use clustersim_manifest::Concern;
 use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
+use clustersim_simulator::engine::plan::Action;
 use clustersim_tools::whatif::experiment::{Gap, Manifests};
 use clustersim_tools::whatif::node_changes::sizes_and_zones;
 use serde_json::{Value, json};
@@ -101,6 +102,10 @@ impl Wanted<'_> {
         }
         for (file, why) in skipped.into_iter().filter(|(_, why)| *why != Skip::Subfolder) {
             gaps.push(Gap { summary: format!("{file} was skipped ({why})"), name: file, instead: None });
+        }
+        for step in loaded.plan.steps.iter().filter(|step| matches!(step.action, Action::Refused(_))) {
+            let summary = format!("kubectl refuses to {}", step.description);
+            gaps.push(Gap { name: self.named.to_owned(), summary, instead: None });
         }
         for warning in &loaded.warnings {
             if let Concern::Workload(kind) = &warning.concern {

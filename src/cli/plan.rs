@@ -222,7 +222,7 @@ impl Plan {
         }
         let first = self.seed.unwrap_or(loaded.plan.seed);
         let seeds = match &self.seeds {
-            Some(seeds) => Seeds::parse(seeds).map_err(|error| vec![error])?,
+            Some(seeds) => Seeds::of_question(seeds).map_err(|error| vec![error])?,
             None if self.seed.is_some() => Seeds { first, count: 1 },
             None => Seeds { first, count: SEEDS.min((u64::MAX - first).saturating_add(1)) },
         };

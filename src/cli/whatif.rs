@@ -324,7 +324,7 @@ impl Whatif {
         if inputs.filter(|name| *name == "-").count() > 1 {
             return Err(vec![InputError::new("-", None, "", "standard input can be read only once".to_owned())]);
         }
-        let seeds = self.seeds.as_deref().map(Seeds::parse).transpose().map_err(|error| vec![error])?;
+        let seeds = self.seeds.as_deref().map(Seeds::of_question).transpose().map_err(|error| vec![error])?;
         let brings_nodes = !self.changes.add_nodes.is_empty() || !self.changes.replace_nodes.is_empty();
         let wanted = Wanted {
             named: &self.cluster,

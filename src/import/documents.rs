@@ -293,7 +293,15 @@ impl Piece<'_> {
     }
 
     fn parse_with_places(&self, file: &str, text: &str) -> Result<Value, InputError> {
-        match clustersim_manifest::parse(file, text.as_bytes(), self.syntax) {
+        let documents = match self.syntax {
+            Syntax::Json if text.trim_start().starts_with('[') => {
+                clustersim_manifest::parse(file, text.as_bytes(), self.syntax)
+            }
+            Syntax::Json | Syntax::Yaml => {
+                clustersim_manifest::parse_manifests(file, text.as_bytes()).map(|stream| stream.documents)
+            }
+        };
+        match documents {
             Ok(documents) if documents.len() > 1 => {
                 let place = Some(Place { line: self.line, column: 1 });
                 let error = InputError::new(file, place, "", "these documents can't be told apart".to_owned());

@@ -143,6 +143,9 @@ pub struct Step {
     /// Adds a taint to a node or removes it, as `kubectl taint --overwrite` does.
     #[serde(default)]
     pub taint: Option<TaintNode>,
+    /// A manifest that kubectl refuses: the step fails. `sim run` writes it for plain manifests.
+    #[serde(default)]
+    pub refused: Option<Refused>,
     /// Makes a process a member of etcd.
     #[serde(default)]
     pub etcd_member_add: Option<EtcdMemberAdd>,
@@ -389,6 +392,16 @@ pub struct Pods {
     /// The largest number allowed. Default: no limit.
     #[serde(default)]
     pub at_most: Option<u64>,
+}
+
+/// An object that kubectl refuses, while it applies the others.
+#[derive(Clone, Debug, PartialEq, Deserialize, serde::Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Refused {
+    /// The kind and name of the object, such as `poddisruptionbudget/web`.
+    pub object: String,
+    /// Why it is refused.
+    pub reason: String,
 }
 
 /// A count of restarts of containers, including those in pods that are gone.

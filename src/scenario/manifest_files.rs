@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use clustersim_base::{Order, SortedSet};
-use clustersim_manifest::{InputError, Node, Syntax, Value};
+use clustersim_manifest::{Concern, InputError, Node, Stream, Value, Warning};
 
+pub use super::file_play::Refused;
 use super::read_file;
 
 /// The name of standard input in messages.
@@ -21,12 +22,39 @@ pub struct ManifestFile {
     /// The name in errors.
     pub shown: String,
     pub documents: Vec<Node>,
+    /// The parts of the file that have no effect.
+    pub warnings: Vec<Warning>,
 }
 
 impl ManifestFile {
     pub(super) fn parse(name: &str, shown: String, bytes: &[u8]) -> Result<ManifestFile, InputError> {
-        let documents = clustersim_manifest::parse(&shown, bytes, Syntax::of(&shown, bytes))?;
-        Ok(ManifestFile { name: name.to_owned(), shown, documents })
+        let Stream { documents, warnings } = clustersim_manifest::parse_manifests(&shown, bytes)?;
+        Ok(ManifestFile { name: name.to_owned(), shown, documents, warnings })
+    }
+
+    /// Removes the objects that kubectl refuses, and adds a warning with the place of each reason.
+    pub fn take_refused(&mut self) -> Vec<Refused> {
+        let mut refused = Vec::new();
+        let mut is_accepted = |manifest: &Node| {
+            let Some(error) = clustersim_manifest::refusal(&self.shown, manifest, &Default::default()) else {
+                return true;
+            };
+            let text = |path: &str| manifest.at(path).and_then(Node::as_str).unwrap_or_default();
+            let object = format!("{}/{}", text("kind").to_lowercase(), text("metadata.name"));
+            let (concern, file, place, path) = (Concern::Mistake, error.file.clone(), error.place, error.path.clone());
+            let message = format!("{object} is not applied: {}", error.description());
+            self.warnings.push(Warning { concern, file, place, path, message });
+            refused.push(Refused { object, reason: format!("{}: {}", error.path, error.description()) });
+            false
+        };
+        self.documents.retain_mut(|document| match items_mut(document) {
+            Some(items) => {
+                items.retain(&mut is_accepted);
+                true
+            }
+            None => is_accepted(document),
+        });
+        refused
     }
 
     /// The manifests of all objects, including the items of lists.
@@ -38,17 +66,20 @@ impl ManifestFile {
     }
 
     pub fn objects_mut(&mut self) -> impl Iterator<Item = &mut Node> {
-        self.documents.iter_mut().flat_map(|document| {
-            if !matches!(document.get("items"), Some(Node { value: Value::List(_), .. })) {
-                return std::slice::from_mut(document);
-            }
-            let Value::Map(entries) = &mut document.value else { return &mut [] };
-            match entries.iter_mut().find(|entry| entry.key == "items").map(|entry| &mut entry.node.value) {
-                Some(Value::List(items)) => items.as_mut_slice(),
-                _ => &mut [],
-            }
+        self.documents.iter_mut().flat_map(|document| match items_mut(document).is_some() {
+            true => items_mut(document).map_or(&mut [][..], Vec::as_mut_slice),
+            false => std::slice::from_mut(document),
         })
     }
+}
+
+/// The items of a document that is a list.
+fn items_mut(document: &mut Node) -> Option<&mut Vec<Node>> {
+    let Value::Map(entries) = &mut document.value else { return None };
+    let Value::List(items) = &mut entries.iter_mut().find(|entry| entry.key == "items")?.node.value else {
+        return None;
+    };
+    Some(items)
 }
 
 /// The bytes of standard input, up to the size limit of a file. They are read once, so that several

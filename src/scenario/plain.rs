@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::loss::Loss;
 use super::lower::GIVEN_NAMESPACES;
-use super::manifest_files::{self, ManifestFile};
+use super::manifest_files::{self, ManifestFile, Refused};
 use super::units::format_duration;
 use super::{Loaded, Source, is_manifest, load_with, read_file, shipped};
 
@@ -50,14 +50,15 @@ pub fn names_manifests(named: &str) -> bool {
     if path.is_dir() {
         return shipped().iter().all(|scenario| scenario.name != named);
     }
-    let has_manifests = |text: &[u8]| {
-        let documents = clustersim_manifest::parse_on(
-            named,
-            text,
-            Syntax::of(named, text),
-            &mut clustersim_manifest::Errors::default(),
-        );
-        documents.is_ok_and(|documents| documents.iter().any(is_manifest))
+    let has_manifests = |text: &[u8]| match clustersim_manifest::parse_manifests(named, text) {
+        Ok(stream) => stream.documents.iter().any(is_manifest),
+        // The error must be the one of a manifest. Scenarios have neither key at the top.
+        Err(_) => {
+            let is_of_manifest = |line: &str| line.starts_with("apiVersion:") || line.starts_with("kind:");
+            clustersim_manifest::text(named, text).is_ok_and(|text| text.lines().any(is_of_manifest))
+                || clustersim_manifest::parse(named, text, Syntax::of(named, text))
+                    .is_ok_and(|documents| documents.iter().any(is_manifest))
+        }
     };
     match named {
         "-" => true,
@@ -73,6 +74,8 @@ impl Plain<'_> {
         self.namespace.iter().for_each(|namespace| set_namespace(&mut files, namespace));
         let mut notes = Vec::new();
         remove_hooks(&mut files, &mut notes);
+        let refused: Vec<Refused> = files.iter_mut().flat_map(ManifestFile::take_refused).collect();
+        let of_files: Vec<Warning> = files.iter_mut().flat_map(|file| std::mem::take(&mut file.warnings)).collect();
         remove_repeated(&mut files, &mut notes);
         if !self.recursive && manifest_files::in_subfolders(self.named) > 0 {
             notes.push("its subfolders are not read, as with kubectl: --recursive reads them".to_owned());
@@ -87,7 +90,7 @@ impl Plain<'_> {
         }
         files.retain(|file| !file.documents.is_empty());
         entries.extend(files.iter().map(|file| json!({ "file": file.name })));
-        let mut scenario = self.scenario(cluster.as_ref(), entries).map_err(|error| vec![error])?;
+        let mut scenario = self.scenario(cluster.as_ref(), entries, &refused).map_err(|error| vec![error])?;
 
         let shown = if self.named == "-" { manifest_files::STANDARD_INPUT } else { self.named };
         let load = |scenario: &Value, sets: &[String]| {
@@ -124,6 +127,7 @@ impl Plain<'_> {
         if let Some(cluster) = cluster {
             loaded.warnings.extend(cluster.warnings.into_iter().filter(|it| it.path.starts_with("workload")));
         }
+        loaded.warnings.splice(0..0, of_files);
         let note = |message| Warning {
             concern: Concern::Other,
             file: shown.to_owned(),
@@ -136,7 +140,12 @@ impl Plain<'_> {
     }
 
     /// The scenario without expectations about the manifests, which `entries` lists.
-    fn scenario(&self, cluster: Option<&Loaded>, entries: Vec<Value>) -> Result<Value, InputError> {
+    fn scenario(
+        &self,
+        cluster: Option<&Loaded>,
+        entries: Vec<Value>,
+        refused: &[Refused],
+    ) -> Result<Value, InputError> {
         let mut last = APPLY_AT;
         let mut scenario = json!({ "version": 1 });
         if let Target::Nodes { count, size } = &self.target {
@@ -148,7 +157,12 @@ impl Plain<'_> {
             cluster.needs_cluster("apply manifests to")?;
             scenario = serde_json::from_str(&cluster.resolved).expect("a resolved scenario is JSON");
             last = after_steps(&cluster.plan);
-            append(&mut scenario, "steps", [json!({ "at": format_duration(last), "apply": entries })]);
+            if !entries.is_empty() {
+                append(&mut scenario, "steps", [json!({ "at": format_duration(last), "apply": entries })]);
+            }
+        }
+        for refused in refused {
+            append(&mut scenario, "steps", [json!({ "at": format_duration(last), "refused": refused })]);
         }
         let applied = last;
         for loss in self.losses {
@@ -239,8 +253,8 @@ fn namespaces_first(mut files: Vec<ManifestFile>) -> Vec<ManifestFile> {
     for file in &mut files {
         for document in file.documents.extract_if(.., |document| is_namespace(document)) {
             let name = format!("\0\0{}", text(&document, "metadata.name"));
-            namespaces
-                .insert(name.clone(), ManifestFile { name, shown: file.shown.clone(), documents: vec![document] });
+            let (shown, documents) = (file.shown.clone(), vec![document]);
+            namespaces.insert(name.clone(), ManifestFile { name, shown, documents, warnings: Vec::new() });
         }
     }
     namespaces.into_values().chain(files).collect()

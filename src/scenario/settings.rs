@@ -98,10 +98,9 @@ impl ChangedFiles {
 
     /// The name and the changed documents of the file that the field at `path` names. `None` if
     /// the file is to be read from the disk.
-    pub fn documents(&self, path: &str, name: &str) -> Option<(&str, &[Node])> {
+    pub fn file(&self, path: &str, name: &str) -> Option<&ManifestFile> {
         // The paths are others if invalid parts of the scenario were removed.
-        let file = self.files.get(path).filter(|file| file.name == name).or(self.given.get(name))?;
-        Some((file.shown.as_str(), file.documents.as_slice()))
+        self.files.get(path).filter(|file| file.name == name).or(self.given.get(name))
     }
 
     /// An error about a value that a setting put into a manifest names the setting.

@@ -25,6 +25,7 @@ mod kubectl;
 mod kubelet;
 mod linearizability;
 mod maintenance;
+mod manifests;
 mod manual;
 mod memory;
 mod minimize;

@@ -4,10 +4,11 @@
 use serde_json::{Map, Value};
 
 use super::MAX_DEPTH;
-use super::yaml::{parse_events, plain_json};
+use super::scalar::{plain_json, plain_key};
+use super::yaml::parse_events;
 
-/// Parses one document without positions. `None` if it has an error, an alias or a tag:
-/// [`super::parse`] deals with those.
+/// Parses one document of manifests without positions. `None` if it has an error, an alias, a merge
+/// key or a tag: [`super::parse_manifests`] deals with those.
 pub fn parse_quickly(text: &str) -> Option<Value> {
     let mut lines = Lines { rest: text, indent: 0 };
     lines.skip(0);
@@ -65,13 +66,14 @@ impl<'a> Lines<'a> {
         while self.indent == indent && !self.rest.is_empty() {
             let line = self.line();
             let (key, text) = entry(line)?;
+            let key = plain_key(key)?;
             let value = if text.is_empty() {
                 self.skip(line.len());
                 if self.indent > indent || self.has_item_at(indent) { self.collection(depth + 1)? } else { Value::Null }
             } else {
-                self.value(line.len(), text, |map| map.get_mut(key))?
+                self.value(line.len(), text, |map| map.get_mut(&*key))?
             };
-            fields.insert(key.to_owned(), value);
+            fields.insert(key.into_owned(), value);
         }
         Some(fields.into())
     }
@@ -110,7 +112,7 @@ fn scalar(text: &str) -> Option<Value> {
         }
         [b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/', ..] | [b'-', b'-', ..] => {
             let has_syntax = text.as_bytes().windows(2).any(|two| matches!(two, b": " | b" #"));
-            (!has_syntax && !text.ends_with([':', ' '])).then(|| plain_json(text))
+            (!has_syntax && !text.ends_with([':', ' '])).then(|| plain_json(text))?
         }
         _ => None,
     }

@@ -22,6 +22,15 @@ pub struct Unknown {
     pub known: &'static [&'static str],
 }
 
+impl Unknown {
+    /// The error about a field that Kubernetes' own type lacks.
+    pub fn error(self, file: &str) -> InputError {
+        let message = format!("Kubernetes 1.34 has no field \"{}\" here", super::short(&self.name));
+        InputError::new(file, self.place, self.path.as_str(), message)
+            .suggesting(&self.name, self.known.iter().copied())
+    }
+}
+
 /// Checks a value, and returns its first error.
 pub type Check<'a> = &'a dyn Fn(NodeDeserializer<'_>) -> Result<(), ReadError>;
 

@@ -36,6 +36,17 @@ impl InputError {
         self
     }
 
+    /// The message with the hints, and without the place.
+    pub fn description(&self) -> String {
+        let message = printable(&self.message);
+        match (&self.expected, &self.suggestion) {
+            (None, None) => message.to_string(),
+            (Some(expected), None) => format!("{message} (expected {expected})"),
+            (None, Some(name)) => format!("{message} (did you mean \"{name}\"?)"),
+            (Some(expected), Some(name)) => format!("{message} (expected {expected}; did you mean \"{name}\"?)"),
+        }
+    }
+
     /// Suggests the candidate that is most similar to `wrong`, if there is a similar one.
     pub fn suggesting<'a>(mut self, wrong: &str, candidates: impl IntoIterator<Item = &'a str>) -> InputError {
         self.suggestion = nearest(wrong, candidates).map(Into::into);
@@ -46,13 +57,7 @@ impl InputError {
 impl fmt::Display for InputError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         head(f, &self.file, self.place, &self.path)?;
-        f.write_str(&printable(&self.message))?;
-        match (&self.expected, &self.suggestion) {
-            (None, None) => Ok(()),
-            (Some(expected), None) => write!(f, " (expected {expected})"),
-            (None, Some(name)) => write!(f, " (did you mean \"{name}\"?)"),
-            (Some(expected), Some(name)) => write!(f, " (expected {expected}; did you mean \"{name}\"?)"),
-        }
+        f.write_str(&self.description())
     }
 }
 

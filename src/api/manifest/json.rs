@@ -1,18 +1,29 @@
 //! Parses JSON strictly (RFC 8259) and keeps the position of each value.
 
-use clustersim_base::SortedSet;
 use jsonc_parser::ast;
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, CommentCollectionStrategy, ParseOptions, parse_to_ast};
 
-use super::error::{Errors, InputError};
+use super::entries::{Entries, Findings};
+use super::error::InputError;
 use super::path::Path;
+use super::scalar::{self, Dialect};
 use super::tree::{Entry, Node, Place, Value};
 use super::{MAX_DEPTH, MAX_NODES};
 
-pub fn parse(file: &str, text: &str, errors: &mut Errors) -> Result<Node, InputError> {
-    let reader = Reader { file, lines: Lines::new(text) };
+/// Parses one value before each of the offsets `ends`.
+pub fn parse_stream(text: &str, ends: &[usize], findings: &mut Findings) -> Result<Vec<Node>, InputError> {
+    let mut reader = Reader { file: findings.file, lines: Lines::new(text), start: 0 };
     reader.limits(text)?;
+    let mut values = Vec::new();
+    for end in ends {
+        values.push(parse(&reader, &text[reader.start..*end], findings)?);
+        reader.start = *end;
+    }
+    Ok(values)
+}
+
+fn parse(reader: &Reader, text: &str, findings: &mut Findings) -> Result<Node, InputError> {
     let options = ParseOptions {
         allow_comments: false,
         allow_loose_object_property_names: false,
@@ -33,7 +44,7 @@ pub fn parse(file: &str, text: &str, errors: &mut Errors) -> Result<Node, InputE
             return reader.unexpected(text, error.range().start);
         }
         if let Some(bracket) = unclosed(text, error.range().start, &message) {
-            let Place { line, column } = reader.lines.place(error.range().start);
+            let Place { line, column } = reader.place(error.range().start);
             let message = format!(
                 "not valid JSON: the file ends before the \"{bracket}\" of line {line}, column {column} is closed"
             );
@@ -42,8 +53,8 @@ pub fn parse(file: &str, text: &str, errors: &mut Errors) -> Result<Node, InputE
         reader.error(error.range().start, "", format!("not valid JSON: {message}"))
     })?;
     match parsed.value {
-        None => Err(InputError::new(file, None, "", "the file is empty".to_owned()).expecting("a JSON object")),
-        Some(value) => reader.node(value, &Path::default(), errors),
+        None => Err(InputError::new(reader.file, None, "", "the file is empty".to_owned()).expecting("a JSON object")),
+        Some(value) => reader.node(value, &Path::default(), findings),
     }
 }
 
@@ -56,11 +67,17 @@ fn unclosed(text: &str, offset: usize, message: &str) -> Option<char> {
 struct Reader<'a> {
     file: &'a str,
     lines: Lines<'a>,
+    /// The offset of the current value, from which the other offsets count.
+    start: usize,
 }
 
 impl Reader<'_> {
+    fn place(&self, offset: usize) -> Place {
+        self.lines.place(self.start + offset)
+    }
+
     fn error(&self, offset: usize, path: &str, message: String) -> InputError {
-        InputError::new(self.file, Some(self.lines.place(offset)), path, message)
+        InputError::new(self.file, Some(self.place(offset)), path, message)
     }
 
     /// The error for a word or character that is not the beginning of a JSON value.
@@ -124,29 +141,24 @@ impl Reader<'_> {
                     }
                 }
                 b'}' | b']' => depth = depth.saturating_sub(1),
-                b',' => {
-                    nodes += 1;
-                    if nodes > MAX_NODES {
-                        return Err(self.error(
-                            offset,
-                            "",
-                            format!("the file has more values than the limit of {MAX_NODES}"),
-                        ));
-                    }
-                }
+                b',' => nodes += 1,
                 _ => {}
+            }
+            if nodes > MAX_NODES {
+                return Err(self.error(offset, "", format!("the file has more values than the limit of {MAX_NODES}")));
             }
         }
         Ok(())
     }
 
-    fn node(&self, value: ast::Value<'_>, path: &Path, errors: &mut Errors) -> Result<Node, InputError> {
+    fn node(&self, value: ast::Value<'_>, path: &Path, findings: &mut Findings) -> Result<Node, InputError> {
         let offset = value.range().start;
-        let place = Some(self.lines.place(offset));
+        let place = Some(self.place(offset));
         let value = match value {
             ast::Value::NullKeyword(_) => Value::Null,
             ast::Value::BooleanLit(literal) => Value::Bool(literal.value),
             ast::Value::NumberLit(literal) => match literal.value.parse() {
+                Ok(number) if findings.dialect == Dialect::Kubectl => Value::Number(scalar::whole(number)),
                 Ok(number) => Value::Number(number),
                 Err(_) => {
                     return Err(self.error(
@@ -162,31 +174,21 @@ impl Reader<'_> {
                     .elements
                     .into_iter()
                     .enumerate()
-                    .map(|(index, element)| self.node(element, &path.index(index), errors))
+                    .map(|(index, element)| self.node(element, &path.index(index), findings))
                     .collect::<Result<_, _>>()?,
             ),
             ast::Value::Object(object) => {
-                let mut seen = SortedSet::new();
-                let mut entries = Vec::with_capacity(object.properties.len());
+                let mut entries = Entries::default();
                 for property in object.properties {
                     let key_offset = property.name.range().start;
                     let key = property.name.into_string();
                     if let Some(message) = super::too_long(&key) {
                         return Err(self.error(key_offset, path.as_str(), message));
                     }
-                    let inner = path.key(&key);
-                    let node = self.node(property.value, &inner, errors)?;
-                    if !seen.insert(key.clone()) {
-                        errors.push(self.error(
-                            key_offset,
-                            inner.as_str(),
-                            format!("the key \"{}\" is given twice", super::short(&key)),
-                        ));
-                        continue;
-                    }
-                    entries.push(Entry { key, key_place: Some(self.lines.place(key_offset)), node });
+                    let node = self.node(property.value, &path.key(&key), findings)?;
+                    entries.add(Entry { key, key_place: Some(self.place(key_offset)), node }, path, findings);
                 }
-                Value::Map(entries)
+                Value::Map(entries.finish())
             }
         };
         Ok(Node { value, place })

@@ -38,6 +38,7 @@ impl Checker {
 impl ManifestChecker for Checker {
     fn upstream(&mut self, api_version: &str, kind: &str) -> bool {
         let upstream = Type::named(api_version, kind);
+        self.tree.root = upstream.as_applied(&self.tree.root);
         let (removed, unknown) =
             check::read(&|value| upstream.check(value), "", &mut self.tree, None, &Path::default());
         self.removed.extend(removed);

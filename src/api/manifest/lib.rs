@@ -1,5 +1,5 @@
-//! Reads input files. [`parse`] turns JSON and YAML into a tree, and [`objects()`] turns
-//! the Kubernetes manifests in such a tree into [`clustersim_objects`].
+//! Reads input files. [`parse`] turns JSON and YAML into a tree, [`parse_manifests`] does so as
+//! kubectl does, and [`objects()`] turns the manifests in such a tree into [`clustersim_objects`].
 //!
 //! The tree contains the position of each value and key, so that all later errors can refer to a
 //! line and column ([`Node`]). Manifests are checked against the types of Kubernetes 1.34
@@ -12,16 +12,21 @@
 
 mod block;
 mod check;
+mod entries;
 mod error;
 mod json;
 mod kinds;
 pub mod kubectl_yaml;
 pub mod lenient;
+mod libyaml;
 mod objects;
 mod path;
 mod prune;
+mod refusal;
+mod scalar;
 pub mod selection;
 mod spacing;
+mod stream;
 mod text;
 mod tree;
 pub mod upstream;
@@ -33,9 +38,14 @@ pub use kinds::UsedKinds;
 pub use objects::{Manifests, node_affinity, objects, objects_of, quoted};
 pub use path::{Path, Step, indexed, parse_path, set};
 pub use prune::Pruned;
+pub use refusal::refusal;
+pub use stream::{Stream, parse_manifests};
 pub use text::text;
 pub use tree::{Entry, Node, Place, Value};
 pub use yaml::{Document, Tagged};
+
+use entries::Findings;
+use scalar::Dialect;
 
 /// Maximum size of a file: 64 MiB.
 pub const MAX_BYTES: usize = 64 << 20;
@@ -104,8 +114,10 @@ pub fn parse_on(file: &str, bytes: &[u8], syntax: Syntax, errors: &mut Errors) -
     check_size(file, bytes)?;
     let text = text(file, bytes)?;
     match syntax {
-        Syntax::Json => json::parse(file, &text, errors).map(|node| vec![node]),
-        Syntax::Yaml => spacing::parse(&text, errors, |text, errors| yaml::parse(file, text, errors)),
+        Syntax::Json => json::parse_stream(&text, &[text.len()], &mut Findings::new(file, Dialect::Scenario, errors)),
+        Syntax::Yaml => {
+            Ok(parse_yaml(file, &text, Dialect::Scenario, errors)?.into_iter().map(|document| document.root).collect())
+        }
     }
 }
 
@@ -113,7 +125,11 @@ pub fn parse_on(file: &str, bytes: &[u8], syntax: Syntax, errors: &mut Errors) -
 /// Continues after duplicate keys like [`parse_on`].
 pub fn parse_compose(file: &str, bytes: &[u8], errors: &mut Errors) -> Result<Vec<Document>, InputError> {
     check_size(file, bytes)?;
-    spacing::parse(&text(file, bytes)?, errors, |text, errors| yaml::parse_compose(file, text, errors))
+    parse_yaml(file, &text(file, bytes)?, Dialect::Compose, errors)
+}
+
+fn parse_yaml(file: &str, text: &str, dialect: Dialect, errors: &mut Errors) -> Result<Vec<Document>, InputError> {
+    spacing::parse(text, errors, |text, errors| yaml::parse(text, &mut Findings::new(file, dialect, errors)))
 }
 
 /// The size limit of a file that begins with these bytes.

@@ -16,7 +16,7 @@ use super::kinds::{self, UsedKinds};
 use super::path::Path;
 use super::prune::Pruned;
 use super::tree::{Entry, Node, Place, Value};
-use super::upstream::Type;
+use super::upstream::{Type, without_nulls};
 
 /// The objects of a document, and the warnings about it.
 #[derive(Clone, Debug, Default)]
@@ -49,7 +49,6 @@ pub fn node_affinity(file: &str, node: &Node, path: &Path, errors: &mut Errors) 
     let mut reader = Reader { file, errors, kinds: &mut kinds, read: Manifests::default() };
     let mut tree = Pruned::new(node.clone());
     let accepted = reader.check_upstream_type(Type::named("v1", "NodeAffinity"), &mut tree, path);
-    tree.root = cleaned(&tree.root);
     let read = reader.check_own_type(&check::is_a::<NodeAffinity>, &mut tree, None, path);
     if !(accepted && read) {
         return None;
@@ -214,7 +213,7 @@ impl Reader<'_> {
             };
             self.warn(concern, (node, path), &Path::new("kind"), message);
         }
-        let read = Object::from_json_as(kind, cleaned(node).to_json()).and_then(|mut object| {
+        let read = Object::from_json_as(kind, without_nulls(node).to_json()).and_then(|mut object| {
             let meta = object.meta_mut();
             if !kind.namespaced() {
                 meta.namespace = Name::default();
@@ -242,7 +241,8 @@ impl Reader<'_> {
                 let place = found.and_then(|found| found.place);
                 let message = format!("{kind} does not have the API version \"{version}\"");
                 let error = InputError::new(self.file, place, path.key("apiVersion").as_str(), message);
-                self.errors.push(error.expecting(format!("\"{wanted}\"")));
+                let removal = super::refusal(self.file, node, path);
+                self.errors.push(removal.unwrap_or_else(|| error.expecting(format!("\"{wanted}\""))));
                 false
             }
             None => {
@@ -259,18 +259,13 @@ impl Reader<'_> {
     }
 
     fn check_upstream_type(&mut self, upstream: &'static Type, tree: &mut Pruned, path: &Path) -> bool {
+        tree.root = upstream.as_applied(&tree.root);
         let (errors, mut unknown) = check::read(&|value| upstream.check(value), self.file, tree, None, path);
         // Newer clusters report more, and a new object starts without a status anyway.
         unknown.retain(|field| !is_in_status(path, &field.path));
         let sound = errors.is_empty() && unknown.is_empty();
-        for Unknown { path, place, name, known } in unknown {
-            let error = InputError::new(
-                self.file,
-                place,
-                path.as_str(),
-                format!("Kubernetes 1.34 has no field \"{}\" here", super::short(&name)),
-            );
-            self.errors.push(error.suggesting(&name, known.iter().copied()));
+        for field in unknown {
+            self.errors.push(field.error(self.file));
         }
         for error in errors {
             self.errors.push(error);
@@ -334,9 +329,7 @@ struct Checker<'a, 'b> {
 
 impl ManifestChecker for Checker<'_, '_> {
     fn upstream(&mut self, api_version: &str, kind: &str) -> bool {
-        let accepted = self.reader.check_upstream_type(Type::named(api_version, kind), &mut self.tree, self.path);
-        self.tree.root = cleaned(&self.tree.root);
-        accepted
+        self.reader.check_upstream_type(Type::named(api_version, kind), &mut self.tree, self.path)
     }
 
     fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) -> bool {
@@ -346,23 +339,6 @@ impl ManifestChecker for Checker<'_, '_> {
     fn is_of_version(&self, api_version: &str) -> bool {
         self.tree.root.get("apiVersion").and_then(Node::as_str) == Some(api_version)
     }
-}
-
-/// Removes fields that are null. They mean the same as absent fields, and many generated manifests
-/// contain `creationTimestamp: null`.
-fn cleaned(node: &Node) -> Node {
-    let value = match &node.value {
-        Value::Map(entries) => Value::Map(
-            entries
-                .iter()
-                .filter(|entry| entry.node.value != Value::Null)
-                .map(|entry| Entry { key: entry.key.clone(), key_place: entry.key_place, node: cleaned(&entry.node) })
-                .collect(),
-        ),
-        Value::List(items) => Value::List(items.iter().map(cleaned).collect()),
-        other => other.clone(),
-    };
-    Node { value, place: node.place }
 }
 
 /// A path of the API server, with quotes around the keys in brackets: `limits[example.com/gpu]`

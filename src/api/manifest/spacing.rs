@@ -1,4 +1,4 @@
-//! Adds white space that YAML 1.2 requires, but the parsers of kubectl and Docker Compose do not.
+//! Repairs what YAML 1.2 forbids, but the parsers of kubectl and Docker Compose accept.
 //! The usual case is a list in brackets whose `]` stands in the column of its key.
 
 use saphyr_parser::Parser;
@@ -8,7 +8,7 @@ use super::{Errors, InputError};
 /// The text is parsed again after each repair. This limits the sum of the parsed bytes.
 const MAX_WORK: usize = 1 << 23;
 
-/// Parses a text, if necessary with added spaces. Line numbers stay the same, but the columns of
+/// Parses a text, if necessary after repairs. Line numbers stay the same, but the columns of
 /// a repaired line grow.
 pub fn parse<T>(
     text: &str,
@@ -25,7 +25,7 @@ pub fn parse<T>(
     strictly(&text, errors)
 }
 
-/// The text with spaces at the places that the parser rejects. `None` if spaces don't help.
+/// The text with a repair at each place that the parser rejects. `None` if none helps.
 fn repaired(text: &str) -> Option<String> {
     let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
     let depth = lines.iter().map(|line| line.len() - line.trim_start_matches([' ', '-']).len()).max()?;
@@ -57,6 +57,25 @@ fn repaired(text: &str) -> Option<String> {
                 let (at, _) = line.char_indices().nth(column)?;
                 line.insert(at, ' ');
             }
+            // Between brackets, a tab may indent a line.
+            "tabs disallowed within this context (block indentation)"
+            | "while scanning a plain scalar, found a tab"
+                if is_in_brackets(&lines, index) =>
+            {
+                let line = lines.iter_mut().skip(index).find(|line| line.trim_start_matches(' ').starts_with('\t'))?;
+                *line = margin.clone() + line.trim_start_matches([' ', '\t']);
+            }
+            // The error points to the opening quote of a text with the escape `\'`.
+            "while parsing a quoted scalar, found unknown escape character" => {
+                let line = lines.iter_mut().skip(index).find(|line| escaped_quote(line).is_some())?;
+                line.remove(escaped_quote(line)?);
+            }
+            "plain scalar cannot start with '-' followed by ,[]{}" => {
+                let line = lines.get_mut(index)?;
+                let (at, _) = line.char_indices().nth(column)?;
+                let is_alone = line[..at].trim_end().ends_with([',', '[', ':']) || line[..at].trim().is_empty();
+                line.replace_range(at..=at, if is_alone { "'-'" } else { return None });
+            }
             // These errors occur only outside brackets, so they are not those of a missing `]`.
             "mapping values are not allowed in this context"
             | "while parsing a block mapping, did not find expected key"
@@ -71,12 +90,25 @@ fn repaired(text: &str) -> Option<String> {
     None
 }
 
+/// Whether a bracket is open at the end of the line before this one, or opens in it.
+fn is_in_brackets(lines: &[String], index: usize) -> bool {
+    let before = &lines[..lines.len().min(index + 1)];
+    let count = |signs: [char; 2]| before.iter().map(|line| line.matches(signs).count()).sum::<usize>();
+    count(['[', '{']) > count([']', '}'])
+}
+
+/// The offset of the first backslash that escapes a single quote.
+fn escaped_quote(line: &str) -> Option<usize> {
+    let backslashes = |end: usize| line[..end].bytes().rev().take_while(|byte| *byte == b'\\').count();
+    line.match_indices('\'').find(|(at, _)| backslashes(*at) % 2 == 1).map(|(at, _)| at - 1)
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Syntax, parse_compose, yaml};
+    use crate::{Dialect, Findings, Syntax, parse_compose, yaml};
 
     #[test]
     fn lists_and_quoted_texts_continue_at_any_indentation() {
@@ -87,6 +119,9 @@ mod tests {
             ("a:\n  b: \"x\n    y\n  z\"\n", json!("x y z")),
             ("a:\n  b: [x]# why\n", json!(["x"])),
             ("a:\n  b:\tx\n", json!("x")),
+            ("a:\n  b: [\n\tx,\n\ty\n\t]\n", json!(["x", "y"])),
+            ("a:\n  b: [cat, -]\n", json!(["cat", "-"])),
+            ("a:\n  b: \"it\\'s\"\n", json!("it's")),
         ];
         for (text, expected) in cases {
             let documents = parse_compose("compose.yaml", text.as_bytes(), &mut Errors::default()).unwrap();
@@ -105,7 +140,9 @@ mod tests {
     #[test]
     fn a_list_or_text_without_an_end_keeps_its_error() {
         for text in ["a:\n  b: [x\n  c: 1\n", "a:\n  b: \"x\n  c: 1\n"] {
-            let original = yaml::parse("pod.yaml", text, &mut Errors::default()).unwrap_err();
+            let mut errors = Errors::default();
+            let original =
+                yaml::parse(text, &mut Findings::new("pod.yaml", Dialect::Scenario, &mut errors)).unwrap_err();
             assert_eq!(crate::parse("pod.yaml", text.as_bytes(), Syntax::Yaml).unwrap_err(), original);
         }
     }

@@ -7,7 +7,8 @@ use serde::Deserialize;
 use serde::de::{Error, Unexpected};
 
 use super::check::{NodeDeserializer, ReadError};
-use super::tree::Value;
+use super::scalar;
+use super::tree::{Entry, Node, Value};
 
 /// A struct of the API.
 pub struct Type {
@@ -24,6 +25,7 @@ enum Shape {
     Int32,
     Int64,
     String,
+    Base64,
     Constant(&'static str),
     IntOrString,
     Quantity,
@@ -81,16 +83,33 @@ impl Type {
         self.fields.iter().copied().zip(self.shapes.iter().map(inner))
     }
 
+    /// The value as the API server reads it after `kubectl apply`. Fields that are null are absent,
+    /// except for the object's own annotations, which are empty. A null in a list is Go's zero
+    /// value.
+    pub(crate) fn as_applied(&self, node: &Node) -> Node {
+        let mut applied = self.read(node);
+        if let Some(Node { value: Value::Map(annotations), .. }) = node.at("metadata.annotations") {
+            for Entry { key, node, .. } in annotations.iter().filter(|entry| entry.node.value == Value::Null) {
+                let path = ["metadata", "annotations", key].map(|key| super::Step::Key(key.to_owned()));
+                let empty = Node { value: Value::String(String::new()), place: node.place };
+                super::set(&mut applied, &path, empty).expect("the annotations are a map");
+            }
+        }
+        applied
+    }
+
+    fn read(&self, node: &Node) -> Node {
+        let shape = |key: &str| self.fields.iter().position(|field| *field == key).map(|number| &self.shapes[number]);
+        with_entries(node, &|entry| shape(&entry.key).unwrap_or(&Shape::Any).read(&entry.node))
+    }
+
     /// Returns the first wrong value, and notes the unknown fields up to there.
     pub(crate) fn check(&'static self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
         let Value::Map(entries) = &at.node.value else { return at.wrong_type(self.name) };
         at.note_unknown(&self.fields);
         for entry in entries {
             let Some(number) = self.fields.iter().position(|field| *field == entry.key) else { continue };
-            let shape = &self.shapes[number];
-            if !matches!(entry.node.value, Value::Null) || matches!(shape, Shape::Constant(_)) {
-                at.at_entry(entry, |inner| shape.check(inner))?;
-            }
+            at.at_entry(entry, |inner| self.shapes[number].check(inner))?;
         }
         Ok(())
     }
@@ -105,6 +124,7 @@ impl Shape {
             "int32" => Shape::Int32,
             "int64" => Shape::Int64,
             "string" => Shape::String,
+            "Base64" => Shape::Base64,
             "IntOrString" => Shape::IntOrString,
             "Quantity" => Shape::Quantity,
             "Time" | "MicroTime" => Shape::Time,
@@ -115,12 +135,31 @@ impl Shape {
         }
     }
 
+    /// See [`Type::as_applied`].
+    fn read(&self, node: &Node) -> Node {
+        let value = match (self, &node.value) {
+            (Shape::String, Value::Null) => Value::String(String::new()),
+            (Shape::Int32 | Shape::Int64, Value::Null) => Value::Number(0.into()),
+            (Shape::Struct(_), Value::Null) => Value::Map(Vec::new()),
+            (Shape::Int32 | Shape::Int64 | Shape::IntOrString, Value::Number(number)) => {
+                Value::Number(scalar::whole(number.clone()))
+            }
+            (Shape::Struct(number), _) => return TYPES[*number].read(node),
+            (Shape::Map(shape), _) => return with_entries(node, &|entry| shape.read(&entry.node)),
+            (Shape::List(shape), Value::List(items)) => Value::List(items.iter().map(|it| shape.read(it)).collect()),
+            (_, Value::List(items)) => Value::List(items.iter().map(without_nulls).collect()),
+            _ => return with_entries(node, &|entry| without_nulls(&entry.node)),
+        };
+        Node { value, place: node.place }
+    }
+
     fn check(&self, at: NodeDeserializer<'_>) -> Result<(), ReadError> {
         match (self, &at.node.value) {
             (Shape::Any, _)
             | (Shape::Bool, Value::Bool(_))
             | (Shape::String | Shape::IntOrString | Shape::Quantity, Value::String(_))
             | (Shape::Quantity, Value::Number(_)) => Ok(()),
+            (Shape::Base64, Value::String(text)) if scalar::is_base64(text) => Ok(()),
             (Shape::Int32, _) => i32::deserialize(at).map(drop),
             (Shape::Int64, _) => i64::deserialize(at).map(drop),
             (Shape::Struct(number), _) => TYPES[*number].check(at),
@@ -145,6 +184,7 @@ impl Shape {
             }
             (Shape::Bool, _) => at.wrong_type("a boolean"),
             (Shape::String | Shape::Constant(_), _) => at.wrong_type("a string"),
+            (Shape::Base64, _) => at.wrong_type("base64"),
             (Shape::IntOrString, _) => at.wrong_type("IntOrString"),
             (Shape::Quantity, _) => at.wrong_type("Quantity"),
             (Shape::Time, _) => at.wrong_type("a timestamp string"),
@@ -152,6 +192,20 @@ impl Shape {
             (Shape::Map(_), _) => at.wrong_type("a map"),
         }
     }
+}
+
+/// Removes the fields that are null from a value whose type is not known.
+pub(crate) fn without_nulls(node: &Node) -> Node {
+    Shape::Any.read(node)
+}
+
+/// A map with new values for its entries that are not null, and without the others. Anything else
+/// is copied.
+fn with_entries(node: &Node, new: &dyn Fn(&Entry) -> Node) -> Node {
+    let Value::Map(entries) = &node.value else { return node.clone() };
+    let entries = entries.iter().filter(|entry| entry.node.value != Value::Null);
+    let entries = entries.map(|entry| Entry { key: entry.key.clone(), key_place: entry.key_place, node: new(entry) });
+    Node { value: Value::Map(entries.collect()), place: node.place }
 }
 
 #[cfg(test)]

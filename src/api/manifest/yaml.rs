@@ -1,29 +1,24 @@
-//! Parses YAML with the core schema and keeps the position of each value. Expands aliases within
-//! the limits for values and bytes.
+//! Parses YAML and keeps the position of each value. Expands aliases within the limits for values
+//! and bytes.
 
-use std::borrow::Cow;
-
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::SortedMap;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, Span, StrInput, Tag};
 
-use super::error::{Errors, InputError};
+use super::entries::{Entries, Findings};
+use super::error::InputError;
 use super::path::Path;
+use super::scalar::{self, Dialect};
 use super::tree::{Entry, Node, Place, Value};
 use super::{MAX_BYTES, MAX_DEPTH, MAX_NODES};
 
-pub fn parse<'a>(file: &'a str, text: &'a str, errors: &'a mut Errors) -> Result<Vec<Node>, InputError> {
-    let documents = Reader::new(file, text, errors, None).documents()?;
-    Ok(documents.into_iter().map(|document| document.root).collect())
+/// The documents that are not empty.
+pub fn parse(text: &str, findings: &mut Findings) -> Result<Vec<Document>, InputError> {
+    let parser = Parser::new_from_str(text);
+    Reader { parser, findings, anchors: SortedMap::new(), nodes: 0, copied: 0, tagged: Vec::new() }.documents()
 }
 
-/// Parses a Compose file. In addition to [`parse`], it merges the maps below `<<` keys, and returns
-/// the places of the tags `!reset` and `!override`.
-pub fn parse_compose<'a>(file: &'a str, text: &'a str, errors: &'a mut Errors) -> Result<Vec<Document>, InputError> {
-    Reader::new(file, text, errors, Some(Vec::new())).documents()
-}
-
-/// Parses one document without positions, which is several times faster. `None` if it has an error,
-/// an alias or a tag: [`parse`] deals with those.
+/// Parses one document of manifests without positions, which is several times faster. `None` if it
+/// has an error, an alias, a merge key or a tag: [`parse`] deals with those.
 pub fn parse_events(text: &str) -> Option<serde_json::Value> {
     use serde_json::Value as Json;
     // The open lists and maps, each with the key that waits for its value.
@@ -33,11 +28,12 @@ pub fn parse_events(text: &str) -> Option<serde_json::Value> {
         let value = match event.ok()?.0 {
             Event::Scalar(text, style, _, None) => match open.last_mut() {
                 Some((Json::Object(_), key @ None)) => {
-                    *key = Some(text.into_owned());
+                    let is_plain = style == ScalarStyle::Plain;
+                    *key = Some(if is_plain { scalar::plain_key(&text)?.into_owned() } else { text.into_owned() });
                     continue;
                 }
                 _ if style != ScalarStyle::Plain => Json::String(text.into_owned()),
-                _ => plain_json(&text),
+                _ => scalar::plain_json(&text)?,
             },
             Event::SequenceStart(..) if open.len() < MAX_DEPTH => {
                 open.push((Json::Array(Vec::new()), None));
@@ -62,15 +58,7 @@ pub fn parse_events(text: &str) -> Option<serde_json::Value> {
     Some(root)
 }
 
-/// The value of a scalar without quotes.
-pub fn plain_json(text: &str) -> serde_json::Value {
-    match plain(text) {
-        Value::String(text) => text.into(),
-        value => Node { value, place: None }.to_json(),
-    }
-}
-
-/// A document of a Compose file.
+/// A document of a YAML file. Only those of Compose files have tagged values.
 #[derive(Clone, Debug)]
 pub struct Document {
     pub root: Node,
@@ -129,16 +117,15 @@ const MISTAKES: [(&str, &str, &str); 11] = [
     ),
 ];
 
-struct Reader<'a> {
-    file: &'a str,
+struct Reader<'a, 'f> {
     parser: Parser<'a, StrInput<'a>>,
-    errors: &'a mut Errors,
+    findings: &'a mut Findings<'f>,
     anchors: SortedMap<usize, Anchored>,
     nodes: usize,
     /// Total length in bytes of the keys and strings that were copied for anchors and aliases.
     copied: usize,
     /// The tagged values of the document, if this is a Compose file.
-    tagged: Option<Vec<Tagged>>,
+    tagged: Vec<Tagged>,
 }
 
 /// A value with an anchor, and the size of a copy of it.
@@ -154,12 +141,7 @@ fn place(marker: Marker) -> Place {
     Place { line: marker.line() as u32, column: marker.col() as u32 + 1 }
 }
 
-impl<'a> Reader<'a> {
-    fn new(file: &'a str, text: &'a str, errors: &'a mut Errors, tagged: Option<Vec<Tagged>>) -> Reader<'a> {
-        let parser = Parser::new_from_str(text);
-        Reader { file, parser, errors, anchors: SortedMap::new(), nodes: 0, copied: 0, tagged }
-    }
-
+impl<'a> Reader<'a, '_> {
     fn documents(mut self) -> Result<Vec<Document>, InputError> {
         let mut documents = Vec::new();
         loop {
@@ -169,7 +151,7 @@ impl<'a> Reader<'a> {
                     self.anchors.clear();
                     let (event, span) = self.next()?;
                     let root = self.node(event, span, 1, &Path::default())?;
-                    let tagged = self.tagged.as_mut().map(std::mem::take).unwrap_or_default();
+                    let tagged = std::mem::take(&mut self.tagged);
                     if root.value != Value::Null {
                         documents.push(Document { root, tagged });
                     }
@@ -181,17 +163,17 @@ impl<'a> Reader<'a> {
 
     /// Remembers the tags of Compose files. Returns false if this is another tag.
     fn note(&mut self, tag: Option<&Tag>, path: &Path) -> bool {
-        let (Some(tagged), Some(tag)) = (&mut self.tagged, tag) else { return false };
+        let (Dialect::Compose, Some(tag)) = (self.findings.dialect, tag) else { return false };
         let removes = tag.suffix == "reset";
         let is_known = tag.handle == "!" && (removes || tag.suffix == "override");
         if is_known {
-            tagged.push(Tagged { path: path.clone(), removes });
+            self.tagged.push(Tagged { path: path.clone(), removes });
         }
         is_known
     }
 
     fn error(&self, at: Place, path: &Path, message: String) -> InputError {
-        InputError::new(self.file, Some(at), path.as_str(), message)
+        InputError::new(self.findings.file, Some(at), path.as_str(), message)
     }
 
     fn next(&mut self) -> Result<(Event<'a>, Span), InputError> {
@@ -206,7 +188,7 @@ impl<'a> Reader<'a> {
         match self.parser.next_event() {
             None => Ok((Event::StreamEnd, Span::default())),
             Some(Ok(event)) => Ok(event),
-            Some(Err(error)) => Err(scan_error(self.file, &error)),
+            Some(Err(error)) => Err(scan_error(self.findings.file, &error)),
         }
     }
 
@@ -224,9 +206,8 @@ impl<'a> Reader<'a> {
 
     fn node(&mut self, event: Event<'a>, span: Span, depth: usize, path: &Path) -> Result<Node, InputError> {
         let at = place(span.start);
-        let too_deep = |reader: &Reader<'_>| {
-            reader.error(at, path, format!("values are nested deeper than the limit of {MAX_DEPTH}"))
-        };
+        let too_deep =
+            |reader: &Self| reader.error(at, path, format!("values are nested deeper than the limit of {MAX_DEPTH}"));
         self.count(1, at, path)?;
         let before = self.nodes;
         let (value, anchor) = match event {
@@ -300,74 +281,55 @@ impl<'a> Reader<'a> {
     }
 
     fn entries(&mut self, depth: usize, path: &Path) -> Result<Vec<Entry>, InputError> {
-        let mut seen = SortedSet::new();
-        let mut entries = Vec::new();
-        let mut merged = Vec::new();
+        let (mut entries, mut has_merge_key) = (Entries::default(), false);
+        let dialect = self.findings.dialect;
         loop {
             let (event, span) = self.next()?;
             if event == Event::MappingEnd {
-                merged.retain(|entry: &Entry| seen.insert(entry.key.clone()));
-                entries.append(&mut merged);
-                return Ok(entries);
+                return Ok(entries.finish());
             }
             let at = place(span.start);
+            let is_quoted = matches!(&event, Event::Scalar(_, style, _, None) if *style != ScalarStyle::Plain);
             let key_node = self.node(event, span, depth + 1, path)?;
-            let key = match key_node.value {
-                Value::String(text) => text,
-                Value::Number(number) => number.to_string(),
-                Value::Bool(value) => value.to_string(),
-                _ => {
-                    return Err(self
-                        .error(at, path, format!("a key is {}", key_node.type_name()))
-                        .expecting("a string"));
-                }
+            let type_name = key_node.type_name();
+            let Some(key) = scalar::key(key_node.value) else {
+                return Err(self.error(at, path, format!("a key is {type_name}")).expecting("a string"));
             };
             if let Some(message) = super::too_long(&key) {
                 return Err(self.error(at, path, message));
             }
-            let inner = path.key(&key);
-            if key == "<<" && self.tagged.is_none() {
-                return Err(self.error(at, &inner, "merge keys (\"<<\") are not part of YAML 1.2".to_owned()));
+            let (inner, merges) = (path.key(&key), key == "<<" && !is_quoted);
+            if merges && dialect == Dialect::Scenario {
+                let error = self.error(at, &inner, "merge keys (\"<<\") are not part of YAML 1.2".to_owned());
+                return Err(error.expecting("them only in files of manifests and in Compose files"));
             }
             let (event, span) = self.next()?;
             let node = self.node(event, span, depth + 1, &inner)?;
-            if !seen.insert(key.clone()) {
-                let error = self.error(at, &inner, format!("the key \"{}\" is given twice", super::short(&key)));
-                self.errors.push(error);
-                continue;
+            if !merges {
+                entries.add(Entry { key, key_place: Some(at), node }, path, self.findings);
+            } else if std::mem::replace(&mut has_merge_key, true) && dialect == Dialect::Compose {
+                let error = self.error(at, &inner, "the key \"<<\" is given twice".to_owned());
+                self.findings.errors.push(error);
+            } else {
+                entries.merge(self.merged(node, at, &inner)?, path, self.findings);
             }
-            if key == "<<" {
-                merged = self.merged(node, at, &inner)?;
-                continue;
-            }
-            entries.push(Entry { key, key_place: Some(at), node });
         }
     }
 
-    /// The entries of the maps below a merge key (<https://yaml.org/type/merge.html>). Entries of
-    /// earlier maps come first.
-    fn merged(&self, node: Node, at: Place, path: &Path) -> Result<Vec<Entry>, InputError> {
-        let maps = match node.value {
-            Value::List(items) => items,
-            _ => vec![node],
+    /// The maps below a merge key.
+    fn merged(&self, node: Node, at: Place, path: &Path) -> Result<Vec<Vec<Entry>>, InputError> {
+        let entries = |map: Node| match map.value {
+            Value::Map(entries) => Ok(entries),
+            _ => Err(self
+                .error(at, path, format!("a merge key has {}", map.type_name()))
+                .expecting("an object or a list of objects, as in \"<<: *common\"")),
         };
-        let mut merged = Vec::new();
-        for map in maps {
-            match map.value {
-                Value::Map(mut entries) => merged.append(&mut entries),
-                _ => {
-                    let message = format!("a merge key has {}", map.type_name());
-                    return Err(self
-                        .error(at, path, message)
-                        .expecting("an object or a list of objects, as in \"<<: *common\""));
-                }
-            }
+        match node.value {
+            Value::List(items) => items.into_iter().map(entries).collect(),
+            _ => Ok(vec![entries(node)?]),
         }
-        Ok(merged)
     }
 
-    /// Reads a scalar by the core schema of YAML 1.2.2 (section 10.3.2). Kubernetes' tools read
-    /// plain scalars in the same way, except `yes` and `no`.
     fn scalar(
         &self,
         text: &str,
@@ -376,16 +338,14 @@ impl<'a> Reader<'a> {
         at: Place,
         path: &Path,
     ) -> Result<Value, InputError> {
-        let as_string = || Value::String(text.to_owned());
-        if let Some(tag) = tag {
-            return match (tag.is_yaml_core_schema(), tag.suffix.as_str()) {
-                (true, "str") => Ok(as_string()),
-                (true, "int" | "float" | "bool" | "null") => Ok(plain(text)),
-                _ if tag.handle.is_empty() && tag.suffix == "!" => Ok(as_string()),
-                _ => Err(self.error(at, path, format!("the tag {tag} is not known"))),
-            };
+        let dialect = self.findings.dialect;
+        match tag {
+            Some(tag) => dialect.tagged(text, tag).map_err(|message| self.error(at, path, message)),
+            None if style != ScalarStyle::Plain => Ok(Value::String(text.to_owned())),
+            None => dialect.plain(text).ok_or_else(|| {
+                self.error(at, path, format!("{text} is not a number that JSON can hold")).expecting("quotes around it")
+            }),
         }
-        Ok(if style == ScalarStyle::Plain { plain(text) } else { as_string() })
     }
 }
 
@@ -407,45 +367,13 @@ fn bytes(node: &Node) -> usize {
     }
 }
 
-fn plain(text: &str) -> Value {
-    match text {
-        "" | "~" | "null" | "Null" | "NULL" => return Value::Null,
-        "true" | "True" | "TRUE" => return Value::Bool(true),
-        "false" | "False" | "FALSE" => return Value::Bool(false),
-        _ => {}
-    }
-    let radix =
-        |digits: &str, radix: u32| u64::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with(['+', '-']));
-    let integer = text
-        .strip_prefix("0o")
-        .and_then(|digits| radix(digits, 8))
-        .or(text.strip_prefix("0x").and_then(|d| radix(d, 16)));
-    if let Some(number) = integer {
-        return Value::Number(number.into());
-    }
-    if text.bytes().any(|byte| byte.is_ascii_digit())
-        && text.bytes().all(|b| b.is_ascii_digit() || matches!(b, b'+' | b'-' | b'.' | b'e' | b'E'))
-    {
-        let bare = text.strip_prefix('+').unwrap_or(text);
-        if let Ok(number) = bare.parse::<i64>() {
-            return Value::Number(number.into());
-        }
-        if let Ok(number) = bare.parse::<u64>() {
-            return Value::Number(number.into());
-        }
-        if let Some(number) = bare.parse::<f64>().ok().and_then(serde_json::Number::from_f64) {
-            return Value::Number(number);
-        }
-    }
-    Value::String(Cow::from(text).into_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Errors, Syntax, parse_compose};
 
     fn parse(file: &str, text: &str) -> Result<Vec<Node>, InputError> {
-        super::parse(file, text, &mut Errors::default())
+        crate::parse(file, text.as_bytes(), Syntax::Yaml)
     }
 
     #[test]
@@ -482,13 +410,13 @@ mod tests {
         let text = "x: &x {a: 1, b: 2}\ny: &y {b: 3, c: 4}\nz:\n  b: 5\n  <<: [*x, *y]\n\
                     u: !reset []\nv: {w: !override {a: 1}}\n";
         let mut errors = Errors::default();
-        let documents = parse_compose("compose.yaml", text, &mut errors).unwrap();
+        let documents = parse_compose("compose.yaml", text.as_bytes(), &mut errors).unwrap();
         assert!(errors.is_empty());
         assert_eq!(documents[0].root.get("z").unwrap().to_json(), serde_json::json!({"b": 5, "a": 1, "c": 4}));
         let tagged: Vec<(&str, bool)> =
             documents[0].tagged.iter().map(|tagged| (tagged.path.as_str(), tagged.removes)).collect();
         assert_eq!(tagged, [("u", true), ("v.w", false)]);
         assert!(parse("x.yaml", text).unwrap_err().message.contains("merge keys"));
-        assert!(parse_compose("x.yaml", "a: {<<: 1}", &mut errors).unwrap_err().message.contains("a merge key has"));
+        assert!(parse_compose("x.yaml", b"a: {<<: 1}", &mut errors).unwrap_err().message.contains("a merge key has"));
     }
 }

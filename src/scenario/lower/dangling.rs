@@ -141,7 +141,8 @@ impl Lowering<'_> {
                 | Action::Restart { .. }
                 | Action::Taint(_)
                 | Action::ReplaceNodes(_)
-                | Action::AddNodes(_) => {}
+                | Action::AddNodes(_)
+                | Action::Refused(_) => {}
             }
         }
         for (number, message) in idle {

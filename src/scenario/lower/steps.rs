@@ -53,7 +53,7 @@ impl Lowering<'_> {
     }
 
     /// The fields of a step that are kubectl's.
-    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 12] {
+    pub fn kubectl_fields(step: &file::Step) -> [(&'static str, bool); 13] {
         [
             ("apply", step.apply.is_some()),
             ("delete", step.delete.is_some()),
@@ -67,6 +67,7 @@ impl Lowering<'_> {
             ("addNodes", step.add_nodes.is_some()),
             ("restart", step.restart.is_some()),
             ("taint", step.taint.is_some()),
+            ("refused", step.refused.is_some()),
         ]
     }
 
@@ -170,6 +171,9 @@ impl Lowering<'_> {
         }
         if let Some(taint) = &step.taint {
             return self.taint_node(taint, &at(path, "taint"));
+        }
+        if let Some(refused) = &step.refused {
+            return Some((format!("apply {}", refused.object), Action::Refused(Name::new(&refused.reason))));
         }
         let path = at(path, "drain");
         let drain = match step.drain.as_ref()? {

@@ -106,8 +106,10 @@ impl Lowering<'_> {
     /// A claim that an object's pods use and that no manifest creates.
     fn missing_claim(&self, key: &Key, object: &Object) -> Option<String> {
         let spec = object.pod_spec()?;
-        let mut used =
-            spec.volumes.iter().filter_map(|volume| Some(&volume.persistent_volume_claim.as_ref()?.claim_name));
+        // A claim template replaces the volume of its name.
+        let templates = object.as_stateful_set().map_or(&[][..], |set| &set.spec.volume_claim_templates);
+        let volumes = spec.volumes.iter().filter(|volume| templates.iter().all(|it| it.meta.name != volume.name));
+        let mut used = volumes.filter_map(|volume| Some(&volume.persistent_volume_claim.as_ref()?.claim_name));
         let is_missing = |name: &&Name| {
             !self.objects.contains_key(&Key::new(Kind::PersistentVolumeClaim, key.namespace(), name))
                 && !self.may_be_rejected(name)

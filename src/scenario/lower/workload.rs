@@ -7,7 +7,7 @@ use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::SortedSet;
 use clustersim_base::random::Seed;
 use clustersim_clients::operator::apply;
-use clustersim_manifest::{Entry, Manifests, Node, Path, Place, Syntax, Value};
+use clustersim_manifest::{Entry, Manifests, Node, Path, Place, Stream, Value};
 use clustersim_objects::pod::Reference;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Key, Kind, Object, PodSpec};
@@ -281,20 +281,22 @@ impl Lowering<'_> {
     /// Reads the documents of a file next to the scenario. Their paths are relative to that file's
     /// root.
     fn manifest_file(&mut self, name: &str, path: &str) -> Vec<(String, Node, String)> {
-        if let Some((shown, documents)) = self.files.documents(path, name) {
-            return documents.iter().map(|node| (shown.to_owned(), node.clone(), String::new())).collect();
+        if let Some(file) = self.files.file(path, name) {
+            self.warnings.extend(file.warnings.iter().cloned());
+            return file.documents.iter().map(|node| (file.shown.clone(), node.clone(), String::new())).collect();
         }
         let Some((shown, bytes)) = self.read_beside(name, path) else {
             self.has_unknown_names = true;
             return Vec::new();
         };
-        match clustersim_manifest::parse_on(&shown, &bytes, Syntax::of(&shown, &bytes), &mut self.errors) {
+        match clustersim_manifest::parse_manifests(&shown, &bytes) {
             Err(error) => {
                 self.errors.push(error);
                 self.has_unknown_names = true;
                 Vec::new()
             }
-            Ok(documents) => {
+            Ok(Stream { documents, warnings }) => {
+                self.warnings.extend(warnings);
                 if documents.is_empty() {
                     self.error(path, format!("{shown} has no manifest in it"), |error| error);
                 }

@@ -80,6 +80,7 @@ pub fn waiting_for(action: &Action, observer: &Observer) -> String {
             late.map_or_else(|| NO_ANSWER.to_owned(), |(_, name)| format!("{name} had not joined"))
         }
         Action::Apply(_)
+        | Action::Refused(_)
         | Action::Restart { .. }
         | Action::Taint(_)
         | Action::Scale { .. }

@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 /// Sweeps with more runs are rejected, since their outcomes would not fit into memory.
 const MAX_RUNS: u128 = 1_000_000;
 
+/// The most seeds of `sim whatif` and `sim plan`.
+const MAX_SEEDS_OF_QUESTION: u64 = 10_000;
+
 /// A range of seeds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Seeds {
@@ -42,6 +45,16 @@ impl Seeds {
             }
             Some(count) => Ok(Seeds { first, count: count as u64 }),
         }
+    }
+
+    /// Like [`Seeds::parse`], for a question that keeps the outcome of each seed in full.
+    pub fn of_question(text: &str) -> Result<Seeds, InputError> {
+        let seeds = Seeds::parse(text)?;
+        if seeds.count > MAX_SEEDS_OF_QUESTION {
+            let message = format!("{} seeds are beyond the limit of {MAX_SEEDS_OF_QUESTION}", seeds.count);
+            return Err(InputError::new("--seeds", None, "", message));
+        }
+        Ok(seeds)
     }
 
     pub fn iter(self) -> impl Iterator<Item = u64> {

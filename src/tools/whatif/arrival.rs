@@ -10,7 +10,7 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
-use clustersim_scenario::manifest_files::{self, ManifestFile};
+use clustersim_scenario::manifest_files::{self, ManifestFile, Refused};
 use clustersim_scenario::plain;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
@@ -61,8 +61,13 @@ pub(super) fn changes_manifests(action: &Action) -> bool {
 }
 
 impl Arrival {
-    /// Reads the manifests of `--apply` or `--base`.
-    pub fn read(&mut self, path: &str, question: &Question) -> Result<Vec<ManifestFile>, Vec<InputError>> {
+    /// Reads the manifests of `--apply` or `--base`. Also returns the objects that kubectl refuses.
+    pub fn read(
+        &mut self,
+        path: &str,
+        question: &Question,
+    ) -> Result<(Vec<ManifestFile>, Vec<Refused>), Vec<InputError>> {
+        let mut refused = Vec::new();
         let (mut files, skipped) = manifest_files::read_and_skip(path, question.recursive)?;
         for (file, why) in skipped {
             if why.may_hide_objects() { &mut self.skipped } else { &mut self.unused }.push((file, why.to_string()));
@@ -70,6 +75,7 @@ impl Arrival {
         self.reads += 1;
         for file in &mut files {
             file.documents.retain(|document| !plain::is_idle_hook(document));
+            refused.extend(file.take_refused());
             let shown = file.shown.clone();
             for object in file.objects_mut() {
                 rename_hook(object, self.reads);
@@ -87,8 +93,8 @@ impl Arrival {
                 }
             }
         }
-        files.retain(|file| !file.documents.is_empty());
-        Ok(files)
+        files.retain(|file| !file.documents.is_empty() || !file.warnings.is_empty());
+        Ok((files, refused))
     }
 
     /// Adapts a plan that has the steps of all changes.

@@ -125,8 +125,11 @@ impl Experiment {
         let (mut changes, mut bad_images) = (Vec::new(), Vec::new());
         for change in &question.changes {
             let change = &change.in_namespace(question.namespace.as_deref());
-            let (description, actions) = actions(&plan, change, question.force, &mut lowered)
+            let (description, mut actions) = actions(&plan, change, question.force, &mut lowered)
                 .map_err(|error| vec![InputError { file: change.flag().to_owned(), ..error }])?;
+            if let Change::Apply(path) = change {
+                actions.extend(added.refusals.get(path).cloned().map(Action::Refused));
+            }
             if let Change::BadImage { flaw, .. } = change {
                 bad_images.extend(actions.iter().filter_map(|action| BadImage::register(action, *flaw, &mut plan)));
             }
@@ -195,7 +198,8 @@ pub(super) fn targets(action: &Action) -> Vec<Key> {
         | Action::Drain(_)
         | Action::Taint(_)
         | Action::ReplaceNodes(_)
-        | Action::AddNodes(_) => Vec::new(),
+        | Action::AddNodes(_)
+        | Action::Refused(_) => Vec::new(),
     }
 }
 
@@ -212,6 +216,8 @@ struct Added {
     faults: Vec<(&'static str, Value)>,
     files: Vec<ManifestFile>,
     arrival: Arrival,
+    /// For each path of `--apply`, why kubectl refuses some of its objects.
+    refusals: SortedMap<String, Name>,
 }
 
 impl Added {
@@ -228,7 +234,15 @@ impl Added {
         for (flag, change) in base.iter().map(|base| ("--base", base)).chain(changes) {
             match change {
                 Change::Apply(path) => {
-                    let files = added.arrival.read(path, question).map_err(|errors| for_flag(errors, flag))?;
+                    let read = added.arrival.read(path, question);
+                    let (files, refused) = read.map_err(|errors| for_flag(errors, flag))?;
+                    let reasons: Vec<String> =
+                        refused.iter().map(|it| format!("{}: {}", it.object, it.reason)).collect();
+                    if flag == "--base" {
+                        added.arrival.skipped.extend(reasons.into_iter().map(|reason| (path.clone(), reason)));
+                    } else if !reasons.is_empty() {
+                        added.refusals.insert(path.clone(), reasons.join("; ").into());
+                    }
                     let entries: Vec<Value> = files.iter().map(|file| json!({ "file": file.name })).collect();
                     added.steps.push((flag, json!({ "apply": entries })));
                     added.files.extend(files);

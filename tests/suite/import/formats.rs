@@ -3,7 +3,6 @@
 use std::io::{Cursor, Write};
 
 use clustersim_import::Options;
-use clustersim_manifest::Syntax;
 use clustersim_manifest::kubectl_yaml;
 use clustersim_objects::Kind;
 use serde_json::{Value, json};
@@ -184,9 +183,9 @@ fn a_cluster_info_dump_of_some_namespaces_lacks_pods() {
 #[test]
 fn the_quick_parser_agrees_with_the_general_one() {
     let check = |text: &str| {
-        let general = clustersim_manifest::parse("a", text.as_bytes(), Syntax::Yaml).ok();
+        let general = clustersim_manifest::parse_manifests("a", text.as_bytes()).ok();
         let general =
-            general.map(|documents| documents.first().map_or(Value::Null, clustersim_manifest::Node::to_json));
+            general.map(|stream| stream.documents.first().map_or(Value::Null, clustersim_manifest::Node::to_json));
         // Only the general parser adds missing spaces. The import falls back to it.
         let is_strict = saphyr_parser::Parser::new_from_str(text).all(|event| event.is_ok());
         assert_eq!(clustersim_manifest::parse_quickly(text), general.filter(|_| is_strict), "{text:?}");
@@ -199,6 +198,7 @@ fn the_quick_parser_agrees_with_the_general_one() {
         "  K:",
         "K: a b # c",
         "K: a: b",
+        "on: 010",
         "K: |",
         "  K: >+",
         "    text",

@@ -1,4 +1,4 @@
-//! Prints the fields of the Kubernetes kinds that the simulator models, with their types.
+//! Prints the fields of the Kubernetes kinds that the simulator checks, with their types.
 //!
 //! A type reveals its shape by the method that it calls on a deserializer. [`Probe`] leads it down
 //! a path of fields, and ends the attempt with an error that holds the shape found there.
@@ -6,7 +6,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use k8s_openapi::api::{apps, autoscaling, batch, coordination, core, discovery, policy, scheduling, storage};
+use k8s_openapi::api::{
+    admissionregistration, apps, autoscaling, batch, coordination, core, discovery, networking, node, policy, rbac,
+    scheduling, storage,
+};
 use serde::de::value::StrDeserializer;
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Deserializer, Visitor};
 
@@ -18,6 +21,8 @@ const HEADER: &str = "\
 fn main() {
     let mut types = BTreeMap::new();
     for probe in [
+        probe::<admissionregistration::v1::MutatingWebhookConfiguration>,
+        probe::<admissionregistration::v1::ValidatingWebhookConfiguration>,
         probe::<apps::v1::ControllerRevision>,
         probe::<apps::v1::DaemonSet>,
         probe::<apps::v1::Deployment>,
@@ -28,6 +33,8 @@ fn main() {
         probe::<batch::v1::CronJob>,
         probe::<batch::v1::Job>,
         probe::<coordination::v1::Lease>,
+        probe::<core::v1::ConfigMap>,
+        probe::<core::v1::Endpoints>,
         probe::<core::v1::LimitRange>,
         probe::<core::v1::Namespace>,
         probe::<core::v1::Node>,
@@ -36,9 +43,19 @@ fn main() {
         probe::<core::v1::Pod>,
         probe::<core::v1::ReplicationController>,
         probe::<core::v1::ResourceQuota>,
+        probe::<core::v1::Secret>,
         probe::<core::v1::Service>,
+        probe::<core::v1::ServiceAccount>,
         probe::<discovery::v1::EndpointSlice>,
+        probe::<networking::v1::Ingress>,
+        probe::<networking::v1::IngressClass>,
+        probe::<networking::v1::NetworkPolicy>,
+        probe::<node::v1::RuntimeClass>,
         probe::<policy::v1::PodDisruptionBudget>,
+        probe::<rbac::v1::ClusterRole>,
+        probe::<rbac::v1::ClusterRoleBinding>,
+        probe::<rbac::v1::Role>,
+        probe::<rbac::v1::RoleBinding>,
         probe::<scheduling::v1::PriorityClass>,
         probe::<storage::v1::CSIDriver>,
         probe::<storage::v1::CSINode>,
@@ -124,10 +141,10 @@ macro_rules! leaves {
 impl<'de> Deserializer<'de> for Probe<'_> {
     type Error = Shape;
 
-    leaves! { deserialize_bool "bool" deserialize_i32 "int32" deserialize_i64 "int64" }
+    leaves! { deserialize_bool "bool" deserialize_i32 "int32" deserialize_i64 "int64" deserialize_str "Base64" }
 
     serde::forward_to_deserialize_any! {
-        i8 i16 u8 u16 u32 u64 f32 f64 char str bytes byte_buf unit unit_struct tuple tuple_struct enum identifier
+        i8 i16 u8 u16 u32 u64 f32 f64 char bytes byte_buf unit unit_struct tuple tuple_struct enum identifier
         ignored_any
     }
 

@@ -21,6 +21,7 @@ impl Action {
             Action::AddNodes(addition) => addition.provisioning,
             Action::ReplaceNodes(replacement) => replacement.provisioning,
             Action::Apply(_)
+            | Action::Refused(_)
             | Action::Delete { .. }
             | Action::Scale { .. }
             | Action::SetImage { .. }

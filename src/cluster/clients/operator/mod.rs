@@ -87,6 +87,8 @@ pub enum Action {
     Taint(TaintChange),
     ReplaceNodes(Replacement),
     AddNodes(Addition),
+    /// A manifest that kubectl refuses, with the reason. The step fails.
+    Refused(Name),
 }
 
 /// Pause before kubectl retries an eviction that a PodDisruptionBudget refused.
@@ -180,7 +182,8 @@ impl Task {
             | Action::SetImage { .. }
             | Action::Patch { .. }
             | Action::Cordon { .. }
-            | Action::Uncordon { .. } => Stage::Simple,
+            | Action::Uncordon { .. }
+            | Action::Refused(_) => Stage::Simple,
         };
         let gives_up = match &action {
             Action::Drain(Drain { timeout: Some(timeout), .. }) => at + *timeout,
@@ -339,6 +342,10 @@ impl Operator {
             }
             (Stage::DeleteWait { .. }, Action::Delete { key, .. }) => {
                 vec![(Verb::Get { key: key.clone(), fresh: true }, Token::Task(number))]
+            }
+            (Stage::Simple, Action::Refused(reason)) => {
+                let error = ApiError::new(Reason::BadRequest, reason.as_str());
+                return self.fail(number, &error, out);
             }
             (Stage::Simple, action) => match patch(action, now) {
                 Some((key, patch)) => {
@@ -632,7 +639,8 @@ fn patch(action: &Action, now: Time) -> Option<(Key, Patch)> {
         | Action::Drain(_)
         | Action::Taint(_)
         | Action::ReplaceNodes(_)
-        | Action::AddNodes(_) => None,
+        | Action::AddNodes(_)
+        | Action::Refused(_) => None,
     }
 }
 
