@@ -175,7 +175,12 @@ impl Found {
         let name = project.name.as_str().into();
         Ok(Record {
             scenario: ScenarioInfo { name, seed: played.seed, end: played.until, ..ScenarioInfo::default() },
-            docker: Some(HostResults { record: played.record, requests: Vec::new(), acts: played.commands }),
+            docker: Some(HostResults {
+                record: played.record,
+                requests: Vec::new(),
+                acts: played.commands,
+                hosts: Vec::new(),
+            }),
             ..Record::default()
         })
     }

@@ -113,6 +113,7 @@ expectations:
   #- { atEnd: true, longestWriteGap: { atMost: 5s }, ... }
   # On a Docker host (sim run docker-restart-policies):
   #- { atEnd: true, container: { name: web, state: running }, ... }
+  #- { atEnd: true, image: { name: "shop/web:1" }, ... }
   # For a trace without a cluster, which tests the scheduler alone (sim run openb-fgd):
   #- { atEnd: true, gpuAllocation: { arrived: 100%, atLeast: 90% }, ... }
 # Pods and nodes from CSV files (sim schema trace):

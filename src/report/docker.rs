@@ -17,7 +17,7 @@ use serde::Serialize;
 
 use super::tables::seconds;
 use super::text::tenths;
-use super::{Exporter, Report, sheet};
+use super::{Exporter, Report, docker_images, sheet};
 
 /// The most lines about commands and faults.
 const ACTS: usize = 20;
@@ -56,6 +56,9 @@ pub fn text(results: &HostResults) -> String {
 pub struct Figures {
     containers: Vec<Container>,
     requests: Vec<RequestFigures>,
+    /// The tags at the end.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    images: Vec<docker_images::Tag>,
 }
 
 #[derive(Serialize)]
@@ -93,6 +96,7 @@ pub fn figures(results: &HostResults) -> Figures {
     Figures {
         containers: results.lives().into_iter().map(container).collect(),
         requests: results.requests.iter().map(requests).collect(),
+        images: docker_images::tags(results),
     }
 }
 
@@ -128,7 +132,11 @@ fn events(results: &HostResults) -> Vec<Vec<String>> {
     let mut rows = vec![["time", "container", "type", "event", "attributes"].map(str::to_owned).to_vec()];
     for fact in &results.record.facts {
         if let What::Event(event) = &fact.what {
-            let kind = if event.kind == EventKind::Network { "network" } else { "container" };
+            let kind = match event.kind {
+                EventKind::Container => "container",
+                EventKind::Network => "network",
+                EventKind::Image => "image",
+            };
             let attributes = event.attributes.iter().map(|(name, value)| format!("{name}={value}"));
             rows.push(vec![
                 seconds(u128::from(fact.at.nanos())),

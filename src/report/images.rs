@@ -31,7 +31,7 @@ pub(super) fn durations(transfer: &ImageTransfer, end: Time) -> (Duration, [Dura
     (times[4].since(times[0]), std::array::from_fn(|phase| times[phase + 1].since(times[phase])))
 }
 
-fn result(transfer: &ImageTransfer, end: Time) -> &'static str {
+pub(super) fn result(transfer: &ImageTransfer, end: Time) -> &'static str {
     let has_ended = transfer.ended.is_some_and(|ended| ended <= end);
     if has_ended { transfer.error.map_or("ok", |error| error.words()) } else { "unfinished" }
 }

@@ -28,6 +28,7 @@ pub mod clients;
 mod completeness;
 #[doc(hidden)]
 pub mod docker;
+mod docker_images;
 #[doc(hidden)]
 pub mod events;
 #[doc(hidden)]
@@ -206,6 +207,7 @@ pub fn exporters(plots: bool) -> Vec<Box<dyn Exporter>> {
     let mut all = tables::exporters();
     all.extend(study::exporters());
     all.extend(docker::exporters());
+    all.push(Box::new(docker_images::Transcript));
     all.push(Box::new(summary::SummaryFile));
     if plots {
         all.extend(picture::exporters());

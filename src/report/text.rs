@@ -42,9 +42,11 @@ pub fn summary(report: &Report, colours: bool) -> String {
         (None, Some(results)) => {
             let length = span(summary::duration(report));
             format!(
-                "{name}  seed {}, a Docker host, {length} of virtual time\n{}",
+                "{name}  seed {}, {}, {length} of virtual time\n{}{}",
                 scenario.seed,
-                docker::text(results)
+                super::docker_images::hosts(results, "a"),
+                docker::text(results),
+                super::docker_images::text(report, results)
             )
         }
         (None, None) => played(report, &paint),

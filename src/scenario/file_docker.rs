@@ -8,10 +8,11 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-use super::units::{Bytes, Span};
+use super::file::{Images, StepCost};
+use super::units::{Bandwidth, Bytes, Span, Unit};
 
-/// A machine with Docker Engine, and without Kubernetes. The scenario's `steps` are the commands
-/// that people type there.
+/// One or more machines with Docker Engine, and without Kubernetes. The scenario's `steps` are the
+/// commands that people type there.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct DockerHost {
@@ -32,6 +33,59 @@ pub struct DockerHost {
     /// How containers behave, by name. Without an entry, a simple command such as `sleep 5` or `sh
     /// -c '...'` is played, and other software runs on and is ready after 2 s.
     pub containers: SortedMap<String, DockerContainer>,
+    /// The names of up to 100 hosts, which share the registries and all other settings. Each
+    /// command then names its `host`, and containers and images are named `HOST/NAME`. `compose`
+    /// runs on the first host. Default: one host without a name.
+    pub hosts: Vec<String>,
+    /// The registries and their images. With this field, with `hosts` or with a step that manages
+    /// images, a host has only the images that it has pulled, built or loaded. Otherwise it is
+    /// assumed to have all.
+    pub images: Option<Images>,
+    /// The bandwidth between each host and the registries. Default 1Gbit/s.
+    pub bandwidth: Option<Bandwidth>,
+    /// The files for `docker build` and `import`, by path. A path that ends with `/` is a folder.
+    /// Default: the files in the scenario's folder.
+    pub files: Option<SortedMap<String, DockerFile>>,
+    /// The time and size of the steps of builds, by a part of their text such as "npm ci". The
+    /// longest matching text applies.
+    pub costs: SortedMap<String, StepCost>,
+}
+
+/// A file: its size, or its lines.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(untagged)]
+pub enum DockerFile {
+    Lines(Vec<String>),
+    Size(Bytes),
+}
+
+impl JsonSchema for DockerFile {
+    fn schema_name() -> Cow<'static, str> {
+        "DockerFile".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "type": ["string", "integer", "array"],
+            "format": Unit::Bytes.format(),
+            "items": { "type": "string" },
+            "description": "The size of a file, or its lines. A Dockerfile and `.dockerignore` need their lines."
+        })
+    }
+}
+
+/// An image on a Docker host. Without further fields, the host must have it.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct DockerImageClaim {
+    /// The image's name and tag. With `docker.hosts`, `HOST/` comes first.
+    pub name: String,
+    /// The host has no image with this name. Default false.
+    #[serde(default)]
+    pub missing: bool,
+    /// Another name, possibly on another host, that refers to the same image.
+    #[serde(default)]
+    pub same_as: Option<String>,
 }
 
 /// A Compose file: its name, or its contents as JSON.
@@ -119,7 +173,7 @@ pub struct DockerNeed {
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct DockerClaim {
-    /// The container's name.
+    /// The container's name. With `docker.hosts`, `HOST/` comes first.
     pub name: String,
     /// Its state.
     #[serde(default)]

@@ -101,6 +101,12 @@ pub struct Step {
     /// `systemctl restart docker` for the engine itself.
     #[serde(default)]
     pub run: Option<String>,
+    /// With `docker.hosts`: the host on which `run` is typed.
+    #[serde(default)]
+    pub host: Option<String>,
+    /// With a `docker` host: files and folders whose content changes, so that later builds differ.
+    #[serde(default)]
+    pub edit: Option<Vec<String>>,
     /// Applies manifests, as `kubectl apply` does.
     #[serde(default)]
     pub apply: Option<Vec<Workload>>,
@@ -343,6 +349,9 @@ pub struct Expectation {
     /// On a `docker` host: the state of a container.
     #[serde(default)]
     pub container: Option<super::file_docker::DockerClaim>,
+    /// On a `docker` host: whether it has an image.
+    #[serde(default)]
+    pub image: Option<super::file_docker::DockerImageClaim>,
     /// In a trace without a cluster: the share of GPUs in use.
     #[serde(default)]
     pub gpu_allocation: Option<super::file_trace::GpuAllocation>,

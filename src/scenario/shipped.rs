@@ -56,6 +56,7 @@ shipped! {
     "etcd-quota": "etcd exceeds its space quota, refuses writes, and is repaired",
     "etcd-compaction": "etcd watchers and followers fall behind, and old revisions are compacted away",
     "docker-restart-policies": "Docker without Kubernetes: restart policies after failures, a stop by hand and a loss of power",
+    "docker-build-deploy": "two Docker hosts and a registry: build, push, pull, run, stop and remove, for two versions",
     "openb-random": "the scheduler alone on a trace of GPU pods, policy: any node that fits",
     "openb-dot-product": "the scheduler alone on a trace of GPU pods, policy: smallest dot product",
     "openb-gpu-clustering": "the scheduler alone on a trace of GPU pods, policy: similar pods together",

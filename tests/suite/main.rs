@@ -9,6 +9,7 @@ mod compose;
 mod cost;
 mod determinism;
 mod docker;
+mod docker_images;
 mod engine;
 mod etcd;
 mod etcd_faults;

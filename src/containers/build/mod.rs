@@ -20,7 +20,7 @@ pub mod context;
 mod copy;
 pub mod disk;
 pub mod dockerfile;
-mod evaluate;
+pub(crate) mod evaluate;
 pub mod files;
 mod glob;
 pub mod ignore;

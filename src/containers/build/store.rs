@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Digest, Order, SortedMap, SortedSet};
+use clustersim_objects::image_reference::{canonical, repository};
 
 use super::config::History;
 use super::evaluate::Metadata;
@@ -41,7 +42,7 @@ pub struct Use {
 #[derive(Clone, Default, Debug)]
 pub struct Store {
     pub images: SortedMap<Digest, Stored>,
-    /// Images by name and tag.
+    /// Images by their canonical names, with a tag or a digest.
     pub names: SortedMap<String, Digest>,
     pub uses: Vec<Use>,
     /// The number of images created so far.
@@ -53,8 +54,8 @@ pub struct Store {
 pub enum Removed {
     Name(String),
     Image(Digest),
-    /// A layer, by its chain of layers.
-    Layer(Digest),
+    /// A layer, by its chain of layers, and its size in bytes.
+    Layer(Digest, u64),
 }
 
 /// Why an image can't be removed.
@@ -156,6 +157,13 @@ impl Store {
         self.names.iter().filter(|(_, id)| **id == image).map(|(name, _)| name.as_str()).collect()
     }
 
+    /// Whether an image has at most one tag, and digests only in the repository of that tag.
+    fn has_one_name(&self, image: Digest) -> bool {
+        let names = self.names_of(image);
+        names.iter().filter(|name| !name.contains('@')).count() <= 1
+            && names.iter().all(|name| repository(name) == repository(names[0]))
+    }
+
     fn container(&self, image: Digest, running: Option<bool>) -> Option<&Use> {
         self.uses.iter().find(|usage| usage.image == image && running.is_none_or(|running| usage.running == running))
     }
@@ -163,15 +171,24 @@ impl Store {
     /// Removes a name, and the image if that was its last one. `force` removes the name although a
     /// stopped container uses the image. `prune` also removes parents without names.
     pub fn remove_name(&mut self, name: &str, force: bool, prune: bool) -> Result<Vec<Removed>, Conflict> {
-        let Some(&image) = self.names.get(name) else { return Ok(Vec::new()) };
+        let full = canonical(name);
+        let Some(&image) = self.names.get(&full) else { return Ok(Vec::new()) };
         if !force
-            && self.names_of(image).len() == 1
+            && self.has_one_name(image)
             && let Some(Use { container, .. }) = self.container(image, None)
         {
             return Err(Conflict::NameInUse { name: name.to_owned(), container: container.clone(), image });
         }
-        self.names.remove(name);
-        let mut removed = vec![Removed::Name(name.to_owned())];
+        self.names.remove(&full);
+        // The digests of a repository go with its last tag.
+        let beside = self.names_of(image).into_iter().filter(|other| repository(other) == repository(name));
+        let beside: Vec<String> = beside.map(str::to_owned).collect();
+        let is_last = !full.contains('@') && beside.iter().all(|other| other.contains('@'));
+        let mut removed = vec![Removed::Name(full)];
+        for digest in beside.into_iter().filter(|_| is_last) {
+            self.names.remove(&digest);
+            removed.push(Removed::Name(digest));
+        }
         if self.names_of(image).is_empty() {
             self.remove(image, force, prune, true, &mut removed)?;
         }
@@ -181,7 +198,7 @@ impl Store {
     /// Removes an image by its id, with all its names.
     pub fn remove_image(&mut self, image: Digest, force: bool, prune: bool) -> Result<Vec<Removed>, Conflict> {
         let mut removed = Vec::new();
-        if self.names_of(image).len() <= 1 {
+        if self.has_one_name(image) {
             self.conflict(image, force, false).map_or(Ok(()), Err)?;
             self.forget_names(image, &mut removed);
         }
@@ -232,8 +249,8 @@ impl Store {
         let Some(stored) = self.images.remove(&image) else { return Ok(()) };
         removed.push(Removed::Image(image));
         let kept = self.kept_layers();
-        for (chain, _) in chains(&stored.files).into_iter().rev().take_while(|(chain, _)| !kept.contains(chain)) {
-            removed.push(Removed::Layer(chain));
+        for (chain, layer) in chains(&stored.files).into_iter().rev().take_while(|(chain, _)| !kept.contains(chain)) {
+            removed.push(Removed::Layer(chain, layer.size().unwrap_or(0)));
         }
         match stored.parent.filter(|_| prune) {
             Some(parent) => self.remove(parent, false, true, true, removed),
@@ -247,13 +264,14 @@ impl Store {
         of_images.chain(self.uses.iter().flat_map(|usage| usage.layers.iter().copied())).collect()
     }
 
-    /// Removes images without names and children. `all` also removes those with names that no
-    /// container uses. Returns the bytes of the removed layers, too.
-    pub fn prune(&mut self, all: bool) -> (Vec<Removed>, u64) {
-        let sizes: SortedMap<Digest, u64> =
-            self.images.values().flat_map(|image| chains(&image.files)).map(|(id, layer)| (id, size(&layer))).collect();
-        let is_top = |id: &Digest| !self.has_children(*id) || !self.names_of(*id).is_empty();
-        let candidates = self.images.keys().filter(|id| is_top(id) && (all || self.names_of(**id).is_empty()));
+    /// Removes the selected images that have no tags and no children. `all` also removes those with
+    /// tags that no container uses.
+    pub fn prune(&mut self, all: bool, selected: &SortedSet<Digest>) -> Vec<Removed> {
+        let is_candidate = |id: &&Digest| match (self.has_children(**id), self.names_of(**id)) {
+            (true, names) => all && !names.is_empty(),
+            (false, names) => all || names.iter().all(|name| name.contains('@')),
+        };
+        let candidates = selected.iter().filter(is_candidate);
         let mut oldest_first: Vec<Digest> = candidates.copied().collect();
         oldest_first.order_by_key(|id| self.images[id].created);
         let mut removed = Vec::new();
@@ -267,15 +285,6 @@ impl Store {
                 removed.extend(self.remove_image(image, false, true).unwrap_or_default());
             }
         }
-        let freed = removed.iter().map(|removed| match removed {
-            Removed::Layer(chain) => sizes.get(chain).copied().unwrap_or(0),
-            Removed::Name(_) | Removed::Image(_) => 0,
-        });
-        let freed = freed.sum();
-        (removed, freed)
+        removed
     }
-}
-
-fn size(layer: &Layer) -> u64 {
-    layer.size().unwrap_or(0)
 }

@@ -54,6 +54,7 @@ impl Client {
         };
         match &call.command.verb {
             Verb::Create(spec) | Verb::Run { spec, .. } => return self.create(engine, now, number, spec.clone(), call),
+            Verb::Image(command) => return engine.image_command(now, &call.command.line, command),
             Verb::Query(query) => {
                 let printed = engine.query(now, query);
                 (call.code, call.stdout, call.stderr) = (printed.code, printed.stdout, printed.stderr);
@@ -126,6 +127,9 @@ impl Client {
             let Some(container) = call.left.pop_front() else { break };
             call.open += 1;
             let Some(api) = api(&call.command.verb) else { break };
+            if matches!(call.command.verb, Verb::Remove { volumes: true, .. }) {
+                engine.drop_volumes_with(&container);
+            }
             self.send(engine, now, number, container, api);
         }
         let Some(call) = self.calls.remove(&number) else { return };
@@ -144,6 +148,7 @@ impl Client {
     pub fn answered(&mut self, engine: &mut Engine, now: Time, token: u64, answer: &Result<Answer, Failure>) -> bool {
         let Some((number, container)) = self.requests.remove(&token) else { return false };
         let Some(call) = self.calls.get_mut(&number) else { return true };
+        call.stderr.extend(engine.shelf.pulls_printed.remove(&token).unwrap_or_default());
         let mut next = None;
         match answer {
             Ok(answer) => {
@@ -188,7 +193,7 @@ fn api(verb: &Verb) -> Option<Api> {
         Verb::Network { network, connects, .. } => Api::Network { network: network.clone(), connects: *connects },
         Verb::Wait(_) | Verb::Query(Query::Logs { .. }) => Api::Wait,
         Verb::Exec { process, detached, .. } => Api::Exec { process: process.clone(), detached: *detached },
-        Verb::Create(_) | Verb::Run { .. } | Verb::Query(_) | Verb::CreateNetwork(_) => {
+        Verb::Create(_) | Verb::Run { .. } | Verb::Query(_) | Verb::CreateNetwork(_) | Verb::Image(_) => {
             return None;
         }
     })
@@ -285,6 +290,10 @@ impl Call {
         }
         // A detached run prints only the id; one in the foreground prints what the container does.
         let attached = match &self.command.verb {
+            Verb::Run { detached: false, spec, .. } if spec.name.is_empty() => {
+                let created = engine.containers.iter().rfind(|container| Some(&container.id) == self.stdout.first());
+                Some(created.map_or(&spec.name, |container| &container.spec.name))
+            }
             Verb::Run { detached: false, spec, .. } => Some(&spec.name),
             Verb::Start { attached: true, containers } => containers.first(),
             Verb::Query(Query::Logs { container, follows: true, .. }) => Some(container),

@@ -8,6 +8,7 @@ use clustersim_manifest::nearest;
 
 use super::exec::Process;
 use super::flags::{self, Flags, Given};
+use super::images::command::{self as images, ImageCommand};
 use super::options;
 use super::query::Query;
 use super::resources::Resources;
@@ -55,6 +56,8 @@ pub enum Verb {
     Remove {
         containers: Vec<Name>,
         force: bool,
+        /// Also removes their volumes that have no name.
+        volumes: bool,
     },
     Rename {
         container: Name,
@@ -81,6 +84,8 @@ pub enum Verb {
     },
     /// `docker inspect`, `logs` or `ps`.
     Query(Query),
+    /// A command about images, volumes or disk space.
+    Image(Box<ImageCommand>),
 }
 
 /// Why the client refuses a command before it asks the engine.
@@ -107,10 +112,14 @@ impl Command {
     pub fn parse(line: &str, version: DockerVersion) -> Result<Command, Refusal> {
         let wrong = |text: String| Refusal { code: 1, text };
         let words = syntax::words(line).map_err(wrong)?;
+        let (builder, words) = images::chosen_builder(&words);
         let words = match words.split_first() {
             Some((first, rest)) if first == "docker" => rest,
             _ => return Err(wrong(format!("\"{line}\" does not begin with \"docker\""))),
         };
+        if let Some(command) = images::read(words, version, builder) {
+            return Ok(Command { line: line.to_owned(), verb: Verb::Image(Box::new(command?)) });
+        }
         let names_container = words.first().is_some_and(|word| word == "container");
         let words = &words[usize::from(names_container)..];
         let Some((verb, rest)) = words.split_first() else {
@@ -140,7 +149,7 @@ impl Command {
             Verb::Network { container, .. } | Verb::Rename { container, .. } | Verb::Exec { container, .. } => {
                 std::slice::from_ref(container)
             }
-            Verb::CreateNetwork(_) => &[],
+            Verb::CreateNetwork(_) | Verb::Image(_) => &[],
         }
     }
 
@@ -262,7 +271,11 @@ impl Reader<'_> {
             "unpause" => Verb::Unpause(names(&self.read(words, 1)?.1)),
             "rm" => {
                 let (options, arguments) = self.read(words, 1)?;
-                Verb::Remove { containers: names(&arguments), force: is_set(&options, "force") }
+                Verb::Remove {
+                    containers: names(&arguments),
+                    force: is_set(&options, "force"),
+                    volumes: is_set(&options, "volumes"),
+                }
             }
             "rename" => match self.read(words, 0)?.1.as_slice() {
                 [from, to] if from.trim().is_empty() || to.trim().is_empty() => {
@@ -299,7 +312,9 @@ impl Reader<'_> {
             }
             "inspect" | "logs" | "ps" => Verb::Query(self.query(words)?),
             other => {
-                let hint = nearest(other, VERBS).map(|name| format!(" (did you mean \"{name}\"?)")).unwrap_or_default();
+                let hint = nearest(other, VERBS.into_iter().chain(images::VERBS))
+                    .map(|name| format!(" (did you mean \"{name}\"?)"))
+                    .unwrap_or_default();
                 return Err(Refusal { code: 1, text: format!("docker: '{other}' is not simulated{hint}") });
             }
         })

@@ -53,6 +53,7 @@ impl Engine {
 
     fn switch_off(&mut self, now: Time) {
         self.power = Power::Off;
+        self.end_image_jobs(now);
         self.forget_plans();
         for container in &mut self.containers {
             if container.is_starting {

@@ -15,6 +15,8 @@ use super::container::Container;
 use super::endpoints::Leases;
 use super::exec::{Exec, Process};
 use super::host::{HostFact, HostPlan, Machine, What};
+use super::images::HostImages;
+use super::images::written::visible;
 use super::network::Directory;
 use super::pace::Pace;
 use super::program::{Behaviour, Program};
@@ -173,6 +175,7 @@ pub struct Engine {
     pub(super) version: DockerVersion,
     pub(super) machine: Machine,
     pub(super) images: SortedMap<String, Image>,
+    pub(super) shelf: HostImages,
     behaviours: BTreeMap<Name, Behaviour>,
     pub(super) containers: Vec<Container>,
     pub(super) requests: SortedMap<u64, Request>,
@@ -209,6 +212,7 @@ impl Engine {
             version: plan.version,
             machine: plan.machine,
             images: plan.images.clone(),
+            shelf: HostImages::new(plan.managed.clone(), plan.name.clone()),
             behaviours: plan.behaviours.clone(),
             containers: Vec::new(),
             requests: SortedMap::new(),
@@ -239,7 +243,8 @@ impl Engine {
         if self.power != Power::On {
             return self.answers.push((token, Err(Failure::new(NO_ENGINE))));
         }
-        if let Api::Create(mut spec) = api {
+        if let Api::Create(spec) = api {
+            let Some(mut spec) = self.with_image(token, spec) else { return };
             if let Err(failure) = self.check(&mut spec) {
                 return self.answers.push((token, Err(failure)));
             }
@@ -255,7 +260,7 @@ impl Engine {
     /// When the engine or a process next has something to do.
     pub fn deadline(&self) -> Time {
         let timers = self.timers.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-        self.next_process().min(timers)
+        self.next_process().min(timers).min(self.shelf.deadline())
     }
 
     /// Does everything that is due at `now`.
@@ -265,6 +270,7 @@ impl Engine {
         while let Some((_, timer)) = self.timers.pop_first_if(|(at, _), _| *at <= now) {
             self.fire(now, timer);
         }
+        self.wake_image_jobs(now);
         self.end_if_idle(now);
     }
 
@@ -415,12 +421,12 @@ impl Engine {
                 Notice::Printed { process: FIRST, line } => {
                     self.containers[at].printed += 1;
                     match self.containers[at].printed {
-                        ..LINES => self.fact(now, &name, What::Output(line)),
+                        ..LINES => self.fact(now, &name, What::Output(visible(line))),
                         LINES => self.fact(now, &name, What::Output("(more lines are not kept)".to_owned())),
                         _ => {}
                     }
                 }
-                Notice::Printed { process, line } => self.exec_printed(at, process, &line),
+                Notice::Printed { process, line } => self.exec_printed(at, process, &visible(line)),
                 Notice::OutOfMemory { process } => self.out_of_memory(now, at, process),
                 Notice::Ended { process: FIRST, code } => {
                     self.containers[at].ended = Some((code, now));
@@ -482,6 +488,7 @@ impl Engine {
         let at = self.containers.len() - 1;
         self.enlist(at);
         self.event(now, at, "create", &[]);
+        self.attach_image(now, at);
         self.note_state(now, at, "was created");
         self.show(now, at);
         Ok(Answer::Id(id))

@@ -237,6 +237,7 @@ pub const LOGS: &[Flag] = &[
     ("until", None, true),
 ];
 pub const LIST: &[Flag] = &[
+    ("size", Some('s'), false),
     ("all", Some('a'), false),
     ("filter", Some('f'), true),
     ("format", None, true),

@@ -27,6 +27,7 @@
 //! end. Equal plans give equal records.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, SortedMap, Time};
@@ -35,6 +36,8 @@ use serde::{Deserialize, Serialize};
 use super::client::Client;
 use super::command::{Command, Refusal};
 use super::engine::Engine;
+use super::images::transfers::{Message, Shipped, TransferError, Transferred};
+use super::images::{Archive, ImagePlan, TagChange};
 use super::program::Behaviour;
 use super::signal::Signal;
 use super::spec::{DockerVersion, Image};
@@ -47,6 +50,8 @@ pub use super::up::{Dependency, Service};
 /// What to play.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HostPlan {
+    /// Empty if it is the only host.
+    pub name: Name,
     pub version: DockerVersion,
     pub seed: Seed,
     pub machine: Machine,
@@ -56,6 +61,8 @@ pub struct HostPlan {
     pub acts: Vec<(Time, Act)>,
     /// What is known about images. Others exist, and their software is unknown: it runs on.
     pub images: SortedMap<String, Image>,
+    /// Set if the host has only the images that it has pulled, built or loaded.
+    pub managed: Option<Arc<ImagePlan>>,
     /// The behaviour of containers that commands create, by name.
     pub behaviours: BTreeMap<Name, Behaviour>,
     /// Measured times, for repeating a real run. Usually empty.
@@ -69,6 +76,8 @@ pub struct HostPlan {
 impl Default for HostPlan {
     fn default() -> HostPlan {
         HostPlan {
+            name: Name::default(),
+            managed: None,
             version: DockerVersion::default(),
             seed: Seed(1),
             machine: Machine::default(),
@@ -126,6 +135,8 @@ pub enum Act {
     StartEngine,
     /// The machine loses power: the engine and all processes are gone.
     LosePower,
+    /// A person edits these files, and all files in these folders.
+    Edit(Vec<String>),
 }
 
 impl Act {
@@ -165,6 +176,7 @@ pub fn describe(act: &Act) -> String {
         Act::RestartEngine => "the engine is restarted".to_owned(),
         Act::StartEngine => "the engine is started".to_owned(),
         Act::LosePower => "the host loses power".to_owned(),
+        Act::Edit(paths) => format!("{} changed", paths.join(", ")),
     }
 }
 
@@ -180,6 +192,9 @@ pub struct HostRecord {
     /// Empty in the records of earlier versions. Digests are computed without it.
     #[serde(default, skip_serializing_if = "Story::is_empty")]
     pub story: Story,
+    /// In order of time. Empty unless the host manages its images.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<TagChange>,
 }
 
 /// How `docker compose up` ended.
@@ -248,73 +263,157 @@ enum Next {
     Arrival(Box<Command>, Option<NoteId>),
 }
 
-/// Simulates a host from `Time::ZERO` to the end of the plan.
+/// Simulates a host from `Time::ZERO` to the end of the plan. It has no registry.
 pub fn play(plan: &HostPlan) -> HostRecord {
-    let mut engine = Engine::new(plan);
-    let (mut client, mut up) = (Client::default(), Up::new(&plan.services, &mut engine));
-    let mut next: SortedMap<(Time, usize), Next> = SortedMap::new();
-    for (at, act) in &plan.acts {
-        next.insert((*at, next.len()), Next::Act(act.clone()));
+    let mut host = Host::new(plan, &[]);
+    while host.deadline() <= plan.until && host.deadline() < Time::NEVER {
+        host.wake(host.deadline());
     }
-    let mut count = next.len();
-    up.go_on(&mut engine, Time::ZERO);
-    let mut now = Time::ZERO;
-    loop {
-        // Answers can lead to requests that are answered at once.
+    host.finish()
+}
+
+/// A host that runs. Call [`Host::wake`] at each [`Host::deadline`], and pass its
+/// [`Host::messages`] on.
+pub struct Host<'a> {
+    engine: Engine,
+    client: Client,
+    up: Up<'a>,
+    next: SortedMap<(Time, usize), Next>,
+    /// The number of entries that `next` has had.
+    count: usize,
+    now: Time,
+    until: Time,
+    is_overrun: bool,
+}
+
+impl<'a> Host<'a> {
+    /// `preloaded` has the images that are on the host at the start, with their names.
+    pub fn new(plan: &'a HostPlan, preloaded: &[(Name, Shipped)]) -> Host<'a> {
+        let mut engine = Engine::new(plan);
+        preloaded.iter().for_each(|(name, image)| engine.shelf.add_pulled(name, image));
+        engine.shelf.record_tags(Time::ZERO);
+        let (up, client, next) = (Up::new(&plan.services, &mut engine), Client::default(), SortedMap::new());
+        let mut host =
+            Host { engine, client, up, next, count: 0, now: Time::ZERO, until: plan.until, is_overrun: false };
+        plan.acts.iter().for_each(|(at, act)| host.add(*at, act.clone()));
+        host.up.go_on(&mut host.engine, Time::ZERO);
+        host.read_answers();
+        host
+    }
+
+    /// Plans an act.
+    pub fn add(&mut self, at: Time, act: Act) {
+        self.plan(at, Next::Act(act));
+    }
+
+    fn plan(&mut self, at: Time, next: Next) {
+        self.next.insert((at, self.count), next);
+        self.count += 1;
+    }
+
+    pub fn deadline(&self) -> Time {
+        let planned = self.next.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
+        let due = self.engine.deadline().min(self.up.deadline()).min(planned).max(self.now);
+        if self.is_overrun { Time::NEVER } else { due }
+    }
+
+    /// Whether the run was given up, since it would take too many steps.
+    pub fn is_overrun(&self) -> bool {
+        self.is_overrun
+    }
+
+    /// Does what is due at `now`.
+    pub fn wake(&mut self, now: Time) {
+        self.now = now;
+        self.is_overrun = self.engine.is_overrun(now, self.until);
+        if self.is_overrun {
+            return;
+        }
+        self.engine.wake(now);
+        if self.up.deadline() <= now {
+            self.up.look(&mut self.engine, now);
+        }
+        while let Some((_, due)) = self.next.pop_first_if(|(at, _), _| *at <= now) {
+            match due {
+                Next::Act(act) => self.act(now, act),
+                Next::Arrival(command, cause) => {
+                    self.engine.cause = cause;
+                    self.client.begin(&mut self.engine, now, *command);
+                }
+            }
+        }
+        self.read_answers();
+    }
+
+    fn act(&mut self, now: Time, act: Act) {
+        let engine = &mut self.engine;
+        let kind = match act {
+            Act::Command(_) | Act::Compose(_) => "a command",
+            Act::Signal { .. } | Act::Crash { .. } | Act::LosePower => "a fault",
+            Act::EndEngine(_) | Act::RestartEngine | Act::StartEngine | Act::Edit(_) => "a change on the host",
+        };
+        engine.note_act(now, format!("{kind}: {}", describe(&act)));
+        if matches!(act, Act::RestartEngine | Act::StartEngine) {
+            engine.start_cause = engine.cause;
+        }
+        match act {
+            Act::Command(command) => {
+                let (delay, cause) = (engine.timing.draw(&command.subject(), Phase::Client), engine.cause);
+                self.plan(now + delay, Next::Arrival(command, cause));
+            }
+            Act::Compose(command) => self.up.begin(engine, now, *command),
+            Act::Signal { container, signal } => engine.signal_from_outside(now, &container, signal),
+            Act::Crash { container, code, out_of_memory } => engine.crash(now, &container, code, out_of_memory),
+            Act::EndEngine(signal) => engine.end(now, signal),
+            Act::RestartEngine => engine.restart(now),
+            Act::LosePower => engine.lose_power(now),
+            Act::StartEngine => engine.start_engine(now),
+            Act::Edit(paths) => engine.shelf.change_files(&paths),
+        }
+    }
+
+    /// Answers can lead to requests that are answered at once.
+    fn read_answers(&mut self) {
+        let engine = &mut self.engine;
         while !engine.answers.is_empty() {
             for (token, answer) in std::mem::take(&mut engine.answers) {
                 engine.cause = engine.causes.remove(&token).flatten();
-                if !client.answered(&mut engine, now, token, &answer) {
-                    up.answered(&mut engine, now, token, &answer);
+                if !self.client.answered(engine, self.now, token, &answer) {
+                    self.up.answered(engine, self.now, token, &answer);
                 }
-            }
-        }
-        let planned = next.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-        now = engine.deadline().min(up.deadline()).min(planned).max(now);
-        if now > plan.until || now == Time::NEVER || engine.is_overrun(now, plan.until) {
-            break;
-        }
-        engine.wake(now);
-        if up.deadline() <= now {
-            up.look(&mut engine, now);
-        }
-        while let Some((_, due)) = next.pop_first_if(|(at, _), _| *at <= now) {
-            match &due {
-                Next::Arrival(_, cause) => engine.cause = *cause,
-                Next::Act(act) => {
-                    let kind = match act {
-                        Act::Command(_) | Act::Compose(_) => "a command",
-                        Act::Signal { .. } | Act::Crash { .. } | Act::LosePower => "a fault",
-                        Act::EndEngine(_) | Act::RestartEngine | Act::StartEngine => "a change on the host",
-                    };
-                    engine.note_act(now, format!("{kind}: {}", describe(act)));
-                    if matches!(act, Act::RestartEngine | Act::StartEngine) {
-                        engine.start_cause = engine.cause;
-                    }
-                }
-            }
-            match due {
-                Next::Arrival(command, _) => client.begin(&mut engine, now, *command),
-                Next::Act(Act::Command(command)) => {
-                    let delay = engine.timing.draw(&command.subject(), Phase::Client);
-                    next.insert((now + delay, count), Next::Arrival(command, engine.cause));
-                    count += 1;
-                }
-                Next::Act(Act::Compose(command)) => up.begin(&mut engine, now, *command),
-                Next::Act(Act::Signal { container, signal }) => engine.signal_from_outside(now, &container, signal),
-                Next::Act(Act::Crash { container, code, out_of_memory }) => {
-                    engine.crash(now, &container, code, out_of_memory);
-                }
-                Next::Act(Act::EndEngine(signal)) => engine.end(now, signal),
-                Next::Act(Act::RestartEngine) => engine.restart(now),
-                Next::Act(Act::LosePower) => engine.lose_power(now),
-                Next::Act(Act::StartEngine) => engine.start_engine(now),
             }
         }
     }
-    let containers = engine.containers().map(|container| {
-        let state = container.shown.clone().unwrap_or_else(|| container.state.clone());
-        (container.spec.name.clone(), state)
-    });
-    HostRecord { containers: containers.collect(), up: up.finish(), facts: engine.facts, story: engine.story }
+
+    /// Takes the messages to the registry and to other hosts.
+    pub fn messages(&mut self) -> Vec<Message> {
+        std::mem::take(&mut self.engine.shelf.messages)
+    }
+
+    /// Ends the transfer that a [`Message::Transfer`] with this number asked for.
+    pub fn transferred(&mut self, now: Time, number: u64, result: Result<Transferred, TransferError>) {
+        (self.now, self.engine.timing.now) = (now, now);
+        self.engine.transferred(now, number, result);
+        self.read_answers();
+    }
+
+    /// Adds a file that a command wrote on another host.
+    pub fn add_archive(&mut self, path: &str, archive: Archive) {
+        self.engine.shelf.add_archive(path, archive);
+    }
+
+    /// What has happened so far.
+    pub fn facts(&self) -> &[HostFact] {
+        &self.engine.facts
+    }
+
+    pub fn finish(self) -> HostRecord {
+        let Host { engine, up, .. } = self;
+        let containers = engine.containers().map(|container| {
+            let state = container.shown.clone().unwrap_or_else(|| container.state.clone());
+            (container.spec.name.clone(), state)
+        });
+        let containers = containers.collect();
+        HostRecord { containers, up: up.finish(), facts: engine.facts, story: engine.story, tags: engine.shelf.changes }
+    }
 }

@@ -39,7 +39,7 @@ impl Container {
         }
     }
 
-    pub(super) fn inspected(&self) -> Data {
+    pub(super) fn inspected(&self, image: String) -> Data {
         let networks =
             self.networks.iter().map(|name| (name.to_string(), Data::fields("network.EndpointSettings", [])));
         let networks = [("Networks", Data::Map(networks.collect()))];
@@ -51,6 +51,7 @@ impl Container {
                 ("Path", self.words().first().map_or("", String::as_str).into()),
                 ("Args", Data::List(self.words().iter().skip(1).map(|word| word.as_str().into()).collect())),
                 ("State", self.inspected_state()),
+                ("Image", image.into()),
                 ("Name", format!("/{}", self.spec.name).into()),
                 ("RestartCount", Data::Int(self.visible().restart_count.into())),
                 ("Driver", "overlay2".into()),

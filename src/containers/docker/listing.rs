@@ -13,7 +13,7 @@ use super::state::{Health, Status};
 use super::template::{self, Data};
 
 const TABLE: &str = "table {{.ID}}\t{{.Image}}\t{{.Command}}\t{{.RunningFor}}\t{{.Status}}\t{{.Ports}}\t{{.Names}}";
-const TITLES: [(&str, &str); 10] = [
+const TITLES: [(&str, &str); 11] = [
     ("Command", "COMMAND"),
     ("ID", "CONTAINER ID"),
     ("Image", "IMAGE"),
@@ -22,6 +22,7 @@ const TITLES: [(&str, &str); 10] = [
     ("Networks", "NETWORKS"),
     ("Ports", "PORTS"),
     ("RunningFor", "CREATED"),
+    ("Size", "SIZE"),
     ("State", "STATE"),
     ("Status", "STATUS"),
 ];
@@ -54,6 +55,7 @@ impl Reader<'_> {
         let filters = all(options, "filter").iter().map(|text| self.filter(text)).collect::<Result<Vec<_>, _>>()?;
         let format = match last(options, "format") {
             None | Some("" | "table") if is_set(options, "quiet") => "{{.ID}}",
+            None | Some("" | "table") if is_set(options, "size") => &format!("{TABLE}\t{{{{.Size}}}}"),
             None | Some("" | "table") => TABLE,
             Some("json") => "{{json .}}",
             Some(format) => format,
@@ -124,14 +126,15 @@ impl Listing {
 impl Engine {
     /// The lines of `docker ps`, with the newest container first.
     pub(super) fn list(&self, now: Time, listing: &Listing) -> Result<Vec<String>, String> {
-        let shown = self.containers.iter().rev().filter(|container| listing.admits(container));
-        let rows = shown.take(listing.last.unwrap_or(usize::MAX)).map(|it| row(it, now, listing.truncates));
+        let shown = (0..self.containers.len()).rev().filter(|at| listing.admits(&self.containers[*at]));
+        let rows = shown.take(listing.last.unwrap_or(usize::MAX)).map(|at| row(self, at, now, listing.truncates));
         let titles = TITLES.map(|(field, title)| (field, title.into()));
         template::list(&listing.format, &Data::fields("formatter.SubHeaderContext", titles), &rows.collect::<Vec<_>>())
     }
 }
 
-fn row(container: &Container, now: Time, truncates: bool) -> Data {
+fn row(engine: &Engine, at: usize, now: Time, truncates: bool) -> Data {
+    let container = &engine.containers[at];
     let (spec, labels) = (&container.spec, &container.spec.config.labels);
     let quoted = |word: &String| if word.contains(' ') { format!("'{word}'") } else { word.clone() };
     let mut command = container.words().iter().map(quoted).collect::<Vec<_>>().join(" ");
@@ -144,13 +147,14 @@ fn row(container: &Container, now: Time, truncates: bool) -> Data {
         [
             ("Command", Data::from(command).json().into()),
             ("ID", container.id[..if truncates { 12 } else { 64 }].into()),
-            ("Image", spec.image.as_str().into()),
+            ("Image", engine.image_words(at).into()),
             ("Label", Data::Lookup(labels.iter().map(|(key, value)| (key.clone(), value.as_str().into())).collect())),
             ("Labels", labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",").into()),
             ("Names", spec.name.as_str().into()),
             ("Networks", networks.join(",").into()),
             ("Ports", "".into()),
             ("RunningFor", format!("{} ago", roughly(now.since(container.created))).into()),
+            ("Size", engine.size_words(at).into()),
             ("State", status_word(container.visible().status).into()),
             ("Status", status(container, now).into()),
         ],
@@ -158,7 +162,7 @@ fn row(container: &Container, now: Time, truncates: bool) -> Data {
 }
 
 /// `Up 3 seconds (healthy)` (moby `container/state.go`, `String`).
-fn status(container: &Container, now: Time) -> String {
+pub(super) fn status(container: &Container, now: Time) -> String {
     let state = container.visible();
     let since = |time: Option<Time>| roughly(now.since(time.unwrap_or(now)));
     let (up, code, ended) = (since(state.started_at), state.exit_code, since(state.finished_at));

@@ -4,7 +4,8 @@
 //! [`host::play`] simulates a whole host and is the way in. It connects the [`engine`], a state
 //! machine without I/O, with the command line ([`client`]) and with `docker compose up` ([`up`]).
 //! What a container's processes do is in [`sandbox`]: a command that a small [`shell`] simulates,
-//! or a described behaviour ([`program`]).
+//! or a described behaviour ([`program`]). A host may manage its [`images`], and [`hosts`] joins
+//! the records of several hosts.
 //!
 //! The engine behaves as a recorded one does, or as Docker's current documentation says
 //! ([`spec::DockerVersion`]).
@@ -23,6 +24,8 @@ pub mod exec;
 pub mod flags;
 pub mod health;
 pub mod host;
+pub mod hosts;
+pub mod images;
 mod inspect;
 pub mod launch;
 pub mod listing;

@@ -8,6 +8,7 @@ use clustersim_base::{Duration, Name, SortedMap};
 
 use super::command::{Options, Reader, Refusal, is_set, last};
 use super::exec::Process;
+use super::images::usage::ImageUse;
 use super::numbers;
 use super::program::Program;
 use super::resources::Resources;
@@ -184,6 +185,7 @@ impl Reader<'_> {
         let aliases = options.iter().filter(|(name, _)| *name == "network-alias");
         spec.aliases = aliases.map(|(_, name)| Name::new(name)).collect();
         spec.config = self.config(options)?;
+        spec.image_use = ImageUse::read(options, &arguments[1..]).map_err(|text| self.conflict(&text))?;
         spec.limits = spec.config.resources.limits();
         Ok(spec)
     }

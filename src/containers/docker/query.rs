@@ -115,7 +115,10 @@ impl Engine {
         let mut found = Vec::new();
         for name in containers {
             match self.find(name) {
-                Some(at) => found.push(self.containers[at].inspected()),
+                Some(at) => found.push(self.containers[at].inspected(self.image_id(at))),
+                None if let Some(image) = self.shelf.inspected(name).filter(|_| kind != "container") => {
+                    found.push(image)
+                }
                 None => printed.fail(format!("Error: No such {kind}: {name}")),
             }
         }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::client::status_word;
 use super::host::{HostFact, HostRecord, What};
+use super::images::ImageClaim;
 use super::state::{ContainerState, Health, Status};
 
 /// Requests that clients send to a container at random times, whether or not others were answered.
@@ -27,6 +28,9 @@ pub struct HostResults {
     pub requests: Vec<Served>,
     /// What was done to the host and when, in words: commands and faults.
     pub acts: Vec<(Time, String)>,
+    /// The names of the hosts. Empty if there is one without a name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<Name>,
 }
 
 /// How the requests to a container went. A request fails if the container does not serve at the
@@ -63,7 +67,12 @@ pub enum Claim {
         restarts: (Option<u64>, Option<u64>),
     },
     /// At most this share of the requests failed so far, per mille.
-    FailedRequests { requests: usize, at_least: u64, at_most: u64 },
+    FailedRequests {
+        requests: usize,
+        at_least: u64,
+        at_most: u64,
+    },
+    Image(ImageClaim),
 }
 
 impl Claim {
@@ -73,6 +82,7 @@ impl Claim {
             Claim::Container { container, condition, exit_code, restarts } => {
                 (container, condition, exit_code, restarts)
             }
+            Claim::Image(claim) => return claim.words(),
             Claim::FailedRequests { at_least, at_most, .. } => {
                 return format!("{} of the requests failed", per_mille_range(*at_least, *at_most));
             }
@@ -104,7 +114,7 @@ impl HostResults {
     /// Draws the requests of a run. They change nothing on the host.
     pub fn new(record: HostRecord, requests: &[Requests], acts: Vec<(Time, String)>, seed: Seed) -> HostResults {
         let served = requests.iter().enumerate().map(|(number, requests)| served(&record, requests, number, seed));
-        HostResults { requests: served.collect(), record, acts }
+        HostResults { requests: served.collect(), record, acts, hosts: Vec::new() }
     }
 
     /// The times at which claims can become true or false.
@@ -112,6 +122,7 @@ impl HostResults {
         let states = self.record.facts.iter().filter(|fact| matches!(fact.what, What::State(_))).map(|fact| fact.at);
         let mut times: Vec<Time> =
             states.chain(self.requests.iter().flat_map(|served| served.failed.iter().map(|(at, _)| *at))).collect();
+        times.extend(self.record.tags.iter().map(|change| change.at));
         times.order();
         times.dedup();
         times
@@ -144,6 +155,7 @@ impl HostResults {
                     && restarts.1.is_none_or(|most| count <= most);
                 (holds, describe(state))
             }
+            Claim::Image(claim) => claim.judge(&self.record.tags, at),
             Claim::FailedRequests { requests, at_least, at_most } => {
                 let Some(served) = self.requests.get(*requests) else { return (false, "no requests".to_owned()) };
                 let failed = served.failed.partition_point(|(failed, _)| *failed <= at);

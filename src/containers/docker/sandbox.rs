@@ -86,7 +86,7 @@ pub struct Sandbox {
     processes: SortedMap<u32, Process>,
     /// Processes that have something to do now.
     ready: VecDeque<u32>,
-    files: Files,
+    pub(super) files: Files,
     next: u32,
     frozen: bool,
     /// Signals that came while the container was paused.

@@ -4,6 +4,7 @@ use clustersim_base::{Duration, Name, SortedMap};
 use serde::Serialize;
 
 use super::endpoints::{Binding, Endpoint};
+use super::images::usage::ImageUse;
 use super::options::Config;
 use super::program::Program;
 use super::shell::tools;
@@ -64,6 +65,7 @@ pub struct ContainerSpec {
     /// `-u`, which must exist in the image.
     pub user: Option<String>,
     pub config: Config,
+    pub image_use: ImageUse,
 }
 
 impl ContainerSpec {
@@ -88,6 +90,7 @@ impl ContainerSpec {
             bindings: Vec::new(),
             user: None,
             config: Config::default(),
+            image_use: ImageUse::default(),
         }
     }
 }

@@ -70,4 +70,5 @@ impl EngineEvent {
 pub enum EventKind {
     Container,
     Network,
+    Image,
 }

@@ -1,7 +1,7 @@
 //! `docker-containers.png`: one lane per container of a Docker host, coloured by its state.
 
 use clustersim_base::words::count;
-use clustersim_base::{Name, Time};
+use clustersim_base::{Name, SortedSet, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_containers::docker::host::{HostFact, What};
 use clustersim_containers::docker::state::{ContainerState, Health, Status};
@@ -73,11 +73,18 @@ pub fn draw(report: &Report) -> Canvas {
     canvas
 }
 
+/// The host in the subject of a fact. Empty if it has no name.
+fn host(subject: &str) -> &str {
+    subject.split_once('/').map_or("", |(host, _)| host)
+}
+
 fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
-    let (mut lanes, mut has_engine) = (Vec::<Lane>::new(), true);
+    let (mut lanes, mut without_engine) = (Vec::<Lane>::new(), SortedSet::new());
     for HostFact { at, subject, what } in facts {
         // A starting engine changes states before it is ready.
-        has_engine |= matches!(what, What::State(_));
+        if matches!(what, What::State(_)) {
+            without_engine.remove(host(subject));
+        }
         let find = |name: &str| lanes.iter().position(|lane| *lane.name == *name);
         match (what, find(subject)) {
             (What::State(state), None) => {
@@ -85,8 +92,8 @@ fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
             }
             (What::State(state), Some(lane)) => lanes[lane].state = state.as_ref(),
             (What::Serves(serves), Some(lane)) => lanes[lane].serves = *serves,
-            (What::EngineEnded, _) => has_engine = false,
-            (What::EngineReady, _) => has_engine = true,
+            (What::EngineEnded, _) => _ = without_engine.insert(host(subject)),
+            (What::EngineReady, _) => _ = without_engine.remove(host(subject)),
             (What::Event(event), _) => {
                 if let Some(lane) = event.attribute("oldName").and_then(|old| find(old.trim_start_matches('/'))) {
                     lanes[lane].name = subject;
@@ -97,7 +104,7 @@ fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
             | (What::Waits { .. } | What::Skips { .. } | What::Answer { .. } | What::Overrun(_), _) => continue,
         }
         for lane in &mut lanes {
-            let colour = lane.state.map(|state| colour(state, lane.serves, has_engine));
+            let colour = lane.state.map(|state| colour(state, lane.serves, !without_engine.contains(host(lane.name))));
             if lane.changes.last().is_none_or(|(_, last)| *last != colour) {
                 lane.changes.push((*at, colour));
             }

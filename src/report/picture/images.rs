@@ -91,6 +91,9 @@ fn lanes(report: &Report) -> Vec<(String, Vec<Bar>)> {
         });
     }
     let by_zone = super::zones(report).into_iter().flat_map(|(_, nodes)| nodes).map(|node| &model.nodes[node]);
-    let nodes = by_zone.filter_map(|node| Some((format!("{} ({})", node.name, node.zone), nodes.remove(node.name)?)));
-    images.into_iter().map(|(name, bars)| (name.to_owned(), bars)).chain(nodes).collect()
+    let in_zones =
+        by_zone.filter_map(|node| Some((format!("{} ({})", node.name, node.zone), nodes.remove(node.name)?)));
+    let mut lanes: Vec<_> = images.into_iter().map(|(name, bars)| (name.to_owned(), bars)).chain(in_zones).collect();
+    lanes.extend(nodes.into_iter().filter(|_| report.docker().is_some()).map(|(host, bars)| (host.to_owned(), bars)));
+    lanes
 }

@@ -79,8 +79,8 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
             subtitle.push_str(&format!(" in {zones} zones"));
         }
         subtitle.push_str(&format!("  ·  {}", count(model.pods.len(), "pod")));
-    } else if report.docker().is_some() {
-        subtitle.push_str("one Docker host");
+    } else if let Some(results) = report.docker() {
+        subtitle.push_str(&super::docker_images::hosts(results, "one"));
     } else {
         subtitle.push_str(&count(scenario.etcd_members.into(), "etcd member"));
     }

@@ -5,19 +5,21 @@ use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::text::per_mille_range;
-use clustersim_base::{Duration, Name, Order, Time};
+use clustersim_base::{Duration, Name, Order, SortedSet, Time};
 use clustersim_containers::compose::play;
 use clustersim_containers::docker::command::Verb;
-use clustersim_containers::docker::host::{Act, HostPlan, Machine};
+use clustersim_containers::docker::host::{Act, HostPlan, Machine, describe};
+use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::program::{Behaviour, Exit, Need, OnStop, Without};
 use clustersim_containers::docker::results::{Claim, Condition, Requests};
 use clustersim_containers::docker::signal::Signal;
 use clustersim_containers::docker::spec::DockerVersion;
 use clustersim_containers::docker::state::{Health, Status};
 use clustersim_manifest::{Concern, short, suggestion};
-use clustersim_simulator::engine::docker::{Command, DockerPlan};
+use clustersim_simulator::engine::docker::{Command, DockerPlan, typed_on};
 use clustersim_simulator::engine::plan::{Expectation, Plan, Predicate, When};
 
+use super::docker_hosts::{Typed, on_first_host, split_host};
 use super::faults::reboot;
 use super::{Lowering, at, compose};
 use crate::file::{self, DockerContainer, DockerHost, DockerState, Scenario};
@@ -27,25 +29,43 @@ impl Lowering<'_> {
         self.nothing_of_kubernetes(scenario);
         let usual = Machine::default();
         let version = written.docker_version.0;
-        let (mut acts, commands) = self.docker_commands(scenario, version);
+        let hosts = self.host_names(written);
+        let (typed, commands) = self.docker_commands(scenario, version, &hosts);
+        let (managed, mut shared) = self.docker_images(scenario, written, &typed, hosts.len());
         let mut words: Vec<(Time, String)> =
-            commands.iter().map(|command| (command.at, command.line.clone())).collect();
+            commands.iter().map(|command| (command.at, typed_on(&command.host, &command.line))).collect();
+        let mut acts: Vec<Vec<(Time, Act)>> = vec![Vec::new(); hosts.len()];
+        typed.into_iter().for_each(|step| acts[step.host].push((step.at, step.act)));
+        for (at, edit) in self.edits(scenario, managed.as_deref()) {
+            words.push((at, describe(&edit)));
+            acts.iter_mut().for_each(|acts| acts.insert(0, (at, edit.clone())));
+        }
         let project = self.compose(scenario, written);
         if let Some(project) = &project {
-            acts.extend(project.settings.steps.iter().cloned());
+            acts[0].extend(project.settings.steps.iter().cloned());
             words.extend(compose::steps(project));
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
-            for (at, act, description) in self.docker_fault(fault, &format!("faults[{index}]")) {
-                acts.push((at, act));
-                words.extend(description.map(|description| (at, description)));
+            let path = format!("faults[{index}]");
+            if let Some((fault, description)) = self.registry_fault(fault, &path, managed.is_some()) {
+                words.push((fault.begins, description));
+                words.extend((fault.ends < Time::NEVER).then(|| (fault.ends, "the registry works again".to_owned())));
+                shared.troubles.push(fault);
+                continue;
+            }
+            let planned = self.docker_fault(fault, &path, &hosts);
+            for host in self.hosts_of_fault(fault, &path, &hosts) {
+                for (at, act, description) in &planned {
+                    acts[host].push((*at, act.clone()));
+                    words.extend(description.iter().map(|description| (*at, typed_on(&hosts[host], description))));
+                }
             }
         }
-        acts.order_by_key(|(at, _)| *at);
+        acts.iter_mut().for_each(|acts| acts.order_by_key(|(at, _)| *at));
         words.order_by_key(|(at, _)| *at);
         let behaviours: BTreeMap<Name, Behaviour> =
             written.containers.iter().map(|(name, written)| (Name::new(name), behaviour(written))).collect();
-        let host = HostPlan {
+        let common = HostPlan {
             version,
             seed: Seed(scenario.seed),
             machine: Machine {
@@ -53,35 +73,42 @@ impl Lowering<'_> {
                 memory: written.memory.map_or(usual.memory, |bytes| bytes.0),
                 live_restore: written.live_restore,
             },
-            acts,
+            managed,
             behaviours,
-            services: project.as_ref().map_or_else(Vec::new, play::services),
             until: Time::ZERO + self.duration,
             calibration: self.calibration(scenario),
             ..HostPlan::default()
         };
-        self.unknown_containers(scenario, written, &host);
+        let plan = |(name, acts): (&Name, _)| HostPlan { name: name.clone(), acts, ..common.clone() };
+        let mut other_hosts: Vec<HostPlan> = hosts.iter().zip(acts).map(plan).collect();
+        other_hosts[0].services = project.as_ref().map_or_else(Vec::new, play::services);
+        self.unknown_containers(scenario, written, &other_hosts);
+        let host = other_hosts.remove(0);
         let requests = self.docker_requests(scenario);
-        let mut expectations = self.docker_expectations(scenario, &requests);
-        expectations.extend(project.iter().flat_map(compose::implied));
+        let mut expectations = self.docker_expectations(scenario, &requests, (&hosts, host.managed.is_some()));
+        expectations
+            .extend(project.iter().flat_map(compose::implied).map(|implied| on_first_host(implied, &host.name)));
         Plan {
             duration: self.duration,
             expectations,
-            docker: Some(Arc::new(DockerPlan { host, commands, requests, acts: words })),
+            docker: Some(Arc::new(DockerPlan { host, other_hosts, shared, commands, requests, acts: words })),
             ..Plan::nothing(Name::new(&scenario.name), Name::new(&scenario.description), scenario.seed, self.start)
         }
     }
 
     /// Warns of faults, traffic and behaviours for containers that nothing creates.
-    fn unknown_containers(&mut self, scenario: &Scenario, written: &DockerHost, host: &HostPlan) {
-        let specs = host.services.iter().flat_map(|service| &service.containers);
-        let mut known: Vec<&str> = specs.map(|spec| spec.name.as_str()).collect();
-        for (_, act) in &host.acts {
-            let Act::Command(command) = act else { continue };
-            if let Verb::Create(spec) | Verb::Run { spec, .. } = &command.verb {
-                known.push(&spec.name);
-            } else if let Verb::Rename { to, .. } = &command.verb {
-                known.push(to);
+    fn unknown_containers(&mut self, scenario: &Scenario, written: &DockerHost, hosts: &[HostPlan]) {
+        let mut known: SortedSet<Name> = SortedSet::new();
+        for host in hosts {
+            let specs = host.services.iter().flat_map(|service| &service.containers);
+            known.extend(specs.map(|spec| on_host(&host.name, &spec.name)));
+            for (_, act) in &host.acts {
+                let Act::Command(command) = act else { continue };
+                if let Verb::Create(spec) | Verb::Run { spec, .. } = &command.verb {
+                    known.insert(on_host(&host.name, &spec.name));
+                } else if let Verb::Rename { to, .. } = &command.verb {
+                    known.insert(on_host(&host.name, to));
+                }
             }
         }
         let crashes = scenario.faults.iter().enumerate().filter_map(|(index, fault)| {
@@ -91,12 +118,16 @@ impl Lowering<'_> {
             scenario.traffic.iter().enumerate().map(|(index, it)| (&it.service, format!("traffic[{index}].service")));
         let described = written.containers.keys().map(|name| (name, at("docker.containers", name)));
         // The engine numbers containers without a name.
-        let exists = |name: &str| known.contains(&name) || name.starts_with("container-") && known.contains(&"");
-        for (name, path) in crashes.chain(traffic).chain(described).filter(|(name, _)| !exists(name)) {
-            let service = host.services.iter().find(|service| service.name.as_str() == *name);
+        let exists = |name: &str| {
+            known.contains(name) || name.rfind("container-").is_some_and(|end| known.contains(&name[..end]))
+        };
+        // A behaviour applies on all hosts.
+        let described = described.filter(|(name, _)| !hosts.iter().any(|host| exists(&on_host(&host.name, name))));
+        for (name, path) in crashes.chain(traffic).filter(|(name, _)| !exists(name)).chain(described) {
+            let service = hosts[0].services.iter().find(|service| service.name.as_str() == *name);
             let hint = match service.and_then(|service| service.containers.first()) {
                 Some(spec) => format!(" (did you mean {}?)", spec.name),
-                None => suggestion(name, known.iter().copied()),
+                None => suggestion(name, known.iter().map(Name::as_str)),
             };
             self.warn(Concern::Mistake, &path, format!("no container is named {}{hint}", short(name)));
         }
@@ -123,7 +154,12 @@ impl Lowering<'_> {
         }
     }
 
-    fn docker_commands(&mut self, scenario: &Scenario, version: DockerVersion) -> (Vec<(Time, Act)>, Vec<Command>) {
+    fn docker_commands(
+        &mut self,
+        scenario: &Scenario,
+        version: DockerVersion,
+        hosts: &[Name],
+    ) -> (Vec<Typed>, Vec<Command>) {
         let (mut acts, mut commands) = (Vec::new(), Vec::new());
         for (index, step) in scenario.steps.iter().enumerate() {
             let path = format!("steps[{index}]");
@@ -136,17 +172,31 @@ impl Lowering<'_> {
                 });
                 continue;
             }
+            if step.edit.is_some() {
+                continue;
+            }
             let Some(line) = &step.run else {
                 self.error(&path, "the command is missing".to_owned(), |error| {
                     error.expecting("for example \"run\": \"docker restart web\"")
                 });
                 continue;
             };
+            let Some(host) = self.host_of_step(step.host.as_deref(), &path, hosts) else { continue };
             match Act::parse(line, version) {
+                Ok(Act::Compose(_)) if host > 0 => {
+                    let message = format!("the Compose file is on the first host, {}", hosts[0]);
+                    self.error(&at(&path, "host"), message, |error| error);
+                }
                 Ok(act) => {
                     let answers = matches!(act, Act::Command(_) | Act::Compose(_));
-                    commands.push(Command { at: when, line: line.clone(), may_fail: step.may_fail, answers });
-                    acts.push((when, act));
+                    commands.push(Command {
+                        at: when,
+                        host: hosts[host].clone(),
+                        line: line.clone(),
+                        may_fail: step.may_fail,
+                        answers,
+                    });
+                    acts.push(Typed { at: when, host, act, path: at(&path, "run") });
                 }
                 Err(refusal) => {
                     let message = refusal.text.lines().next().unwrap_or_default().to_owned();
@@ -157,24 +207,23 @@ impl Lowering<'_> {
         (acts, commands)
     }
 
-    /// What a fault does, with its description.
-    fn docker_fault(&mut self, fault: &file::Fault, path: &str) -> Vec<(Time, Act, Option<String>)> {
-        let begins = Time::ZERO + self.instant(fault.at, &at(path, "at")).since(self.start);
-        let lasts = fault.lasts.map(|span| span.0).or(fault.until.map(|until| until.0.saturating_sub(fault.at.0)));
+    /// When a fault begins, and how long it lasts.
+    pub(super) fn fault_times(&mut self, fault: &file::Fault, path: &str) -> (Time, Option<Duration>) {
         if fault.every.is_some() || fault.spread_over.is_some() {
             self.error(path, "faults of a Docker host have one time".to_owned(), |error| {
                 error.expecting("a fault without \"every\" and \"spreadOver\"")
             });
         }
+        let begins = Time::ZERO + self.instant(fault.at, &at(path, "at")).since(self.start);
+        (begins, fault.lasts.map(|span| span.0).or(fault.until.map(|until| until.0.saturating_sub(fault.at.0))))
+    }
+
+    /// What a fault does, with its description.
+    fn docker_fault(&mut self, fault: &file::Fault, path: &str, hosts: &[Name]) -> Vec<(Time, Act, Option<String>)> {
+        let (begins, lasts) = self.fault_times(fault, path);
         let given: Vec<(&str, bool)> = fault.given();
         if !self.exactly_one(&given, "the kind of the fault", path) {
             return Vec::new();
-        }
-        let places = fault.power_loss.as_ref().or(fault.reboot.as_ref());
-        if places.is_some_and(|places| *places != file::Places::default()) {
-            self.error(path, "there is only one machine".to_owned(), |error| {
-                error.expecting("\"powerLoss\": {} or \"reboot\": {}")
-            });
         }
         if fault.power_loss.is_some() {
             let mut acts = vec![(begins, Act::LosePower, Some("the machine loses power".to_owned()))];
@@ -191,13 +240,13 @@ impl Lowering<'_> {
         }
         if let Some(crash) = &fault.container_crash {
             let code = crash.exit_code.unwrap_or(if crash.oom_killed { Signal::KILL.exit_code() } else { 1 });
-            let container = Name::new(&crash.workload);
+            let container = Name::new(split_host(&crash.workload, hosts).map_or("", |(_, name)| name));
             let how = if crash.oom_killed { "is killed for lack of memory" } else { "crashes" };
             let description = Some(format!("{container} {how}"));
             return vec![(begins, Act::Crash { container, code, out_of_memory: crash.oom_killed }, description)];
         }
         self.error(path, "this fault needs a cluster".to_owned(), |error| {
-            error.expecting("powerLoss, reboot or containerCrash, or a step such as \"run\": \"docker kill web\"")
+            error.expecting("powerLoss, reboot, containerCrash, a fault of the registry, or a step such as \"run\": \"docker kill web\"")
         });
         Vec::new()
     }
@@ -236,13 +285,18 @@ impl Lowering<'_> {
         requests
     }
 
-    fn docker_expectations(&mut self, scenario: &Scenario, requests: &[Requests]) -> Vec<Expectation> {
+    fn docker_expectations(
+        &mut self,
+        scenario: &Scenario,
+        requests: &[Requests],
+        hosts: (&[Name], bool),
+    ) -> Vec<Expectation> {
         let faults: Vec<usize> = (0..scenario.faults.len()).collect();
         let mut expectations = Vec::new();
         for (index, written) in scenario.expectations.iter().enumerate() {
             let path = format!("expectations[{index}]");
             let when = self.when(written, &faults, &path);
-            let claim = self.docker_claim(written, requests, &path);
+            let claim = self.docker_claim(written, requests, hosts, &path);
             let (Some((when, when_text)), Some((claim, text))) = (when, claim) else { continue };
             let when = match when {
                 When::Within { fault, limit } => When::By(self.start + scenario.faults[fault].at.0 + limit),
@@ -263,6 +317,7 @@ impl Lowering<'_> {
         &mut self,
         written: &file::Expectation,
         requests: &[Requests],
+        (hosts, has_images): (&[Name], bool),
         path: &str,
     ) -> Option<(Claim, String)> {
         if !self.one_observation(written, path) {
@@ -280,12 +335,17 @@ impl Lowering<'_> {
             let text = format!("{share} of the requests to {} failed", source.container);
             return Some((Claim::FailedRequests { requests: number, at_least, at_most }, text));
         }
+        if let Some(image) = &written.image {
+            let claim = Claim::Image(self.image_claim(image, (hosts, has_images), &at(path, "image"))?);
+            return Some((claim.clone(), claim.words()));
+        }
         let Some(container) = &written.container else {
             self.error(path, "this condition needs a cluster".to_owned(), |error| {
-                error.expecting("\"container\" or \"failedRequests\"")
+                error.expecting("\"container\", \"image\" or \"failedRequests\"")
             });
             return None;
         };
+        self.on_a_host(&container.name, hosts, &at(path, "container.name"))?;
         let restarts = (container.restarts_at_least, container.restarts_at_most);
         if container.state.is_none() && container.exit_code.is_none() && restarts == (None, None) {
             self.error(&at(path, "container"), "the condition always holds".to_owned(), |error| {

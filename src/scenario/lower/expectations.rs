@@ -130,6 +130,7 @@ impl Lowering<'_> {
             ("clientOperations", written.client_operations.is_some()),
             ("longestWriteGap", written.longest_write_gap.is_some()),
             ("container", written.container.is_some()),
+            ("image", written.image.is_some()),
             ("gpuAllocation", written.gpu_allocation.is_some()),
         ];
         self.exactly_one(&given, "the subject", path)
@@ -228,8 +229,9 @@ impl Lowering<'_> {
         {
             return self.etcd_predicate(written, path);
         }
-        if written.container.is_some() {
-            self.error(&at(path, "container"), "this condition needs a Docker host".to_owned(), |error| {
+        if written.container.is_some() || written.image.is_some() {
+            let field = if written.image.is_some() { "image" } else { "container" };
+            self.error(&at(path, field), "this condition needs a Docker host".to_owned(), |error| {
                 error.expecting("\"pods\"")
             });
             return None;

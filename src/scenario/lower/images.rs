@@ -1,4 +1,4 @@
-//! Lowers `cluster.images`: the images and their layers.
+//! Lowers `cluster.images` and `docker.images`: the images and their layers.
 
 use clustersim_base::{Digest, Name, Order, SortedMap, SortedSet};
 use clustersim_containers::build::files::digest_texts;
@@ -14,8 +14,6 @@ use serde_json::{Value, json};
 use super::doubts::containers;
 use super::{Lowering, at};
 use crate::file::{Image, ImageLayer, Images};
-
-const LIST: &str = "cluster.images.list";
 
 /// The most layers of an image, as in Docker Engine. It also limits chains of base images.
 const MAX_LAYERS: usize = 125;
@@ -57,13 +55,18 @@ pub fn can_fill_a_disk(plan: &Plan) -> bool {
 }
 
 impl Lowering<'_> {
+    /// The path of a field of `cluster.images`, or of `docker.images`.
+    pub fn images_field(&self, field: &str) -> String {
+        format!("{}.images.{field}", if self.root.get("cluster").is_some() { "cluster" } else { "docker" })
+    }
+
     pub fn images(&mut self, written: &Images) -> ImageCatalog {
         let preset = ImageCatalog::default();
         let mut images = ImageCatalog {
             registry_bandwidth: written.registry_bandwidth.map_or(preset.registry_bandwidth, |bandwidth| bandwidth.0),
             registry_latency: self.distribution_or(
                 &written.registry_latency,
-                "cluster.images.registryLatency",
+                &self.images_field("registryLatency"),
                 preset.registry_latency.clone(),
             ),
             unpack_rate: written.unpack_rate.map_or(preset.unpack_rate, |rate| rate.0),
@@ -79,7 +82,7 @@ impl Lowering<'_> {
         for (name, image) in &written.list {
             if image.missing && image.preloaded {
                 let message = "the image is both missing and preloaded".to_owned();
-                self.error(&at(LIST, name), message, |error| {
+                self.error(&at(&self.images_field("list"), name), message, |error| {
                     error.expecting("only one of \"missing\" and \"preloaded\"")
                 });
             }
@@ -100,7 +103,7 @@ impl Lowering<'_> {
         layered.order();
         let mut blobs = SortedMap::new();
         for (_, name) in layered {
-            let (image, path) = (&written.list[name], at(LIST, name));
+            let (image, path) = (&written.list[name], at(&self.images_field("list"), name));
             let index = self.image_index(name, image, &images, &mut blobs);
             let aliases = image.aliases.iter().enumerate().map(|(at, alias)| (alias, format!("{path}.aliases[{at}]")));
             for (name, path) in aliases.chain([(name, path.clone())]) {
@@ -116,9 +119,9 @@ impl Lowering<'_> {
     /// The number of base images below an image. `None` after an error.
     fn bases_below(&mut self, name: &str, written: &Images) -> Option<usize> {
         let base_of = |name: &&str| written.list.get(*name)?.base.as_deref();
-        let path = at(&at(LIST, name), "base");
+        let path = at(&at(&self.images_field("list"), name), "base");
         if let Some(base) = base_of(&name).filter(|base| !written.list.contains_key(*base)) {
-            self.error(&path, format!("{} is not in {LIST}", short(base)), |error| {
+            self.error(&path, format!("{} is not in {}", short(base), self.images_field("list")), |error| {
                 error.suggesting(base, written.list.keys().map(String::as_str))
             });
             return None;
@@ -139,7 +142,7 @@ impl Lowering<'_> {
         catalog: &ImageCatalog,
         blobs: &mut SortedMap<Digest, Blob>,
     ) -> ImageIndex {
-        let path = at(LIST, name);
+        let path = at(&self.images_field("list"), name);
         let forms =
             [("size", image.size.is_some()), ("layers", !image.layers.is_empty()), ("file", image.file.is_some())];
         if forms.iter().any(|(_, given)| *given) {
@@ -207,7 +210,7 @@ impl Lowering<'_> {
 
     /// The layers of an image in a file. They replace the file in the resolved scenario.
     fn saved_layers(&mut self, name: &str, file: &str, platform: &str) -> Option<Vec<ImageLayer>> {
-        let path = at(&at(LIST, name), "file");
+        let path = at(&at(&self.images_field("list"), name), "file");
         let (shown, file) = self.path_beside(file, &path)?;
         let platform = if platform == ANY_PLATFORM { DEFAULT_PLATFORM } else { platform };
         let found = image_file::read(&file, platform).and_then(|all| {
@@ -219,7 +222,7 @@ impl Lowering<'_> {
         let layers = found.image.files.layers.iter();
         let layers: Value =
             layers.map(|layer| json!({ "digest": layer.digest().to_string(), "unpackedSize": layer.size() })).collect();
-        self.resolve_field(&at(&at(LIST, name), "layers"), &layers);
+        self.resolve_field(&at(&at(&self.images_field("list"), name), "layers"), &layers);
         self.resolve_field(&path, &Value::Null);
         serde_json::from_value(layers).ok()
     }

@@ -9,6 +9,8 @@ mod cluster;
 mod compose;
 mod dangling;
 mod docker;
+mod docker_files;
+mod docker_hosts;
 mod doubts;
 mod etcd;
 mod expectation_words;

@@ -12,9 +12,6 @@ use super::doubts::containers;
 use super::{Lowering, at};
 use crate::file::{self, WhichRegistry};
 
-const REGISTRIES: &str = "cluster.images.registries";
-const MIRRORS: &str = "cluster.images.mirrors";
-
 /// The round trips to a mirror near the nodes (ours).
 const MIRROR_LATENCY: Distribution = Distribution::LogNormal { median: Duration::from_millis(30), sigma: 0.3 };
 
@@ -24,9 +21,14 @@ impl Lowering<'_> {
         let set = steps.iter().filter_map(|step| Some(step.set_image.as_ref()?.image.as_str()));
         let images = used.map(|container| &container.image).chain(catalog.tags.0.keys()).map(Name::as_str).chain(set);
         let hosts: SortedSet<String> = images.map(|image| host(image).to_owned()).collect();
+        self.add_servers(written, &hosts, catalog);
+    }
+
+    /// Adds the registries and mirrors. `hosts` has the hosts of the scenario's images.
+    pub fn add_servers(&mut self, written: &file::Images, hosts: &SortedSet<String>, catalog: &mut ImageCatalog) {
         for (name, registry) in &written.registries {
-            let (path, usual) = (at(REGISTRIES, name), catalog.default_server());
-            self.registry_host(name, &hosts, &path);
+            let (path, usual) = (at(&self.images_field("registries"), name), catalog.default_server());
+            self.registry_host(name, hosts, &path);
             catalog.servers.push(ServerPlan {
                 name: Name::new(name),
                 bandwidth: registry.bandwidth.map_or(usual.bandwidth, |bandwidth| bandwidth.0),
@@ -42,8 +44,8 @@ impl Lowering<'_> {
             });
         }
         for (name, mirror) in &written.mirrors {
-            let (path, of) = (at(MIRRORS, name), mirror.of.as_deref().unwrap_or(DEFAULT_HOST));
-            self.registry_host(of, &hosts, &at(&path, "of"));
+            let (path, of) = (at(&self.images_field("mirrors"), name), mirror.of.as_deref().unwrap_or(DEFAULT_HOST));
+            self.registry_host(of, hosts, &at(&path, "of"));
             if written.registries.contains_key(name) {
                 self.error(&path, "a registry has the same name".to_owned(), |error| error);
             }
@@ -106,10 +108,11 @@ impl Lowering<'_> {
                 return (Registry(None), "registry".to_owned());
             }
         };
-        let maps = [REGISTRIES, MIRRORS].map(|map| self.root.at(map).map(|node| node.to_json()).unwrap_or_default());
+        let (registries, mirrors) = (self.images_field("registries"), self.images_field("mirrors"));
+        let maps = [&registries, &mirrors].map(|map| self.root.at(map).map(|node| node.to_json()).unwrap_or_default());
         let known = maps.iter().filter_map(|map| map.as_object()).flat_map(|map| map.keys().map(String::as_str));
         if known.clone().all(|known| known != name) {
-            let message = format!("\"{}\" is neither in {REGISTRIES} nor in {MIRRORS}", short(name));
+            let message = format!("\"{}\" is neither in {registries} nor in {mirrors}", short(name));
             self.error(path, message, |error| error.suggesting(name, known));
         }
         (Registry(Some(Name::new(name))), format!("registry {name}"))

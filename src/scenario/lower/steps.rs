@@ -33,8 +33,9 @@ impl Lowering<'_> {
                     error.expecting("an \"etcd...\" action in the same step")
                 });
             }
-            if step.run.is_some() {
-                self.error(&at(&path, "run"), "this step needs a Docker host".to_owned(), |error| {
+            let of_docker = [("run", step.run.is_some()), ("edit", step.edit.is_some()), ("host", step.host.is_some())];
+            if let Some((field, _)) = of_docker.into_iter().find(|(_, given)| *given) {
+                self.error(&at(&path, field), "this step needs a Docker host".to_owned(), |error| {
                     error.expecting("a scenario with \"docker\" instead of \"cluster\"")
                 });
                 continue;

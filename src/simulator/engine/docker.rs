@@ -1,28 +1,65 @@
-//! Runs a Docker host without Kubernetes, and evaluates the expectations of its scenario.
+//! Runs Docker hosts without Kubernetes, and evaluates the expectations of their scenario.
+
+use std::sync::Arc;
 
 use clustersim_base::digest::Digester;
 use clustersim_base::random::Seed;
-use clustersim_base::{Name, Time};
-use clustersim_containers::docker::host::{HostPlan, What, play as play_host};
+use clustersim_base::{Name, SortedSet, Time};
+use clustersim_containers::docker::host::{HostPlan, What};
+use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::results::{HostResults, Requests};
 
+use super::docker_hosts::{self, HostsRecord};
 use super::plan::{Expectation, Plan, Predicate, When};
 use super::record::{Counts, Record, ScenarioInfo, UnfinishedStep, Verdict};
+use crate::models::images::ImageCatalog;
+use crate::models::registry::Trouble;
 
-/// A host with what its users do and expect. All times count from `Time::ZERO`.
+/// Hosts with what their users do and expect. All times count from `Time::ZERO`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DockerPlan {
+    /// The first host, which runs the Compose file.
     pub host: HostPlan,
+    pub other_hosts: Vec<HostPlan>,
+    pub shared: SharedImages,
     pub commands: Vec<Command>,
     pub requests: Vec<Requests>,
     /// Commands and faults in words, in order of time.
     pub acts: Vec<(Time, String)>,
 }
 
+impl DockerPlan {
+    pub fn hosts(&self) -> impl Iterator<Item = &HostPlan> {
+        std::iter::once(&self.host).chain(&self.other_hosts)
+    }
+}
+
+/// The registries of the hosts.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct SharedImages {
+    pub catalog: Arc<ImageCatalog>,
+    /// The bandwidth of each host in each direction, in bytes per second.
+    pub bandwidth: u64,
+    /// The repositories and tags that commands create. A registry has them only after a push.
+    pub own: SortedSet<String>,
+    pub troubles: Vec<RegistryFault>,
+}
+
+/// A fault of one registry or mirror, or with `None` of all registries.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RegistryFault {
+    pub server: Option<Name>,
+    pub trouble: Trouble,
+    pub begins: Time,
+    pub ends: Time,
+}
+
 /// A command that a person types.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
     pub at: Time,
+    /// Empty if the only host has no name.
+    pub host: Name,
     pub line: String,
     /// Whether the run succeeds although the command fails.
     pub may_fail: bool,
@@ -30,13 +67,14 @@ pub struct Command {
     pub answers: bool,
 }
 
-/// Simulates the host of a plan.
+/// Simulates the hosts of a plan.
 pub fn play(plan: &Plan, docker: &DockerPlan) -> Record {
     let until = Time::ZERO + plan.length();
     let seed = Seed(plan.seed);
-    let record = play_host(&HostPlan { seed, until, ..docker.host.clone() });
+    let HostsRecord { record, images, assumptions } = docker_hosts::run(docker, seed, plan.start, until);
     let acts = docker.acts.iter().filter(|(at, _)| *at <= until).cloned().collect();
     let mut results = HostResults::new(record, &docker.requests, acts, seed);
+    results.hosts = docker.hosts().map(|host| host.name.clone()).filter(|name| !name.is_empty()).collect();
     let (failed_steps, unfinished) = steps(plan, docker, &results, until);
     let mut digester = Digester::default();
     let story = std::mem::take(&mut results.record.story);
@@ -58,8 +96,15 @@ pub fn play(plan: &Plan, docker: &DockerPlan) -> Record {
         docker: Some(results),
         failed_steps,
         unfinished,
+        images,
+        assumptions,
         ..Record::default()
     }
+}
+
+/// A command or fault in words, with its host if that has a name.
+pub fn typed_on(host: &str, text: &str) -> String {
+    if host.is_empty() { text.to_owned() } else { format!("{host}: {text}") }
 }
 
 /// The commands that failed, and those that had not returned at the end.
@@ -69,12 +114,12 @@ fn steps(
     results: &HostResults,
     until: Time,
 ) -> (Vec<UnfinishedStep>, Vec<UnfinishedStep>) {
-    let mut answers: Vec<(&String, i32, &String)> = results
+    let mut answers: Vec<(&Name, &String, i32, &String)> = results
         .record
         .facts
         .iter()
         .filter_map(|fact| match &fact.what {
-            What::Answer { command, code, stderr, .. } => Some((command, *code, stderr)),
+            What::Answer { command, code, stderr, .. } => Some((&fact.subject, command, *code, stderr)),
             _ => None,
         })
         .collect();
@@ -82,15 +127,18 @@ fn steps(
     for command in docker.commands.iter().filter(|command| command.answers && command.at <= until) {
         let step = |reason: String| UnfinishedStep {
             at: plan.start + command.at.since(Time::ZERO),
-            description: Name::new(&command.line),
+            description: typed_on(&command.host, &command.line).into(),
             reason: reason.into(),
             may_fail: command.may_fail,
         };
-        match answers.iter().position(|(line, ..)| **line == command.line) {
+        let subject = on_host(&command.host, "");
+        match answers.iter().position(|(host, line, ..)| **host == subject && **line == command.line) {
             None => unfinished.push(step("it was still waiting".to_owned())),
             Some(place) => {
-                let (_, code, stderr) = answers.remove(place);
-                let reason = stderr.lines().next().filter(|line| !line.is_empty());
+                let (.., code, stderr) = answers.remove(place);
+                // Pulls and builds print their progress before the error.
+                let is_error = |line: &&str| ["docker: ", "Error", "ERROR"].iter().any(|start| line.starts_with(start));
+                let reason = stderr.lines().find(is_error).or(stderr.lines().next()).filter(|line| !line.is_empty());
                 if code != 0 {
                     failed.push(step(reason.map_or_else(|| format!("exit code {code}"), str::to_owned)));
                 }

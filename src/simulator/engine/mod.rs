@@ -15,6 +15,7 @@ pub mod cluster;
 pub mod digest;
 #[doc(hidden)]
 pub mod docker;
+mod docker_hosts;
 #[doc(hidden)]
 pub mod ending;
 #[doc(hidden)]

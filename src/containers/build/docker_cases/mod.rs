@@ -1,11 +1,9 @@
-//! Plays recorded builds and image commands of a real Docker Engine 20.10 (`tests/docker-cases/`)
-//! with this module.
+//! Plays recorded builds of a real Docker Engine 20.10 (`tests/docker-cases/`) with this module.
 //!
 //! `SIM_DOCKER_CASES` names another folder with recordings. Its cases are played and counted, but
 //! don't fail.
 
 mod builds;
-mod images;
 mod shell;
 
 use clustersim_test_support::upstream_cases::{exceptions, other_cases, read_cases};
@@ -19,11 +17,6 @@ fn docker_cases_of_the_classic_builder() {
 #[test]
 fn docker_cases_of_buildkit() {
     check("build/buildkit", builds::play);
-}
-
-#[test]
-fn docker_cases_of_images() {
-    check("images", images::play);
 }
 
 /// Plays the cases of a folder: a file for each, or one file with all of them. Ours must agree,

@@ -2,6 +2,7 @@
 
 use clustersim_base::{Duration, SortedMap};
 
+use crate::docker::images::written::placeholder;
 use crate::docker::signal::Signal;
 
 /// The files that scripts have written: path to content.
@@ -94,6 +95,11 @@ pub fn run(words: &[String], files: &mut Files) -> Option<Effect> {
             let option = |name: &str| arguments.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
             let Some(block) = option("bs").map_or(Some(512), bytes) else { return Some(code(1)) };
             let blocks = option("count").and_then(|count| count.parse::<u64>().ok()).unwrap_or(1);
+            if let Some(path) = option("of").filter(|path| !path.starts_with("/dev/")) {
+                let copied = option("if").and_then(|source| files.get(source)).filter(|_| option("count").is_none());
+                let content = copied.cloned().unwrap_or_else(|| placeholder(block.saturating_mul(blocks)));
+                files.insert(path.to_owned(), content);
+            }
             let work = FILL_PER_MIB.scale(block.saturating_mul(blocks) >> 10, 1024);
             Effect { after: TOOL + work, memory: block, ..Effect::default() }
         }

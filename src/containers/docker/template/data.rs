@@ -20,6 +20,8 @@ pub enum Data {
     List(Vec<Data>),
     /// A nil slice: `[]` as text, `null` in JSON.
     NoList,
+    /// A nil map: `map[]` as text, `null` in JSON.
+    NoMap,
     Map(SortedMap<String, Data>),
     /// The name of the type, for errors, and the fields in their order.
     Struct(&'static str, Vec<Field>),
@@ -56,7 +58,7 @@ impl Data {
     /// Whether `if` takes it as true.
     pub(super) fn is_true(&self) -> bool {
         match self {
-            Data::Nil | Data::Missing | Data::NoList => false,
+            Data::Nil | Data::Missing | Data::NoList | Data::NoMap => false,
             Data::Bool(value) => *value,
             Data::Int(number) => *number != 0,
             Data::Text(text) => !text.is_empty(),
@@ -76,7 +78,7 @@ impl Data {
             Data::Text(_) => "string",
             Data::Span(_) => "time.Duration",
             Data::List(_) | Data::NoList => "[]interface {}",
-            Data::Map(_) | Data::Lookup(_) => "map[string]interface {}",
+            Data::Map(_) | Data::NoMap | Data::Lookup(_) => "map[string]interface {}",
             Data::Struct(kind, _) => kind,
         }
     }
@@ -84,7 +86,7 @@ impl Data {
     /// The value as Go reads it from JSON without types: structs are maps.
     pub(super) fn as_maps(&self) -> Data {
         match self {
-            Data::NoList | Data::Lookup(_) => Data::Nil,
+            Data::NoList | Data::NoMap | Data::Lookup(_) => Data::Nil,
             Data::Span(span) => Data::from(span.nanos()),
             Data::List(list) => Data::List(list.iter().map(Data::as_maps).collect()),
             Data::Map(map) => Data::Map(map.iter().map(|(key, value)| (key.clone(), value.as_maps())).collect()),
@@ -116,7 +118,7 @@ impl Data {
             format!("{}:{}{}", Value::from(key), if depth.is_some() { " " } else { "" }, value.indented_json(inner))
         };
         match self {
-            Data::Nil | Data::Missing | Data::NoList | Data::Lookup(_) => "null".to_owned(),
+            Data::Nil | Data::Missing | Data::NoList | Data::NoMap | Data::Lookup(_) => "null".to_owned(),
             Data::Bool(_) | Data::Int(_) => self.to_string(),
             Data::Text(text) => Value::from(text.as_str()).to_string(),
             Data::Span(span) => span.nanos().to_string(),
@@ -146,6 +148,7 @@ impl fmt::Display for Data {
             Data::Span(span) => f.write_str(&span.to_go()),
             Data::List(list) => write!(f, "[{}]", spaced(&mut list.iter().map(Data::to_string))),
             Data::NoList => f.write_str("[]"),
+            Data::NoMap => f.write_str("map[]"),
             Data::Map(map) | Data::Lookup(map) => {
                 write!(f, "map[{}]", spaced(&mut map.iter().map(|(key, value)| format!("{key}:{value}"))))
             }

@@ -29,7 +29,7 @@ pub fn call(name: &str, arguments: &[Data]) -> Result<Data, String> {
         ("len", [Text(text)]) => (text.len() as u64).into(),
         ("len", [List(list)]) => (list.len() as u64).into(),
         ("len", [Map(map)]) => (map.len() as u64).into(),
-        ("len", [NoList]) => Int(0),
+        ("len", [NoList | Data::NoMap]) => Int(0),
         ("index", [first, keys @ ..]) => keys.iter().try_fold(first.clone(), index).map_err(failed)?,
         ("slice", [value, bounds @ ..]) => slice(value, bounds).ok_or_else(|| failed("index out of range".into()))?,
         ("json", [value]) => value.json().into(),
@@ -71,7 +71,7 @@ fn equal(one: &Data, other: &Data) -> Result<bool, String> {
     match (one, other) {
         (Data::Bool(_), Data::Bool(_)) => Ok(one == other),
         (Data::Nil | Data::Missing, value) | (value, Data::Nil | Data::Missing) => {
-            Ok(matches!(value, Data::Nil | Data::Missing | Data::NoList))
+            Ok(matches!(value, Data::Nil | Data::Missing | Data::NoList | Data::NoMap))
         }
         _ => order(one, other).map(Ordering::is_eq),
     }
@@ -92,6 +92,7 @@ fn index(value: Data, key: &Data) -> Result<Data, String> {
         (Data::List(list), Data::Int(at)) => {
             usize::try_from(*at).ok().and_then(|at| list.get(at)).cloned().ok_or_else(outside)
         }
+        (Data::NoMap, Data::Text(_)) => Ok("".into()),
         (Data::NoList, Data::Int(_)) => Err(outside()),
         // Go returns the zero value, and maps of texts, such as labels, are the usual ones.
         (Data::Map(map), Data::Text(key)) => Ok(map.get(key).cloned().unwrap_or_else(|| "".into())),

@@ -68,7 +68,7 @@ impl Registry {
         let Workspace { moving, moved, .. } = &self.workspaces[&job.client];
         let (most, is_shared) = match job.task {
             Task::Pull(..) => (self.catalog.concurrent_downloads, self.catalog.downloads_per_node),
-            Task::Push(_) => (self.catalog.concurrent_uploads, true),
+            Task::Push(..) => (self.catalog.concurrent_uploads, true),
         };
         let has_room = (moving.values().filter(|layer| is_shared || layer.job == id).count() as u64) < most;
         let mut blobs = job.layers.as_ref().filter(|_| has_room)?.iter().map(|(_, blob)| *blob);
@@ -84,7 +84,7 @@ impl Registry {
         }
         let packed = match job.task {
             Task::Pull(..) => layers.iter().find(|(chain, _)| !workspace.unpacked.contains(chain)),
-            Task::Push(_) => None,
+            Task::Push(..) => None,
         };
         match packed {
             None if has_all => self.end(now, id, None),
@@ -179,7 +179,7 @@ impl Registry {
         moving.failures += 1;
         let attempts = match job.task {
             Task::Pull(..) => self.catalog.download_attempts,
-            Task::Push(_) => UPLOAD_ATTEMPTS,
+            Task::Push(..) => UPLOAD_ATTEMPTS,
         };
         if moving.failures >= attempts {
             return self.end(now, id, Some(RuntimeError::RegistryUnavailable));

@@ -8,6 +8,7 @@
 
 mod bandwidth;
 pub mod credentials;
+pub mod hosts;
 mod layers;
 pub mod log;
 mod servers;
@@ -25,7 +26,7 @@ use log::{ImageLog, ImageRemoval, ImageTransfer};
 pub use servers::Trouble;
 use servers::{Lookup, Servers, Whereabouts};
 
-use super::image_manifest::{Blob, ChainId, Manifest};
+use super::image_manifest::{Blob, ChainId, ImageIndex, Manifest};
 use super::image_store::ImageStore;
 use super::images::ImageCatalog;
 
@@ -35,7 +36,7 @@ pub struct PullResult {
     pub machine: MachineId,
     pub image: Name,
     pub result: Result<Arc<Manifest>, RuntimeError>,
-    job: JobId,
+    pub job: JobId,
 }
 
 /// An index into [`Servers::all`].
@@ -44,14 +45,14 @@ struct ServerId(usize);
 
 /// A pull or push: an index into [`ImageLog::transfers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct JobId(usize);
+pub struct JobId(usize);
 
 /// The party that asks a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Client {
     Node(MachineId),
     Mirror(ServerId),
-    /// The number of an entry of the scenario's `build`.
+    /// The number of an entry of the scenario's `build`, or of a Docker host that pushes.
     Builder(usize),
 }
 
@@ -68,8 +69,8 @@ struct Job {
 enum Task {
     /// The manifest is set when the name is resolved.
     Pull(Lookup, Option<Arc<Manifest>>),
-    /// An index into [`ImageCatalog::pushes`].
-    Push(usize),
+    /// The image, and whether the client has a login.
+    Push(ImageIndex, bool),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -322,8 +323,12 @@ impl Registry {
         let push = &self.catalog.pushes[self.pushed];
         let (client, image) = (Client::Builder(push.builder), push.build.image.clone());
         self.transfers.set_interface(client, push.bandwidth);
-        let job =
-            Job { client, task: Task::Push(self.pushed), route: [self.servers.origin(&image)].into(), layers: None };
+        let job = Job {
+            client,
+            task: Task::Push(push.index.clone(), true),
+            route: [self.servers.origin(&image)].into(),
+            layers: None,
+        };
         self.pushed += 1;
         self.begin(now, job, ImageTransfer { image, begun: now, ..ImageTransfer::default() });
     }
@@ -363,8 +368,8 @@ impl Registry {
                 entry.layers = manifest.layers.len();
                 found.insert(manifest).layers.iter().filter(|(chain, _)| !unpacked.contains(chain)).copied().collect()
             }),
-            Task::Push(number) => self.servers.all[job.route[0].0].admit(true).map(|()| {
-                let layers = self.catalog.pushes[*number].index.0.values().flat_map(|manifest| &manifest.layers);
+            Task::Push(index, logged_in) => self.servers.all[job.route[0].0].admit(*logged_in).map(|()| {
+                let layers = index.0.values().flat_map(|manifest| &manifest.layers);
                 let place = |blob: &Blob| self.servers.whereabouts(&entry.image, blob.digest);
                 entry.layers = layers.clone().count();
                 entry.mounted = layers.clone().filter(|(_, blob)| place(blob) == Whereabouts::OtherRepository).count();
@@ -394,8 +399,8 @@ impl Registry {
                 let result = error.map_or_else(|| Ok(manifest.expect("a complete pull has a manifest")), Err);
                 self.results.push(PullResult { machine, image, result, job: id });
             }
-            Task::Push(number) if error.is_none() => self.servers.tag(&entry.image, &self.catalog.pushes[number].index),
-            Task::Push(_) => {}
+            Task::Push(index, _) if error.is_none() => self.servers.tag(&entry.image, &index),
+            Task::Push(..) => {}
         }
     }
 

@@ -106,9 +106,9 @@ pub(super) struct Servers {
     pub all: Vec<Server>,
     /// The clients that reach no server, each with the number of a fault.
     pub cuts: SortedMap<(Client, u32), Cause>,
-    tags: Tags,
+    pub tags: Tags,
     /// The repositories that have each layer.
-    repositories: SortedMap<Digest, SortedSet<String>>,
+    pub repositories: SortedMap<Digest, SortedSet<String>>,
 }
 
 /// Where a registry has a layer that is to be pushed.

@@ -1,0 +1,245 @@
+//! `docker images`, `history` and `image inspect`.
+
+use clustersim_base::{Digest, Duration, Order, SortedSet, Time};
+use clustersim_objects::image_reference::repository;
+use serde_json::json;
+
+use super::command::{List, Style};
+use super::removing::has_label;
+use super::words::{self, cut, fits, formatted, long, short};
+use super::{HostImages, Output, from_daemon};
+use crate::build::DEFAULT_PLATFORM;
+use crate::build::config::Config;
+use crate::docker::engine::Engine;
+use crate::docker::listing::roughly;
+use crate::docker::template::{Data, Template};
+
+const NONE: &str = "<none>";
+
+impl Style {
+    fn id(&self, id: Digest) -> String {
+        if self.truncates { short(id) } else { long(id) }
+    }
+
+    fn format(&self) -> Option<&str> {
+        self.format.as_deref().or(self.quiet.then_some("{{.ID}}"))
+    }
+}
+
+/// `5 seconds ago`. The age of an image from before the run is unknown.
+pub(super) fn ago(now: Time, created: Option<Time>) -> String {
+    created.map_or_else(|| "N/A".to_owned(), |at| format!("{} ago", roughly(now.since(at))))
+}
+
+impl HostImages {
+    /// A time of the run as a date, in RFC 3339. `None` is Go's zero time.
+    fn date(&self, at: Option<Time>) -> String {
+        at.map_or_else(
+            || "0001-01-01T00:00:00Z".to_owned(),
+            |at| (self.plan().start + at.since(Time::ZERO)).to_rfc3339(),
+        )
+    }
+
+    /// The images that are no step on the way to another one, the newest first. With `all`, those
+    /// too.
+    pub(super) fn listed(&self, all: bool) -> Vec<Digest> {
+        let parents: SortedSet<Digest> = self.store.images.values().filter_map(|image| image.parent).collect();
+        let named: SortedSet<Digest> = self.store.names.values().copied().collect();
+        let shown = self.store.images.keys().filter(|id| all || named.contains(*id) || !parents.contains(*id));
+        let mut ids: Vec<Digest> = shown.copied().collect();
+        ids.order_by_key(|id| std::cmp::Reverse(self.order(*id)));
+        ids
+    }
+
+    fn order(&self, id: Digest) -> (Option<Time>, u64) {
+        (self.created(id), self.image(id).created)
+    }
+
+    /// The repository, tag and digest of each row that an image has in a list.
+    pub(super) fn rows_of(&self, id: Digest) -> Vec<[String; 3]> {
+        let names = self.store.names_of(id);
+        let digests: Vec<(&str, &str)> = names.iter().filter_map(|name| name.split_once('@')).collect();
+        let mut rows = Vec::new();
+        for name in self.tags(id) {
+            let own = repository(name);
+            let digest = digests.iter().find(|(other, _)| *other == own).map_or(NONE, |(_, digest)| digest);
+            rows.push([own.as_str(), &name[own.len() + 1..], digest].map(str::to_owned));
+        }
+        for (own, digest) in digests {
+            if rows.iter().all(|row| row[0] != own) {
+                rows.push([own, NONE, digest].map(str::to_owned));
+            }
+        }
+        if rows.is_empty() { vec![[NONE; 3].map(str::to_owned)] } else { rows }
+    }
+
+    pub(super) fn list(&self, now: Time, list: &List) -> Result<Vec<String>, String> {
+        let mut ids = self.listed(list.all);
+        let mut patterns = Vec::new();
+        for (filter, value) in &list.filters {
+            let other = || self.named(value).map(|other| self.order(other)).map_err(from_daemon);
+            match filter.as_str() {
+                "dangling" => {
+                    let is_dangling = |id: Digest| self.tags(id).is_empty() && !self.store.has_children(id);
+                    ids.retain(|id| is_dangling(*id) == matches!(value.as_str(), "true" | "1"));
+                }
+                "label" => ids.retain(|id| has_label(&self.image(*id).metadata.config.labels, value)),
+                "before" => other().map(|other| ids.retain(|id| self.order(*id) < other))?,
+                "since" => other().map(|other| ids.retain(|id| self.order(*id) > other))?,
+                _ => patterns.push(value),
+            }
+        }
+        let mut rows = Vec::new();
+        for id in ids {
+            let (size, date) = (self.image(id).files.size().0, self.date(self.created(id)));
+            for [name, tag, digest] in self.rows_of(id) {
+                let is_meant = |pattern: &&String| {
+                    name != NONE && (fits(pattern, &name) || fits(pattern, &format!("{name}:{tag}")))
+                };
+                if patterns.is_empty() || patterns.iter().any(is_meant) {
+                    rows.push(json!({
+                        "Repository": name, "Tag": tag, "Digest": digest, "ID": list.style.id(id), "Containers": "N/A",
+                        "CreatedSince": ago(now, self.created(id)),
+                        "CreatedAt": format!("{} +0000 UTC", date[..19].replace('T', " ")),
+                        "Size": words::size(size, 3), "VirtualSize": words::size(size, 4),
+                        "SharedSize": "N/A", "UniqueSize": "N/A",
+                    }));
+                }
+            }
+        }
+        let mut columns = vec![
+            ("Repository", "REPOSITORY"),
+            ("Tag", "TAG"),
+            ("ID", "IMAGE ID"),
+            ("CreatedSince", "CREATED"),
+            ("Size", "SIZE"),
+        ];
+        let more = [
+            ("Digest", "DIGEST"),
+            ("CreatedAt", "CREATED AT"),
+            ("VirtualSize", "SIZE"),
+            ("Containers", "CONTAINERS"),
+            ("SharedSize", "SHARED SIZE"),
+            ("UniqueSize", "UNIQUE SIZE"),
+        ];
+        if list.digests {
+            columns.insert(2, more[0]);
+        }
+        formatted(list.style.format(), (&columns, &more), &rows)
+    }
+
+    pub(super) fn history(&self, now: Time, name: &str, style: &Style) -> Result<Vec<String>, String> {
+        let id = self.named(name).map_err(from_daemon)?;
+        let (image, made) = (self.image(id), self.made.get(&id));
+        // Only the images that a classic build or a commit made on this host know their parents.
+        let mut ids = std::iter::successors(Some(id), |id| self.store.images.get(id)?.parent);
+        let mut layers = image.files.layers.iter().rev();
+        let mut rows = Vec::new();
+        for (at, entry) in image.history.iter().enumerate().rev() {
+            let size = if entry.empty_layer { 0 } else { layers.next().and_then(|layer| layer.size()).unwrap_or(0) };
+            let made = made.and_then(|made| made.get(at)).cloned().unwrap_or_default();
+            let (date, command) = (format!("{}Z", &self.date(made.at)[..19]), entry.created_by.replace('\t', " "));
+            rows.push(json!({
+                "ID": ids.next().map_or_else(|| "<missing>".to_owned(), |id| style.id(id)),
+                "CreatedSince": if style.is_human { ago(now, made.at) } else { date.clone() },
+                "CreatedAt": date,
+                "CreatedBy": if style.truncates { cut(&command, 45) } else { command },
+                "Size": if style.is_human { words::size(size, 3) } else { size.to_string() },
+                "Comment": made.comment,
+            }));
+        }
+        let columns = [
+            ("ID", "IMAGE"),
+            ("CreatedSince", "CREATED"),
+            ("CreatedBy", "CREATED BY"),
+            ("Size", "SIZE"),
+            ("Comment", "COMMENT"),
+        ];
+        formatted(style.format(), (&columns, &[("CreatedAt", "CREATED AT")]), &rows)
+    }
+
+    /// What `docker image inspect` shows. `None` if there is no such image.
+    pub(in crate::docker) fn inspected(&self, name: &str) -> Option<Data> {
+        let id = self.find(name)?;
+        let image = self.image(id);
+        let list = |names: Vec<&str>| Data::List(names.into_iter().map(Data::from).collect());
+        let layers = Data::texts(image.files.layers.iter().map(|layer| long(layer.identity())));
+        let digests = self.store.names_of(id).into_iter().filter(|name| name.contains('@')).collect();
+        let mut platform = self.platforms.get(&id).map_or(DEFAULT_PLATFORM, String::as_str).split('/');
+        let (os, architecture) = (platform.next().unwrap_or_default(), platform.next().unwrap_or_default());
+        let comment = self.made.get(&id).and_then(|made| made.last()).map_or("", |made| &made.comment);
+        let size = image.files.size().0;
+        Some(Data::fields(
+            "types.ImageInspect",
+            [
+                ("ID:Id", long(id).into()),
+                ("RepoTags", list(self.tags(id))),
+                ("RepoDigests", list(digests)),
+                ("Parent", image.parent.map(long).unwrap_or_default().into()),
+                ("Comment", comment.into()),
+                ("Created", self.date(self.created(id)).into()),
+                ("Author", image.metadata.author.as_str().into()),
+                ("Config", inspected_config(&image.metadata.config)),
+                ("Architecture", architecture.into()),
+                ("Os", os.into()),
+                ("Size", size.into()),
+                ("VirtualSize", size.into()),
+                ("RootFS", Data::fields("types.RootFS", [("Type", "layers".into()), ("Layers?", layers)])),
+            ],
+        ))
+    }
+}
+
+fn inspected_config(config: &Config) -> Data {
+    let map = |value: serde_json::Value| if value == json!({}) { Data::NoMap } else { Data::from(&value) };
+    let span = |nanos| Data::Span(Duration::from_nanos(nanos));
+    let health = config.healthcheck.as_ref().map_or(Data::Nil, |check| {
+        let fields = [
+            ("Test", Data::texts(&check.test)),
+            ("Interval?", span(check.interval)),
+            ("Timeout?", span(check.timeout)),
+            ("StartPeriod?", span(check.start_period)),
+            ("Retries?", check.retries.into()),
+        ];
+        Data::fields("*container.HealthConfig", fields)
+    });
+    Data::fields(
+        "*container.Config",
+        [
+            ("User", config.user.as_str().into()),
+            ("ExposedPorts?", map(json!(config.exposed_ports))),
+            ("Env", Data::texts(&config.env)),
+            ("Cmd", Data::texts(&config.cmd)),
+            ("Healthcheck?", health),
+            ("Volumes", map(json!(config.volumes))),
+            ("WorkingDir", config.working_dir.as_str().into()),
+            ("Entrypoint", Data::texts(&config.entrypoint)),
+            ("OnBuild", Data::texts(&config.on_build)),
+            ("Labels", map(json!(config.labels))),
+            ("StopSignal?", config.stop_signal.as_str().into()),
+            ("Shell?", Data::texts(&config.shell)),
+        ],
+    )
+}
+
+impl Engine {
+    pub(super) fn inspect_images(&self, names: &[String], format: Option<&str>, output: &mut Output) {
+        let mut found = Vec::new();
+        for name in names {
+            match self.shelf.inspected(name) {
+                Some(image) => found.push(image),
+                None if self.is_old_client() => output.fail(format!("Error: No such image: {name}")),
+                None => self.shelf.named(name).err().into_iter().for_each(|error| output.fail(from_daemon(error))),
+            }
+        }
+        let Some(format) = format.filter(|format| !matches!(*format, "" | "json")) else {
+            return output.stdout.push(Data::List(found).pretty_json());
+        };
+        for image in &found {
+            match Template::parse(format).and_then(|template| template.inspect(image)) {
+                Ok(text) => output.stdout.push(text),
+                Err(error) => output.fail(format!("template parsing error: {error}")),
+            }
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! What a `RUN` does in a build on a host. The small shell simulates a command if it knows what all
+//! its tools write. The files of any other command are unknown, and it is assumed to succeed.
+
+use std::collections::VecDeque;
+
+use clustersim_base::{Digest, Duration, SortedMap, Time};
+
+use super::written;
+use crate::build::files::{Layer, combine};
+use crate::build::runner::{Done, Execution, Runner};
+use crate::docker::program::is_simulated;
+use crate::docker::sandbox::{FIRST, Notice, Sandbox};
+use crate::docker::shell::tools;
+use crate::docker::spec::Image;
+
+/// Tools that do the same in every image.
+const WRITERS: [&str; 8] = ["dd", "echo", "false", "printf", "seq", "sleep", "touch", "true"];
+/// Tools that change folders or modes, which scripts don't keep.
+const CHANGERS: [&str; 3] = ["chmod", "chown", "mkdir"];
+/// Tools that may fail only because the files of the image are unknown.
+const READERS: [&str; 3] = ["[", "rm", "test"];
+/// A script that waits more often than this is not simulated.
+const MOST_WAITS: usize = 10_000;
+
+pub(super) struct HostRunner {
+    /// Files have the time of their build, so two hosts never write the same layer.
+    pub host: Digest,
+    /// The contents of files, by digest.
+    pub texts: SortedMap<Digest, String>,
+    /// The time of each command that ran. `None`: it is unknown.
+    pub times: VecDeque<Option<Duration>>,
+}
+
+impl HostRunner {
+    fn simulate(&mut self, execution: &Execution) -> Option<(Done, Duration)> {
+        let [shell, flag, script] = execution.words else { return None };
+        let words = || script.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '[');
+        let uses = |known: &[&str]| words().any(|word| known.contains(&word));
+        // Any word may be the name of a tool whose effect on files the shell leaves out.
+        let is_known = |word: &str| [&WRITERS[..], &CHANGERS, &READERS].iter().any(|known| known.contains(&word));
+        let is_simple = words().all(|word| is_known(word) || !tools::exists(word)) && is_simulated(execution.words);
+        if !(shell.ends_with("sh") && flag == "-c" && is_simple && execution.mounts.is_empty()) {
+            return None;
+        }
+        let is_name = |name: &str| name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+        let variables = execution.variables.iter().filter(|(name, value)| is_name(name) && !value.contains('\''));
+        let script = variables.map(|(name, value)| format!("{name}='{value}'\n")).collect::<String>() + script;
+        let before = written::files_of(execution.files, &self.texts);
+        let (mut sandbox, mut now) = (Sandbox::new(u64::MAX), Time::ZERO);
+        sandbox.files.clone_from(&before);
+        sandbox.start(now, &["sh".to_owned(), flag.clone(), script], &Image::default(), false).ok()?;
+        for _ in 0..MOST_WAITS {
+            if !sandbox.is_running() || sandbox.deadline() == Time::NEVER {
+                break;
+            }
+            now = sandbox.deadline();
+            sandbox.wake(now);
+        }
+        let status = sandbox.notices.iter().find_map(|notice| match notice {
+            Notice::Ended { process: FIRST, code } => Some(*code),
+            Notice::Ended { .. } | Notice::Printed { .. } | Notice::OutOfMemory { .. } => None,
+        })?;
+        // 127: the script called a tool that the shell lacks.
+        if status == 127 || status != 0 && uses(&READERS) {
+            return None;
+        }
+        let mut layer = written::changes(&before, &sandbox.files, execution.working_dir, execution.files);
+        if uses(&CHANGERS) || uses(&["rm"]) && layer.is_empty() {
+            layer = Layer { size: layer.size(), unknown: Some(self.unknown(0, execution.key)), ..layer };
+        }
+        self.texts.extend(written::new_texts(&before, &sandbox.files));
+        Some((Done { layer, status }, now.since(Time::ZERO)))
+    }
+}
+
+impl Runner for HostRunner {
+    fn run(&mut self, execution: &Execution) -> Done {
+        let (done, time) = self.simulate(execution).unzip();
+        self.times.push_back(time);
+        done.unwrap_or_else(|| Done { layer: Layer::unknown(self.unknown(execution.stage, execution.key)), status: 0 })
+    }
+
+    fn unknown(&mut self, _: usize, key: Digest) -> Digest {
+        combine([key, self.host])
+    }
+}

@@ -1,0 +1,100 @@
+//! How a container uses its image: the options of `docker run` that decide about the pull, and that
+//! replace parts of the image's configuration.
+
+use clustersim_base::Digest;
+
+use crate::docker::command::{Options, is_set, last};
+use crate::docker::options::all;
+
+/// `--pull`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PullPolicy {
+    #[default]
+    Missing,
+    Always,
+    Never,
+}
+
+/// The options of a container that concern its image.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ImageUse {
+    pub pull: PullPolicy,
+    pub(super) platform: Option<String>,
+    /// The words after the image's name. `None` if no command line describes the container.
+    pub(super) arguments: Option<Vec<String>>,
+    pub(super) entrypoint: Option<String>,
+    pub(super) no_healthcheck: bool,
+    pub(super) mounts: Vec<(Mounted, String)>,
+    /// The image that the engine found for the name.
+    pub(super) id: Option<Digest>,
+}
+
+/// What is mounted at a path of a container.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Mounted {
+    Volume(String),
+    AnonymousVolume,
+    /// A folder of the host, or memory.
+    Other,
+}
+
+/// All values of an option, each as `NAME=VALUE`.
+pub(super) fn pairs(options: &Options, name: &str) -> Vec<(String, String)> {
+    let split = |pair: String| match pair.split_once('=') {
+        Some((name, value)) => (name.to_owned(), value.to_owned()),
+        None => (pair, String::new()),
+    };
+    all(options, name).into_iter().map(split).collect()
+}
+
+impl ImageUse {
+    /// `arguments` are the words after the image's name. The error has the client's words.
+    pub(in crate::docker) fn read(options: &Options, arguments: &[String]) -> Result<ImageUse, String> {
+        let pull = match last(options, "pull") {
+            None | Some("missing") => PullPolicy::Missing,
+            Some("always") => PullPolicy::Always,
+            Some("never") => PullPolicy::Never,
+            Some(other) => {
+                return Err(format!(
+                    "invalid pull option: '{other}': must be one of \"always\", \"missing\" or \"never\""
+                ));
+            }
+        };
+        let in_memory = |text: &String| (Mounted::Other, text.split(':').next().unwrap_or(text).to_owned());
+        let mut mounts: Vec<_> = all(options, "tmpfs").iter().map(in_memory).collect();
+        mounts.extend(all(options, "volume").iter().map(|text| volume(text)));
+        mounts.extend(all(options, "mount").iter().map(|text| mount(text)));
+        Ok(ImageUse {
+            pull,
+            platform: last(options, "platform").map(str::to_owned),
+            arguments: Some(arguments.to_vec()),
+            entrypoint: last(options, "entrypoint").map(str::to_owned),
+            no_healthcheck: is_set(options, "no-healthcheck"),
+            mounts,
+            id: None,
+        })
+    }
+}
+
+/// Reads `[SOURCE:]TARGET[:OPTIONS]`.
+fn volume(text: &str) -> (Mounted, String) {
+    let mut parts = text.split(':');
+    match (parts.next().unwrap_or(text), parts.next()) {
+        (source, Some(target)) if source.starts_with(['/', '.', '~']) => (Mounted::Other, target.to_owned()),
+        (source, Some(target)) => (Mounted::Volume(source.to_owned()), target.to_owned()),
+        (target, None) => (Mounted::AnonymousVolume, target.to_owned()),
+    }
+}
+
+/// Reads `type=volume,source=NAME,target=PATH`.
+fn mount(text: &str) -> (Mounted, String) {
+    let field = |names: &[&str]| {
+        let mut fields = text.split(',').filter_map(|field| field.split_once('='));
+        fields.find(|(name, _)| names.contains(name)).map(|(_, value)| value.to_owned())
+    };
+    let mounted = match field(&["type"]).as_deref() {
+        None | Some("volume") => field(&["source", "src"]).map_or(Mounted::AnonymousVolume, Mounted::Volume),
+        Some(_) => Mounted::Other,
+    };
+    (mounted, field(&["target", "destination", "dst"]).unwrap_or_default())
+}

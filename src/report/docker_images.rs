@@ -1,0 +1,107 @@
+//! The images of Docker hosts in the summary, and `docker-commands.txt` with what each command
+//! printed.
+
+use std::io;
+use std::path::Path;
+
+use clustersim_base::text::printable;
+use clustersim_base::words::count;
+use clustersim_base::{Order, Time};
+use clustersim_containers::build::report::bytes;
+use clustersim_containers::docker::host::What;
+use clustersim_containers::docker::images::tags_at;
+use clustersim_containers::docker::results::HostResults;
+use serde::Serialize;
+
+use super::images::{durations, result};
+use super::text::{listed, tenths};
+use super::{Exporter, Report};
+
+/// The most lines about builds and transfers.
+const LINES: usize = 12;
+
+/// `2 Docker hosts`, or one with this article.
+pub fn hosts(results: &HostResults, article: &str) -> String {
+    match results.hosts.len() {
+        0 | 1 => format!("{article} Docker host"),
+        hosts => count(hosts, "Docker host"),
+    }
+}
+
+/// A tag in `summary.json`.
+#[derive(Serialize)]
+pub struct Tag {
+    name: String,
+    id: String,
+    bytes: u64,
+}
+
+/// The tags of all hosts at the end.
+pub fn tags(results: &HostResults) -> Vec<Tag> {
+    let tags = tags_at(&results.record.tags, Time::NEVER).into_iter();
+    tags.map(|(name, (id, bytes))| Tag { name: name.to_string(), id: id.to_string(), bytes: *bytes }).collect()
+}
+
+/// The builds, pushes and pulls, each at the time of its end, and the images that are left.
+pub fn text(report: &Report, results: &HostResults) -> String {
+    let (log, end) = (&report.model.record.images, report.model.end);
+    let mut lines: Vec<(Time, String)> = Vec::new();
+    for build in &log.builds {
+        let outcome = if build.begun + build.takes <= end { &build.summary } else { "unfinished" };
+        let takes = build.takes.min(end.since(build.begun));
+        lines.push((build.begun + takes, format!("build of {}, {} s: {outcome}", build.image, tenths(takes))));
+    }
+    for transfer in &log.transfers {
+        let action = match &transfer.node {
+            None => format!("push of {}", transfer.image),
+            Some(_) if results.hosts.is_empty() => format!("pull of {}", transfer.image),
+            Some(host) => format!("pull of {} to {host}", transfer.image),
+        };
+        let outcome = if transfer.ended.is_some() && transfer.error.is_none() {
+            let moved = transfer.layers - transfer.present - transfer.mounted;
+            format!("{moved} of {}, {}", count(transfer.layers, "layer"), bytes(transfer.bytes))
+        } else {
+            result(transfer, end).to_owned()
+        };
+        lines.push((transfer.phases(end)[4], format!("{action}, {} s: {outcome}", tenths(durations(transfer, end).0))));
+    }
+    lines.order_by_key(|(at, _)| *at);
+    let line =
+        |(at, text): &(Time, String)| format!("  {:>9} s  {}\n", tenths(at.since(report.model.start)), printable(text));
+    let mut text: String = lines.iter().take(LINES).map(line).collect();
+    if lines.len() > LINES {
+        text.push_str(&format!("  ... {} more in images.csv\n", lines.len() - LINES));
+    }
+    if !results.record.tags.is_empty() {
+        let left = listed(tags(results).iter().map(|tag| format!("{} ({})", tag.name, bytes(tag.bytes))));
+        text.push_str(&format!("  images at the end: {}\n", printable(if left.is_empty() { "none" } else { &left })));
+    }
+    if text.is_empty() { text } else { format!("\n{text}") }
+}
+
+/// `docker-commands.txt`: the commands in the order in which they returned.
+pub struct Transcript;
+
+impl Exporter for Transcript {
+    fn file(&self) -> &'static str {
+        "docker-commands.txt"
+    }
+
+    fn applies(&self, report: &Report) -> bool {
+        report
+            .docker()
+            .is_some_and(|results| results.record.facts.iter().any(|fact| matches!(fact.what, What::Answer { .. })))
+    }
+
+    fn export(&self, report: &Report, path: &Path) -> io::Result<()> {
+        let mut lines = Vec::new();
+        for fact in report.docker().iter().flat_map(|results| &results.record.facts) {
+            if let What::Answer { command, code, stdout, stderr } = &fact.what {
+                lines.push(format!("{}$ {command}", fact.subject.trim_end_matches('/')));
+                lines.extend(stderr.lines().chain(stdout.lines()).map(str::to_owned));
+                lines.extend([format!("(exit code {code} at {} s)", tenths(fact.at.since(Time::ZERO))), String::new()]);
+            }
+        }
+        std::fs::write(path, lines.iter().map(|line| format!("{}\n", printable(line))).collect::<String>())
+    }
+}
