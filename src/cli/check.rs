@@ -15,7 +15,7 @@ use super::{Outcome, print_errors, print_out};
 /// simulation.
 #[derive(Args)]
 #[command(after_help = "\
-Exit status: 0 all scenarios are valid; 2 some are not.
+Exit status: 0 all scenarios are valid; 1 a valid Compose file cannot start; 2 some are not valid.
 
 Examples:
   sim check node-failure my.yaml --set duration=2m
@@ -45,8 +45,9 @@ impl Check {
         }
         for name in &self.scenarios {
             if let Some(project) = compose.find(Some(name)) {
-                if project.check(name) == Outcome::BadInput {
-                    outcome = Outcome::BadInput;
+                let own = project.check(name);
+                if own != Outcome::Held && outcome != Outcome::BadInput {
+                    outcome = own;
                 }
                 continue;
             }

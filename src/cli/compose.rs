@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use clap::Args;
+use clustersim_base::text::printable;
 use clustersim_containers::compose::play::{self, Options};
 use clustersim_containers::compose::{self, Project, Request, Summary, find};
 use clustersim_containers::docker::results::HostResults;
@@ -59,6 +60,7 @@ pub struct Common {
     pub until: Option<String>,
     pub json: bool,
     pub quiet: bool,
+    pub verbose: bool,
     pub colours: bool,
 }
 
@@ -145,13 +147,24 @@ impl Found {
         compose::load(&request, &read, &shell_variable)
     }
 
-    /// Reads the project, and prints what `up` would start.
+    /// Reads the project, and prints what `up` would start, or why the file itself makes it fail.
     pub fn check(&self, name: &str) -> Outcome {
         let project = match self.load() {
             Ok(project) => project,
             Err(errors) => return print_errors(&errors),
         };
         let warnings: String = project.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
+        let undisturbed = play::undisturbed(&project);
+        let played = play::play(&undisturbed, Options::default());
+        if let Err(outcome) = within_limits(&played) {
+            return outcome;
+        }
+        let failures = Summary::new(&played).failures();
+        if !failures.is_empty() {
+            let lines: String = failures.iter().map(|failure| format!("  ✗ {}\n", printable(failure))).collect();
+            print_out(&format!("{warnings}{name}: a valid Compose project, but it fails:\n{lines}"));
+            return Outcome::Failed;
+        }
         let steps: Vec<String> = project.start_order().iter().map(|step| step.join(", ")).collect();
         print_out(&format!("{warnings}{name}: a Compose project that starts {}: ok\n", steps.join(", then ")));
         Outcome::Held
@@ -160,7 +173,7 @@ impl Found {
     /// Errors have been printed.
     fn play_options(&self, project: &Project, seed: Option<u64>, until: Option<&str>) -> Result<Options, Outcome> {
         let acts: Result<Vec<_>, String> = self.options.kill.iter().map(|kill| play::kill_at(project, kill)).collect();
-        match (until.map(compose::duration).transpose(), acts) {
+        match (until.map(play::span).transpose(), acts) {
             (Ok(until), Ok(acts)) => return Ok(Options { seed, until, acts: acts.concat() }),
             (Err(message), _) => eprintln!("error: --until: {message} (expected a value such as \"90s\" or \"5m30s\")"),
             (_, Err(message)) => eprintln!("error: --kill: {message}"),
@@ -172,6 +185,7 @@ impl Found {
     pub fn record(&self, seed: Option<u64>) -> Result<Record, Outcome> {
         let project = self.load().map_err(|errors| print_errors(&errors))?;
         let played = play::play(&project, self.play_options(&project, seed, None)?);
+        within_limits(&played)?;
         let name = project.name.as_str().into();
         Ok(Record {
             scenario: ScenarioInfo { name, seed: played.seed, end: played.until, ..ScenarioInfo::default() },
@@ -200,15 +214,26 @@ impl Found {
             }
         }
         let played = play::play(&project, options);
+        if let Err(outcome) = within_limits(&played) {
+            return outcome;
+        }
         let summary = Summary::new(&played);
         let text = match (common.json, common.quiet) {
             (true, _) => summary.json(),
             (false, true) => format!("digest {}\n", summary.digest()),
+            (false, false) if common.verbose => summary.whole_text(common.colours),
             (false, false) => summary.text(common.colours),
         };
         super::print_coloured(&text, common.colours);
         if summary.held() { Outcome::Held } else { Outcome::Failed }
     }
+}
+
+/// Prints an error if a run was given up.
+fn within_limits(played: &play::Played) -> Result<(), Outcome> {
+    let Some(reason) = played.record.overrun() else { return Ok(()) };
+    eprintln!("error: {reason}");
+    Err(Outcome::BadInput)
 }
 
 #[expect(

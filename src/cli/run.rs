@@ -54,7 +54,8 @@ pub struct Run {
     /// Print only the digest, and no progress bar.
     #[arg(long, short)]
     quiet: bool,
-    /// Print every warning about the scenario. By default, similar ones share a line.
+    /// Print every warning about the scenario. By default, similar ones share a line. For a
+    /// Compose file, show every container and event.
     #[arg(long, short, conflicts_with = "quiet")]
     verbose: bool,
     #[command(flatten)]
@@ -203,6 +204,10 @@ impl Run {
             }
         };
         display.finish();
+        if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
+            eprintln!("error: {reason}");
+            return Outcome::BadInput;
+        }
         // The process ends next. Freeing the record of a million pods would take seconds.
         let record = std::mem::ManuallyDrop::new(record);
         let report = LazyCell::new(|| clustersim_report::Report::new(&record));
@@ -247,7 +252,14 @@ impl Run {
 
     /// The options that also apply to a Compose file.
     fn common(&self) -> Common {
-        Common { seed: self.seed, until: self.until.clone(), json: self.json, quiet: self.quiet, colours: colour() }
+        Common {
+            seed: self.seed,
+            until: self.until.clone(),
+            json: self.json,
+            quiet: self.quiet,
+            verbose: self.verbose,
+            colours: colour(),
+        }
     }
 
     /// The output folder; `None` if nothing is to be written.

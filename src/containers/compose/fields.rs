@@ -53,7 +53,7 @@ impl Fields<'_> {
         })
     }
 
-    fn parsed<T>(&mut self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
+    pub fn parsed<T>(&mut self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
         let node = self.node.get(key)?;
         match parse(&scalar(node)) {
             Ok(value) => Some(value),

@@ -3,12 +3,18 @@
 //! [`load`] turns files into a [`Project`]: `sources` parses them, `load` fills in variables and
 //! resolves `include` and `extends`, `merge` lays files over each other, `shape` checks names and
 //! types against `keys`, `conceal` takes out the values of variables that a run doesn't need,
-//! `service` reads each service, and `check` looks at the whole.
+//! `service` reads each service, and `check` looks at the whole. `startup` and `addresses` find
+//! what makes `up` fail.
+//!
+//! [`play`] simulates a project: `software` decides what its processes do, `story` and `verdicts`
+//! say what became of each service, and `text` prints the [`Summary`].
 //!
 //! Everything here is pure: other files and the variables of the shell come from functions that the
 //! caller passes. An error has the words of Docker Compose where it has some, and the file, line
 //! and column.
 
+mod addresses;
+mod assumptions;
 mod check;
 mod conceal;
 mod dockerfile;
@@ -17,6 +23,7 @@ mod extends;
 mod fields;
 pub mod find;
 mod include;
+mod intent;
 mod keys;
 mod limits;
 mod load;
@@ -27,11 +34,15 @@ mod ports;
 mod project;
 mod published;
 mod resolved;
+#[cfg(test)]
+mod run_tests;
 mod service;
 mod settings;
 mod shape;
+mod software;
 mod sources;
 mod stand_ins;
+mod startup;
 mod story;
 mod syntax;
 mod template;
@@ -42,6 +53,7 @@ mod tree;
 mod units;
 mod values;
 mod variables;
+mod verdicts;
 mod volumes;
 mod words;
 
@@ -175,7 +187,9 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     // A Dockerfile that exceeded the limits was skipped.
     loader.sources.budget.spend(0, 0).map_err(|message| one(InputError::new(main, None, "", message)))?;
     check::services(&services, &disabled, &mut errors);
-    published::check(&model, &services, &loader.sources, &mut errors);
+    for clash in published::check(&model, &services, &loader.sources) {
+        loader.warn(clash.place, &clash.path, clash.message);
+    }
     warn_of_unset(loader);
     let networks_used: SortedSet<&String> = services.iter().flat_map(|service| &service.networks).collect();
     let networks = resources(&model, "networks", &network_names);
@@ -199,6 +213,7 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
         return Err(errors.into_vec());
     }
     project.sort();
+    startup::read(&model, &mut project, loader);
     project.settings = settings::settings(model.get("x-sim"), &project, &mut errors);
     project.resolved = resolved::resolved(&model, &project);
     if errors.is_empty() { Ok(project) } else { Err(errors.into_vec()) }

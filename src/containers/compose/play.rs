@@ -1,29 +1,29 @@
-//! Simulates a project on one Docker host: what `docker compose up` creates and starts, the
-//! commands that follow, and what is assumed where the file doesn't say how software behaves.
+//! Simulates a project on one Docker host: what `docker compose up` creates and starts, and the
+//! commands that follow.
 
 use clustersim_base::random::Seed;
-use clustersim_base::words::listed;
-use clustersim_base::{Duration, Name, Order, SortedMap, Time};
-use clustersim_manifest::nearest;
-use clustersim_objects::image_reference::is_official;
+use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
+use clustersim_manifest::{nearest, short};
 
-use super::project::{Health, Project, Service};
-use super::settings::{Conduct, Need};
+use super::assumptions;
+use super::intent::{Intent, intents};
+use super::project::{Project, Service};
+use super::settings::Conduct;
+use super::software::{self, Software};
+use super::startup::DAEMON;
 use super::units::duration;
-use crate::docker::host::{self, Act, Condition, Dependency, HostPlan, HostRecord, Machine, UpResult, describe};
-use crate::docker::program::{self, Behaviour, Exit, OnStop, Program, Without};
-use crate::docker::shell::survey::Survey;
+use crate::docker::endpoints::Binding;
+use crate::docker::host::{self, Act, Dependency, HostPlan, HostRecord, Machine, UpResult, describe};
+use crate::docker::pace::LONGEST_RUN;
 use crate::docker::signal::Signal;
-use crate::docker::spec::{ContainerSpec, Grace, HealthCheck, RestartPolicy};
-use crate::docker::state::{self, ContainerState};
+use crate::docker::spec::{ContainerSpec, Grace};
+use crate::docker::state::{self, Status};
+use crate::docker::up::{ComposeCommand, Moment, Stack};
 
 /// The time that a run has by default, and that is left after the last command. If `up` still waits
 /// then, or a health check has no result, the run takes longer, up to some [`LONGEST`].
 const DURATION: Duration = Duration::from_secs(300);
-const LONGEST: Duration = Duration::from_secs(3600);
-
-/// From the start of an unknown server until it is ready, and of an unknown job until it ends.
-const READY: Duration = Duration::from_secs(2);
+const LONGEST: Duration = Duration::from_secs(5 * 3600);
 
 /// What the command line adds to the settings of the file.
 #[derive(Clone, Debug, Default)]
@@ -34,10 +34,19 @@ pub struct Options {
     pub acts: Vec<(Time, Act)>,
 }
 
+/// Reads the length of a run, or a time in it.
+pub fn span(text: &str) -> Result<Duration, String> {
+    let span = duration(text)?;
+    if span > LONGEST_RUN {
+        return Err(format!("{} is beyond the limit of 100 years for a run", short(text)));
+    }
+    Ok(span)
+}
+
 /// Reads `SERVICE@TIME`, as in `db@30s`, and kills the service's containers then.
 pub fn kill_at(project: &Project, text: &str) -> Result<Vec<(Time, Act)>, String> {
     let (name, at) = text.rsplit_once('@').ok_or_else(|| format!("\"{text}\" has no time (expected \"db@30s\")"))?;
-    let at = Time::ZERO + duration(at)?;
+    let at = Time::ZERO + span(at)?;
     Ok(kill(project, name)?.into_iter().map(|act| (at, act)).collect())
 }
 
@@ -60,6 +69,23 @@ pub fn kill(project: &Project, name: &str) -> Result<Vec<Act>, String> {
     Ok(containers.iter().map(kill).collect())
 }
 
+/// Fails if a command of Docker Compose names something that the project doesn't have.
+pub fn check_command(project: &Project, stack: &Stack, command: &ComposeCommand) -> Result<(), String> {
+    if let Some((_, other)) =
+        command.project.iter().find(|(option, name)| *option == "project-name" && *name != project.name)
+    {
+        return Err(format!("the project is named \"{}\", and \"{other}\" is not simulated", project.name));
+    }
+    if let Some(off) = project.disabled.iter().find(|off| command.services.iter().any(|name| **name == *off.name)) {
+        let profiles = off.profiles.join(" or ");
+        return Err(format!(
+            "service \"{}\" is left out of this run, since its profile {profiles} is not active",
+            off.name
+        ));
+    }
+    command.check(stack)
+}
+
 /// A run of a project.
 pub struct Played<'a> {
     pub project: &'a Project,
@@ -67,8 +93,12 @@ pub struct Played<'a> {
     pub until: Time,
     /// The commands and signals of the run.
     pub commands: Vec<(Time, String)>,
+    /// It ends early if the run would take too many steps: see [`HostRecord::overrun`].
     pub record: HostRecord,
-    pub assumptions: Vec<String>,
+    /// For each service.
+    pub(super) software: Vec<Software>,
+    pub(super) planned: Vec<host::Service>,
+    pub(super) intents: Vec<Intent>,
 }
 
 /// Simulates a project. Equal projects and options give equal runs.
@@ -78,14 +108,13 @@ pub fn play(project: &Project, options: Options) -> Played<'_> {
     let mut acts = settings.steps.clone();
     acts.extend(options.acts);
     acts.order_by_key(|(at, _)| *at);
-    let last = acts.last().map_or(Time::ZERO, |(at, _)| *at);
-    let usual = if last > Time::ZERO { last + DURATION } else { Time::ZERO + DURATION };
     let given = options.until.or(settings.duration);
-    let until = given.map_or(usual, |span| Time::ZERO + span);
+    let last = acts.last().map_or(Time::ZERO, |(at, _)| *at);
     let usual = Machine::default();
     // A service can ask for more cores than the usual host has.
     let most = project.services.iter().filter_map(|service| service.limits.milli_cpus).max().unwrap_or(0);
     let cpus = usual.cpus.max(most.div_ceil(1000) as u32);
+    let software = software::of_all(project);
     let mut plan = HostPlan {
         version: settings.docker_version,
         seed: Seed(seed),
@@ -94,197 +123,166 @@ pub fn play(project: &Project, options: Options) -> Played<'_> {
             memory: settings.memory.unwrap_or(usual.memory),
             ..usual
         },
-        services: services(project),
+        // The summary has no events of probes.
+        services: planned(project, &software, true),
         acts,
-        until,
+        until: given.map_or(last + DURATION, |span| Time::ZERO + span),
         ..HostPlan::default()
     };
     let mut record = host::play(&plan);
-    while given.is_none() && !has_settled(&record) && plan.until < Time::ZERO + LONGEST {
-        plan.until += plan.until.since(Time::ZERO) * 3;
-        record = host::play(&plan);
+    while given.is_none() && plan.until < last + LONGEST && !has_settled(&plan, &software, &record) {
+        let until = plan.until;
+        plan.until += until.since(last) * 3;
+        let longer = host::play(&plan);
+        if longer.overrun().is_some() {
+            plan.until = until;
+            break;
+        }
+        record = longer;
     }
     let until = plan.until;
     let commands = plan.acts.iter().filter(|(at, _)| *at <= until);
     let commands = commands.map(|(at, act)| (*at, describe(act))).collect();
-    Played { project, seed, until, commands, record, assumptions: assumptions(project) }
+    let intents = intents(&plan.services, &plan.acts, until);
+    Played { project, seed, until, commands, record, software, planned: plan.services, intents }
 }
 
-/// Whether `up` has ended, and each health check had a result.
-fn has_settled(record: &HostRecord) -> bool {
-    let is_open = |(_, state): &(Name, ContainerState)| state.health == Some(state::Health::Starting);
-    !matches!(record.up, UpResult::Waiting { .. }) && !record.containers.iter().any(is_open)
+/// The project without the events and behaviour that `x-sim` describes, and without races for
+/// addresses. If its run fails, the file itself is at fault.
+pub fn undisturbed(project: &Project) -> Project {
+    let mut project = project.clone();
+    (project.settings.steps, project.settings.duration) = (Vec::new(), None);
+    for service in &mut project.services {
+        if let Some(conduct) = &mut service.conduct {
+            service.command.take_if(|_| conduct.describes_end());
+            *conduct = Conduct { image_health_check: conduct.image_health_check, ..Conduct::default() };
+        }
+        let endpoints = service.startup.endpoints.iter_mut();
+        endpoints.for_each(|endpoint| endpoint.pools.clear());
+    }
+    project
+}
+
+/// Whether a longer run would show nothing new: `up` has ended or waits for a job that is only
+/// restarted, each health check had a result, and the jobs of a known length have ended.
+fn has_settled(plan: &HostPlan, software: &[Software], record: &HostRecord) -> bool {
+    let states: SortedMap<&Name, _> = record.containers.iter().map(|(name, state)| (name, state)).collect();
+    let (mut is_open, mut is_stuck) = (false, false);
+    for (service, software) in plan.services.iter().zip(software) {
+        for state in service.containers.iter().filter_map(|spec| states.get(&spec.name)) {
+            let is_looping = state.restart_count > 5;
+            let left = |takes| state.started_at.is_some_and(|start| start + takes > plan.until) && takes <= DURATION;
+            let is_working =
+                state.status == Status::Running && software.job.and_then(|job| job.takes).is_some_and(left);
+            is_open |= !is_looping && (is_working || state.health == Some(state::Health::Starting));
+            is_stuck |=
+                is_looping && matches!(&record.up, UpResult::Waiting { dependency, .. } if *dependency == service.name);
+        }
+    }
+    record.overrun().is_some() || !is_open && (is_stuck || !matches!(record.up, UpResult::Waiting { .. }))
 }
 
 /// What `up` creates and starts.
 pub fn services(project: &Project) -> Vec<host::Service> {
-    project.services.iter().map(|service| planned(project, service)).collect()
+    planned(project, &software::of_all(project), false)
 }
 
-fn planned(project: &Project, service: &Service) -> host::Service {
-    let containers = project.containers(service).into_iter().map(|name| {
-        let image = service.image.clone().unwrap_or_else(|| format!("{}-{}", project.name, service.name));
-        ContainerSpec {
+fn planned(project: &Project, software: &[Software], probes_rest: bool) -> Vec<host::Service> {
+    let one = |(service, software): (&Service, &Software)| {
+        let pattern = ContainerSpec {
             restart: service.restart,
-            health: health_check(project, service),
+            health: software.health.clone(),
+            probe: software.probe,
+            probe_rests: probes_rest && software.probe_can_rest,
             stop_signal: service.stop_signal,
             stop_timeout: service.stop_grace_period.map(Grace::For),
             init: service.init,
             limits: service.limits,
-            networks: service.networks.iter().map(|network| network_name(project, network)).collect(),
+            networks: networks(project, service),
             aliases: vec![Name::new(&service.name)],
-            ..ContainerSpec::new(&name, &image, program(project, service))
+            endpoints: service.startup.endpoints.clone(),
+            bindings: bindings(service),
+            ..ContainerSpec::new(
+                &format!("{}-{}-", project.name, service.name),
+                &service.image_in(&project.name),
+                software.program.clone(),
+            )
+        };
+        let named = |name: String| ContainerSpec { name: name.into(), ..pattern.clone() };
+        let depends_on = service.depends_on.iter().map(|dependency| Dependency {
+            service: Name::new(&dependency.service),
+            condition: dependency.condition,
+            required: dependency.required,
+            restart: dependency.restart,
+        });
+        let unstartable = software.start_error.iter().map(|text| (Moment::BeforeStart, format!("{DAEMON}: {text}")));
+        host::Service {
+            name: Name::new(&service.name),
+            containers: project.containers(service).into_iter().map(named).collect(),
+            depends_on: depends_on.collect(),
+            failures: service.startup.failures.iter().cloned().chain(unstartable).collect(),
+            replica: service.container_name.is_none().then_some(pattern),
         }
-    });
-    let depends_on = service.depends_on.iter().map(|dependency| Dependency {
-        service: Name::new(&dependency.service),
-        condition: dependency.condition,
-        required: dependency.required,
-        restart: false,
-    });
-    host::Service {
-        name: Name::new(&service.name),
-        containers: containers.collect(),
-        depends_on: depends_on.collect(),
-        ..host::Service::default()
-    }
+    };
+    project.services.iter().zip(software).map(one).collect()
 }
 
 /// The engine knows the mode `service:NAME` as `container:NAME`.
-fn network_name(project: &Project, network: &str) -> Name {
-    let service = network.strip_prefix("service:").and_then(|name| project.service(name));
-    let container = service.and_then(|service| project.containers(service).into_iter().next());
-    container.map_or_else(|| Name::new(network), |name| format!("container:{name}").into())
-}
-
-/// How the software of a service is known.
-enum Known<'a> {
-    /// The file describes it in `x-sim`.
-    Described(&'a Conduct),
-    /// Its command is simple enough to be simulated.
-    Command(&'a [String]),
-    /// It is assumed to end with exit code 0, since another service waits for that.
-    Job,
-    /// It is assumed to be a server.
-    Server,
-}
-
-fn is_predictable(words: &[String]) -> bool {
-    words != ["test"] && Survey::of(words).is_predictable()
-}
-
-fn known<'a>(project: &Project, service: &'a Service) -> Known<'a> {
-    let can_probe = match &service.health {
-        Health::Check(check) => is_predictable(&check.test),
-        Health::Off | Health::OfImage(_) => true,
-    };
-    match (&service.conduct, &service.command) {
-        (Some(conduct), _) => Known::Described(conduct),
-        (None, Some(words)) if can_probe && is_predictable(words) => Known::Command(words),
-        _ if is_awaited(project, service, Condition::CompletedSuccessfully) => Known::Job,
-        _ => Known::Server,
+fn networks(project: &Project, service: &Service) -> Vec<Name> {
+    let owner = service.network_owner().and_then(|name| project.service(name));
+    match owner.and_then(|owner| project.containers(owner).into_iter().next()) {
+        Some(container) => vec![format!("container:{container}").into()],
+        None => service.networks.iter().map(|network| Name::new(network)).collect(),
     }
 }
 
-/// Whether another service waits for this condition of a service.
-fn is_awaited(project: &Project, service: &Service, condition: Condition) -> bool {
-    let waits = |other: &Service| {
-        other.depends_on.iter().any(|needed| needed.service == service.name && needed.condition == condition)
+/// The ports of the host that a container takes. Port 0 asks for any free one.
+fn bindings(service: &Service) -> Vec<Binding> {
+    let has_ports = service.networks != ["host"] && service.networks != ["none"];
+    let binding = |port: &super::Port| {
+        let ports = port.published.filter(|(first, _)| *first != 0 && has_ports)?;
+        Some(Binding { address: port.host_ip.parse().ok(), ports, protocol: Name::new(&port.protocol) })
     };
-    project.services.iter().any(waits)
+    // Docker Compose drops a port that a service repeats.
+    let mut seen = SortedSet::new();
+    let ports = service.ports.iter().filter(|port| {
+        let address = if port.host_ip.is_empty() { "0.0.0.0" } else { &port.host_ip };
+        seen.insert((address, port.published, port.target, &port.protocol))
+    });
+    ports.filter_map(binding).collect()
 }
 
-/// Whether a service should end with exit code 0 instead of running on: another one waits for that,
-/// or `x-sim` says so.
-pub fn completes(project: &Project, service: &Service) -> bool {
-    let ends = |conduct: &Conduct| conduct.exits_after.is_some() && conduct.exit_code == 0;
-    let restarts = matches!(service.restart, RestartPolicy::Always | RestartPolicy::UnlessStopped);
-    is_awaited(project, service, Condition::CompletedSuccessfully)
-        || service.conduct.as_ref().is_some_and(ends) && !restarts
+/// The state that a Compose file implies for a container.
+pub struct Implied {
+    pub container: Name,
+    /// It has exited with code 0. Otherwise it runs.
+    pub completes: bool,
+    /// Its health check must not have failed.
+    pub has_check: bool,
+    /// The command before which this holds, with its time. `None`: it holds at the end.
+    pub halted: Option<(Time, String)>,
 }
 
-fn program(project: &Project, service: &Service) -> Program {
-    let usual = Behaviour { ready_after: Some(READY), ..Behaviour::default() };
-    let job = Behaviour { exit: Some(Exit { after: READY, code: 0 }), ..usual.clone() };
-    Program::Behaviour(match known(project, service) {
-        Known::Command(words) => return Program::Command(words.to_vec()),
-        Known::Server => usual,
-        Known::Job => job,
-        Known::Described(conduct) => Behaviour {
-            ready_after: if conduct.never_ready { None } else { Some(conduct.ready_after.unwrap_or(READY)) },
-            exit: conduct.exits_after.map(|after| Exit { after, code: conduct.exit_code }),
-            failing_runs: conduct.failing_runs,
-            completes_after: None,
-            on_stop: match conduct.ignores_stop {
-                true => OnStop::Ignores,
-                false => OnStop::Exits(Exit { after: conduct.stops_after, code: 0 }),
-            },
-            memory: conduct.memory,
-            needs: conduct.needs.iter().flat_map(|need| needs(project, need)).collect(),
-        },
-    })
-}
-
-/// Any replica of a service meets a need for it. Services without containers don't count.
-fn needs(project: &Project, need: &Need) -> Option<program::Need> {
-    let service = project.service(&need.service).filter(|service| service.replicas > 0)?;
-    let without = need.exits.map_or(Without::Unready, |(after, code)| Without::Exits(Exit { after, code }));
-    Some(program::Need { container: Name::new(&service.name), without })
-}
-
-fn health_check(project: &Project, service: &Service) -> Option<HealthCheck> {
-    match &service.health {
-        Health::Check(check) => Some(check.clone()),
-        Health::Off => None,
-        Health::OfImage(check) => has_own_check(project, service).then(|| {
-            let test = ["CMD", "health-check-of-the-image"].map(str::to_owned).to_vec();
-            HealthCheck { test, ..check.clone() }
-        }),
+/// What a project implies for a run with these commands.
+pub fn implied(project: &Project, acts: &[(Time, Act)], until: Time) -> Vec<Implied> {
+    let software = software::of_all(project);
+    let intents = intents(&planned(project, &software, false), acts, until);
+    let mut implied = Vec::new();
+    for (software, Intent { containers, halted }) in software.iter().zip(intents) {
+        let length = halted.as_ref().map_or(until, |(at, _)| *at).since(Time::ZERO);
+        let completes = software.job.is_some_and(|job| job.is_awaited || job.takes.is_some_and(|takes| takes < length));
+        let has_check = software.health.is_some() && !completes;
+        implied.extend(containers.into_iter().map(|container| Implied {
+            container,
+            completes,
+            has_check,
+            halted: halted.clone(),
+        }));
     }
-}
-
-/// Whether the image is taken to have a health check: if the file says so, or if another service
-/// waits until this one is healthy, which fails otherwise. Docker's official images have none
-/// (<https://github.com/docker-library/healthcheck>).
-fn has_own_check(project: &Project, service: &Service) -> bool {
-    let given = service.conduct.as_ref().and_then(|conduct| conduct.image_health_check);
-    given.unwrap_or_else(|| {
-        let is_official = service.build.is_none() && service.image.as_deref().is_some_and(is_official);
-        is_awaited(project, service, Condition::Healthy) && !is_official
-    })
+    implied
 }
 
 /// What a run takes for granted, one sentence for each kind of assumption.
 pub fn assumptions(project: &Project) -> Vec<String> {
-    let mut by_kind: SortedMap<u8, Vec<&str>> = SortedMap::new();
-    for service in project.services.iter().filter(|service| service.replicas > 0) {
-        let name = service.name.as_str();
-        match known(project, service) {
-            Known::Server => by_kind.entry(0).or_default().push(name),
-            Known::Job => by_kind.entry(1).or_default().push(name),
-            Known::Described(_) | Known::Command(_) => {}
-        }
-        let is_said = service.conduct.as_ref().is_some_and(|conduct| conduct.image_health_check.is_some());
-        if matches!(service.health, Health::OfImage(_)) && !is_said && has_own_check(project, service) {
-            by_kind.entry(2).or_default().push(name);
-        }
-    }
-    let sentence = |(kind, names): (&u8, &Vec<&str>)| {
-        let (subject, plural) = (listed(names), names.len() > 1);
-        match (kind, plural) {
-            (0, false) => format!("{subject} runs on whatever happens to others, and is ready 2 s after its start"),
-            (0, true) => format!("{subject} run on whatever happens to others, and are ready 2 s after their start"),
-            (1, false) => format!("{subject} completes with exit code 0 after 2 s"),
-            (1, true) => format!("{subject} complete with exit code 0 after 2 s"),
-            (_, false) => {
-                format!("the image of {subject} has a health check of its own, with Docker's default timings")
-            }
-            (_, true) => {
-                format!("the images of {subject} have health checks of their own, with Docker's default timings")
-            }
-        }
-    };
-    let mut sentences: Vec<String> = by_kind.iter().map(sentence).collect();
-    sentences.push("all images are on the host already".to_owned());
-    sentences
+    assumptions::sentences(project, &software::of_all(project), usize::MAX)
 }

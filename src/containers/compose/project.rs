@@ -5,6 +5,7 @@ use clustersim_manifest::{Place, Warning};
 
 use super::ports::Port;
 use super::settings::{Conduct, Settings};
+use super::startup::Startup;
 use crate::docker::host::Condition;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
@@ -77,6 +78,19 @@ pub struct Service {
     pub command: Option<Vec<String>>,
     /// What its containers do, if the file says so.
     pub conduct: Option<Conduct>,
+    pub startup: Startup,
+}
+
+impl Service {
+    /// The name of its image in the project with this name.
+    pub fn image_in(&self, project: &str) -> String {
+        self.image.clone().unwrap_or_else(|| format!("{project}-{}", self.name))
+    }
+
+    /// The service in `network_mode: service:NAME`.
+    pub fn network_owner(&self) -> Option<&str> {
+        self.networks.first()?.strip_prefix("service:")
+    }
 }
 
 /// The health check of a service.
@@ -97,6 +111,8 @@ pub struct Dependency {
     pub condition: Condition,
     /// If false, the service is started even if the dependency is missing or fails.
     pub required: bool,
+    /// `docker compose restart` of the dependency restarts this service, too.
+    pub restart: bool,
     pub place: Option<Place>,
 }
 

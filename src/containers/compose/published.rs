@@ -35,9 +35,10 @@ struct Claim<'a> {
     order: usize,
 }
 
-/// Reports the entries that need the same port of the host. `services` are those of the model, in
+/// Finds the entries that need the same port of the host. `services` are those of the model, in
 /// its order.
-pub fn check(model: &Node, services: &[Service], sources: &Sources, errors: &mut Errors) {
+pub fn check(model: &Node, services: &[Service], sources: &Sources) -> Vec<InputError> {
+    let mut errors = Errors::default();
     let mut claims = claims(model, services);
     // Addresses that cover others come first.
     let rank = |claim: &Claim| !matches!(claim.port.host_ip.as_str(), "" | "0.0.0.0" | "::");
@@ -62,6 +63,7 @@ pub fn check(model: &Node, services: &[Service], sources: &Sources, errors: &mut
             }
         }
     }
+    errors.into_vec()
 }
 
 impl Claim<'_> {

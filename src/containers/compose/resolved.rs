@@ -17,6 +17,9 @@ pub fn resolved(model: &Node, project: &Project) -> Value {
         for key in ["profiles", "env_file", "label_file"] {
             keys.remove(key);
         }
+        if let Some(error) = &service.startup.build_error {
+            keys.entry("x-sim").or_insert(Value::Null)["buildError"] = error.clone().into();
+        }
         if service.build.is_some() {
             keys.extend(health_check(&service.health).map(|check| ("healthcheck".to_owned(), check)));
         }

@@ -52,6 +52,7 @@ pub fn read(entry: &Entry, network_names: &SortedMap<String, String>, errors: &m
         ports: published(node, &path, errors),
         networks: networks(entry, &path, network_names, errors),
         command: command(node, &path, errors),
+        startup: Default::default(),
         conduct: node.get("x-sim").map(|given| settings::conduct(given, &path.key("x-sim"), errors)),
     }
 }
@@ -154,28 +155,32 @@ fn dependencies(node: &Node) -> Vec<Dependency> {
             };
             let required = entry.node.get("required").is_none_or(|node| node.value != Value::Bool(false));
             let service = entry.key.clone();
-            found.insert(entry.key.clone(), Dependency { service, condition, required, place: entry.key_place });
+            let restart = entry.node.get("restart").is_some_and(|node| super::units::flag(&scalar(node)) == Ok(true));
+            found.insert(
+                entry.key.clone(),
+                Dependency { service, condition, required, restart, place: entry.key_place },
+            );
         }
     }
-    let mut implied = |name: &str, place| {
+    let mut implied = |name: &str, place, restart| {
         let service = name.to_owned();
-        let dependency = Dependency { service, condition: Condition::Started, required: true, place };
+        let dependency = Dependency { service, condition: Condition::Started, required: true, restart, place };
         found.entry(name.to_owned()).or_insert(dependency);
     };
     for link in node.get("links").map(items).unwrap_or_default() {
-        implied(scalar(link).split(':').next().unwrap_or_default(), link.place);
+        implied(scalar(link).split(':').next().unwrap_or_default(), link.place, true);
     }
     for key in ["network_mode", "ipc", "pid", "uts", "cgroup"] {
         if let Some(mode) = node.get(key)
             && let Some(service) = scalar(mode).strip_prefix("service:")
         {
-            implied(service, mode.place);
+            implied(service, mode.place, true);
         }
     }
     for volumes in node.get("volumes_from").map(items).unwrap_or_default() {
         let text = scalar(volumes);
         if !text.starts_with("container:") {
-            implied(text.split(':').next().unwrap_or_default(), volumes.place);
+            implied(text.split(':').next().unwrap_or_default(), volumes.place, false);
         }
     }
     found.into_values().collect()

@@ -1,16 +1,20 @@
 //! The extension `x-sim`: what a simulator must know and a Compose file doesn't say.
 
-use clustersim_base::{Duration, Time};
+use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_manifest::{Errors, Node, Path, Value};
 
 use super::fields::Fields;
-use super::play::kill;
+use super::play::{self, kill};
 use super::project::Project;
 use super::shape::Shape::{self, *};
 use super::shape::{check, key, required};
 use super::tree::{entries, items, scalar, wrong};
 use crate::docker::host::Act;
 use crate::docker::spec::DockerVersion;
+use crate::docker::up::Stack;
+
+/// The most steps of a file. Each command of Docker Compose looks at every service.
+const MAX_STEPS: usize = 1000;
 
 /// The section `x-sim` of a file.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +28,8 @@ pub struct Settings {
     pub memory: Option<u64>,
     /// Commands that a person types, and containers that are killed.
     pub steps: Vec<(Time, Act)>,
+    /// The commands whose failure does not fail the run.
+    pub may_fail: SortedSet<String>,
 }
 
 /// The extension `x-sim` of a service: what its containers do.
@@ -35,9 +41,11 @@ pub struct Conduct {
     pub never_ready: bool,
     /// How long a container runs before it exits by itself. Default: it never does.
     pub exits_after: Option<Duration>,
-    pub exit_code: i32,
-    /// Only the first so many runs of a container exit by themselves.
+    pub exit_code: Option<i32>,
+    /// The number of runs of a container that exit by themselves. Later ones complete or run on.
     pub failing_runs: Option<u32>,
+    /// It is a job, and exits with code 0 once it has had what it needs for this long.
+    pub completes_after: Option<Duration>,
     /// From the stop signal to the exit. Default 0 s.
     pub stops_after: Duration,
     /// Only KILL ends it.
@@ -48,6 +56,18 @@ pub struct Conduct {
     pub image_health_check: Option<bool>,
     /// The services without which it does not work.
     pub needs: Vec<Need>,
+}
+
+impl Conduct {
+    /// Whether it says how the process ends, so that the command doesn't decide that.
+    pub fn describes_end(&self) -> bool {
+        self.exits_after.or(self.completes_after).is_some() || self.exit_code.is_some() || self.failing_runs.is_some()
+    }
+
+    /// Whether it says when health checks succeed.
+    pub fn describes_readiness(&self) -> bool {
+        self.ready_after.is_some() || self.never_ready || !self.needs.is_empty()
+    }
 }
 
 /// What a container does while a service that it needs is not running and ready.
@@ -64,10 +84,12 @@ const SETTINGS: Shape = Map(&[
     key("duration", Text),
     key("memory", Number),
     key("seed", Whole),
-    key("steps", List(&Map(&[required("at", Text), key("kill", Text), key("run", Text)]))),
+    key("steps", List(&Map(&[required("at", Text), key("kill", Text), key("mayFail", Flag), key("run", Text)]))),
 ]);
 
 const CONDUCT: Shape = Map(&[
+    key("buildError", Text),
+    key("completesAfter", Text),
     key("exitCode", Whole),
     key("exitsAfter", Text),
     key("failingRuns", Whole),
@@ -93,21 +115,35 @@ pub fn settings(node: Option<&Node>, project: &Project, errors: &mut Errors) -> 
     }
     let mut fields = Fields { node, path: &path, errors };
     let mut found = Settings {
-        duration: fields.duration("duration"),
+        duration: fields.parsed("duration", play::span),
         seed: fields.whole("seed"),
         docker_version: fields.text("dockerVersion").and_then(|name| DockerVersion::named(&name)).unwrap_or_default(),
         cpus: fields.whole("cpus"),
         memory: fields.bytes("memory"),
-        steps: Vec::new(),
+        ..Settings::default()
     };
-    for (index, step) in node.get("steps").map(items).unwrap_or_default().iter().enumerate() {
+    let steps = node.get("steps").map(items).unwrap_or_default();
+    if let Some(step) = steps.get(MAX_STEPS) {
+        let message = format!("{} steps are more than the limit of {MAX_STEPS}", steps.len());
+        errors.push(wrong(step.place, &path.key("steps"), message));
+        return found;
+    }
+    let services = if steps.is_empty() { Vec::new() } else { play::services(project) };
+    let stack = Stack::new(&services);
+    for (index, step) in steps.iter().enumerate() {
         let path = path.key("steps").index(index);
         let mut fields = Fields { node: step, path: &path, errors };
-        let Some(at) = fields.duration("at") else { continue };
+        let Some(at) = fields.parsed("at", play::span) else { continue };
         let acts = match (fields.text("kill"), fields.text("run")) {
             (Some(service), None) => kill(project, &service),
             (None, Some(line)) => {
-                Act::parse(&line, found.docker_version).map(|act| vec![act]).map_err(|refusal| refusal.to_string())
+                found.may_fail.extend(fields.flag("mayFail").filter(|may| *may).map(|_| line.clone()));
+                Act::parse(&line, found.docker_version).map_err(|refusal| refusal.to_string()).and_then(|act| {
+                    if let Act::Compose(command) = &act {
+                        play::check_command(project, &stack, command)?;
+                    }
+                    Ok(vec![act])
+                })
             }
             _ => Err("give either `kill`, a service, or `run`, a docker command".to_owned()),
         };
@@ -131,7 +167,8 @@ pub fn conduct(node: &Node, path: &Path, errors: &mut Errors) -> Conduct {
         ready_after: fields.duration("readyAfter"),
         never_ready: fields.flag("neverReady").unwrap_or(false),
         exits_after: fields.duration("exitsAfter"),
-        exit_code: fields.whole("exitCode").unwrap_or(0),
+        exit_code: fields.whole("exitCode"),
+        completes_after: fields.duration("completesAfter"),
         failing_runs: fields.whole("failingRuns"),
         stops_after: fields.duration("stopsAfter").unwrap_or(Duration::ZERO),
         ignores_stop: fields.flag("ignoresStop").unwrap_or(false),

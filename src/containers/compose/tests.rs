@@ -194,11 +194,6 @@ fn errors_have_the_words_of_docker_compose_and_the_place() {
             "3:3: services.b.container_name: container name \"cc\" is already in use by service a",
         ),
         (
-            "services:\n  a: {image: x, ports: ['80:80']}\n  b: {image: x, ports: ['127.0.0.1:80:81']}\n".to_owned(),
-            "3:25: services.b.ports: Bind for 127.0.0.1:80 failed: port is already allocated, since \
-             service a publishes it, too",
-        ),
-        (
             "services:\n  a: {image: x, extends: b}\n  b: {image: x, extends: a}\n".to_owned(),
             "2:26: services.a.extends: Circular reference: a in compose.yaml extends b in compose.yaml extends a in \
              compose.yaml",
@@ -264,9 +259,12 @@ fn every_service_must_run_or_complete_if_another_waits_for_that() {
         ("command: 'sleep infinity'", ""),
         ("command: 'sh -c \"sleep 1; exit 3\"'", "exited (3), and has no restart policy"),
         ("command: 'sh -c \"chown 1 /data\"'", ""),
-        ("command: 'sleep 1'", "exited (0), and no other service waits for its completion"),
+        ("command: 'sleep 1'", ""),
         ("x-sim: {exitsAfter: 5s}", ""),
-        ("x-sim: {neverReady: true}, healthcheck: {test: x, interval: 5s}", "runs, but is unhealthy"),
+        (
+            "x-sim: {neverReady: true}, healthcheck: {test: x, interval: 5s}",
+            "runs, but is unhealthy: x-sim says that it is never ready",
+        ),
     ];
     for (keys, expected) in cases {
         let project = project(&format!("services:\n  a: {{image: x, {keys}}}\n"));

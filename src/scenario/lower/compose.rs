@@ -4,11 +4,14 @@ use std::io;
 use std::path::{Path as FilePath, PathBuf};
 
 use clustersim_base::{Name, Time};
-use clustersim_containers::compose::{self, Project, Request, find, play};
-use clustersim_containers::docker::host::describe;
+use clustersim_containers::compose::play::{self, Implied};
+use clustersim_containers::compose::{self, Project, Request, find};
+use clustersim_containers::docker::host::{Act, HostPlan, describe};
 use clustersim_containers::docker::results::{Claim, Condition};
-use clustersim_containers::docker::state::Status;
+use clustersim_containers::docker::state::{Health, Status};
+use clustersim_containers::docker::up::{ComposeCommand, Stack};
 use clustersim_manifest::{Concern, Node, Warning};
+use clustersim_simulator::engine::docker::Command;
 use clustersim_simulator::engine::plan::{Expectation, Predicate, When};
 
 use super::Lowering;
@@ -79,29 +82,74 @@ impl Lowering<'_> {
     }
 }
 
-/// What a Compose file implies: each service runs at the end, or completed if another one waits for
-/// that.
-pub fn implied(project: &Project) -> Vec<Expectation> {
+impl Lowering<'_> {
+    /// Checks the commands of Docker Compose among the steps against the project.
+    pub fn compose_commands(&mut self, scenario: &Scenario, project: Option<&Project>, host: &HostPlan) {
+        let stack = Stack::new(&host.services);
+        for (index, step) in scenario.steps.iter().enumerate() {
+            let Some(Ok(command)) = step.run.as_deref().and_then(ComposeCommand::parse) else { continue };
+            let path = format!("steps[{index}].run");
+            match project.map(|project| play::check_command(project, &stack, &command)) {
+                Some(Err(message)) => self.error(&path, message, |error| error),
+                None if scenario.docker.as_ref().is_some_and(|docker| docker.compose.is_none()) => {
+                    let message = "no configuration file provided: not found".to_owned();
+                    self.error(&path, message, |error| error.expecting("a Compose file in docker.compose"));
+                }
+                Some(Ok(())) | None => {}
+            }
+        }
+    }
+}
+
+/// What a Compose file implies: each service runs and is not unhealthy, or has completed if it is a
+/// job. This holds at the end, or before the command of Docker Compose that ends the service.
+pub fn implied(project: &Project, host: &HostPlan, start: Time) -> Vec<Expectation> {
     let mut expectations = Vec::new();
-    for service in &project.services {
-        let completes = play::completes(project, service);
-        for container in project.containers(service) {
+    for Implied { container, completes, has_check, halted } in play::implied(project, &host.acts, host.until) {
+        let at = start + halted.as_ref().map_or(host.until, |(at, _)| *at).since(Time::ZERO);
+        let (when, words) = match &halted {
+            Some((_, line)) => (When::By(at), format!("before {line}")),
+            None => (When::AtEnd, "at the end".to_owned()),
+        };
+        let mut expect = |state: &str, when, condition| {
             let claim = Claim::Container {
-                container: Name::new(&container),
-                condition: Some(Condition::Is(if completes { Status::Exited } else { Status::Running })),
+                container: container.clone(),
+                condition: Some(condition),
                 exit_code: completes.then_some(0),
                 restarts: (None, None),
             };
-            let state = if completes { "completed" } else { "runs" };
             expectations.push(Expectation {
-                description: format!("at the end: {container} {state}").into(),
+                description: format!("{words}: {container} {state}").into(),
                 formerly: Name::default(),
-                when: When::AtEnd,
+                when,
                 predicate: Predicate::Docker(claim),
             });
+        };
+        match completes {
+            true => expect("completed", when, Condition::Is(Status::Exited)),
+            false => expect("runs", when, Condition::Is(Status::Running)),
+        }
+        if has_check {
+            expect("is not unhealthy", When::Never { from: at, until: at }, Condition::Has(Health::Unhealthy));
         }
     }
     expectations
+}
+
+/// The commands in `x-sim` of a Compose file. The run fails if one of them does.
+pub fn commands(project: &Project, host: &Name) -> impl Iterator<Item = Command> {
+    project.settings.steps.iter().filter(|(_, act)| matches!(act, Act::Command(_) | Act::Compose(_))).map(
+        |(at, act)| {
+            let line = describe(act);
+            Command {
+                at: *at,
+                host: host.clone(),
+                may_fail: project.settings.may_fail.contains(&line),
+                line,
+                answers: true,
+            }
+        },
+    )
 }
 
 /// The steps of a Compose file in `x-sim`, in words.

@@ -30,7 +30,7 @@ impl Lowering<'_> {
         let usual = Machine::default();
         let version = written.docker_version.0;
         let hosts = self.host_names(written);
-        let (typed, commands) = self.docker_commands(scenario, version, &hosts);
+        let (typed, mut commands) = self.docker_commands(scenario, version, &hosts);
         let (managed, mut shared) = self.docker_images(scenario, written, &typed, hosts.len());
         let mut words: Vec<(Time, String)> =
             commands.iter().map(|command| (command.at, typed_on(&command.host, &command.line))).collect();
@@ -44,6 +44,7 @@ impl Lowering<'_> {
         if let Some(project) = &project {
             acts[0].extend(project.settings.steps.iter().cloned());
             words.extend(compose::steps(project));
+            commands.extend(compose::commands(project, &hosts[0]));
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
             let path = format!("faults[{index}]");
@@ -86,8 +87,9 @@ impl Lowering<'_> {
         let host = other_hosts.remove(0);
         let requests = self.docker_requests(scenario);
         let mut expectations = self.docker_expectations(scenario, &requests, (&hosts, host.managed.is_some()));
-        expectations
-            .extend(project.iter().flat_map(compose::implied).map(|implied| on_first_host(implied, &host.name)));
+        let implied = project.iter().flat_map(|project| compose::implied(project, &host, self.start));
+        expectations.extend(implied.map(|implied| on_first_host(implied, &host.name)));
+        self.compose_commands(scenario, project.as_ref(), &host);
         Plan {
             duration: self.duration,
             expectations,
@@ -252,7 +254,9 @@ impl Lowering<'_> {
     }
 
     fn docker_requests(&mut self, scenario: &Scenario) -> Vec<Requests> {
-        let mut requests = Vec::new();
+        /// Each request is drawn, and one that fails is kept.
+        const MOST_REQUESTS: u128 = 30_000_000;
+        let (mut requests, mut total) = (Vec::new(), 0);
         for (index, traffic) in scenario.traffic.iter().enumerate() {
             let path = format!("traffic[{index}]");
             let given = [
@@ -274,6 +278,11 @@ impl Lowering<'_> {
             self.check_rate(rate.0, &path);
             let start = traffic.start.map_or(self.start, |span| self.instant(span, &at(&path, "start")));
             let end = traffic.end.map_or(self.start + self.duration, |span| self.instant(span, &at(&path, "end")));
+            total += u128::from(rate.0) * u128::from(end.since(start).nanos()) / 1_000_000_000_000;
+            if total > MOST_REQUESTS {
+                let message = format!("{total} requests are more than the limit of {MOST_REQUESTS} for a Docker host");
+                self.error(&path, message, |error| error.expecting("a lower rate or a shorter time"));
+            }
             let relative = |at: Time| Time::ZERO + at.since(self.start);
             requests.push(Requests {
                 container: Name::new(&traffic.service),

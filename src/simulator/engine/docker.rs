@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clustersim_base::digest::Digester;
 use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedSet, Time};
-use clustersim_containers::docker::host::{HostPlan, What};
+use clustersim_containers::docker::host::{HostPlan, UpResult, What};
 use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::results::{HostResults, Requests};
 
@@ -124,6 +124,16 @@ fn steps(
         })
         .collect();
     let (mut failed, mut unfinished) = (Vec::new(), Vec::new());
+    let own = |description: &str, reason: &str| UnfinishedStep {
+        at: plan.start,
+        description: Name::new(description),
+        reason: Name::new(reason),
+        may_fail: false,
+    };
+    failed.extend(results.record.overrun().map(|reason| own("the simulation", reason)));
+    if let UpResult::Failed { message, .. } = &results.record.up {
+        failed.push(own("docker compose up", message));
+    }
     for command in docker.commands.iter().filter(|command| command.answers && command.at <= until) {
         let step = |reason: String| UnfinishedStep {
             at: plan.start + command.at.since(Time::ZERO),

@@ -1,0 +1,263 @@
+//! Decides what the software of each service does. A command and a health check are each simulated
+//! if they can be. `x-sim` replaces what it describes, and the rest is assumed.
+
+use clustersim_base::{Duration, Name, SortedMap, SortedSet};
+use clustersim_objects::image_reference::{is_official, repository};
+
+use super::project::{Health, Project, Service};
+use super::settings::Conduct;
+use crate::docker::host::Condition;
+use crate::docker::program::{Behaviour, Exit, Need, OnStop, Program, Without};
+use crate::docker::sandbox::Sandbox;
+use crate::docker::shell::survey::{Survey, is_no_program};
+use crate::docker::spec::{HealthCheck, Probe, RestartPolicy};
+
+/// From the start of an unknown server until it is ready, and of an unknown job until it ends.
+pub const READY: Duration = Duration::from_secs(2);
+
+/// Official images without an entrypoint, which therefore run a command as it is.
+const PLAIN_IMAGES: [&str; 8] = ["alpine", "busybox", "debian", "fedora", "golang", "python", "ruby", "ubuntu"];
+
+/// The software of a service.
+pub struct Software {
+    pub program: Program,
+    pub health: Option<HealthCheck>,
+    pub probe: Probe,
+    /// A probe leaves nothing behind, so that equal ones can be left out.
+    pub probe_can_rest: bool,
+    /// `None` if the service should keep running.
+    pub job: Option<Job>,
+    /// Why the engine cannot start the process.
+    pub start_error: Option<String>,
+    pub assumed: Vec<Assumed>,
+}
+
+/// A service that should end with exit code 0.
+#[derive(Clone, Copy, Debug)]
+pub struct Job {
+    /// Another service waits for that.
+    pub is_awaited: bool,
+    /// The length of a run. `None` if it is not known to end.
+    pub takes: Option<Duration>,
+}
+
+/// What a run takes for granted about a service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Assumed {
+    /// It keeps running, and needs no other service.
+    Server,
+    /// It exits with code 0.
+    Completes,
+    /// Its image runs the command, and doesn't take it as arguments.
+    Command,
+    /// Its health check succeeds once it is ready.
+    Healthy,
+    /// Its image has a health check.
+    ImageCheck,
+    Hooks,
+}
+
+/// What the services of a project want from each other.
+#[derive(Default)]
+struct Demands<'a> {
+    completion: SortedSet<&'a str>,
+    health: SortedSet<&'a str>,
+    /// The services that another one needs, or whose network it uses.
+    presence: SortedSet<&'a str>,
+    replicas: SortedMap<&'a str, u32>,
+}
+
+/// The software of each service, in their order.
+pub fn of_all(project: &Project) -> Vec<Software> {
+    let mut demands = Demands::default();
+    for service in &project.services {
+        demands.replicas.insert(&service.name, service.replicas);
+        for dependency in &service.depends_on {
+            match dependency.condition {
+                Condition::CompletedSuccessfully => _ = demands.completion.insert(&dependency.service),
+                Condition::Healthy => _ = demands.health.insert(&dependency.service),
+                Condition::Started => {}
+            }
+        }
+        demands.presence.extend(service.conduct.iter().flat_map(|it| &it.needs).map(|need| need.service.as_str()));
+        demands.presence.extend(service.network_owner());
+    }
+    project.services.iter().map(|service| software(service, &demands)).collect()
+}
+
+/// The exit code of a command line that cannot succeed.
+pub fn certain_failure(words: &[String]) -> Option<i32> {
+    let survey = Survey::of(words);
+    if is_no_program(words) {
+        Some(127)
+    } else if survey.is_predictable() {
+        Sandbox::rehearse(words).map(|(_, code)| code).filter(|code| *code != 0)
+    } else {
+        (!survey.may_succeed).then(|| survey.failure.unwrap_or(1))
+    }
+}
+
+/// What the file says about the process of a service, apart from `x-sim`.
+#[derive(Default)]
+struct Course {
+    /// The command, if it can be simulated.
+    words: Option<Vec<String>>,
+    end: Option<Exit>,
+}
+
+fn runs_command_as_it_is(service: &Service) -> bool {
+    let is_plain = |image: &str| PLAIN_IMAGES.contains(&repository(image).as_str());
+    service.startup.has_entrypoint || service.build.is_none() && service.image.as_deref().is_some_and(is_plain)
+}
+
+fn course(service: &Service, is_awaited: bool) -> Course {
+    let unknown = |code, after| Course { words: None, end: Some(Exit { after, code }) };
+    let Some(mut words) = service.command.clone() else {
+        let greets =
+            service.build.is_none() && service.image.as_deref().is_some_and(|it| repository(it) == "hello-world");
+        return if is_awaited || greets { unknown(0, READY) } else { Course::default() };
+    };
+    // A shell without a script reads its input, which is empty.
+    let is_shell =
+        |word: &str| matches!(word.trim_start_matches("/usr").trim_start_matches("/bin/"), "sh" | "ash" | "bash");
+    if words.len() == 1 && is_shell(&words[0]) && !service.startup.has_input {
+        words = vec!["true".to_owned()];
+    }
+    let survey = Survey::of(&words);
+    // Much software has a command with this name.
+    let is_subcommand = words[0] == "test" && !runs_command_as_it_is(service);
+    if survey.is_predictable() && !is_subcommand {
+        return Course { end: Sandbox::rehearse(&words).map(|(after, code)| Exit { after, code }), words: Some(words) };
+    }
+    // Other software has commands such as `ls DIR`, too.
+    let is_direct = runs_command_as_it_is(service) || is_shell(&words[0]);
+    if is_awaited || survey.ends() && is_direct {
+        return unknown(if survey.may_succeed { 0 } else { survey.failure.unwrap_or(1) }, survey.sleeps.max(READY));
+    }
+    Course::default()
+}
+
+fn software(service: &Service, demands: &Demands) -> Software {
+    let name = service.name.as_str();
+    let is_awaited = demands.completion.contains(name);
+    let conduct = service.conduct.clone().unwrap_or_default();
+    let is_described = conduct != Conduct { image_health_check: conduct.image_health_check, ..Conduct::default() };
+    let course = course(service, is_awaited);
+    let behaviour = behaviour(&conduct, course.end, demands);
+    let mut assumed = Vec::new();
+    if course.words.is_some() && !conduct.describes_end() {
+        let is_shell = service.command.iter().flatten().next().is_some_and(|word| word.ends_with("sh"));
+        assumed.extend((!runs_command_as_it_is(service) && !is_shell).then_some(Assumed::Command));
+    } else if !conduct.describes_end() {
+        assumed.extend(course.end.filter(|end| end.code == 0).map(|_| Assumed::Completes));
+        assumed.extend((course.end.is_none() && !is_described).then_some(Assumed::Server));
+    }
+    let succeeds = behaviour.completes_after.or(behaviour.exit.filter(|exit| exit.code == 0).map(|exit| exit.after));
+    let restarts = matches!(service.restart, RestartPolicy::Always | RestartPolicy::UnlessStopped);
+    let is_used = !service.ports.is_empty() || demands.presence.contains(name) || demands.health.contains(name);
+    let is_job = is_awaited || succeeds.is_some() && !restarts && (conduct.describes_end() || !is_used);
+    let program = match course.words.filter(|_| !is_described) {
+        Some(words) => Program::Command(words),
+        None => Program::Behaviour(behaviour),
+    };
+    let (health, probe) = health(service, &conduct, &program, demands);
+    if health.is_some() && matches!(service.health, Health::OfImage(_)) && conduct.image_health_check.is_none() {
+        assumed.push(Assumed::ImageCheck);
+    }
+    assumed.extend(
+        (health.is_some() && probe == Probe::Assumed && !conduct.describes_readiness()).then_some(Assumed::Healthy),
+    );
+    assumed.extend(service.startup.has_hooks.then_some(Assumed::Hooks));
+    Software {
+        program,
+        probe_can_rest: health
+            .as_ref()
+            .is_some_and(|check| probe != Probe::OnceReady || Survey::of(&check.test).writes.is_empty()),
+        health,
+        probe,
+        job: is_job.then_some(Job { is_awaited, takes: succeeds }),
+        start_error: start_error(service),
+        assumed,
+    }
+}
+
+/// The error of a command line that has no program, such as `["npm start"]`.
+fn start_error(service: &Service) -> Option<String> {
+    let words = service.command.as_ref().filter(|words| is_no_program(words) && runs_command_as_it_is(service))?;
+    let why = match words[0].contains('/') {
+        true => format!("stat {}: no such file or directory", words[0]),
+        false => "executable file not found in $PATH".to_owned(),
+    };
+    Some(format!("OCI runtime create failed: unable to start container process: exec: \"{}\": {why}", words[0]))
+}
+
+/// The behaviour that `x-sim` describes. `end` is how the process would end without it.
+fn behaviour(conduct: &Conduct, end: Option<Exit>, demands: &Demands) -> Behaviour {
+    let success = end.filter(|end| end.code == 0).map(|end| end.after.max(conduct.ready_after.unwrap_or_default()));
+    let completes_after = conduct.completes_after.or(success);
+    let exit = if conduct.exits_after.is_some() || conduct.exit_code.is_some() || conduct.failing_runs.is_some() {
+        let fails = conduct.failing_runs.is_some() && (completes_after.is_some() || conduct.exits_after.is_none());
+        let after = conduct.exits_after.or(end.map(|end| end.after)).unwrap_or(READY);
+        Some(Exit { after, code: conduct.exit_code.unwrap_or(i32::from(fails)) })
+    } else {
+        end.filter(|end| end.code != 0 && conduct.completes_after.is_none())
+    };
+    // A process takes its memory when it is ready, which must be before its end.
+    let ready = if conduct.memory > 0 && completes_after.is_some() { Duration::ZERO } else { READY };
+    // Any replica meets a need. Services without containers don't count.
+    let needs = conduct.needs.iter().filter(|need| demands.replicas.get(need.service.as_str()) > Some(&0));
+    let need = |need: &super::settings::Need| Need {
+        container: Name::new(&need.service),
+        without: need.exits.map_or(Without::Unready, |(after, code)| Without::Exits(Exit { after, code })),
+    };
+    Behaviour {
+        ready_after: (!conduct.never_ready).then(|| conduct.ready_after.unwrap_or(ready)),
+        completes_after: completes_after.filter(|_| exit.is_none() || conduct.failing_runs.is_some()),
+        exit,
+        failing_runs: conduct.failing_runs,
+        on_stop: match conduct.ignores_stop {
+            true => OnStop::Ignores,
+            false => OnStop::Exits(Exit { after: conduct.stops_after, code: 0 }),
+        },
+        memory: conduct.memory,
+        needs: needs.map(need).collect(),
+    }
+}
+
+fn health(service: &Service, conduct: &Conduct, program: &Program, demands: &Demands) -> (Option<HealthCheck>, Probe) {
+    match &service.health {
+        Health::Check(check) => (Some(check.clone()), probe(&check.test, conduct, program)),
+        Health::Off => (None, Probe::Assumed),
+        Health::OfImage(timings) => {
+            // Without a check, a wait for the service's health fails. Official images have none
+            // (<https://github.com/docker-library/healthcheck>).
+            let is_awaited = demands.health.contains(service.name.as_str());
+            let has_one = conduct.image_health_check.unwrap_or(is_awaited && !has_official_image(service));
+            let test = ["CMD", "health-check-of-the-image"].map(str::to_owned).to_vec();
+            (has_one.then(|| HealthCheck { test, ..timings.clone() }), Probe::Assumed)
+        }
+    }
+}
+
+pub fn has_official_image(service: &Service) -> bool {
+    service.build.is_none() && service.image.as_deref().is_some_and(is_official)
+}
+
+fn probe(test: &[String], conduct: &Conduct, program: &Program) -> Probe {
+    let survey = Survey::of(test);
+    let mut files = survey.writes.clone();
+    if let Program::Command(words) = program {
+        files.extend(Survey::of(words).writes);
+    }
+    if is_no_program(test) || !survey.may_succeed && !survey.is_predictable() {
+        Probe::Fails
+    } else if !survey.is_predictable_with(&files) {
+        Probe::Assumed
+    } else if conduct.describes_readiness() {
+        Probe::OnceReady
+    } else if survey.reads.is_empty() {
+        Probe::Simulated
+    } else {
+        Probe::WithFiles
+    }
+}

@@ -1,0 +1,155 @@
+//! Judges whether a container is as its file implies: it runs and works, or has completed if it is
+//! a job. A verdict against it names the cause.
+
+use clustersim_base::words::plain_count;
+use clustersim_base::{Duration, SortedMap, Time};
+
+use super::play::Played;
+use super::story::{ContainerLife, Lives, exit_text};
+use crate::docker::host::UpResult;
+use crate::docker::program::Program;
+use crate::docker::spec::{Probe, RestartPolicy};
+use crate::docker::state::{ContainerState, Health, Status};
+
+/// A container that fails again and again has settled after twice the time of its last runs, and at
+/// least after this time, when Docker resets the wait between restarts.
+const SETTLED: Duration = Duration::from_secs(10);
+
+pub struct Judge<'a> {
+    played: &'a Played<'a>,
+    lives: &'a Lives<'a>,
+    index: SortedMap<&'a str, usize>,
+}
+
+/// A policy as a Compose file has it.
+fn policy(restart: RestartPolicy) -> String {
+    match restart {
+        RestartPolicy::No => "no".to_owned(),
+        RestartPolicy::Always => "always".to_owned(),
+        RestartPolicy::UnlessStopped => "unless-stopped".to_owned(),
+        RestartPolicy::OnFailure { max_retries: 0 } => "on-failure".to_owned(),
+        RestartPolicy::OnFailure { max_retries } => format!("on-failure:{max_retries}"),
+    }
+}
+
+impl<'a> Judge<'a> {
+    pub fn new(played: &'a Played<'a>, lives: &'a Lives<'a>) -> Judge<'a> {
+        let index = played.project.services.iter().map(|service| service.name.as_str()).zip(0..).collect();
+        Judge { played, lives, index }
+    }
+
+    /// Why a container of the service `at` is not as it should be at the time `now`.
+    pub fn wrong(&self, at: usize, life: &ContainerLife, now: Time) -> Option<String> {
+        let Some(state) = &life.state else {
+            return Some(match life.created {
+                Some(_) => "was removed".to_owned(),
+                None => format!("was not created: {}", self.not_started(now)),
+            });
+        };
+        match state.status {
+            Status::Created if !state.error.is_empty() => Some(format!("was not started: {}", state.error)),
+            Status::Created => Some(format!("was not started: {}", self.not_started(now))),
+            Status::Running => self.running(at, life, state, now),
+            Status::Restarting => Some(self.looping(at, life, state)),
+            Status::Exited => self.exited(at, life, state),
+            Status::Paused => Some("is paused".to_owned()),
+            Status::Removing | Status::Dead => Some("could not be removed".to_owned()),
+        }
+    }
+
+    fn running(&self, at: usize, life: &ContainerLife, state: &ContainerState, now: Time) -> Option<String> {
+        let software = &self.played.software[at];
+        let ran = now.since(state.started_at.unwrap_or(Time::ZERO));
+        let before = life.exits.iter().rev().take(3).map(|exit| exit.ran * 2).max().unwrap_or(Duration::ZERO);
+        let restarts_job = software.job.is_some() && life.exits.last().is_some_and(|exit| exit.code == 0);
+        if state.restart_count > 2 && ran < before.max(SETTLED) || state.restart_count > 0 && restarts_job {
+            return Some(self.looping(at, life, state));
+        }
+        let lack = self.lack(at, life, state, now);
+        let because = |text: &str, cause: Option<String>| {
+            Some(cause.map_or_else(|| text.to_owned(), |it| format!("{text}: {it}")))
+        };
+        match state.health {
+            _ if software.job.is_some_and(|job| job.is_awaited) => {
+                because("has not completed, which another service waits for", lack)
+            }
+            Some(Health::Unhealthy) => {
+                let fails =
+                    (software.probe != Probe::Assumed).then(|| "the command of its health check fails".to_owned());
+                because("runs, but is unhealthy", lack.or(fails))
+            }
+            Some(Health::Starting) if life.ready.is_none() => because("runs, but is not healthy yet", lack),
+            Some(Health::Starting | Health::Healthy) | None => because("runs, but does not work", Some(lack?)),
+        }
+    }
+
+    /// Why a running container serves no requests, unless it is only starting.
+    fn lack(&self, at: usize, life: &ContainerLife, state: &ContainerState, now: Time) -> Option<String> {
+        if life.serves {
+            return None;
+        }
+        let lives = |service: &str| {
+            let containers = self.index.get(service).into_iter().flat_map(|at| &self.played.intents[*at].containers);
+            containers.map(|name| self.lives.until(name, now))
+        };
+        let started = state.started_at.unwrap_or(Time::ZERO);
+        if let Some(owner) = self.played.project.services[at].network_owner()
+            && lives(owner).next().is_some_and(|owner| owner.exits.last().is_some_and(|exit| exit.at > started))
+        {
+            return Some(format!("it keeps the dead network of the old {owner} until it is restarted itself"));
+        }
+        let Program::Behaviour(behaviour) = &self.played.software[at].program else { return None };
+        let Some(ready) = behaviour.ready_after else { return Some("x-sim says that it is never ready".to_owned()) };
+        if now < started + ready || behaviour.needs.is_empty() {
+            return None;
+        }
+        let mut needs = behaviour.needs.iter().map(|need| &need.container);
+        Some(match needs.find(|name| !lives(name).any(|life| life.serves)) {
+            Some(name) => format!("it needs {name}, which serves no requests"),
+            None => "it has no network in common with a service that it needs".to_owned(),
+        })
+    }
+
+    fn looping(&self, at: usize, life: &ContainerLife, state: &ContainerState) -> String {
+        let exit = life.exits.last().map(|exit| exit_text(*exit)).unwrap_or_default();
+        let policy = policy(self.played.project.services[at].restart);
+        let times = plain_count(state.restart_count as usize, "time");
+        let text = format!("is restarted again and again, {times}: it {exit}, and has \"restart: {policy}\"");
+        let is_awaited = self.played.software[at].job.is_some_and(|job| job.is_awaited);
+        match is_awaited && life.exits.last().is_some_and(|exit| exit.code == 0) {
+            true => format!("{text}, so it never counts as completed (use \"no\" or on-failure)"),
+            false => text,
+        }
+    }
+
+    fn exited(&self, at: usize, life: &ContainerLife, state: &ContainerState) -> Option<String> {
+        if !state.error.is_empty() {
+            return Some(format!("was not started again: {}", state.error));
+        }
+        let (job, last) = (self.played.software[at].job, life.exits.last());
+        let (exit, asked) =
+            (last.map(|exit| exit_text(*exit)).unwrap_or_default(), last.is_some_and(|exit| exit.asked));
+        Some(match (state.exit_code, self.played.project.services[at].restart) {
+            (0, _) if job.is_some_and(|job| job.is_awaited || !asked) => return None,
+            (_, _) if asked => format!("{exit} after a command, and was not started again"),
+            (0, _) => format!("{exit}, although its ports or other services need it to keep running"),
+            (_, RestartPolicy::No) => format!("{exit}, and has no restart policy"),
+            (_, restart @ RestartPolicy::OnFailure { max_retries: 1.. }) => {
+                format!("{exit}, and \"restart: {}\" allows no more restarts", policy(restart))
+            }
+            (_, RestartPolicy::OnFailure { .. } | RestartPolicy::Always | RestartPolicy::UnlessStopped) => exit,
+        })
+    }
+
+    /// Why `up` has not come to a service.
+    fn not_started(&self, now: Time) -> String {
+        match &self.played.record.up {
+            UpResult::Started(at) if *at <= now => "no command has started it".to_owned(),
+            UpResult::Failed { message, .. } => message.clone(),
+            UpResult::Waiting { service, dependency } if !dependency.is_empty() => {
+                format!("{service} still waits for {dependency}")
+            }
+            UpResult::Started(_) | UpResult::Waiting { .. } => "up had not come to it yet".to_owned(),
+        }
+    }
+}
