@@ -30,7 +30,7 @@ mod load;
 mod merge;
 mod paths;
 pub mod play;
-mod ports;
+pub mod ports;
 mod project;
 mod published;
 mod resolved;

@@ -38,7 +38,7 @@ impl Port {
 }
 
 /// An entry of `ports`: its first port, and the number of ports that follow it.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Ports {
     first: Port,
     more: u16,
@@ -97,7 +97,8 @@ pub fn entry(node: &Node) -> Result<Ports, String> {
     Ok(Ports { first: Port { host_ip: field("host_ip"), published, target, protocol }, more: 0 })
 }
 
-fn short(text: &str) -> Result<Ports, String> {
+/// Reads the short form, which `docker run -p` has too.
+pub fn short(text: &str) -> Result<Ports, String> {
     let (ports, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
     let protocol = if protocol.is_empty() { "tcp".to_owned() } else { protocol.to_lowercase() };
     if !matches!(protocol.as_str(), "tcp" | "udp" | "sctp") {

@@ -67,6 +67,10 @@ impl Client {
                     call.fail(engine.version, &Name::default(), failure, false);
                 }
             }
+            Verb::Attach(container) => match engine.check_attach(container) {
+                Ok(()) => (call.left, call.then) = ([container.clone()].into(), [Api::Wait].into()),
+                Err(text) => (call.code, call.stderr) = (1, vec![text]),
+            },
             Verb::Start { attached, .. } => {
                 call.then = if *attached { [Api::Start, Api::Wait].into() } else { VecDeque::new() };
                 call.left = call.command.containers().iter().cloned().collect();
@@ -180,7 +184,7 @@ impl Client {
 /// The request that a command sends for each of its containers.
 fn api(verb: &Verb) -> Option<Api> {
     Some(match verb {
-        Verb::Start { attached: true, .. } => Api::Attach,
+        Verb::Attach(_) | Verb::Start { attached: true, .. } => Api::Attach,
         Verb::Start { attached: false, .. } => Api::Start,
         Verb::Stop { grace, signal, .. } => Api::Stop { grace: *grace, signal: *signal },
         Verb::Restart { grace, signal, .. } => Api::Restart { grace: *grace, signal: *signal },
@@ -210,7 +214,7 @@ impl Call {
                 self.stdout.extend(output.lines().map(str::to_owned));
             }
             (_, Answer::Code(code)) => self.code = *code,
-            (Verb::Run { .. } | Verb::Start { attached: true, .. }, Answer::Done) => {}
+            (Verb::Attach(_) | Verb::Run { .. } | Verb::Start { attached: true, .. }, Answer::Done) => {}
             (_, Answer::Done) => self.stdout.push(container.to_string()),
         }
     }
@@ -296,13 +300,16 @@ impl Call {
             }
             Verb::Run { detached: false, spec, .. } => Some(&spec.name),
             Verb::Start { attached: true, containers } => containers.first(),
-            Verb::Query(Query::Logs { container, follows: true, .. }) => Some(container),
+            Verb::Attach(container) | Verb::Query(Query::Logs { container, follows: true, .. }) => Some(container),
             _ => None,
         };
         if let Some(name) = attached {
             let facts = engine.facts.get(self.first_fact..).unwrap_or_default();
             let printed = facts.iter().filter(|fact| fact.subject == *name).filter_map(|fact| match &fact.what {
-                What::Output(line) => Some(line.clone()),
+                What::Output(line) => Some(match &self.command.verb {
+                    Verb::Query(Query::Logs { view, .. }) => view.line(fact.at, line),
+                    _ => line.clone(),
+                }),
                 _ => None,
             });
             if !matches!(self.command.verb, Verb::Query(_)) {

@@ -32,6 +32,8 @@ pub enum Verb {
         detached: bool,
         pull: bool,
     },
+    /// Waits for the end of a running container, and returns its exit code.
+    Attach(Name),
     /// `attached` waits for the end and returns the exit code of the container.
     Start {
         containers: Vec<Name>,
@@ -102,9 +104,9 @@ impl fmt::Display for Refusal {
     }
 }
 
-const VERBS: [&str; 17] = [
-    "create", "exec", "inspect", "kill", "logs", "network", "pause", "ps", "rename", "restart", "rm", "run", "start",
-    "stop", "unpause", "update", "wait",
+const VERBS: [&str; 19] = [
+    "attach", "create", "exec", "inspect", "kill", "logs", "network", "pause", "port", "ps", "rename", "restart", "rm",
+    "run", "start", "stop", "unpause", "update", "wait",
 ];
 
 impl Command {
@@ -146,9 +148,10 @@ impl Command {
             | Verb::Remove { containers, .. }
             | Verb::Update { containers, .. } => containers,
             Verb::Query(query) => query.containers(),
-            Verb::Network { container, .. } | Verb::Rename { container, .. } | Verb::Exec { container, .. } => {
-                std::slice::from_ref(container)
-            }
+            Verb::Attach(container)
+            | Verb::Network { container, .. }
+            | Verb::Rename { container, .. }
+            | Verb::Exec { container, .. } => std::slice::from_ref(container),
             Verb::CreateNetwork(_) | Verb::Image(_) => &[],
         }
     }
@@ -192,9 +195,15 @@ impl Reader<'_> {
     }
 
     /// An error in the number of arguments.
-    fn miscounted(&self, bound: &str, count: usize) -> Refusal {
+    pub(super) fn miscounted(&self, bound: &str, count: usize) -> Refusal {
         let text = format!("\"docker {}\" requires {bound} {}.", self.verb, plain_count(count, "argument"));
         Refusal { code: 1, ..self.refuse(text) }
+    }
+
+    /// The container of a command that takes one.
+    pub(super) fn only(&self, arguments: &[String]) -> Result<Name, Refusal> {
+        let [container] = arguments else { return Err(self.miscounted("exactly", 1)) };
+        Ok(Name::new(container))
     }
 
     /// An error that names the program, as the client does for `run` after it has read the options.
@@ -210,6 +219,7 @@ impl Reader<'_> {
         let (old, new): (&[_], &[_]) = match self.verb {
             "create" => (&[flags::CONTAINER], &[flags::CONTAINER_NEW]),
             "run" => (&[flags::CONTAINER, flags::RUN], &[flags::CONTAINER_NEW]),
+            "attach" => (&[flags::ATTACH], &[]),
             "start" => (&[flags::START], &[]),
             "stop" | "restart" => (&[flags::STOP], &[flags::STOP_NEW]),
             "kill" => (&[flags::KILL], &[]),
@@ -243,6 +253,7 @@ impl Reader<'_> {
                 let spec = Box::new(self.container(&options, &arguments)?);
                 Verb::Run { spec, detached: is_set(&options, "detach"), pull: last(&options, "pull") != Some("never") }
             }
+            "attach" => Verb::Attach(self.only(&self.read(words, 0)?.1)?),
             "start" => {
                 let (options, arguments) = self.read(words, 1)?;
                 let attached = is_set(&options, "attach") || is_set(&options, "interactive");
@@ -310,7 +321,7 @@ impl Reader<'_> {
                 let (container, process) = (Name::new(&arguments[0]), options::process(&options, &arguments[1..]));
                 Verb::Exec { container, process, detached: is_set(&options, "detach") }
             }
-            "inspect" | "logs" | "ps" => Verb::Query(self.query(words)?),
+            "inspect" | "logs" | "port" | "ps" => Verb::Query(self.query(words)?),
             other => {
                 let hint = nearest(other, VERBS.into_iter().chain(images::VERBS))
                     .map(|name| format!(" (did you mean \"{name}\"?)"))

@@ -92,6 +92,8 @@ pub struct Container {
     pub is_starting: bool,
     /// The engine was killed during a start, and containerd kept the unfinished task.
     pub has_stale_task: bool,
+    /// The number of ephemeral ports that the engine had given out before this run.
+    pub ephemeral: usize,
     /// The number of lines that its programs printed.
     pub printed: u32,
     pub is_removing: bool,
@@ -147,6 +149,7 @@ impl Container {
             serves: false,
             is_starting: false,
             has_stale_task: false,
+            ephemeral: 0,
             printed: 0,
             is_removing: false,
             is_kept: false,

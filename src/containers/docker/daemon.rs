@@ -26,7 +26,7 @@ impl Engine {
             return;
         }
         let is_orderly = matches!(signal, Signal::TERM | Signal::INT);
-        if !is_orderly && !self.machine.live_restore && self.version == DockerVersion::V20_10 {
+        if !is_orderly && self.version == DockerVersion::V20_10 {
             self.containers.iter_mut().for_each(|container| container.has_stale_task = container.is_starting);
         }
         if !is_orderly || self.machine.live_restore {

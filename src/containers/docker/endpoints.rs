@@ -99,8 +99,9 @@ impl Engine {
     /// Gives a starting container its network, its addresses and its ports.
     pub(super) fn take_endpoints(&mut self, at: usize) -> Result<(), String> {
         self.join_network(at)?;
+        let bindings = self.bindings(at);
         let container = &self.containers[at];
-        let (endpoints, bindings) = (container.spec.endpoints.clone(), container.spec.bindings.clone());
+        let endpoints = container.spec.endpoints.clone();
         let holder = (at, container.runs + 1);
         let taken = endpoints.iter().try_for_each(|endpoint| self.take_addresses(holder, endpoint));
         let taken = taken.and_then(|()| bindings.iter().try_for_each(|binding| self.take_port(holder, binding)));
@@ -112,6 +113,14 @@ impl Engine {
                 DockerVersion::Current => format!("failed to set up container networking: {text}"),
             }
         })
+    }
+
+    /// The port that a running container took for one of its bindings.
+    pub(super) fn taken_port(&self, at: usize, binding: &Binding) -> Option<u16> {
+        let is_its =
+            |lease: &PortLease| lease.holder == (at, self.containers[at].runs) && lease.protocol == binding.protocol;
+        let mut leases = self.leases.ports.range(binding.ports.0..=binding.ports.1);
+        leases.find(|(_, leases)| leases.iter().any(is_its)).map(|(port, _)| *port)
     }
 
     fn holds(&self, (at, run): Holder) -> bool {

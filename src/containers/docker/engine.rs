@@ -17,6 +17,7 @@ use super::exec::{Exec, Process};
 use super::host::{HostFact, HostPlan, Machine, What};
 use super::images::HostImages;
 use super::images::written::visible;
+use super::launch::check_anywhere;
 use super::network::Directory;
 use super::pace::Pace;
 use super::program::{Behaviour, Program};
@@ -188,6 +189,8 @@ pub struct Engine {
     pub(super) networks: SortedSet<Name>,
     pub(super) directory: Directory,
     pub(super) leases: Leases,
+    /// The number of ephemeral ports that it has given out.
+    pub(super) ephemeral: usize,
     pub(super) pace: Pace,
     pub(super) story: Story,
     /// The cause of what the engine is doing.
@@ -223,6 +226,7 @@ impl Engine {
             networks: ["bridge", "host", "none"].map(Name::new).into(),
             directory: Directory::default(),
             leases: Leases::default(),
+            ephemeral: 0,
             pace: Pace::default(),
             story: Story::default(),
             cause: None,
@@ -325,6 +329,7 @@ impl Engine {
     }
 
     pub(super) fn find(&self, name: &str) -> Option<usize> {
+        let name = name.strip_prefix('/').unwrap_or(name);
         let by_name = |at: &usize| !self.containers[*at].is_gone && self.containers[*at].spec.name == *name;
         let by_id = |container: &Container| !container.is_gone && container.id.starts_with(name);
         let is_id = name.len() >= 12 && name.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -459,6 +464,8 @@ impl Engine {
             match known {
                 Some(_) if words.is_empty() => return Err(Failure::new("No command specified")),
                 Some(_) => {}
+                // Its start will fail.
+                None if check_anywhere(&spec.config.workdir, words).is_err() => {}
                 None => spec.program = Program::of_unknown_image(words),
             }
         }

@@ -3,7 +3,8 @@
 use clustersim_base::Time;
 
 use super::engine::{Answer, Engine, Failure, Timer};
-use super::launch::{Context, check_user};
+use super::health::ProbeResult;
+use super::launch::{Context, check_anywhere, check_user};
 use super::signal::Signal;
 use super::spec::{DockerVersion, Image};
 use super::state::Status;
@@ -109,14 +110,18 @@ impl Engine {
         let is_probe = matches!(purpose, Purpose::Probe { .. });
         let container = &mut self.containers[at];
         if !container.sandbox.is_running() {
-            return self.exec_ended(now, exec, Signal::KILL.exit_code());
+            let text = "OCI runtime exec failed: exec failed: cannot exec in a stopped container: unknown";
+            return self.exec_failed(now, exec, text.to_owned());
         }
         let image = self.images.get(&container.spec.image);
         let config = &container.spec.config;
         let workdir = asked.workdir.as_deref().unwrap_or(&config.workdir);
         container.sandbox.context = Context::new(workdir, config.environment.iter().chain(&asked.environment));
         let started = asked.check(image, &config.workdir).and_then(|()| {
-            container.sandbox.exec(now, &asked.words, image, is_probe).map_err(|error| error.failure(NOT_STARTED).text)
+            let usable = if image.is_none() { check_anywhere(workdir, &asked.words) } else { Ok(()) };
+            usable
+                .and_then(|()| container.sandbox.exec(now, &asked.words, image, is_probe))
+                .map_err(|error| error.failure(NOT_STARTED).text)
         });
         match started {
             Ok(process) => {
@@ -136,7 +141,14 @@ impl Engine {
     fn exec_failed(&mut self, now: Time, exec: u64, text: String) {
         let Some(exec) = self.execs.remove(&exec) else { return };
         match exec.purpose {
-            Purpose::Probe { began, generation } => self.probed(now, exec.at, began, generation, NO_RESULT),
+            Purpose::Probe { began, generation } => {
+                self.probed(
+                    now,
+                    exec.at,
+                    generation,
+                    ProbeResult { start: began, end: now, code: NO_RESULT, output: text },
+                );
+            }
             // The client has one exit code for all of these errors.
             Purpose::Request { request, .. } => self.finish(request, Err(Failure::start(126, text))),
         }
@@ -164,7 +176,13 @@ impl Engine {
         match exec.purpose {
             Purpose::Request { request, .. } => self.finish(request, Ok(Answer::Exec { code, output: exec.output })),
             Purpose::Probe { began, generation } => {
-                self.probed(now, exec.at, began, generation, if exec.timed_out { NO_RESULT } else { code });
+                let (code, output) = match &self.containers[exec.at].spec.health {
+                    Some(check) if exec.timed_out => {
+                        (NO_RESULT, format!("Health check exceeded timeout ({})", check.timeout.to_go()))
+                    }
+                    _ => (code, exec.output),
+                };
+                self.probed(now, exec.at, generation, ProbeResult { start: began, end: now, code, output });
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The options of `docker` commands, read as its client reads them (spf13/pflag): `--name=x`,
 //! `--name x`, `-it`, `-m16m`.
 
-use super::numbers;
+use super::{numbers, values};
 
 /// An option: its name, its letter if it has one, and whether a value follows.
 pub type Flag = (&'static str, Option<char>, bool);
@@ -78,10 +78,10 @@ impl Flags {
     }
 }
 
-/// Checks a value that must be a number or a boolean. A boolean becomes `true` or `false`.
+/// Checks the value of an option. A boolean becomes `true` or `false`.
 fn checked(&(name, letter, has_value): &Flag, value: String) -> Result<String, String> {
     let parsed = match has_value {
-        true => numbers::of_option(name, &value).transpose().map(|_| value.clone()),
+        true => values::check(name, &value).map(|()| value.clone()),
         false => numbers::boolean(&value).map(|value| value.to_string()),
     };
     let letter = letter.map(|letter| format!("-{letter}, ")).unwrap_or_default();
@@ -195,6 +195,7 @@ pub const CONTAINER_NEW: &[Flag] = &[("health-start-interval", None, true), ("qu
 pub const RUN: &[Flag] = &[("detach", Some('d'), false), ("detach-keys", None, true), ("sig-proxy", None, false)];
 pub const START: &[Flag] =
     &[("attach", Some('a'), false), ("detach-keys", None, true), ("interactive", Some('i'), false)];
+pub const ATTACH: &[Flag] = &[("detach-keys", None, true), ("no-stdin", None, false), ("sig-proxy", None, false)];
 pub const STOP: &[Flag] = &[("time", Some('t'), true)];
 pub const STOP_NEW: &[Flag] = &[("signal", Some('s'), true), ("timeout", None, true)];
 pub const KILL: &[Flag] = &[("signal", Some('s'), true)];

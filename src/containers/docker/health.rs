@@ -26,10 +26,13 @@ pub struct ProbeResult {
     pub start: Time,
     pub end: Time,
     pub code: i32,
+    pub output: String,
 }
 
 /// `maxLogEntries`.
 const KEPT_RESULTS: usize = 5;
+/// `maxOutputLen`, in bytes.
+const KEPT_OUTPUT: usize = 4096;
 
 impl Monitor {
     /// The engine has ended: the probes stop, and the status stays.
@@ -100,8 +103,11 @@ impl Engine {
     }
 
     /// Counts the result of a probe. Only exit code 0 is a success.
-    pub(super) fn probed(&mut self, now: Time, at: usize, began: Time, generation: u32, code: i32) {
-        let success = code == 0;
+    pub(super) fn probed(&mut self, now: Time, at: usize, generation: u32, mut result: ProbeResult) {
+        let (success, began) = (result.code == 0, result.start);
+        if let Some((cut, _)) = result.output.char_indices().find(|(place, _)| *place >= KEPT_OUTPUT) {
+            result.output.replace_range(cut.., "...");
+        }
         let version = self.version;
         let container = &mut self.containers[at];
         if container.health.generation != generation {
@@ -111,7 +117,7 @@ impl Engine {
         if container.health.log.len() == KEPT_RESULTS {
             container.health.log.pop_front();
         }
-        container.health.log.push_back(ProbeResult { start: began, end: now, code });
+        container.health.log.push_back(result);
         let before = container.state.health;
         let started = container.state.started_at.unwrap_or(began);
         if success {

@@ -39,10 +39,10 @@ impl Container {
         }
     }
 
-    pub(super) fn inspected(&self, image: String) -> Data {
+    pub(super) fn inspected(&self, image: String, ports: Data) -> Data {
         let networks =
             self.networks.iter().map(|name| (name.to_string(), Data::fields("network.EndpointSettings", [])));
-        let networks = [("Networks", Data::Map(networks.collect()))];
+        let networks = [("Ports", ports), ("Networks", Data::Map(networks.collect()))];
         Data::fields(
             "types.ContainerJSON",
             [
@@ -68,7 +68,12 @@ impl Container {
         let health = state.health.map_or(Data::Nil, |health| {
             let probes = self.health.log.iter().map(|probe| {
                 let code = Data::Int(probe.code.into());
-                let fields = [("Start", stamp(Some(probe.start))), ("End", stamp(Some(probe.end))), ("ExitCode", code)];
+                let fields = [
+                    ("Start", stamp(Some(probe.start))),
+                    ("End", stamp(Some(probe.end))),
+                    ("ExitCode", code),
+                    ("Output", probe.output.as_str().into()),
+                ];
                 Data::fields("*types.HealthcheckResult", fields)
             });
             let (streak, log) = (Data::Int(state.failing_streak.into()), Data::List(probes.collect()));
@@ -106,14 +111,22 @@ impl Container {
             RestartPolicy::Always => ("always", 0),
             RestartPolicy::UnlessStopped => ("unless-stopped", 0),
         };
+        let driver = spec.config.log_driver.as_deref().unwrap_or("json-file");
         let policy = [("Name", policy.into()), ("MaximumRetryCount", Data::Int(retries.into()))];
         Data::fields(
             "*container.HostConfig",
             [
+                ("LogConfig", Data::fields("container.LogConfig", [("Type", driver.into())])),
                 ("NetworkMode", spec.networks.first().map_or("default", |name| name.as_str()).into()),
+                ("PortBindings", spec.config.ports.asked()),
                 ("RestartPolicy", Data::fields("container.RestartPolicy", policy)),
                 ("AutoRemove", spec.auto_remove.into()),
                 ("GroupAdd", Data::texts(&spec.config.groups)),
+                ("OomScoreAdj", Data::Int(spec.config.oom_score)),
+                ("Privileged", spec.config.privileged.into()),
+                ("ReadonlyRootfs", spec.config.read_only.into()),
+                ("ShmSize", Data::Int(spec.config.shm_size.unwrap_or(64 << 20))),
+                ("Runtime", "runc".into()),
                 ("CPUShares:CpuShares", Data::Int(resources.cpu_shares)),
                 ("Memory", Data::Int(resources.memory)),
                 ("NanoCPUs:NanoCpus", Data::Int(resources.nano_cpus)),
@@ -143,7 +156,9 @@ impl Container {
             [
                 ("Hostname", config.hostname.as_deref().unwrap_or(&self.id[..12]).into()),
                 ("User", spec.user.as_deref().unwrap_or_default().into()),
+                ("ExposedPorts?", config.ports.exposed()),
                 ("Tty", config.tty.into()),
+                ("OpenStdin", config.interactive.into()),
                 ("Env", Data::texts(&config.environment)),
                 ("Cmd", Data::texts(command)),
                 ("Healthcheck?", spec.health.as_ref().map_or(Data::Nil, health_check)),
@@ -152,7 +167,7 @@ impl Container {
                 ("Entrypoint", Data::texts(entrypoint)),
                 ("Labels", Data::Map(labels.collect())),
                 ("StopSignal?", signal.unwrap_or_default().into()),
-                ("StopTimeout?", timeout),
+                ("StopTimeout?", config.stop_timeout.map_or(timeout, Data::Int)),
             ],
         )
     }

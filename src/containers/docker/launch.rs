@@ -126,6 +126,18 @@ impl Image {
     }
 }
 
+/// Fails if a command cannot be started in any Linux image, as `/etc/passwd` or `/tmp`.
+pub fn check_anywhere(workdir: &str, words: &[String]) -> Result<(), StartError> {
+    let path = words.first().map(String::as_str).unwrap_or_default();
+    let error = Image::default().program(workdir, path).err();
+    error.filter(|error| matches!(error.lack, Lack::NotExecutable | Lack::NotAFolder)).map_or(Ok(()), Err)
+}
+
+/// Whether a command is a shell without a script, or `cat` without a file.
+pub fn only_reads_input(words: &[String]) -> bool {
+    matches!(words, [path] if matches!(path.rsplit('/').next(), Some("ash" | "bash" | "cat" | "sh")))
+}
+
 /// Checks `USER[:GROUP]` and further groups. Names are checked only if the image's files are known:
 /// it then has the accounts of busybox.
 pub fn check_user(user: &str, groups: &[String], is_known: bool) -> Result<(), String> {

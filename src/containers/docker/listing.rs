@@ -41,12 +41,14 @@ pub struct Listing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Filter {
     Ancestor,
+    Before,
     Exited,
     Health,
     Id,
     Label,
     Name,
     Network,
+    Since,
     Status,
 }
 
@@ -73,6 +75,7 @@ impl Reader<'_> {
         let lacking = |what: &str| Refusal { code: 1, text: format!("the filter {text} is not simulated: {what}") };
         let filter = match name {
             "ancestor" => Filter::Ancestor,
+            "before" => Filter::Before,
             "exited" if value.parse::<i32>().is_ok() => Filter::Exited,
             "health" if matches!(value, "starting" | "healthy" | "unhealthy" | "none") => Filter::Health,
             "id" => Filter::Id,
@@ -82,10 +85,13 @@ impl Reader<'_> {
             }
             "name" => Filter::Name,
             "network" => Filter::Network,
+            "since" => Filter::Since,
             "status" if STATUSES.contains(&value) => Filter::Status,
             "exited" | "health" | "status" => return Err(self.rejected(format!("Invalid filter '{text}'"))),
-            "before" | "expose" | "is-task" | "publish" | "since" | "volume" => {
-                return Err(lacking("expected ancestor, exited, health, id, label, name, network or status"));
+            "expose" | "is-task" | "publish" | "volume" => {
+                return Err(lacking(
+                    "expected ancestor, before, exited, health, id, label, name, network, since or status",
+                ));
             }
             _ => return Err(self.rejected(format!("Invalid filter '{name}'"))),
         };
@@ -98,6 +104,8 @@ impl Filter {
         let (spec, state) = (&container.spec, container.visible());
         match self {
             Filter::Ancestor => spec.image.trim_end_matches(":latest") == value.trim_end_matches(":latest"),
+            // `Engine::list` applies them.
+            Filter::Before | Filter::Since => true,
             Filter::Exited => !state.running && state.started_at.is_some() && value.parse() == Ok(state.exit_code),
             Filter::Health => state.health.map_or("none", health_word) == value,
             Filter::Id => container.id.starts_with(value),
@@ -126,7 +134,17 @@ impl Listing {
 impl Engine {
     /// The lines of `docker ps`, with the newest container first.
     pub(super) fn list(&self, now: Time, listing: &Listing) -> Result<Vec<String>, String> {
-        let shown = (0..self.containers.len()).rev().filter(|at| listing.admits(&self.containers[*at]));
+        let mut places = 0..self.containers.len();
+        for (filter, name) in &listing.filters {
+            let place =
+                || self.find(name).ok_or_else(|| format!("Error response from daemon: no such container {name}"));
+            if *filter == Filter::Before {
+                places.end = places.end.min(place()?);
+            } else if *filter == Filter::Since {
+                places.start = places.start.max(place()? + 1);
+            }
+        }
+        let shown = places.rev().filter(|at| listing.admits(&self.containers[*at]));
         let rows = shown.take(listing.last.unwrap_or(usize::MAX)).map(|at| row(self, at, now, listing.truncates));
         let titles = TITLES.map(|(field, title)| (field, title.into()));
         template::list(&listing.format, &Data::fields("formatter.SubHeaderContext", titles), &rows.collect::<Vec<_>>())
@@ -152,7 +170,7 @@ fn row(engine: &Engine, at: usize, now: Time, truncates: bool) -> Data {
             ("Labels", labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",").into()),
             ("Names", spec.name.as_str().into()),
             ("Networks", networks.join(",").into()),
-            ("Ports", "".into()),
+            ("Ports", engine.port_words(at).into()),
             ("RunningFor", format!("{} ago", roughly(now.since(container.created))).into()),
             ("Size", engine.size_words(at).into()),
             ("State", status_word(container.visible().status).into()),

@@ -13,6 +13,8 @@
 mod changing;
 pub mod client;
 pub mod command;
+#[cfg(test)]
+mod command_tests;
 pub mod container;
 pub mod daemon;
 #[cfg(test)]
@@ -29,12 +31,14 @@ pub mod images;
 mod inspect;
 pub mod launch;
 pub mod listing;
+pub mod logs;
 mod memory;
 mod network;
 mod numbers;
 pub mod options;
 pub mod pace;
 pub mod program;
+pub mod publishing;
 pub mod query;
 pub mod resources;
 pub mod results;
@@ -51,3 +55,4 @@ pub mod template;
 mod tests;
 pub mod timing;
 pub mod up;
+mod values;

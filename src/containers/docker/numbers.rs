@@ -1,6 +1,6 @@
 //! Numbers, sizes and durations in options, with the ranges and the errors of Go's parsers.
 
-use std::num::IntErrorKind;
+use std::num::{IntErrorKind, ParseIntError};
 
 use clustersim_base::go_duration;
 
@@ -8,9 +8,8 @@ use clustersim_base::go_duration;
 /// in bytes, durations in nanoseconds and CPUs in billionths.
 pub(super) fn of_option(name: &str, text: &str) -> Option<Result<i64, String>> {
     Some(match name {
-        "blkio-weight" | "cpu-period" | "cpu-quota" | "cpu-rt-period" | "cpu-rt-runtime" | "cpu-shares"
-        | "health-retries" | "last" | "memory-swappiness" | "oom-score-adj" | "pids-limit" | "stop-timeout"
-        | "time" | "timeout" => integer(text),
+        "cpu-period" | "cpu-quota" | "cpu-rt-period" | "cpu-rt-runtime" | "cpu-shares" | "health-retries" | "last"
+        | "memory-swappiness" | "oom-score-adj" | "pids-limit" | "stop-timeout" | "time" | "timeout" => integer(text),
         "memory-swap" if text == "-1" => Ok(-1),
         "kernel-memory" | "memory" | "memory-reservation" | "memory-swap" | "shm-size" => size(text),
         "health-interval" | "health-start-interval" | "health-start-period" | "health-timeout" => duration(text),
@@ -28,32 +27,54 @@ pub(super) fn boolean(text: &str) -> Result<bool, String> {
     }
 }
 
-/// `strconv.ParseInt` with base 0: `10`, `0x10` and `010`.
+/// `strconv.ParseInt` with base 0: `10`, `-0x10`, `010`, `0b11` and `1_000`.
 fn integer(text: &str) -> Result<i64, String> {
-    let parsed = match (text.strip_prefix("0x"), text.strip_prefix('0')) {
-        (Some(digits), _) => i64::from_str_radix(digits, 16),
-        (None, Some(_)) => i64::from_str_radix(text, 8),
-        (None, None) => text.parse(),
+    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let (radix, digits) = match unsigned.as_bytes() {
+        [b'0', b'x' | b'X', ..] => (16, &unsigned[2..]),
+        [b'0', b'o' | b'O', ..] => (8, &unsigned[2..]),
+        [b'0', b'b' | b'B', ..] => (2, &unsigned[2..]),
+        [b'0', ..] => (8, unsigned),
+        _ => (10, unsigned),
     };
-    parsed.map_err(|error| {
-        let is_large = matches!(error.kind(), IntErrorKind::PosOverflow | IntErrorKind::NegOverflow);
-        let why = if is_large { "value out of range" } else { "invalid syntax" };
-        format!("strconv.ParseInt: parsing \"{text}\": {why}")
-    })
+    let is_spaced_well = !unsigned.split('_').any(str::is_empty);
+    let digits = if is_spaced_well { digits.replace('_', "") } else { digits.to_owned() };
+    // A second sign is an error.
+    let sign = if text.starts_with('-') { '-' } else { '+' };
+    i64::from_str_radix(&format!("{sign}{digits}"), radix).map_err(|error| go_error("ParseInt", text, &error))
+}
+
+/// `strconv.ParseInt` with base 10.
+pub(super) fn decimal(text: &str) -> Result<i64, String> {
+    text.parse().map_err(|error| go_error("ParseInt", text, &error))
+}
+
+/// `strconv.ParseUint` with 16 bits.
+pub(super) fn short(text: &str) -> Result<u16, String> {
+    text.parse().map_err(|error| go_error("ParseUint", text, &error))
+}
+
+fn go_error(function: &str, text: &str, error: &ParseIntError) -> String {
+    let is_large = matches!(error.kind(), IntErrorKind::PosOverflow | IntErrorKind::NegOverflow);
+    format!(
+        "strconv.{function}: parsing \"{text}\": {}",
+        if is_large { "value out of range" } else { "invalid syntax" }
+    )
 }
 
 /// `16m`, `1.5g`, `16MiB` (docker/go-units, `RAMInBytes`).
-fn size(text: &str) -> Result<i64, String> {
+pub(super) fn size(text: &str) -> Result<i64, String> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len()));
     let unit = unit.trim_start().to_ascii_lowercase();
     let unit = unit.strip_suffix('b').unwrap_or(&unit);
     let power = ["", "k", "m", "g", "t", "p"].iter().position(|it| *it == unit.strip_suffix('i').unwrap_or(unit));
-    let bytes = power.zip(number.parse::<f64>().ok()).map(|(power, number)| number * (1_u64 << (10 * power)) as f64);
+    let number = number.parse::<f64>().ok().filter(|_| !number.starts_with('.') && !number.ends_with('.'));
+    let bytes = power.zip(number).map(|(power, number)| number * (1_u64 << (10 * power)) as f64);
     bytes.filter(|bytes| *bytes < i64::MAX as f64).map(|bytes| bytes as i64).ok_or(format!("invalid size: '{text}'"))
 }
 
 /// `time.ParseDuration`.
-fn duration(text: &str) -> Result<i64, String> {
+pub(super) fn duration(text: &str) -> Result<i64, String> {
     let nanos = go_duration::nanos(text.strip_prefix(['-', '+']).unwrap_or(text), &[("μs", 1e3)])?;
     if nanos >= i64::MAX as f64 {
         return Err(format!("time: invalid duration \"{text}\""));

@@ -9,11 +9,12 @@ use clustersim_base::{Duration, Name, SortedMap};
 use super::command::{Options, Reader, Refusal, is_set, last};
 use super::exec::Process;
 use super::images::usage::ImageUse;
-use super::numbers;
 use super::program::Program;
+use super::publishing::PortConfig;
 use super::resources::Resources;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, Grace, HealthCheck, RestartPolicy};
+use super::{numbers, values};
 
 /// The options of a container that only its start and `docker inspect` read.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,10 +28,20 @@ pub struct Config {
     pub groups: Vec<String>,
     pub hostname: Option<String>,
     pub tty: bool,
+    pub interactive: bool,
+    /// Its input stays open and nobody types, so a program that reads it waits for ever.
+    pub awaits_input: bool,
+    pub read_only: bool,
+    pub privileged: bool,
+    pub shm_size: Option<i64>,
+    pub oom_score: i64,
+    pub log_driver: Option<String>,
+    pub ports: PortConfig,
     /// Only shown. The kernel of a cgroup v2 host ignores it too.
     pub oom_kill_disabled: bool,
-    /// The stop signal as it was written.
+    /// The stop signal and the seconds of the time-out, as they were written.
     pub stop_signal: Option<String>,
+    pub stop_timeout: Option<i64>,
     pub resources: Resources,
 }
 
@@ -137,6 +148,14 @@ impl Reader<'_> {
         if let Some(value) = number(options, "oom-score-adj").filter(|value| !(-1000..=1000).contains(value)) {
             return Err(self.rejected(format!("Invalid value {value}, range for oom score adj is [-1000, 1000]")));
         }
+        if let Some(text) = last(options, "mac-address").filter(|it| !it.is_empty() && !values::is_mac_address(it)) {
+            return Err(self.conflict(&format!("{text} is not a valid mac address.")));
+        }
+        let is_shared = |mode: &str| mode.strip_prefix("container:").is_some_and(|name| !name.is_empty());
+        if last(options, "pid").is_some_and(|mode| !matches!(mode, "" | "host") && !is_shared(mode)) {
+            return Err(self.conflict("--pid: invalid PID mode."));
+        }
+        let (tty, interactive) = (is_set(options, "tty"), is_set(options, "interactive"));
         let workdir = last(options, "workdir").unwrap_or_default().to_owned();
         if !workdir.is_empty() && !workdir.starts_with('/') {
             let text = format!("the working directory '{workdir}' is invalid, it needs to be an absolute path");
@@ -153,9 +172,18 @@ impl Reader<'_> {
             workdir,
             groups: all(options, "group-add"),
             hostname: last(options, "hostname").map(str::to_owned),
-            tty: is_set(options, "tty"),
+            tty,
+            interactive,
+            awaits_input: (tty || interactive) && (self.verb == "create" || is_set(options, "detach")),
+            read_only: is_set(options, "read-only"),
+            privileged: is_set(options, "privileged"),
+            shm_size: number(options, "shm-size").filter(|size| *size > 0),
+            oom_score: number(options, "oom-score-adj").unwrap_or(0),
+            log_driver: last(options, "log-driver").map(str::to_owned),
+            ports: self.ports(options)?,
             oom_kill_disabled: is_set(options, "oom-kill-disable"),
             stop_signal: last(options, "stop-signal").map(str::to_owned),
+            stop_timeout: number(options, "stop-timeout"),
             resources: Resources::of_options(options),
         })
     }

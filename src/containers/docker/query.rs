@@ -1,11 +1,12 @@
-//! Commands that only read: `docker inspect`, `logs` and `ps`.
+//! Commands that only read: `docker inspect`, `logs`, `port` and `ps`.
 
 use clustersim_base::{Name, Time};
 
 use super::command::{Reader, Refusal, is_set, last, names};
 use super::engine::{Engine, NO_ENGINE, Power};
-use super::host::What;
 use super::listing::Listing;
+use super::logs::LogView;
+use super::state::Status;
 use super::template::{Data, Template};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -20,8 +21,13 @@ pub enum Query {
     /// Prints the last lines of a container. `follows` waits for its end first.
     Logs {
         container: Name,
-        tail: usize,
+        view: LogView,
         follows: bool,
+    },
+    /// Prints where ports are published: all, or one such as `80/tcp`.
+    Ports {
+        container: Name,
+        port: Option<String>,
     },
     List(Listing),
 }
@@ -46,7 +52,7 @@ impl Query {
     pub fn containers(&self) -> &[Name] {
         match self {
             Query::Inspect { containers, .. } => containers,
-            Query::Logs { container, .. } => std::slice::from_ref(container),
+            Query::Logs { container, .. } | Query::Ports { container, .. } => std::slice::from_ref(container),
             Query::List(_) => &[],
         }
     }
@@ -54,7 +60,7 @@ impl Query {
 
 impl Reader<'_> {
     pub(super) fn query(&self, words: &[String]) -> Result<Query, Refusal> {
-        let (options, arguments) = self.read(words, usize::from(self.verb != "ps"))?;
+        let (options, arguments) = self.read(words, usize::from(self.verb == "inspect"))?;
         Ok(match self.verb {
             "inspect" => {
                 let format = last(&options, "format").filter(|format| !matches!(*format, "" | "json"));
@@ -64,9 +70,18 @@ impl Reader<'_> {
                 Query::Inspect { containers: names(&arguments), format: format.map(str::to_owned), only_containers }
             }
             "logs" => {
-                // The engine takes everything but a count as "all".
-                let tail = last(&options, "tail").and_then(|text| text.parse().ok()).unwrap_or(usize::MAX);
-                Query::Logs { container: Name::new(&arguments[0]), tail, follows: is_set(&options, "follow") }
+                let (container, follows) = (self.only(&arguments)?, is_set(&options, "follow"));
+                Query::Logs { container, view: LogView::read(&options)?, follows }
+            }
+            "port" => {
+                let ([container] | [container, _]) = arguments.as_slice() else {
+                    return Err(self.miscounted("at least 1 and at most", 2));
+                };
+                let port = arguments.get(1).map(|it| if it.contains('/') { it.clone() } else { format!("{it}/tcp") });
+                Query::Ports { container: Name::new(container), port }
+            }
+            _ if !arguments.is_empty() => {
+                return Err(Refusal { code: 1, ..self.refuse("\"docker ps\" accepts no arguments.") });
             }
             _ => Query::List(self.listing(&options)?),
         })
@@ -82,8 +97,17 @@ impl Engine {
                 let kind = if *only_containers { "container" } else { "object" };
                 self.inspect(containers, format.as_deref(), kind, &mut printed);
             }
-            Query::Logs { container, tail, .. } => match self.find(container) {
-                Some(at) => printed.stdout = self.logs(&self.containers[at].spec.name, *tail),
+            Query::Logs { container, view, .. } => match self.find(container) {
+                Some(at) => printed.stdout = self.logs(now, &self.containers[at].spec.name, view),
+                None => printed.fail(format!("Error: No such container: {container}")),
+            },
+            Query::Ports { container, port } => match self.find(container) {
+                Some(at) => {
+                    printed.stdout = self.port_lines(at, port.as_deref());
+                    if let Some(port) = port.as_ref().filter(|_| printed.stdout.is_empty()) {
+                        printed.fail(format!("Error: No public port '{port}' published for {container}"));
+                    }
+                }
                 None => printed.fail(format!("Error: No such container: {container}")),
             },
             Query::List(listing) => match self.list(now, listing) {
@@ -94,28 +118,26 @@ impl Engine {
         printed
     }
 
-    /// The last lines that a container printed since it was created, under all of its names.
-    fn logs(&self, name: &str, tail: usize) -> Vec<String> {
-        let (mut name, mut lines) = (name, Vec::new());
-        for fact in self.facts.iter().rev() {
-            match &fact.what {
-                _ if lines.len() == tail => break,
-                _ if fact.subject != *name => {}
-                What::Output(line) => lines.push(line.clone()),
-                What::Event(event) if event.action == "create" => break,
-                What::Event(event) => name = event.attribute("oldName").map_or(name, |old| old.trim_start_matches('/')),
-                _ => {}
-            }
+    /// The client's look at a container before it attaches to it.
+    pub(super) fn check_attach(&self, name: &str) -> Result<(), String> {
+        if self.power != Power::On {
+            return Err(NO_ENGINE.to_owned());
         }
-        lines.reverse();
-        lines
+        let at = self.find(name).ok_or_else(|| format!("Error: No such container: {name}"))?;
+        let (state, advice) = match self.containers[at].visible().status {
+            Status::Running => return Ok(()),
+            Status::Paused => ("paused", "unpause it first"),
+            Status::Restarting => ("restarting", "wait until it is running"),
+            Status::Created | Status::Exited | Status::Removing | Status::Dead => ("stopped", "start it first"),
+        };
+        Err(format!("You cannot attach to a {state} container, {advice}"))
     }
 
     fn inspect(&self, containers: &[Name], format: Option<&str>, kind: &str, printed: &mut Printed) {
         let mut found = Vec::new();
         for name in containers {
             match self.find(name) {
-                Some(at) => found.push(self.containers[at].inspected(self.image_id(at))),
+                Some(at) => found.push(self.containers[at].inspected(self.image_id(at), self.inspected_ports(at))),
                 None if let Some(image) = self.shelf.inspected(name).filter(|_| kind != "container") => {
                     found.push(image)
                 }

@@ -20,6 +20,8 @@ pub struct Resources {
     pub cpu_quota: i64,
     pub cpu_shares: i64,
     pub cpuset: String,
+    /// The memory nodes. The machine has one.
+    pub nodes: String,
     pub pids: i64,
 }
 
@@ -35,6 +37,7 @@ impl Resources {
             cpu_quota: value("cpu-quota"),
             cpu_shares: value("cpu-shares"),
             cpuset: last(options, "cpuset-cpus").unwrap_or_default().to_owned(),
+            nodes: last(options, "cpuset-mems").unwrap_or_default().to_owned(),
             pids: value("pids-limit"),
         }
     }
@@ -87,23 +90,8 @@ impl Resources {
             ),
             ((1..1000).contains(&self.cpu_quota), "CPU cfs quota can not be less than 1ms (i.e. 1000)"),
         ])?;
-        self.check_cpuset(cpus)
-    }
-
-    fn check_cpuset(&self, cpus: u32) -> Result<(), String> {
-        let set = &self.cpuset;
-        for part in set.split(',').filter(|_| !set.is_empty()) {
-            let (first, last) = part.split_once('-').unwrap_or((part, part));
-            match first.parse::<u32>().ok().zip(last.parse::<u32>().ok()).filter(|(first, last)| first <= last) {
-                None => return Err(format!("Invalid value {set} for cpuset cpus: invalid format: {set}")),
-                Some((_, last)) if last >= cpus => {
-                    let all = if cpus > 1 { format!("0-{}", cpus - 1) } else { "0".to_owned() };
-                    return Err(format!("Requested CPUs are not available - requested {set}, available: {all}"));
-                }
-                Some(_) => {}
-            }
-        }
-        Ok(())
+        check_set(&self.cpuset, cpus, "cpus", "CPUs")?;
+        check_set(&self.nodes, 1, "mems", "memory nodes")
     }
 
     /// Why runc cannot write them to the cgroup of a container, which the engine does not check.
@@ -153,6 +141,25 @@ impl Resources {
         }
         Ok(())
     }
+}
+
+/// Checks a list such as `0-2,5` against the number of CPUs or memory nodes that there are.
+fn check_set(set: &str, count: u32, option: &str, things: &str) -> Result<(), String> {
+    let invalid = |why: &str| format!("Invalid value {set} for cpuset {option}: {why}");
+    for part in set.split(',').filter(|_| !set.is_empty()) {
+        let (first, last) = part.split_once('-').unwrap_or((part, part));
+        match first.parse::<i64>().ok().zip(last.parse::<i64>().ok()).filter(|(first, last)| first <= last) {
+            None => return Err(invalid(&format!("invalid format: {set}"))),
+            // The engine has these words in this order.
+            Some((_, 8193..)) => return Err(invalid("value of out range, maximum is 8192")),
+            Some((_, last)) if last >= count.into() => {
+                let all = if count > 1 { format!("0-{}", count - 1) } else { "0".to_owned() };
+                return Err(format!("Requested {things} are not available - requested {set}, available: {all}"));
+            }
+            Some(_) => {}
+        }
+    }
+    Ok(())
 }
 
 /// The text of the first fault that is there.

@@ -4,7 +4,7 @@
 use clustersim_base::{Duration, Time};
 
 use super::engine::{Answer, Engine, Failure, FailureKind, Power, Timer};
-use super::launch::{Context, check_user};
+use super::launch::{Context, check_user, only_reads_input};
 use super::program::{BehaviourRun, Program};
 use super::spec::DockerVersion;
 use super::steps::{Flow, Step};
@@ -78,6 +78,9 @@ impl Engine {
         let image = self.images.get(&container.spec.image).cloned().unwrap_or_default();
         let init = container.spec.init;
         let launched = match &container.spec.program {
+            Program::Command(words) if config.awaits_input && only_reads_input(words) => {
+                container.sandbox.start(now, &["sleep", "infinity"].map(str::to_owned), &image, init)
+            }
             Program::Command(words) => container.sandbox.start(now, words, &image, init),
             Program::Behaviour(behaviour) => {
                 let run = BehaviourRun::new(now, behaviour, container.runs, container.spec.stop_signal);

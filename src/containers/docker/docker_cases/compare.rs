@@ -263,7 +263,7 @@ fn steps(case: &Value, refused: &SortedMap<usize, (i32, String)>, record: &HostR
             continue;
         };
         // A simulated process has one stream of output.
-        let shows_process = matches!(command.split(' ').nth(1), Some("run" | "start" | "exec" | "logs"));
+        let shows_process = matches!(command.split(' ').nth(1), Some("attach" | "run" | "start" | "exec" | "logs"));
         if shows_process && ours.2.is_empty() && !real.2.is_empty() {
             real.1.append(&mut real.2);
             real.1.order();

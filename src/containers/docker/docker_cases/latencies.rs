@@ -65,7 +65,7 @@ impl<'a> Latencies<'a> {
         let (typed, done) = (time(&step["at_ms"]), time(&step["done_ms"]));
         let (actions, is_kill): (&[&str], _) = match &command.verb {
             Verb::Create(_) | Verb::Run { .. } => (&["create", "connect"], None),
-            Verb::Start { .. } => (&["attach", "connect"], None),
+            Verb::Attach(_) | Verb::Start { .. } => (&["attach", "connect"], None),
             Verb::Stop { .. } => (&["kill"], Some(false)),
             Verb::Restart { .. } => (&["kill", "connect"], Some(false)),
             Verb::Kill { signal, .. } => (&["kill"], Some(*signal == Signal::KILL)),
@@ -167,6 +167,12 @@ impl<'a> Latencies<'a> {
         times.into_iter().for_each(|at| self.add(run, Phase::OutOfMemory, at));
     }
 
+    /// Whether the engine still took the result of the probe that began at this time.
+    fn is_logged(&self, container: &str, began: Time) -> bool {
+        let Some(log) = self.case["healthLog"][container].as_array() else { return self.share > 75 };
+        log.iter().map(|probe| time(&probe["start_ms"])).any(|at| at.since(began).max(began.since(at)) < CLIENT)
+    }
+
     fn exec(&mut self, place: usize) {
         let Event { at, container, row, .. } = self.events[place];
         let is_its = |event: &&Event| event.row["attributes"]["execID"] == row["attributes"]["execID"];
@@ -175,7 +181,14 @@ impl<'a> Latencies<'a> {
         let begins = match ended {
             Some(ended) if at + own < ended => self.between(at, ended - own),
             Some(ended) => self.between(at, ended.min(at + CLIENT)),
-            None => at,
+            // It could not start, perhaps because its container ended first.
+            None => match self.after(place).find(|event| event.action == "die") {
+                Some(die) if die.at < at + CLIENT * 6 && self.share > 50 => match self.is_logged(container, at) {
+                    true => die.at - Duration::from_millis(1),
+                    false => die.at + Duration::from_millis(1),
+                },
+                _ => at,
+            },
         };
         self.add(container, Phase::Exec, begins);
         self.add(container, Phase::ExecExit, ended.unwrap_or(end(self.case)));

@@ -72,7 +72,7 @@ fn check(case: &Value) -> Vec<String> {
     if case["extra"]["pid1_killed"].is_array() {
         return compare::out_of_memory(case);
     }
-    let case = &recording::with_current_names(case);
+    let case = &recording::without_unstarted_probes(recording::with_current_names(case));
     let (mut plan, refused) = match recording::plan(case) {
         Ok(found) => found,
         Err(error) => return vec![error],

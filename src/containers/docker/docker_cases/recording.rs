@@ -1,6 +1,6 @@
 //! Recorded cases: a container's life as a real engine showed it.
 
-use clustersim_base::{Duration, Name, SortedMap, Time};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use serde_json::Value;
 
 use crate::docker::command::{Command, Verb};
@@ -91,6 +91,18 @@ pub fn with_current_names(case: &Value) -> Value {
                 }
             }
         }
+    }
+    case
+}
+
+/// Drops the probes that the engine created and never started, because their container had just
+/// ended. The simulated engine does not create them.
+pub fn without_unstarted_probes(mut case: Value) -> Value {
+    let is = |event: &Value, action: &str| text(event, "action").starts_with(action);
+    let id = |event: &Value| text(&event["attributes"], "execID").to_owned();
+    let started: SortedSet<String> = list(&case, "events").iter().filter(|it| is(it, "exec_start")).map(id).collect();
+    if let Some(events) = case.get_mut("events").and_then(Value::as_array_mut) {
+        events.retain(|event| !is(event, "exec_create") || started.contains(&id(event)));
     }
     case
 }

@@ -42,6 +42,8 @@ impl<'a> Run<'a> {
                 Node::Text(text) => self.print(text)?,
                 Node::Action(pipeline) => {
                     let value = self.pipeline(pipeline, dot)?;
+                    // Go cannot tell a null of JSON from a missing value.
+                    let value = if self.is_strict && value == Data::Nil { Data::Missing } else { value };
                     if pipeline.variables.is_empty() {
                         self.print(&value.to_string())?;
                     }
