@@ -5,12 +5,13 @@
 //! output, and once as if it had the same. A step that runs only in the first case is rebuilt only
 //! if the output changes.
 
-use clustersim_base::{Digest, Order, SortedMap};
+use clustersim_base::{Digest, SortedMap, SortedSet};
 
 use super::Builder;
 use super::buildkit::{self, Cache};
 use super::classic;
-use super::files::{Layer, digest_texts};
+use super::dockerfile::Fault;
+use super::files::{Layer, digest_texts, folders_above};
 use super::outcome::{Built, Failure, Input, Kind, Step};
 use super::runner::{Done, Execution, Runner, Sources};
 use super::store::Store;
@@ -36,8 +37,10 @@ impl Runner for NotRun {
 pub enum Fate {
     Cached,
     Rebuilt(Vec<Reason>),
-    /// Rebuilt only if the output of an earlier step, which is given by its index, changes.
-    OnlyIf(usize),
+    /// The classic builder finds the image that this earlier step of the same build made.
+    Reused(usize),
+    /// Rebuilt only if the output of one of these earlier steps changes.
+    OnlyIf(Vec<usize>),
 }
 
 /// Why a step is rebuilt.
@@ -49,12 +52,20 @@ pub enum Reason {
     Instruction,
     /// A build argument or variable has another value.
     Variable(String),
-    /// The base image is another one.
+    /// The image or address with this name has another content.
     Base(String),
+    /// The stage had the base image with this name.
+    OtherBase(String),
+    /// An earlier instruction is gone, or one that is no step has changed, such as `USER`.
+    Earlier,
+    /// The options forbid the cache.
+    NoCache,
     /// The step before it is rebuilt.
     After(usize),
     /// Files that it copies from another stage changed. The index is that stage's last step.
-    Stage(Option<usize>),
+    Stage(usize),
+    /// This path of another image or of a named context changed.
+    Outside(String),
     /// The result is not in the cache that `--cache-from` names, because only the layers of the
     /// final image are.
     NotExported,
@@ -75,6 +86,17 @@ pub struct Outlook {
     pub built: Built,
     /// The fate of each step.
     pub fates: Vec<Fate>,
+    /// The error of the first build. Only the steps before it are in the cache.
+    pub earlier_fault: Option<Fault>,
+    /// Whether the two images differ.
+    pub is_other_image: bool,
+}
+
+impl Outlook {
+    /// A build without a change.
+    pub fn of(built: Built) -> Outlook {
+        Outlook { built, fates: Vec::new(), earlier_fault: None, is_other_image: false }
+    }
 }
 
 /// Builds an image without running anything.
@@ -99,9 +121,12 @@ fn build(sources: &Sources, memory: &mut Memory, same_output: bool) -> Result<Bu
 
 /// Says which steps run again after a change.
 pub fn compare(before: &Sources, after: &Sources, kept: Kept) -> Result<Outlook, Failure> {
-    let both = |same_output: bool| -> Result<(Built, Built), Failure> {
+    let both = |same_output: bool| -> Result<(Built, Option<Fault>, Built), Failure> {
         let mut memory = Memory::default();
-        let first = build(before, &mut memory, same_output)?;
+        let (first, fault) = match build(before, &mut memory, same_output) {
+            Ok(first) => (first, None),
+            Err(Failure { fault, steps, .. }) => (Built { steps, image: None, warnings: Vec::new() }, Some(fault)),
+        };
         let mut options = after.options.clone();
         // A registry has the keys of all steps, see `need_inputs`. For the classic builder it only
         // has the image with its history.
@@ -111,50 +136,47 @@ pub fn compare(before: &Sources, after: &Sources, kept: Kept) -> Result<Outlook,
         }
         let after = Sources { options: &options, ..*after };
         let second = build(&after, &mut memory, same_output)?;
-        Ok((first, second))
+        Ok((first, fault, second))
     };
-    let (first, built) = both(false)?;
-    let (lucky_first, lucky) = both(true)?;
-    let mut fates = Vec::new();
-    for (at, step) in built.steps.iter().enumerate() {
+    let (first, earlier_fault, built) = both(false)?;
+    let (lucky_first, _, lucky) = both(true)?;
+    let is_reordered = before.file.stages.len() != after.file.stages.len();
+    let (old, lucky_old) = (Former::new(&first.steps, is_reordered), Former::new(&lucky_first.steps, is_reordered));
+    let mut judge = Judge { steps: &built.steps, fates: Vec::new(), marks: Vec::new() };
+    for ((at, step), twin) in built.steps.iter().enumerate().zip(twins(&built.steps)) {
         let fate = if step.kind == Kind::Base {
-            base_fate(step, &first.steps, &built.steps, &fates)
+            judge.base_fate(step, &old)
         } else if is_global_argument(step) {
             Fate::Cached
-        } else if let Some(twin) = twin(&built.steps[..at], step) {
-            // Equal steps of two stages run once.
-            Fate::clone(&fates[twin])
+        } else if let Some(twin) = twin {
+            match after.options.builder {
+                // Equal steps of two stages are one step.
+                Builder::BuildKit => judge.fates[twin].clone(),
+                Builder::Classic => Fate::Reused(twin),
+            }
         } else if step.cached {
             Fate::Cached
+        } else if !after.options.uses_cache(&after.file.stages[step.stage].name) {
+            Fate::Rebuilt(vec![Reason::NoCache])
         } else if lucky.steps.get(at).is_some_and(|step| step.cached) {
-            Fate::OnlyIf(origin(at, &built.steps, &fates))
+            Fate::OnlyIf(judge.origins(at, &old))
         } else {
-            // What is different here is so whatever the outputs are.
-            Fate::Rebuilt(reasons(&lucky.steps[at], &lucky_first.steps, &built.steps, &fates))
+            // A difference in this build exists whatever the outputs are.
+            Fate::Rebuilt(judge.reasons(lucky.steps.get(at).unwrap_or(step), &lucky_old))
         };
-        fates.push(fate);
+        judge.add(fate);
     }
+    let mut fates = judge.fates;
     if kept == Kept::Image && after.options.builder == Builder::BuildKit {
         need_inputs(&built, &mut fates);
     }
-    Ok(Outlook { built, fates })
+    let described = |built: &Built| built.image.as_ref().map(|image| (image.config.clone(), image.history.clone()));
+    let is_other_image = described(&first) != described(&built);
+    Ok(Outlook { built, fates, earlier_fault, is_other_image })
 }
 
 /// The name of the image with the cache.
 const CACHED: &str = "the image of the last build";
-
-/// A stage begins anew if its base image is another one. For the classic builder, the triggers of
-/// the base image are a part of this step.
-fn base_fate(step: &Step, before: &[Step], steps: &[Step], fates: &[Fate]) -> Fate {
-    let own = |step: &Step| -> Vec<Input> {
-        step.inputs.iter().filter(|input| !matches!(input, Input::Below(_))).cloned().collect()
-    };
-    let wanted = own(step);
-    if before.iter().any(|old| old.kind == Kind::Base && own(old) == wanted) {
-        return Fate::Cached;
-    }
-    Fate::Rebuilt(reasons(step, before, steps, fates))
-}
 
 /// Whether a step is an `ARG` before the first `FROM`. The classic builder counts it, but builds
 /// nothing for it.
@@ -162,90 +184,191 @@ fn is_global_argument(step: &Step) -> bool {
     step.kind == Kind::Metadata && !step.inputs.iter().any(|input| matches!(input, Input::Below(_)))
 }
 
-/// An earlier step with the same result, which a cached step may have taken it from.
-fn twin(earlier: &[Step], step: &Step) -> Option<usize> {
-    let same = |other: &Step| other.kind != Kind::Base && !other.cached && other.result == step.result;
-    earlier.iter().position(same).filter(|_| step.cached)
-}
-
-/// The step whose unknown output decides about a step.
-fn origin(at: usize, steps: &[Step], fates: &[Fate]) -> usize {
-    for input in &steps[at].inputs {
-        let (Input::Below(Some(step)) | Input::Stage { step: Some(step), .. }) = input else { continue };
-        let Some(step) = not_cached(*step, steps, fates) else { continue };
-        match &fates[step] {
-            Fate::OnlyIf(origin) => return *origin,
-            Fate::Rebuilt(_) => return last_run(step, steps),
-            Fate::Cached => {}
+/// For each step, the earlier step of the same build whose result it uses.
+pub fn twins(steps: &[Step]) -> Vec<Option<usize>> {
+    let mut made: SortedMap<Digest, usize> = SortedMap::new();
+    let twin = |(at, step): (usize, &Step)| {
+        if step.kind != Kind::Base && !step.cached {
+            made.entry(step.result).or_insert(at);
         }
-    }
-    at
+        made.get(&step.result).copied().filter(|_| step.cached && step.kind != Kind::Base)
+    };
+    steps.iter().enumerate().map(twin).collect()
 }
 
 /// The step below a step.
 pub fn below(step: &Step) -> Option<usize> {
-    step.inputs.iter().find_map(|input| match input {
-        Input::Below(below) => *below,
-        _ => None,
-    })
+    step.inputs.iter().find_map(|input| if let Input::Below(below) = input { *below } else { None })
 }
 
-/// The first step that is not cached, from this one down. A linked layer can be cached although
-/// those below it are not.
-fn not_cached(step: usize, steps: &[Step], fates: &[Fate]) -> Option<usize> {
-    std::iter::successors(Some(step), |at| below(&steps[*at])).find(|at| fates[*at] != Fate::Cached)
+/// The steps of the first build, by their instructions. Base images have an empty one.
+struct Former<'a> {
+    steps: SortedMap<&'a str, Vec<&'a Step>>,
+    /// Whether stages were added or removed, so that their indexes mean little.
+    is_reordered: bool,
 }
 
-/// The last `RUN` of a stage, at or before a step: it may have written any file.
-fn last_run(step: usize, steps: &[Step]) -> usize {
-    let mut chain = std::iter::successors(Some(step), |at| below(&steps[*at]));
-    chain.find(|at| steps[*at].kind == Kind::Run).unwrap_or(step)
+fn instruction(step: &Step) -> &str {
+    if let Some(Input::Text(text)) = step.inputs.first() { text } else { "" }
 }
 
-fn reasons(step: &Step, before: &[Step], steps: &[Step], fates: &[Fate]) -> Vec<Reason> {
-    let text = |step: &Step| match step.inputs.first() {
-        Some(Input::Text(text)) => text.clone(),
-        _ => String::new(),
-    };
-    let same = |old: &&Step| old.stage == step.stage && old.kind == step.kind && text(old) == text(step);
-    let Some(old) = before.iter().filter(same).min_by_key(|old| old.number.abs_diff(step.number)) else {
-        return vec![Reason::Instruction];
-    };
-    let changed = changed(old, step);
-    let mut found = Vec::from_iter((!changed.is_empty()).then_some(Reason::Files(changed)));
-    let mut below = None;
-    for input in &step.inputs {
-        match input {
-            Input::Text(_) | Input::Files(_) | Input::Below(None) => {}
-            Input::Below(Some(step)) => below = not_cached(*step, steps, fates),
-            Input::Source(name, _) => found.extend((!old.inputs.contains(input)).then(|| Reason::Base(name.clone()))),
-            Input::Variable(name, _) => {
-                found.extend((!old.inputs.contains(input)).then(|| Reason::Variable(name.clone())));
-            }
-            Input::Stage { step, content, .. } => {
-                let same = |input: &Input| matches!(input, Input::Stage { content: old, .. } if old == content);
-                found.extend((!old.inputs.iter().any(same)).then_some(Reason::Stage(*step)));
+impl<'a> Former<'a> {
+    fn new(all: &'a [Step], is_reordered: bool) -> Self {
+        let mut steps: SortedMap<&str, Vec<&Step>> = SortedMap::new();
+        all.iter().for_each(|step| steps.entry(instruction(step)).or_default().push(step));
+        Former { steps, is_reordered }
+    }
+
+    fn like(&self, step: &Step) -> impl Iterator<Item = &'a Step> {
+        let kind = step.kind;
+        self.steps.get(instruction(step)).into_iter().flatten().copied().filter(move |old| old.kind == kind)
+    }
+
+    /// The step that this one was.
+    fn of(&self, step: &Step) -> Option<&'a Step> {
+        let alike = self.like(step).filter(|old| self.is_reordered || old.stage == step.stage);
+        alike.min_by_key(|old| (old.stage.abs_diff(step.stage), old.number.abs_diff(step.number)))
+    }
+}
+
+/// What the steps up to a step mean for those on top of it.
+#[derive(Clone, Default)]
+struct Mark {
+    /// The last step that certainly has a new result.
+    rebuilt: Option<usize>,
+    /// The steps whose unknown output may have changed the files.
+    origins: SortedSet<usize>,
+}
+
+/// Decides about one step after another.
+struct Judge<'a> {
+    steps: &'a [Step],
+    fates: Vec<Fate>,
+    marks: Vec<Mark>,
+}
+
+impl Judge<'_> {
+    fn add(&mut self, fate: Fate) {
+        let at = self.fates.len();
+        let step = &self.steps[at];
+        let mut mark = below(step).map(|below| self.marks[below].clone()).unwrap_or_default();
+        match &fate {
+            // A linked layer can be cached although those below it are not.
+            Fate::Cached => {}
+            Fate::Reused(twin) => mark = self.marks[*twin].clone(),
+            Fate::OnlyIf(origins) => mark.origins.extend(origins.iter().copied()),
+            // A command may write any file.
+            Fate::Rebuilt(_) if step.kind == Kind::Run => mark = Mark { rebuilt: Some(at), origins: [at].into() },
+            Fate::Rebuilt(_) => {
+                mark.rebuilt = Some(at);
+                mark.origins.extend(self.of_stages(step, None));
             }
         }
+        self.fates.push(fate);
+        self.marks.push(mark);
     }
-    found.extend(below.map(Reason::After));
-    if found.is_empty() { vec![Reason::Instruction] } else { found }
+
+    /// The origins of the stages that a step reads, unless it gets the same files as `old` did.
+    fn of_stages(&self, step: &Step, old: Option<&Step>) -> Vec<usize> {
+        let same = old.map(stage_contents).unwrap_or_default();
+        let mut stages = SortedSet::new();
+        for input in &step.inputs {
+            let Input::Stage { step: Some(last), content, .. } = input else { continue };
+            stages.extend((!same.contains(content)).then_some(*last));
+        }
+        let of_stage = |last: usize| {
+            let Mark { rebuilt, origins } = &self.marks[last];
+            origins.iter().copied().chain(rebuilt.filter(|_| origins.is_empty() && old.is_some()))
+        };
+        stages.into_iter().flat_map(of_stage).collect()
+    }
+
+    /// The steps whose unknown output decides about a step.
+    fn origins(&self, at: usize, former: &Former) -> Vec<usize> {
+        let step = &self.steps[at];
+        let mut origins: SortedSet<usize> = self.of_stages(step, former.of(step)).into_iter().collect();
+        if let Some(below) = below(step).filter(|_| !step.linked) {
+            origins.extend(self.marks[below].origins.iter().copied());
+        }
+        if origins.is_empty() { vec![at] } else { origins.into_iter().collect() }
+    }
+
+    /// A stage begins anew if its base image is another one. For the classic builder, the triggers
+    /// of the base image are a part of this step.
+    fn base_fate(&self, step: &Step, former: &Former) -> Fate {
+        fn own(step: &Step) -> impl Iterator<Item = &Input> {
+            step.inputs.iter().filter(|input| !matches!(input, Input::Below(_)))
+        }
+        let is_stage = own(step).all(|input| matches!(input, Input::Text(text) if text.is_empty()));
+        if is_stage || former.like(step).any(|old| own(old).eq(own(step))) {
+            return Fate::Cached;
+        }
+        match (former.of(step).and_then(|old| old.inputs.first()), step.inputs.first()) {
+            (Some(Input::Source(old, _)), Some(Input::Source(new, _))) if old != new => {
+                Fate::Rebuilt(vec![Reason::OtherBase(old.clone())])
+            }
+            _ => Fate::Rebuilt(self.reasons(step, former)),
+        }
+    }
+
+    fn reasons(&self, step: &Step, former: &Former) -> Vec<Reason> {
+        let Some(old) = former.of(step) else { return vec![Reason::Instruction] };
+        let changed = changed(old, step);
+        let mut found = Vec::from_iter((!changed.is_empty()).then_some(Reason::Files(changed)));
+        let (same, mut stages) = (stage_contents(old), SortedSet::new());
+        for input in &step.inputs {
+            match input {
+                Input::Source(name, _) if !old.inputs.contains(input) => found.push(Reason::Base(name.clone())),
+                Input::Stage { step, path, content } if !same.contains(content) && stages.insert(*step) => {
+                    found.push(step.map_or_else(|| Reason::Outside(path.clone()), Reason::Stage));
+                }
+                Input::Text(_) | Input::Files(_) | Input::Below(_) | Input::Variable(..) => {}
+                Input::Source(..) | Input::Stage { .. } => {}
+            }
+        }
+        found.extend(differing(&variables(old), &variables(step)).into_iter().map(Reason::Variable));
+        found.extend(
+            below(step).filter(|_| !step.linked).and_then(|below| self.marks[below].rebuilt).map(Reason::After),
+        );
+        if found.is_empty() {
+            found.push(if old.text == step.text { Reason::Earlier } else { Reason::Instruction });
+        }
+        found
+    }
+}
+
+fn stage_contents(step: &Step) -> SortedSet<Digest> {
+    let content = |input: &Input| if let Input::Stage { content, .. } = input { Some(*content) } else { None };
+    step.inputs.iter().filter_map(content).collect()
+}
+
+fn variables(step: &Step) -> SortedMap<String, &String> {
+    let pairs = step.inputs.iter();
+    pairs
+        .filter_map(|it| if let Input::Variable(name, value) = it { Some((name.clone(), value)) } else { None })
+        .collect()
 }
 
 /// The files of the context that a step reads. A `RUN` has one input for each bind mount.
-fn files(step: &Step) -> SortedMap<String, Digest> {
+pub fn files(step: &Step) -> SortedMap<String, Digest> {
     let lists = step.inputs.iter().filter_map(|input| if let Input::Files(files) = input { Some(files) } else { None });
     lists.flat_map(|files| files.iter().cloned()).collect()
 }
 
-/// The paths whose files differ.
+/// The keys that have another value, or that only one map has.
+fn differing<T: PartialEq>(old: &SortedMap<String, T>, new: &SortedMap<String, T>) -> SortedSet<String> {
+    old.keys().chain(new.keys()).filter(|key| old.get(*key) != new.get(*key)).cloned().collect()
+}
+
+/// The paths whose files differ. A folder `.git` stands for all files in it.
 fn changed(before: &Step, after: &Step) -> Vec<String> {
-    let (old, new) = (files(before), files(after));
-    let differs = |path: &&String| old.get(*path) != new.get(*path);
-    let mut paths: Vec<String> = old.keys().chain(new.keys()).filter(differs).cloned().collect();
-    paths.order();
-    paths.dedup();
-    paths
+    let paths = differing(&files(before), &files(after));
+    let folders: SortedSet<&str> = paths.iter().flat_map(|path| folders_above(path)).collect();
+    let shown = paths
+        .iter()
+        .filter(|path| !folders.contains(path.as_str()))
+        .map(|path| folders_above(path).find(|folder| folder.rsplit('/').next() == Some(".git")).unwrap_or(path));
+    shown.collect::<SortedSet<&str>>().into_iter().map(str::to_owned).collect()
 }
 
 /// With a cache that has only the layers of the image, a step that runs needs the results below it:

@@ -190,7 +190,7 @@ mod tests {
         assert_eq!(sent("d\n!d/keep", "d/other"), [false; 4]);
         assert_eq!(sent("*\n!**/*.go", "d/a.go"), [true, false, false, false]);
         assert_eq!(sent("**.log", "d/a.log"), [false, true, false, true]);
-        assert_eq!(sent("**/tmp", "a/b/tmp/c"), [false; 4]);
+        assert_eq!(sent("**/out", "a/b/out/c"), [false; 4]);
     }
 
     #[test]

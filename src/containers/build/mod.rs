@@ -11,27 +11,35 @@
 //!
 //! Invariants: no input causes a panic, and nothing here reads a clock or the environment.
 
+mod advice;
 pub mod archive;
 pub mod buildkit;
 pub mod change;
 pub mod classic;
+mod clock;
 pub mod config;
 pub mod context;
 mod copy;
 pub mod disk;
 pub mod dockerfile;
+mod edits;
 pub(crate) mod evaluate;
 pub mod files;
+mod git;
 mod glob;
 pub mod ignore;
+mod image_blobs;
 pub mod image_file;
+mod inputs;
 pub mod limits;
+mod notes;
 pub mod outcome;
+pub mod platform;
 pub mod question;
 pub mod report;
 pub mod runner;
 pub mod series;
-pub mod since;
+mod since;
 pub mod stages;
 pub mod store;
 pub mod texts;
@@ -41,6 +49,10 @@ pub mod times;
 mod docker_cases;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tests_of_limits;
+#[cfg(test)]
+mod tests_of_since;
 
 /// Which program builds the image.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

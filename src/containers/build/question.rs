@@ -2,24 +2,31 @@
 
 use std::path::{Path, PathBuf};
 
-use clustersim_base::{Digest, Duration, SortedMap};
+use clustersim_base::{Duration, SortedMap, SortedSet};
 use clustersim_manifest::{InputError, nearest};
 use clustersim_objects::image_reference::normal;
 use serde_json::Value;
-use sha2::Digest as _;
 
 use super::change::{self, Fate, Kept, Outlook};
-use super::context::{Changes, Context, Sum, begin_sum};
-use super::disk::{self, OnDisk};
-use super::dockerfile::{Dockerfile, Fault, parse};
-use super::files::{Contents, Entry, Found, Node, Tree, clean, combine, digest_of, digest_texts};
-use super::image_file::{self, Images};
-use super::outcome::{Built, Input, Kind};
+use super::clock::Clock;
+use super::context::Context;
+use super::disk::{self, OnDisk, read_up_to};
+use super::dockerfile::{Dialect, Dockerfile, Fault, parse_named};
+use super::files::{Entry, Tree};
+use super::git::{Past, Revision};
+use super::ignore::Ignore;
+use super::image_file::{self, Images, Loaded};
+use super::inputs::{AllContents, Inputs, Named, Names};
+use super::limits::{MAX_TEXT, check_text};
+use super::notes::Notes;
+use super::platform::Platform;
 use super::report::Report;
-use super::runner::Sources;
-use super::since::{self, Earlier};
+use super::stages::Plan;
 use super::times::Times;
-use super::{Builder, Options};
+use super::{Builder, Options, edits, since};
+
+/// The maximum size of the log for `--times`.
+const MAX_LOG: usize = 64 << 20;
 
 /// What the user asks.
 pub struct Question {
@@ -27,8 +34,14 @@ pub struct Question {
     pub context: PathBuf,
     pub dockerfile: PathBuf,
     pub options: Options,
+    /// The values of `--build-context`: a folder, `docker-image://NAME` or another address.
+    pub named_contexts: Vec<(String, String)>,
     pub change: Change,
+    /// Build arguments that have another value after the change. `None`: any other value.
+    pub changed_arguments: Vec<(String, Option<String>)>,
     pub kept: Kept,
+    /// Whether the builder asks the registry for newer base images (`--pull`).
+    pub pulls: bool,
     /// Files with base images, as `FILE` or `NAME=FILE`.
     pub images: Vec<String>,
     /// The log of a real build.
@@ -39,10 +52,10 @@ pub struct Question {
     pub cache: Option<PathBuf>,
 }
 
-/// The change after which the image is built again.
+/// The change of files after which the image is built again.
 pub enum Change {
     None,
-    /// Files and folders of the context get another content.
+    /// Files and folders of the context get another content, or are new.
     Files(Vec<String>),
     /// The files are those of this Git revision before, and those on disk after the change.
     Since(String),
@@ -54,121 +67,151 @@ pub struct Answer {
     pub json: Value,
 }
 
-fn wrong(file: &str, message: impl Into<String>) -> Vec<InputError> {
+type Errors = Vec<InputError>;
+
+fn wrong(file: &str, message: impl Into<String>) -> Errors {
     vec![InputError::new(file, None, "", message.into())]
 }
 
-/// The contents of the context's files, and of earlier ones.
-struct AllContents<'a> {
-    disk: &'a OnDisk,
-    earlier: SortedMap<Digest, &'a [u8]>,
-}
-
-impl Contents for AllContents<'_> {
-    fn bytes(&self, content: Digest) -> Option<Vec<u8>> {
-        let earlier = self.earlier.get(&content).map(|bytes| bytes.to_vec());
-        earlier.or_else(|| self.disk.bytes(content))
-    }
-}
-
 impl Question {
-    pub fn answer(&self) -> Result<Answer, Vec<InputError>> {
+    pub fn answer(&self) -> Result<Answer, Errors> {
         let name = self.dockerfile.display().to_string();
-        let dialect = (self.options.builder, self.options.release);
-        let parse = |text: &str| parse(text, dialect).map_err(|fault| vec![fault.at(&name)]);
-        let file = parse(&read_text(&self.dockerfile)?)?;
-        let disk = disk::read(&self.context, &self.dockerfile, self.cache.as_deref())?;
+        let bytes = read_up_to(&self.dockerfile, MAX_TEXT).map_err(|error| wrong(&name, error.to_string()));
+        let file = bytes.and_then(|bytes| self.parse(&bytes).map_err(|fault| vec![fault.at(&name)]));
+        // A wrong context explains a missing Dockerfile in it.
+        let file = if self.context.is_dir() { file? } else { return Err(not_a_folder(&self.context)) };
+        let (names, mut contents, layouts) = self.contexts()?;
+        let file = names.replace_stages(file);
         let times = self.times()?;
-        let images = self.images()?;
-        let earlier = match &self.change {
-            Change::Since(revision) => since::read(&self.context, revision).map_err(|error| wrong("--since", error))?,
-            Change::None | Change::Files(_) => Earlier::new(),
-        };
-        let old_contents = earlier.values().flatten().map(|bytes| (digest_of(bytes), bytes.as_slice()));
-        let contents = AllContents { disk: &disk, earlier: old_contents.collect() };
-        let fail = |fault: Fault| vec![explain(fault, &disk).at(&name)];
-        let now = Sources {
-            file: &file,
-            options: &self.options,
-            context: &disk.context,
-            contents: &contents,
-            bases: &images,
-        };
-
-        let mut notes = Vec::new();
-        let mut sent = 0;
-        let outlook = match &self.change {
-            Change::None => {
-                let built = change::plan(&now).map_err(|failure| fail(failure.fault))?;
-                Outlook { built, fates: Vec::new() }
-            }
-            Change::Files(paths) => {
-                let changed = self.changed(paths, &disk, &mut notes)?;
-                let after = disk.context.with(changed);
-                sent = self.sent(&disk.context, &after);
-                let after = Sources { context: &after, ..now };
-                change::compare(&now, &after, self.kept).map_err(|failure| fail(failure.fault))?
-            }
-            Change::Since(_) => {
-                let own = self.path_in_context(&self.dockerfile);
-                let old_file: Option<Dockerfile> = match own.and_then(|path| earlier.get(&path)) {
-                    Some(Some(old)) => Some(parse(&String::from_utf8_lossy(old))?),
-                    Some(None) | None => None,
-                };
-                if earlier.contains_key(".dockerignore") {
-                    notes
-                        .push("Note: .dockerignore changed, and its present rules are used for both builds".to_owned());
-                }
-                let sent_files = earlier.iter().filter(|(path, _)| disk.ignore.rule_for(path).is_none());
-                let old =
-                    sent_files.map(|(path, bytes)| (path.clone(), bytes.as_ref().map(|bytes| old(path, bytes, &disk))));
-                let before = disk.context.with(old.collect());
-                sent = self.sent(&before, &disk.context);
-                let before = Sources { file: old_file.as_ref().unwrap_or(&file), context: &before, ..now };
-                change::compare(&before, &now, self.kept).map_err(|failure| fail(failure.fault))?
-            }
-        };
-        let Outlook { built, fates } = &outlook;
-        let is_change = !matches!(self.change, Change::None);
-        if is_change && notes.is_empty() && fates.iter().all(|fate| *fate == Fate::Cached) {
-            notes.push("No step uses what changed".to_owned());
+        let mut notes = Notes::default();
+        let images = self.images(&file, &layouts, &mut notes)?;
+        let contexts = contents.disks.iter().map(|disk| disk.context.clone()).collect();
+        let mut after = Inputs { file, options: self.options.clone(), contexts, names: &names, images: &images };
+        let mut before = after.clone();
+        (before.options.no_cache, before.options.no_cache_stages) = Default::default();
+        match &self.change {
+            Change::None => {}
+            Change::Files(paths) => self.edit(paths, &contents.disks, &mut after, &mut notes)?,
+            Change::Since(revision) => self.turn_back(revision, &mut contents, &mut before, &mut notes)?,
         }
-        let unknown = unknown_bases(built, &images);
-        notes.extend(unknown.iter().map(|name| format!("Base image {name}: size and config unknown (--image FILE)")));
-        notes.extend(built.warnings.iter().cloned());
-        let tree = disk.context.tree();
+        for (name, value) in &self.changed_arguments {
+            let other = || format!("{}new-value", self.options.argument(name).unwrap_or_default());
+            after.options.arguments.push((name.clone(), value.clone().unwrap_or_else(other)));
+            notes.argument(name, &after.file);
+        }
+
+        let is_change = !matches!(self.change, Change::None) || !self.changed_arguments.is_empty();
+        let outlook = match is_change {
+            true => change::compare(&before.sources(&contents), &after.sources(&contents), self.kept),
+            false => change::plan(&after.sources(&contents)).map(Outlook::of),
+        };
+        let outlook = outlook.map_err(|failure| vec![explain(failure.fault, &contents.disks[0]).at(&name)])?;
+        if is_change {
+            notes.of_change(&outlook, self.pulls);
+        }
+        if matches!(self.change, Change::Since(_)) && self.changed_arguments.is_empty() {
+            notes.same_arguments(&self.options);
+        }
+        notes.of_bases(&outlook.built, &after);
+        let Outlook { built, fates, .. } = &outlook;
+        let tree = after.contexts[0].tree();
+        let is_rebuilt = fates.iter().any(|fate| *fate != Fate::Cached);
+        let builder = self.options.builder;
         let report = Report {
-            stages: &file.stages,
-            builder: self.options.builder,
+            stages: &after.file.stages,
+            builder,
             built,
             fates: is_change.then_some(fates),
-            times: times.as_ref(),
-            assumed: self.assumed,
+            clock: Clock::new(&built.steps, &after.file.stages, builder, times.as_ref(), self.assumed),
             context: (tree.values().filter(|entry| !entry.is_folder()).count(), size(&tree)),
-            sent,
-            notes,
+            sent: before.contexts.iter().zip(&after.contexts).map(|(old, new)| self.sent(old, new)).sum(),
+            is_sure: is_rebuilt || !notes.has_doubts,
+            unknown_files: notes.unknown_files,
+            notes: notes.lines.into_iter().chain(built.warnings.iter().cloned()).collect(),
         };
         Ok(Answer { text: report.text(), json: report.json() })
     }
 
-    fn times(&self) -> Result<Option<Times>, Vec<InputError>> {
-        let Some(path) = &self.times else { return Ok(None) };
-        let parsed = Times::parse(&read_text(path)?);
-        parsed.map(Some).map_err(|message| wrong(&path.display().to_string(), message))
+    fn dialect(&self) -> Dialect {
+        (self.options.builder, self.options.release)
     }
 
-    fn images(&self) -> Result<Images, Vec<InputError>> {
+    fn parse(&self, bytes: &[u8]) -> Result<Dockerfile, Fault> {
+        check_text(bytes.len()).map_err(|message| Fault::new(0, message))?;
+        let name = self.dockerfile.strip_prefix(&self.context).unwrap_or(&self.dockerfile);
+        // Docker accepts any bytes, for example in comments. Zeros indicate UTF-16.
+        if bytes.contains(&0) && std::str::from_utf8(bytes).is_err() {
+            return Err(Fault::new(0, "is not UTF-8 text"));
+        }
+        parse_named(&String::from_utf8_lossy(bytes), &name.to_string_lossy(), self.dialect())
+    }
+
+    /// The Dockerfile whose own `.dockerignore` applies to the context with this index.
+    fn owner(&self, index: usize, folder: &Path) -> PathBuf {
+        if index == 0 { self.dockerfile.clone() } else { folder.join("") }
+    }
+
+    /// Reads all contexts. Also returns the OCI layouts among them, as arguments of `--image`.
+    fn contexts(&self) -> Result<(Names, AllContents, Vec<String>), Errors> {
+        let (mut names, mut folders, mut layouts) = (Names::default(), vec![self.context.as_path()], Vec::new());
+        for (name, value) in &self.named_contexts {
+            let named = match value.split_once("://") {
+                Some(("docker-image", image)) => Named::Image(image.to_owned()),
+                Some(("oci-layout", place)) => {
+                    let place = place.split('@').next().unwrap_or(place);
+                    let (folder, tag) = place.rsplit_once(':').unwrap_or((place, "latest"));
+                    let image = format!("{}:{tag}", name.split(':').next().unwrap_or(name));
+                    layouts.push(format!("{image}={folder}"));
+                    Named::Image(image)
+                }
+                Some(_) => Named::Image(value.clone()),
+                None if value.starts_with("git@") => Named::Image(value.clone()),
+                None => {
+                    folders.push(Path::new(value));
+                    Named::Folder(folders.len() - 1)
+                }
+            };
+            names.0.insert(normal(name), named);
+        }
+        let read = |(index, folder): (usize, &Path)| {
+            disk::read_for(folder, &self.owner(index, folder), self.cache.as_deref(), self.dialect())
+        };
+        let disks = folders.into_iter().enumerate().map(read).collect::<Result<_, _>>()?;
+        Ok((names, AllContents { disks, earlier: SortedMap::new() }, layouts))
+    }
+
+    fn times(&self) -> Result<Option<Times>, Errors> {
+        let Some(path) = &self.times else { return Ok(None) };
+        let name = path.display().to_string();
+        let bytes = read_up_to(path, MAX_LOG).map_err(|error| wrong(&name, error.to_string()))?;
+        if bytes.len() > MAX_LOG {
+            return Err(wrong(&name, format!("the file is too large; the limit is {} MiB", MAX_LOG >> 20)));
+        }
+        Times::parse(&String::from_utf8_lossy(&bytes)).map(Some).map_err(|message| wrong(&name, message))
+    }
+
+    fn images(&self, file: &Dockerfile, layouts: &[String], notes: &mut Notes) -> Result<Images, Errors> {
+        // The build reports the errors of the plan.
+        let of_stages = Plan::new(file, &self.options).map(|plan| plan.platforms).unwrap_or_default();
+        let platforms: SortedSet<&String> = of_stages.iter().chain([&self.options.platform]).collect();
+        let platforms: Vec<Platform> = platforms.into_iter().filter_map(|text| Platform::parse(text).ok()).collect();
         let mut images = Images::default();
-        for argument in &self.images {
+        for argument in self.images.iter().chain(layouts) {
             // A file may have a `=` in its name.
             let (name, path) = match argument.split_once('=') {
-                Some((name, path)) if !Path::new(argument).exists() => (Some(name), path),
+                Some((name, path)) if !Path::new(argument).exists() => (Some(normal(name)), path),
                 _ => (None, argument.as_str()),
             };
             let mut loaded =
-                image_file::read(Path::new(path), &self.options.platform).map_err(|message| wrong(path, message))?;
+                image_file::read_for(Path::new(path), &platforms).map_err(|message| wrong(path, message))?;
             if let Some(name) = name {
-                loaded.iter_mut().for_each(|image| image.names = vec![normal(name)]);
+                let is_meant = |it: &Loaded| it.names.contains(&name) || name.rsplit(':').next() == Some(&it.tag);
+                if loaded.iter().any(is_meant) {
+                    loaded.retain(is_meant);
+                } else if loaded.iter().skip(1).any(|other| other.platform == loaded[0].platform) {
+                    notes.lines.push(format!("Note: {path} has several images, and the first is used as {name}"));
+                }
+                loaded.iter_mut().for_each(|image| image.names = vec![name.clone()]);
             } else if loaded.iter().all(|image| image.names.is_empty()) {
                 return Err(wrong(path, "has no image with a name (--image NAME=FILE gives it one)"));
             }
@@ -177,53 +220,101 @@ impl Question {
         Ok(images)
     }
 
-    /// The path below the context. `None` if the file is elsewhere.
-    fn path_in_context(&self, path: &Path) -> Option<String> {
-        let root = std::fs::canonicalize(&self.context).ok()?;
-        // The last name may be a link, which is not followed.
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let folder = std::fs::canonicalize(folder).ok()?;
-        let inside = folder.join(path.file_name()?);
-        Some(inside.strip_prefix(root).ok()?.to_str()?.to_owned())
-    }
-
-    /// The files that get another content.
-    fn changed(&self, paths: &[String], disk: &OnDisk, notes: &mut Vec<String>) -> Result<Changes, Vec<InputError>> {
-        let tree = disk.context.tree();
-        let own = self.path_in_context(&self.dockerfile);
-        let mut changed = SortedMap::new();
-        for given in paths {
-            let below = clean(given);
-            // Paths may be relative to the context or to the present folder.
-            let path = if tree.contains_key(&below) || self.context.join(&below).exists() {
-                below
-            } else {
-                self.path_in_context(Path::new(given)).unwrap_or(below)
-            };
-            let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
-            let is_inside = |name: &&String| **name == path || name.starts_with(&prefix);
-            let files: Vec<&String> = tree.keys().filter(is_inside).collect();
-            if let Some(rule) = disk.ignore.rule_for(&path).filter(|_| files.is_empty()) {
-                notes.push(format!("{path} is left out by .dockerignore (\"{rule}\"): no step uses it"));
-                continue;
+    /// Applies `--change`.
+    fn edit(&self, given: &[String], disks: &[OnDisk], after: &mut Inputs, notes: &mut Notes) -> Result<(), Errors> {
+        let disks: Vec<&OnDisk> = disks.iter().collect();
+        let rules = disk::ignore_files(&self.context, &self.dockerfile, self.options.builder);
+        let special = rules.iter().map(|path| (path, "rules")).chain([(&self.dockerfile, "instructions")]);
+        let special: Vec<(Option<PathBuf>, &str)> = special.map(|(path, kind)| (edits::absolute(path), kind)).collect();
+        let mut paths = vec![Vec::new(); disks.len()];
+        for given in given {
+            let found = edits::locate(given, &disks);
+            // The Dockerfile may be outside the context.
+            let inside = found.as_ref().map(|(index, path)| disks[*index].root.join(path));
+            let inside = inside.filter(|path| path.exists() || !Path::new(given).exists());
+            let place = edits::absolute(inside.as_deref().unwrap_or(Path::new(given)));
+            let kind = special.iter().find(|(path, _)| *path == place).map(|(_, kind)| kind);
+            if let Some(kind) = kind {
+                notes.doubt(format!(
+                    "Note: {given} counts as a changed file, and its {kind} as unchanged (see --since)"
+                ));
             }
-            if files.is_empty() {
-                let error = InputError::new("--change", None, "", format!("{given} is not in the build context"));
-                return Err(vec![error.suggesting(&path, tree.keys().map(String::as_str))]);
-            }
-            if own.as_ref() == Some(&path) {
-                notes.push(format!("Note: {path} counts as a changed file, and its instructions as unchanged"));
-            }
-            for name in files {
-                if let Node::File { size, content } = tree[name].node {
-                    let content = combine([content, digest_texts(["changed"])]);
-                    let entry = Entry { node: Node::File { size, content }, ..tree[name].clone() };
-                    let sum = begin_sum(name, &entry, "").chain_update(content.to_string()).finalize().into();
-                    changed.insert(name.clone(), Some((entry, sum)));
+            match found {
+                Some((index, path)) if kind.is_none() || inside.is_some() => paths[index].push(path),
+                None if kind.is_none() => {
+                    return Err(wrong("--change", format!("{given} is not in the build context")));
                 }
+                Some(_) | None => {}
             }
         }
-        Ok(changed)
+        for (index, paths) in paths.iter().enumerate().filter(|(_, paths)| !paths.is_empty()) {
+            let edited = edits::edited(disks[index], paths, &mut notes.lines);
+            after.contexts[index] = edited.map_err(|message| wrong("--change", message))?;
+        }
+        Ok(())
+    }
+
+    /// Applies `--since`: gives `before` the Dockerfile, the rules and the files of the revision.
+    fn turn_back(
+        &self,
+        name: &str,
+        contents: &mut AllContents,
+        before: &mut Inputs,
+        notes: &mut Notes,
+    ) -> Result<(), Errors> {
+        let failed = |message: String| wrong("--since", message);
+        let revision = Revision::find(&self.context, name).map_err(failed)?;
+        let shown = self.dockerfile.display();
+        let old = match revision.file(&self.dockerfile).map_err(failed)? {
+            Past::Content(bytes) => {
+                self.parse(&bytes).map_err(|fault| format!("was invalid in {name} ({})", fault.message))
+            }
+            Past::Absent => Err(format!("did not exist in {name}")),
+            Past::Unknown => {
+                notes.untracked(&self.dockerfile);
+                Ok(before.file.clone())
+            }
+        };
+        before.file = before.names.replace_stages(old.unwrap_or_else(|reason| {
+            notes.lines.push(format!("Note: {shown} {reason}, so nothing is cached"));
+            notes.has_no_earlier_build = true;
+            self.parse(b"FROM scratch").expect("the Dockerfile is valid")
+        }));
+        for index in 0..before.contexts.len() {
+            let disk = &contents.disks[index];
+            let rules = self.earlier_rules(&revision, name, index, &disk.root, notes)?;
+            let other = (rules != disk.ignore).then(|| disk.with_rules(rules)).transpose()?;
+            let listing = revision.listing(&disk.root).map_err(failed)?;
+            let earlier = since::earlier(other.as_ref().unwrap_or(disk), &listing).map_err(failed)?;
+            notes.doubts.push((disk.root.clone(), earlier.doubts));
+            before.contexts[index] = earlier.context;
+            contents.earlier.extend(earlier.contents);
+            contents.disks.extend(other);
+        }
+        Ok(())
+    }
+
+    fn earlier_rules(
+        &self,
+        revision: &Revision,
+        name: &str,
+        index: usize,
+        root: &Path,
+        notes: &mut Notes,
+    ) -> Result<Ignore, Errors> {
+        for path in disk::ignore_files(root, &self.owner(index, root), self.options.builder) {
+            let bytes = match revision.file(&path).map_err(|message| wrong("--since", message))? {
+                Past::Content(bytes) => bytes,
+                Past::Absent => continue,
+                Past::Unknown => {
+                    let Ok(bytes) = read_up_to(&path, MAX_TEXT) else { continue };
+                    notes.untracked(&path);
+                    bytes
+                }
+            };
+            return disk::rules(&format!("{} in {name}", path.display()), &bytes, self.dialect());
+        }
+        Ok(Ignore::default().of(self.dialect()))
     }
 
     /// The bytes that the client sends for the second build.
@@ -236,22 +327,14 @@ impl Question {
     }
 }
 
+fn not_a_folder(path: &Path) -> Errors {
+    let name = path.display().to_string();
+    let is_remote = name == "-" || name.contains("://") || name.starts_with("git@");
+    wrong(&name, if is_remote { "is not a folder (clone or unpack the context first)" } else { "is not a folder" })
+}
+
 fn size(tree: &Tree) -> u64 {
     tree.values().filter_map(Entry::size).sum()
-}
-
-/// A file as it was in an earlier revision. Git keeps no more of its mode than who may run it.
-fn old(path: &str, bytes: &[u8], disk: &OnDisk) -> (Entry, Sum) {
-    let mode = if let Found::Entry(entry) = disk.context.files.find(path) { entry.mode } else { 0o644 };
-    let entry = Entry { mode, ..Entry::file(bytes.len() as u64, digest_of(bytes)) };
-    let sum = begin_sum(path, &entry, "").chain_update(bytes).finalize().into();
-    (entry, sum)
-}
-
-fn read_text(path: &Path) -> Result<String, Vec<InputError>> {
-    let name = path.display().to_string();
-    let bytes = std::fs::read(path).map_err(|error| wrong(&name, error.to_string()))?;
-    String::from_utf8(bytes).map_err(|_| wrong(&name, "is not UTF-8 text"))
 }
 
 /// Says why a file of a `COPY` is missing.
@@ -262,17 +345,4 @@ fn explain(mut fault: Fault, disk: &OnDisk) -> Fault {
         None => fault.suggestion = nearest(path, disk.context.tree().keys().map(String::as_str)),
     }
     fault
-}
-
-/// The base images that no file describes.
-fn unknown_bases(built: &Built, images: &Images) -> Vec<String> {
-    let mut names: Vec<String> = Vec::new();
-    for step in built.steps.iter().filter(|step| step.kind == Kind::Base) {
-        let Some(Input::Source(name, _)) = step.inputs.first() else { continue };
-        let is_known = images.0.iter().any(|image| image.names.contains(&normal(name)));
-        if !is_known && !names.contains(name) {
-            names.push(name.clone());
-        }
-    }
-    names
 }

@@ -2,26 +2,29 @@
 
 use std::fmt::Write;
 
-use clustersim_base::{Digest, Duration};
+use clustersim_base::{Digest, Duration, SortedMap};
 use serde_json::{Value, json};
 
 use super::Builder;
+use super::advice::{Advice, Edit, advise};
 use super::change::{Fate, Reason, below};
+use super::clock::{Clock, Time};
 use super::dockerfile::Stage;
 use super::outcome::{Built, Kind, Step};
 use super::stages::title;
-use super::times::Times;
 
 /// What is shown of a build.
-pub struct Report<'a> {
+pub(super) struct Report<'a> {
     pub stages: &'a [Stage],
     pub builder: Builder,
     pub built: &'a Built,
     /// The fate of each step after a change. `None`: there is no change.
     pub fates: Option<&'a [Fate]>,
-    pub times: Option<&'a Times>,
-    /// The time of a `RUN` whose real time is unknown.
-    pub assumed: Duration,
+    pub clock: Clock<'a>,
+    /// False if no step is rebuilt, but a note names something that may rebuild one.
+    pub is_sure: bool,
+    /// The files that count as unchanged without proof.
+    pub unknown_files: Vec<String>,
     /// The files and bytes of the context.
     pub context: (usize, u64),
     /// The bytes that the client sends again after a change.
@@ -30,8 +33,8 @@ pub struct Report<'a> {
     pub notes: Vec<String>,
 }
 
-/// A time, and whether all of it was measured.
-type Time = (Duration, bool);
+/// The number of steps that one sentence names. The JSON has all.
+const MAX_PLACES: usize = 12;
 
 impl Report<'_> {
     /// The name of a step: `step 5 of 8`, `step 2 of 3 of stage build`.
@@ -50,35 +53,26 @@ impl Report<'_> {
         if self.stages[index].name.is_empty() { name } else { format!("stage {name}") }
     }
 
-    fn time(&self, step: &Step) -> Time {
-        match self.times.and_then(|times| times.of(&step.text)) {
-            Some(time) => (time, true),
-            None if step.kind == Kind::Run => (self.assumed, false),
-            None => (Duration::ZERO, true),
-        }
-    }
-
-    fn total(&self, steps: impl Iterator<Item = usize>) -> Time {
-        let times = steps.map(|at| self.time(&self.built.steps[at]));
-        times.fold((Duration::ZERO, true), |(sum, all), (time, known)| (sum + time, all && known))
+    /// `step 3 of 4 of stage web or step 2 of 2 of stage api`.
+    fn places(&self, steps: &[usize]) -> String {
+        let name = |(index, at): (usize, &usize)| if index < MAX_PLACES { self.place(*at) } else { String::new() };
+        listed(&steps.iter().enumerate().map(name).collect::<Vec<_>>(), MAX_PLACES, "or")
     }
 
     fn reason(&self, reason: &Reason) -> String {
         match reason {
-            Reason::Files(files) => match files.as_slice() {
-                [file] => format!("{file} changed"),
-                [a, b] => format!("{a} and {b} changed"),
-                [a, b, rest @ ..] => format!("{a}, {b} and {} more changed", rest.len()),
-                [] => "files changed".to_owned(),
-            },
+            Reason::Files(files) => format!("{} changed", listed(files, 2, "and")),
             Reason::Instruction => "the instruction changed".to_owned(),
             Reason::Variable(name) => format!("{name} changed"),
             Reason::Base(name) => format!("{name} changed"),
+            Reason::OtherBase(name) => format!("the base image changed from {name}"),
+            Reason::Earlier => "an instruction before it changed or was removed".to_owned(),
+            Reason::NoCache => "the cache is turned off".to_owned(),
             Reason::After(step) => format!("after {}", self.place(*step)),
-            Reason::Stage(Some(step)) => {
+            Reason::Stage(step) => {
                 format!("files of {} changed", self.stage(self.built.steps[*step].stage))
             }
-            Reason::Stage(None) => "files of another image changed".to_owned(),
+            Reason::Outside(path) => format!("/{path} of another image or context changed"),
             Reason::NotExported => "its result is not in the registry's cache".to_owned(),
         }
     }
@@ -95,7 +89,10 @@ impl Report<'_> {
             None => ("", String::new()),
             Some(Fate::Cached) => ("cached", String::new()),
             Some(Fate::Rebuilt(reasons)) => ("rebuilt", self.reasons(reasons)),
-            Some(Fate::OnlyIf(step)) => ("if changed", format!("only if the output of {} changes", self.place(*step))),
+            Some(Fate::Reused(twin)) => ("cached", format!("{} of this build makes it", self.place(*twin))),
+            Some(Fate::OnlyIf(steps)) => {
+                ("if changed", format!("only if the output of {} changes", self.places(steps)))
+            }
         }
     }
 
@@ -139,33 +136,42 @@ impl Report<'_> {
 
     /// The answer in some lines, then all steps.
     fn change(&self, fates: &[Fate], text: &mut String) {
-        let is_rebuilt = |at: &usize| matches!(fates[*at], Fate::Rebuilt(_));
+        let is_rebuilt = |at: usize| matches!(fates[at], Fate::Rebuilt(_));
         let follows = |at: usize| match &fates[at] {
             Fate::Rebuilt(reasons) => reasons.iter().all(|reason| matches!(reason, Reason::After(_))),
-            Fate::Cached | Fate::OnlyIf(_) => true,
+            Fate::Cached | Fate::Reused(_) | Fate::OnlyIf(_) => true,
         };
-        let rebuilt: Vec<usize> = (0..fates.len()).filter(is_rebuilt).collect();
+        let rebuilt: Vec<usize> = (0..fates.len()).filter(|at| is_rebuilt(*at)).collect();
+        let mut slow_stages = 0;
         for of_stage in rebuilt.chunk_by(|a, b| self.built.steps[*a].stage == self.built.steps[*b].stage) {
             let at = of_stage.iter().copied().find(|at| !follows(*at)).unwrap_or(of_stage[0]);
-            let name = short(&self.built.steps[at].text, 60);
-            let time = with_time(self.total(of_stage.iter().copied()));
-            let (_, reason) = self.fate(at);
-            let _ = writeln!(text, "Rebuilt from {}, {name} ({reason}){time}", self.place(at));
+            let time = self.clock.sum(of_stage.iter().copied());
+            slow_stages += usize::from(time.0 > Duration::ZERO);
+            let (name, (_, reason)) = (short(&self.built.steps[at].text, 60), self.fate(at));
+            let _ = writeln!(text, "Rebuilt from {}, {name} ({reason}){}", self.place(at), with_time(time));
         }
-        let mut origins: Vec<usize> = Vec::new();
+        let mut groups: SortedMap<&[usize], Vec<usize>> = SortedMap::new();
         for (at, fate) in fates.iter().enumerate() {
-            let Fate::OnlyIf(origin) = fate else { continue };
-            if origins.contains(origin) {
-                continue;
+            if let Fate::OnlyIf(origins) = fate {
+                groups.entry(origins).or_default().push(at);
             }
-            origins.push(*origin);
-            let time = with_time(self.total((0..fates.len()).filter(|other| fates[*other] == *fate)));
-            let (place, name) = (self.place(at), short(&self.built.steps[at].text, 60));
-            let _ = writeln!(text, "Only if the output of {} changes: {place}, {name}{time}", self.place(*origin));
         }
-        if rebuilt.is_empty() && origins.is_empty() {
-            let _ = writeln!(text, "Nothing is rebuilt");
+        let ordered: SortedMap<usize, _> = groups.iter().map(|group| (group.1[0], group)).collect();
+        for (at, (origins, steps)) in ordered {
+            let time = with_time(self.clock.sum(steps.iter().copied()));
+            let (place, name) = (self.place(at), short(&self.built.steps[at].text, 60));
+            let _ = writeln!(text, "Only if the output of {} changes: {place}, {name}{time}", self.places(origins));
+        }
+        if rebuilt.is_empty() && groups.is_empty() {
+            let _ = writeln!(
+                text,
+                "{}",
+                if self.is_sure { "Nothing is rebuilt" } else { "No known change rebuilds a step" }
+            );
         } else {
+            if slow_stages > 1 {
+                let _ = writeln!(text, "Time: {}", self.overlapped(self.clock.elapsed(&is_rebuilt), &rebuilt));
+            }
             let push = at_least(self.pushed(fates));
             let _ = writeln!(text, "Upload: {} to the builder; new layers to a registry: {push}", bytes(self.sent));
         }
@@ -174,18 +180,75 @@ impl Report<'_> {
         self.steps(text);
     }
 
+    /// The time that these steps take, with a hint if it is less than their sum.
+    fn overlapped(&self, time: Time, steps: &[usize]) -> String {
+        let overlaps = self.clock.sum(steps.iter().copied()).0 > time.0;
+        format!("{}{}", shown_time(time), if overlaps { "; stages run at the same time" } else { "" })
+    }
+
     fn notes(&self, text: &mut String) {
         for note in &self.notes {
             let _ = writeln!(text, "{note}");
         }
+        for advice in self.advice() {
+            let _ = writeln!(text, "Tip: {advice}");
+        }
+    }
+
+    fn advice(&self) -> Vec<String> {
+        let quoted = |at: usize| format!("\"{}\"", short(&self.built.steps[at].text, 40));
+        let sentence = |Advice { edit, keeps }: Advice| {
+            let kept = listed(&keeps.iter().map(|at| quoted(*at)).collect::<Vec<_>>(), 2, "and");
+            let time = with_time(self.clock.sum(keeps.iter().copied()));
+            let effect = match self.fates {
+                _ if keeps.is_empty() => String::new(),
+                Some(_) => format!(" That keeps {kept} cached{time}"),
+                None => format!(" That keeps {kept} cached more often{time}"),
+            };
+            let last = keeps.last().map(|at| format!("line {}", self.built.steps[*at].line)).unwrap_or_default();
+            let edit = match edit {
+                Edit::Ignore(paths) => {
+                    let is_git = paths.iter().any(|path| path.rsplit('/').next() == Some(".git"));
+                    let why = if is_git { " Each commit changes .git." } else { "" };
+                    format!(
+                        "add {} to .dockerignore, unless the build or the image needs it.{why}",
+                        listed(&paths, 5, "and")
+                    )
+                }
+                Edit::MoveCopy { copy, first, split } => {
+                    let moved = match split {
+                        true => {
+                            format!("split {last} after the installation, and move {} between the parts", quoted(copy))
+                        }
+                        false => format!("move {} below {last}", quoted(copy)),
+                    };
+                    match first.as_slice() {
+                        [] => format!("{moved}, unless the commands before it need its files."),
+                        _ => format!(
+                            "{moved}. Copy only {} first, unless the installation needs more.",
+                            listed(&first, 5, "and")
+                        ),
+                    }
+                }
+                Edit::MoveVariables(names) => {
+                    format!("declare {} below {last}, unless the commands before it read it.", listed(&names, 5, "and"))
+                }
+            };
+            edit + &effect
+        };
+        advise(&self.built.steps, self.fates, &self.clock).into_iter().map(sentence).collect()
     }
 
     fn plan(&self, text: &mut String) {
         self.steps(text);
         let (files, size) = self.context;
         let _ = writeln!(text, "\nContext: {files} files, {}", bytes(size));
-        let time = self.total(0..self.built.steps.len());
-        let _ = writeln!(text, "Time without a cache: {}", shown_time(time));
+        let time = self.overlapped(self.clock.whole(), &Vec::from_iter(0..self.built.steps.len()));
+        let around = match self.clock.around {
+            Duration::ZERO => String::new(),
+            around => format!("; {} are for loading and exporting", shown_time((around, true))),
+        };
+        let _ = writeln!(text, "Time without a cache: {time}{around}");
         let Some(image) = &self.built.image else { return };
         let layers = image.files.layers.len();
         let count = if image.unknown_base.is_some() { "at least " } else { "" };
@@ -212,7 +275,7 @@ impl Report<'_> {
                 (Kind::Base | Kind::Metadata, _) | (_, None) => String::new(),
                 (_, Some(layer)) => layer.size().map_or_else(|| "size unknown".to_owned(), bytes),
             };
-            let time = match self.time(step) {
+            let time = match self.clock.of(at) {
                 (Duration::ZERO, _) => String::new(),
                 time => shown_time(time),
             };
@@ -227,7 +290,7 @@ impl Report<'_> {
 
     pub fn json(&self) -> Value {
         let step = |(at, step): (usize, &Step)| {
-            let (time, measured) = self.time(step);
+            let (time, measured) = self.clock.of(at);
             let mut value = json!({
                 "stage": title(self.stages, step.stage),
                 "number": step.number,
@@ -240,8 +303,13 @@ impl Report<'_> {
             });
             let Some(fates) = self.fates else { return value };
             let (status, files) = match &fates[at] {
-                Fate::Cached => ("cached", Vec::new()),
-                Fate::OnlyIf(_) => ("onlyIfOutputChanges", Vec::new()),
+                Fate::Cached | Fate::Reused(_) => ("cached", Vec::new()),
+                Fate::OnlyIf(origins) => {
+                    let steps = origins.iter().map(|at| &self.built.steps[*at]);
+                    let origin = |step: &Step| json!({"stage": title(self.stages, step.stage), "number": step.number});
+                    value["outputsOf"] = steps.map(origin).collect();
+                    ("onlyIfOutputChanges", Vec::new())
+                }
                 Fate::Rebuilt(reasons) => {
                     let files = reasons.iter().find_map(|reason| match reason {
                         Reason::Files(files) => Some(files.clone()),
@@ -276,22 +344,34 @@ impl Report<'_> {
             "steps": steps,
             "image": image,
             "notes": self.notes,
+            "tips": self.advice(),
+            "seconds": self.clock.whole().0.as_secs_f64(),
+            "secondsAssumed": !self.clock.whole().1,
         });
         if let Some(fates) = self.fates {
-            let rebuilt = (0..fates.len()).filter(|at| matches!(fates[*at], Fate::Rebuilt(_)));
-            let maybe = (0..fates.len()).filter(|at| matches!(fates[*at], Fate::OnlyIf(_)));
-            let (time, measured) = self.total(rebuilt);
+            let (time, measured) = self.clock.elapsed(&|at| matches!(fates[at], Fate::Rebuilt(_)));
+            let (longest, _) = self.clock.elapsed(&|at| fates[at] != Fate::Cached);
             let (pushed, complete) = self.pushed(fates);
             value["change"] = json!({
                 "seconds": time.as_secs_f64(),
                 "secondsAssumed": !measured,
-                "secondsIfOutputsChange": self.total(maybe).0.as_secs_f64(),
+                "secondsIfOutputsChange": longest.saturating_sub(time).as_secs_f64(),
+                "unknownFiles": self.unknown_files,
                 "bytesToBuilder": self.sent,
                 "bytesToRegistry": pushed,
                 "bytesToRegistryComplete": complete,
             });
         }
         value
+    }
+}
+
+/// `a`, `a and b`, `a, b and c`, or with more than `most` items `a, b and 3 more`.
+pub(super) fn listed(items: &[String], most: usize, word: &str) -> String {
+    match items {
+        _ if items.len() > most => format!("{} {word} {} more", items[..most].join(", "), items.len() - most),
+        [first @ .., last] if !first.is_empty() => format!("{} {word} {last}", first.join(", ")),
+        _ => items.concat(),
     }
 }
 

@@ -1,15 +1,17 @@
 //! Builds one Dockerfile repeatedly with one cache. Files are known only by path and size.
 
-use clustersim_base::{Digest, Duration, SortedMap};
+use clustersim_base::{Duration, SortedMap};
 
 use super::change::{self, Kept, NotRun};
+use super::clock::Clock;
 use super::context::{Context, Sum};
 use super::dockerfile::{Dockerfile, Fault};
-use super::files::{Contents, Entry, clean, digest_texts};
+use super::files::{Entry, clean, digest_texts};
 use super::image_file::Images;
 use super::outcome::Built;
 use super::report::Report;
 use super::runner::Sources;
+use super::texts::NoContents;
 use super::{Options, buildkit};
 
 /// The files of a context by path: the size, and a text that stands for the content. The path of a
@@ -21,14 +23,6 @@ pub type Sketch = SortedMap<String, (u64, String)>;
 pub struct Series {
     cache: buildkit::Cache,
     last: Option<(Context, Options)>,
-}
-
-struct NoContents;
-
-impl Contents for NoContents {
-    fn bytes(&self, _: Digest) -> Option<Vec<u8>> {
-        None
-    }
 }
 
 impl Series {
@@ -50,8 +44,9 @@ impl Series {
                 builder: options.builder,
                 built: &outlook.built,
                 fates: Some(&outlook.fates),
-                times: None,
-                assumed: Duration::ZERO,
+                clock: Clock::new(&outlook.built.steps, &file.stages, options.builder, None, Duration::ZERO),
+                is_sure: true,
+                unknown_files: Vec::new(),
                 context: (0, 0),
                 sent: 0,
                 notes: Vec::new(),

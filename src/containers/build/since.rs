@@ -1,72 +1,141 @@
-//! The files of a build context at an earlier revision of its Git repository.
+//! A build context as it was at an earlier revision of its Git repository.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::io::Read;
 
-use clustersim_base::SortedMap;
+use clustersim_base::{Digest, SortedMap, SortedSet};
 
-/// The earlier content of each file that differs from today's, by its path in the folder. `None`:
-/// the file did not exist.
-pub type Earlier = SortedMap<String, Option<Vec<u8>>>;
+use super::context::{Context, Sum, altered, with_sum};
+use super::disk::{OnDisk, digests};
+use super::files::{Entry, Node, folders_above, join};
+use super::git::{Listing, Mode};
+use super::limits::MAX_PATH;
 
-/// Asks Git for all files below `root` that changed since a revision, with uncommitted and new
-/// ones. Files that `.gitignore` names count as unchanged.
-pub fn read(root: &Path, revision: &str) -> Result<Earlier, String> {
-    let resolve = ["rev-parse", "--verify", "--quiet", "--end-of-options", &format!("{revision}^{{commit}}")];
-    let commit = String::from_utf8_lossy(&git(root, &resolve).map_err(|error| match error.as_str() {
-        "" => format!("\"{revision}\" is not a revision of the repository"),
-        _ => error,
-    })?)
-    .trim()
-    .to_owned();
-    let changed = git(root, &["diff", "--name-only", "--no-renames", "--relative", "-z", &commit, "--", "."])?;
-    let new = git(root, &["ls-files", "--others", "--exclude-standard", "-z"])?;
-    let names = changed.split(|byte| *byte == 0).chain(new.split(|byte| *byte == 0));
-    let names: Vec<String> =
-        names.filter(|name| !name.is_empty()).map(|name| String::from_utf8_lossy(name).into_owned()).collect();
-    contents(root, &commit, &names)
+/// The bytes of earlier files that are kept in memory, for `ADD` to unpack.
+const MAX_KEPT: u64 = 64 << 20;
+
+type Files = SortedMap<String, (Entry, Sum)>;
+
+/// Why Git can't tell whether a file has changed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Doubt {
+    /// Git ignores it, or it is an empty folder.
+    Untracked,
+    /// It is a part of `.git`.
+    Repository,
+    /// It has a mode that no checkout gave it.
+    Mode,
 }
 
-/// Runs Git, and returns its output. The error is what it printed.
-fn git(root: &Path, arguments: &[&str]) -> Result<Vec<u8>, String> {
-    let output = Command::new("git").arg("-C").arg(root).args(arguments).stdin(Stdio::null()).output();
-    let output = output.map_err(|error| format!("cannot run git: {error}"))?;
-    match output.status.success() {
-        true => Ok(output.stdout),
-        false => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+/// The paths that count as unchanged without proof, each with the file or folder to name.
+pub type Doubts = SortedMap<String, (Doubt, String)>;
+
+/// The earlier context.
+pub struct Earlier {
+    pub context: Context,
+    /// The contents of files that differ from today's.
+    pub contents: SortedMap<Digest, Vec<u8>>,
+    pub doubts: Doubts,
+}
+
+/// Turns the files on disk back into those of the revision. `disk` was read with the rules of the
+/// earlier `.dockerignore`.
+pub fn earlier(disk: &OnDisk, listing: &Listing) -> Result<Earlier, String> {
+    let mut files = disk.context.entries();
+    let mut doubts = SortedMap::new();
+    let old_folders: SortedSet<&str> = listing.tracked.keys().flat_map(|path| folders_above(path)).collect();
+    let new: SortedSet<&str> =
+        listing.suspects.iter().filter(|path| !listing.tracked.contains_key(*path)).map(String::as_str).collect();
+    let new_folders: SortedSet<&str> = new.iter().flat_map(|path| folders_above(path)).collect();
+    files.retain(|path, (entry, _)| {
+        if listing.tracked.contains_key(path) || (entry.is_folder() && old_folders.contains(path.as_str())) {
+            return true;
+        }
+        let chain = || [path.as_str()].into_iter().chain(folders_above(path));
+        if new_folders.contains(path.as_str()) || chain().any(|part| new.contains(part)) {
+            return false;
+        }
+        let is_untracked = |part: &&str| !old_folders.contains(*part) && !new_folders.contains(*part);
+        let named = chain().take_while(is_untracked).last().unwrap_or(path);
+        let doubt = if named.rsplit('/').next() == Some(".git") { Doubt::Repository } else { Doubt::Untracked };
+        // The file `.git` of a submodule or worktree only names the repository.
+        if doubt == Doubt::Untracked || named != path || entry.is_folder() {
+            doubts.insert(path.clone(), (doubt, named.to_owned()));
+        }
+        true
+    });
+
+    let usual = usual_mode(&files, listing);
+    let mut differing = Vec::new();
+    for (path, blob) in &listing.tracked {
+        let is_suspect = listing.suspects.contains(path);
+        let Some((entry, _)) = files.get(path) else {
+            let is_removed = is_suspect && !listing.sparse.contains(path) && disk.ignore.rule_for(path).is_none();
+            differing.extend(is_removed.then_some(path));
+            continue;
+        };
+        let is_file = matches!(entry.node, Node::File { .. });
+        let has_other_mode =
+            is_file && blob.mode != Mode::Link && is_executable(entry) != (blob.mode == Mode::Executable);
+        if is_suspect || (has_other_mode && !listing.ignores_modes) {
+            differing.push(path);
+        } else if has_other_mode || (is_file && entry.mode & !0o111 != usual) {
+            doubts.insert(path.clone(), (Doubt::Mode, path.clone()));
+        }
     }
-}
-
-/// Reads files of a commit with one process for all of them.
-fn contents(root: &Path, commit: &str, names: &[String]) -> Result<Earlier, String> {
-    let text = |error: std::io::Error| format!("git cat-file: {error}");
-    let mut command = Command::new("git");
-    command.arg("-C").arg(root).args(["cat-file", "--batch"]).stdin(Stdio::piped()).stdout(Stdio::piped());
-    let mut process = command.spawn().map_err(text)?;
-    let mut input = process.stdin.take().expect("the input is a pipe");
-    let mut output = BufReader::new(process.stdout.take().expect("the output is a pipe"));
-    let mut earlier = Earlier::new();
-    // The protocol has one name per line.
-    for name in names.iter().filter(|name| !name.contains('\n')) {
-        input.write_all(format!("{commit}:./{name}\n").as_bytes()).map_err(text)?;
-        input.flush().map_err(text)?;
-        let mut header = String::new();
-        output.read_line(&mut header).map_err(text)?;
-        let size = header.trim_end().rsplit(' ').next().and_then(|size| size.parse::<usize>().ok());
-        let content = match size {
-            None => None,
-            Some(size) => {
-                // The content ends with a line feed that is not part of it.
-                let mut bytes = vec![0; size + 1];
-                output.read_exact(&mut bytes).map_err(text)?;
-                bytes.truncate(size);
-                Some(bytes)
+    let (mut contents, mut room) = (SortedMap::new(), MAX_KEPT);
+    listing.read(&differing, &mut |path, size, content| {
+        let mut bytes = Vec::new();
+        let file = match listing.tracked[path].mode {
+            Mode::Link => {
+                content.take(MAX_PATH as u64).read_to_end(&mut bytes)?;
+                with_sum(path, Entry::link(String::from_utf8_lossy(&bytes).into_owned()), b"")
+            }
+            mode @ (Mode::Plain | Mode::Executable) => {
+                let mode = old_mode(files.get(path).map(|(entry, _)| entry), mode == Mode::Executable, usual);
+                let entry = Entry { mode, ..Entry::file(size, Digest::default()) };
+                if size <= room {
+                    room -= size;
+                    content.read_to_end(&mut bytes)?;
+                }
+                let (digest, sum) = digests(&mut bytes.as_slice().chain(content), path, &entry)?;
+                if bytes.len() as u64 == size {
+                    contents.insert(digest, bytes);
+                }
+                (Entry { node: Node::File { size, content: digest }, ..entry }, sum)
             }
         };
-        earlier.insert(name.clone(), content);
+        files.insert(path.to_owned(), file);
+        Ok(())
+    })?;
+    for path in &listing.bookkeeping {
+        let Some((entry, _)) = files.get(path).cloned() else { continue };
+        let path = if entry.is_folder() { join(path, "earlier") } else { path.clone() };
+        let file = altered(&path, &entry);
+        files.insert(path, file);
     }
-    drop(input);
-    process.wait().map_err(text)?;
-    Ok(earlier)
+    Ok(Earlier { context: Context::sent(files, &disk.ignore), contents, doubts })
+}
+
+fn is_executable(entry: &Entry) -> bool {
+    entry.mode & 0o100 != 0
+}
+
+/// The permissions that the user's umask gives to a checkout: those of most tracked files.
+fn usual_mode(files: &Files, listing: &Listing) -> u32 {
+    let mut counts: SortedMap<u32, usize> = SortedMap::new();
+    for (entry, _) in listing.tracked.keys().filter_map(|path| files.get(path)) {
+        if matches!(entry.node, Node::File { .. }) {
+            *counts.entry(entry.mode & !0o111).or_default() += 1;
+        }
+    }
+    counts.into_iter().max_by_key(|(mode, count)| (*count, *mode == 0o644)).map_or(0o644, |(mode, _)| mode)
+}
+
+/// The earlier mode of a file. Git only records whether it was executable.
+fn old_mode(today: Option<&Entry>, executable: bool, usual: u32) -> u32 {
+    match today.filter(|entry| matches!(entry.node, Node::File { .. })) {
+        Some(entry) if is_executable(entry) == executable => entry.mode,
+        _ if executable => usual | 0o100 | (usual & 0o444) >> 2,
+        _ => usual,
+    }
 }

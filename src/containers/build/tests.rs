@@ -1,7 +1,6 @@
 //! Questions of users about small contexts: what a change rebuilds, and why.
 
 use std::path::Path;
-use std::process::Command;
 
 use clustersim_base::Duration;
 
@@ -9,7 +8,7 @@ use super::change::Kept;
 use super::question::{Change, Question};
 use super::{Builder, Options};
 
-const TWO_STAGES: &str = "\
+pub(super) const TWO_STAGES: &str = "\
 FROM rust:1.95 AS build
 WORKDIR /src
 COPY Cargo.toml .
@@ -25,13 +24,13 @@ CMD [\"/app\"]
 ";
 
 /// A folder with files, as `NAME`, `TEXT`.
-fn context(files: &[(&str, &str)]) -> tempfile::TempDir {
+pub(super) fn context(files: &[(&str, &str)]) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a temporary folder");
     write(folder.path(), files);
     folder
 }
 
-fn write(folder: &Path, files: &[(&str, &str)]) {
+pub(super) fn write(folder: &Path, files: &[(&str, &str)]) {
     for (name, text) in files {
         let path = folder.join(name);
         std::fs::create_dir_all(path.parent().expect("the file is in a folder")).expect("the folder is writable");
@@ -39,12 +38,15 @@ fn write(folder: &Path, files: &[(&str, &str)]) {
     }
 }
 
-fn question(folder: &Path, change: Change) -> Question {
+pub(super) fn question(folder: &Path, change: Change) -> Question {
     Question {
         context: folder.to_owned(),
         dockerfile: folder.join("Dockerfile"),
         options: Options::default(),
+        named_contexts: Vec::new(),
         change,
+        changed_arguments: Vec::new(),
+        pulls: false,
         kept: Kept::Everything,
         images: Vec::new(),
         times: None,
@@ -53,12 +55,12 @@ fn question(folder: &Path, change: Change) -> Question {
     }
 }
 
-fn change(name: &str) -> Change {
+pub(super) fn change(name: &str) -> Change {
     Change::Files(vec![name.to_owned()])
 }
 
 /// The status of each step: `c`ached, `r`ebuilt, or `?` if that depends on an output.
-fn fates(question: &Question) -> String {
+pub(super) fn fates(question: &Question) -> String {
     let answer = question.answer().unwrap_or_else(|errors| panic!("{}", errors[0]));
     let steps = answer.json["steps"].as_array().expect("steps").clone();
     let letter = |status: &str| match status {
@@ -69,7 +71,7 @@ fn fates(question: &Question) -> String {
     steps.iter().map(|step| letter(step["status"].as_str().expect("a status"))).collect()
 }
 
-fn rust_project() -> tempfile::TempDir {
+pub(super) fn rust_project() -> tempfile::TempDir {
     context(&[
         ("Dockerfile", TWO_STAGES),
         (".dockerignore", "*.md\nDockerfile\n"),
@@ -171,30 +173,6 @@ fn stages_without_commands_are_known_exactly() {
 }
 
 #[test]
-fn changes_since_a_revision_are_compared() {
-    let folder = rust_project();
-    let git = |arguments: &[&str]| {
-        let identity = ["-c", "user.name=a", "-c", "user.email=a@example.com", "-c", "commit.gpgsign=false"];
-        let done = Command::new("git").arg("-C").arg(folder.path()).args(identity).args(arguments).output();
-        assert!(done.expect("git runs").status.success(), "{arguments:?}");
-    };
-    git(&["init", "--quiet"]);
-    git(&["add", "--all"]);
-    git(&["commit", "--quiet", "--message", "first"]);
-    let since = || question(folder.path(), Change::Since("HEAD".to_owned()));
-    assert_eq!(fates(&since()), "cccccccccc");
-    write(folder.path(), &[("src/new.rs", "")]);
-    assert_eq!(fates(&since()), "ccccrrc?c?");
-    write(folder.path(), &[("Dockerfile", &TWO_STAGES.replace("VERSION=1", "VERSION=2"))]);
-    git(&["add", "src"]);
-    git(&["commit", "--quiet", "--message", "second"]);
-    let text = since().answer().expect("the context is valid").text;
-    assert!(text.starts_with("Rebuilt from step 4 of 4 of stage-1, RUN /app --check (VERSION changed)"), "{text}");
-    let wrong = question(folder.path(), Change::Since("--all".to_owned())).answer().err().expect("no revision");
-    assert_eq!(wrong[0].to_string(), "--since: \"--all\" is not a revision of the repository");
-}
-
-#[test]
 fn errors_name_the_line_and_the_reason() {
     let error = |dockerfile: &str| {
         let folder = context(&[("Dockerfile", dockerfile), ("main.rs", ""), ("a.log", ""), (".dockerignore", "*.log")]);
@@ -212,64 +190,6 @@ fn errors_name_the_line_and_the_reason() {
     );
     let circle = "FROM a AS b\nCOPY --from=c / /\nFROM a AS c\nCOPY --from=b / /";
     assert_eq!(error(circle), ":4:1: circular dependency detected on stage: b");
-}
-
-proptest::proptest! {
-    /// No Dockerfile causes a panic, whatever its lines are.
-    #[test]
-    fn no_dockerfile_causes_a_panic(lines in proptest::collection::vec(line(), 0..12)) {
-        let folder = context(&[("Dockerfile", &lines.join("\n")), ("a", "1"), ("d/b", "2")]);
-        for builder in [Builder::BuildKit, Builder::Classic] {
-            let options = Options { builder, ..Options::default() };
-            let _ = Question { options, ..question(folder.path(), change("a")) }.answer();
-        }
-    }
-}
-
-fn line() -> impl proptest::strategy::Strategy<Value = String> {
-    use proptest::prelude::*;
-    let name = prop::sample::select(vec![
-        "FROM",
-        "FROM scratch",
-        "FROM a AS b",
-        "RUN",
-        "COPY",
-        "COPY --from=b",
-        "COPY --from=0",
-        "ADD",
-        "ENV",
-        "ARG",
-        "LABEL",
-        "EXPOSE",
-        "HEALTHCHECK CMD",
-        "WORKDIR",
-        "VOLUME",
-        "USER",
-        "SHELL",
-        "ONBUILD COPY",
-        "ONBUILD",
-        "CMD",
-        "# escape=",
-        "RUN --mount=",
-        "COPY --chmod=",
-        "",
-    ]);
-    let rest = prop_oneof![
-        prop::sample::select(vec![
-            "a /",
-            "a b d/",
-            ". .",
-            "* x/",
-            "a=$b c=${d:-e}",
-            "[\"a\", \"b\"]",
-            "<<EOF",
-            "80-90/udp",
-            "../a /"
-        ])
-        .prop_map(str::to_owned),
-        "[ -~\u{e9}]{0,20}",
-    ];
-    (name, rest).prop_map(|(name, rest)| format!("{name} {rest}"))
 }
 
 #[test]
@@ -306,4 +226,124 @@ fn the_classic_builder_does_not_rebuild_an_argument_before_the_first_stage() {
     let mut question = question(folder.path(), change("file"));
     question.options.builder = Builder::Classic;
     assert_eq!(fates(&question), "cccr");
+}
+
+pub(super) fn text(question: &Question) -> String {
+    question.answer().unwrap_or_else(|errors| panic!("{}", errors[0])).text
+}
+
+const PARALLEL: &str = "FROM n AS web\nCOPY version .\nRUN make\nRUN web\nFROM n AS api\nCOPY version .\nRUN api\n\
+                        RUN make\nFROM a\nCOPY --from=web /web /web\nCOPY --from=api /api /api\n";
+
+#[test]
+fn each_stage_that_matters_is_a_cause() {
+    let folder = context(&[("Dockerfile", PARALLEL), ("version", "1")]);
+    let mut question = question(folder.path(), change("version"));
+    let answer = text(&question);
+    assert!(
+        answer.ends_with("only if the output of step 4 of 4 of stage web or step 4 of 4 of stage api changes\n"),
+        "{answer}"
+    );
+    assert!(answer.contains("\nTime: 2 min (assumed); stages run at the same time\n"), "{answer}");
+    assert_eq!(answer, text(&question));
+    question.options.builder = Builder::Classic;
+    assert_eq!(fates(&question), "crrrccrrc??");
+    let answer = text(&question);
+    assert!(
+        answer.contains("step 2 of 11 of this build makes it") && answer.contains("\nTime: 4 min (assumed)\n"),
+        "{answer}"
+    );
+}
+
+#[test]
+fn times_agree_with_the_log() {
+    let log = "#2 [internal] load metadata for n\n#3 [internal] load metadata for a\n#2 DONE 1.0s\n#3 DONE 2.0s\n\
+               #4 [web 1/4] FROM docker.io/library/n:latest@sha256:0\n#4 DONE 4.0s\n\
+               #5 [web 3/4] RUN make\n#6 [api 3/4] RUN api\n#6 DONE 1.0s\n#7 [api 4/4] RUN make\n#5 DONE 10.0s\n\
+               #8 [web 4/4] RUN web\n#8 DONE 5.0s\n#7 DONE 30.0s\n#9 exporting to image\n#9 DONE 3.0s\n";
+    let folder = context(&[("Dockerfile", PARALLEL), ("version", "1"), ("log", log)]);
+    let ask = |change| {
+        let question = Question { times: Some(folder.path().join("log")), ..question(folder.path(), change) };
+        question.answer().expect("the context is valid").json
+    };
+    assert_eq!(ask(Change::None)["seconds"], 40.0);
+    assert_eq!(ask(change("version"))["change"]["seconds"], 31.0);
+}
+
+#[test]
+fn arguments_and_new_files_can_be_asked_about() {
+    let dockerfile = "FROM a\nARG REVISION\nLABEL r=$REVISION\nCOPY *.json .\nRUN npm ci\n";
+    let folder = context(&[("Dockerfile", dockerfile), ("package.json", "{}")]);
+    let argument = |name: &str| Question {
+        changed_arguments: vec![(name.to_owned(), None)],
+        ..question(folder.path(), Change::None)
+    };
+    assert_eq!(fates(&argument("REVISION")), "ccr");
+    assert!(text(&argument("REVISION")).contains("Tip: declare REVISION below line 5"));
+    assert!(text(&argument("REVISON")).contains("no ARG REVISON (did you mean \"REVISION\"?)"));
+    let of = |name: &str| fates(&question(folder.path(), change(name)));
+    assert_eq!([of("new.json"), of("d/new.json")], ["crr", "ccc"]);
+    assert!(question(folder.path(), change("../outside")).answer().is_err());
+    assert!(text(&question(folder.path(), change(".dockerignore"))).starts_with("No known change"));
+}
+
+#[test]
+fn named_contexts_replace_images_and_stages() {
+    let dockerfile = "FROM a AS lib\nRUN never\nFROM base\nCOPY --from=lib /x /x\nCOPY --from=extra /y /y\n";
+    let (folder, other) = (context(&[("Dockerfile", dockerfile)]), context(&[("x", "1"), ("y", "2")]));
+    let place = other.path().display().to_string();
+    let named = [("lib", place.as_str()), ("base", "docker-image://b:2")];
+    let ask = |name: &str| Question {
+        named_contexts: named.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect(),
+        ..question(folder.path(), change(&format!("{place}/{name}")))
+    };
+    assert_eq!([fates(&ask("x")), fates(&ask("y"))], ["rcrr", "rccc"]);
+    assert!(text(&ask("x")).contains("Base image b:2:"));
+}
+
+#[test]
+fn tips_name_edits_that_keep_slow_steps() {
+    let tips = |steps: &str, changed: &str| {
+        let dockerfile = format!("FROM a\n{steps}\n");
+        let names = ["package.json", "requirements.txt", "src/a.js", "docs/a", "app.conf"];
+        let folder = context(&[&[("Dockerfile", dockerfile.as_str())], &names.map(|name| (name, "1"))[..]].concat());
+        let answer = text(&question(folder.path(), change(changed)));
+        answer.lines().filter_map(|line| line.strip_prefix("Tip: ")).collect::<Vec<_>>().join("\n")
+    };
+    assert_eq!(
+        tips("COPY . .\nRUN npm ci\nRUN npm run build", "src/a.js"),
+        "move \"COPY . .\" below line 3. Copy only package.json first, unless the installation needs more. \
+         That keeps \"RUN npm ci\" cached: 1 min (assumed)"
+    );
+    assert!(tips("COPY . .\nRUN pip install -r requirements.txt && make", "src").starts_with("split line 3"));
+    assert!(tips("COPY . .\nRUN make", "docs/a").starts_with("add docs to .dockerignore"));
+    assert!(tips("COPY app.conf /etc/\nRUN make", "app.conf").starts_with("move \"COPY app.conf /etc/\" below"));
+    for (steps, changed) in [
+        ("COPY . .\nRUN npm ci", "package.json"),
+        ("COPY . .\nRUN make", "src/a.js"),
+        ("COPY . .\nRUN pip install .", "src/a.js"),
+        ("COPY docs docs\nRUN make", "docs/a"),
+    ] {
+        assert_eq!(tips(steps, changed), "", "{steps}");
+    }
+}
+
+#[test]
+fn an_empty_dockerfile_has_the_error_of_its_builder() {
+    let error = |dockerfile: &str, builder| {
+        let folder = context(&[("Dockerfile", dockerfile)]);
+        let options = Options { builder, ..Options::default() };
+        let errors = Question { options, ..question(folder.path(), Change::None) }.answer().err().expect("no stage");
+        errors[0].to_string().rsplit_once("/Dockerfile: ").expect("the error names the file").1.to_owned()
+    };
+    assert_eq!(error("", Builder::BuildKit), "the Dockerfile cannot be empty");
+    assert_eq!(error("", Builder::Classic), "the Dockerfile (Dockerfile) cannot be empty");
+    assert_eq!(error("# only a comment\n", Builder::BuildKit), "file with no instructions");
+}
+
+#[test]
+fn a_change_of_a_link_reaches_its_target() {
+    let folder = context(&[("Dockerfile", "FROM a\nCOPY link /\n"), ("file", "1")]);
+    std::os::unix::fs::symlink("file", folder.path().join("link")).expect("the folder is writable");
+    assert_eq!(fates(&question(folder.path(), change("link"))), "cr");
 }

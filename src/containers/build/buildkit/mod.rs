@@ -10,7 +10,7 @@ mod run;
 
 use std::sync::Arc;
 
-use clustersim_base::{Digest, SortedMap};
+use clustersim_base::{Digest, SortedMap, SortedSet};
 
 use crate::build::config::{Config, DEFAULT_PATH, History};
 use crate::build::dockerfile::{Fault, Instruction, Lexer, Quotes, Step as Line, Variable, parse_trigger};
@@ -71,6 +71,7 @@ pub fn build(sources: &Sources, cache: &mut Cache, runner: &mut dyn Runner) -> R
         results: vec![None; sources.file.stages.len()],
         state: State::default(),
         images: SortedMap::new(),
+        seen: SortedSet::new(),
         budget: Budget::default(),
     };
     builder.budget.admit_layers(Digest::default(), &sources.context.files);
@@ -129,6 +130,8 @@ struct BuildKit<'a> {
     state: State,
     /// The files of images from which a step copies.
     images: SortedMap<String, Snapshot>,
+    /// The keys of the steps of this build that may not use the cache.
+    seen: SortedSet<Digest>,
     budget: Budget,
 }
 
@@ -419,7 +422,11 @@ impl BuildKit<'_> {
             linked,
         });
         let uses_cache = self.sources.options.uses_cache(&self.sources.file.stages[stage].name);
-        let known = keys.iter().find_map(|key| self.cache.results.get(key)).filter(|_| uses_cache);
+        // Equal steps of one build run once, even without the cache.
+        let known = keys
+            .iter()
+            .filter(|key| uses_cache || self.seen.contains(*key))
+            .find_map(|key| self.cache.results.get(key));
         let (result, layer) = match known.cloned() {
             Some(known) => {
                 self.steps[at].cached = true;
@@ -436,6 +443,9 @@ impl BuildKit<'_> {
             }
         };
         for key in keys {
+            if !uses_cache {
+                self.seen.insert(key);
+            }
             self.cache.results.insert(key, (result, layer.clone()));
         }
         let step = &mut self.steps[at];

@@ -62,6 +62,9 @@ pub fn build(sources: &Sources, store: &mut Store, runner: &mut dyn Runner) -> R
     Ok(Built { steps, image: Some(image), warnings })
 }
 
+/// What an exposed port counts against the limit for expanded text.
+const PORT_BYTES: usize = 16;
+
 /// An error, and the exit status.
 type Wrong = (Fault, i32);
 
@@ -273,6 +276,10 @@ impl Classic<'_> {
         let applied = metadata.apply(&line.instruction, &|text| self.expand(text), rules).map_err(wrong)?;
         let below = Input::Below(self.state.last);
         if let Some(text) = applied {
+            if let Instruction::Expose(_) = line.instruction {
+                // The text has ranges of ports, but the configuration has each port.
+                self.budget.expand(PORT_BYTES * metadata.config.exposed_ports.len()).map_err(wrong)?;
+            }
             self.state.metadata = metadata;
             self.record(stage, line.line, &line.text, Kind::Metadata, vec![Input::Text(text.clone()), below]);
             self.commit(&format!("#(nop)  {text}"), None);
