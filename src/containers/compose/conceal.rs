@@ -4,7 +4,7 @@
 //! is kept, changed or removed by its [`Role`]. Services are read from the result, and a saved
 //! scenario holds it, so that both give the same run. A setting that has no role here is removed.
 
-use clustersim_base::SortedMap;
+use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{InputError, Node, Place, Value};
 
 use super::template::{Filled, Use, stand_in};
@@ -18,7 +18,7 @@ enum Role {
     /// It needs the value. The parts of a map or a list have roles of their own.
     Needed,
     Unneeded,
-    /// It needs no value, but the file would be invalid without the setting.
+    /// It needs no value, but it matters that the setting is there.
     Required,
     /// A command line, as a text or a list.
     Command,
@@ -58,7 +58,7 @@ fn role_in_service(path: &[&str]) -> Role {
         | ["healthcheck", "test"]
         | ["pre_start" | "post_start" | "pre_stop", _, "command"] => Role::Command,
         ["build"] | ["build", "context"] => Role::Context,
-        ["build", "dockerfile_inline"] | ["provider", "type"] => Role::Required,
+        ["hostname"] | ["build", "dockerfile_inline"] | ["provider", "type"] => Role::Required,
         ["volumes", _] => Role::Mount,
         ["x-sim", ..] | ["depends_on" | "networks", _] => Role::Needed,
         [.., last] if last.starts_with("x-") => Role::Unneeded,
@@ -117,6 +117,31 @@ impl Origins {
         })
     }
 
+    /// A text with a stand-in for each value.
+    pub fn concealed(&self, node: &Node) -> String {
+        self.filled(node).concealed()
+    }
+
+    /// Collects the variables whose values are still there after [`Self::conceal`].
+    pub fn kept(&self, node: &Node, names: &mut SortedSet<String>) {
+        let mut inner = items(node).iter().chain(entries(node).iter().map(|entry| &entry.node)).peekable();
+        // The short form of a mount has become a map, whose parts have no places.
+        let own = node.get("source").filter(|source| source.place.is_none());
+        if own.is_none() && inner.peek().is_some() {
+            return inner.for_each(|node| self.kept(node, names));
+        }
+        let Some(known) = self.at(node.place) else { return };
+        let shown = scalar(own.unwrap_or(node));
+        let parts: SortedSet<&str> = shown.split('%').collect();
+        let is_whole = own.is_none() && parts.len() == 1;
+        for filled in known.get(&shown).map_or_else(|| known.values().collect(), |filled| vec![filled]) {
+            let is_kept = |used: &&Use| {
+                is_whole || !parts.contains(used.name.as_str()) && shown.contains(&filled.text[used.range.clone()])
+            };
+            names.extend(filled.uses.iter().filter(is_kept).map(|used| used.name.clone()));
+        }
+    }
+
     /// Takes the values that a run doesn't need out of the merged files of a project.
     pub fn conceal(&self, model: &mut Node, project: &str) {
         if self.0.is_empty() {
@@ -171,11 +196,11 @@ impl Concealer<'_> {
             (Role::Needed, _) => {}
             (Role::Context, Value::String(folder)) if !paths::is_remote(folder) => {}
             (Role::Context, _) => {
-                let address = self.origins.filled(node).concealed();
+                let address = self.origins.concealed(node);
                 node.value =
                     Value::String(if paths::is_remote(&address) { address } else { format!("https://{address}") });
             }
-            (Role::Required, _) => node.value = Value::String(self.origins.filled(node).concealed()),
+            (Role::Required, _) => node.value = Value::String(self.origins.concealed(node)),
             (Role::Step, _) => node.value = Value::String(stand_ins::step(&self.origins.filled(node), &self.names)),
             (Role::Command, _) => self.command(node, path),
             (Role::Mount, _) => return self.keeps_mount(node),
@@ -202,6 +227,7 @@ impl Concealer<'_> {
     fn keeps_mount(&self, node: &mut Node) -> bool {
         let Ok(Source::Named(name)) = volumes::source(node) else { return false };
         let Place { line, column } = node.place.unwrap_or_default();
+        node.place = node.get("source").unwrap_or(node).place;
         node.value = Value::Map(Vec::new());
         // Each mount needs a target of its own.
         for (key, value) in [("type", "volume"), ("source", &name), ("target", &format!("/mount-{line}-{column}"))] {

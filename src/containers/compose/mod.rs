@@ -33,6 +33,8 @@ pub mod play;
 pub mod ports;
 mod project;
 mod published;
+#[cfg(test)]
+mod reading_tests;
 mod resolved;
 #[cfg(test)]
 mod run_tests;
@@ -154,7 +156,7 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     if !errors.is_empty() {
         return Err(errors.into_vec());
     }
-    let disabled = disabled(&model, request, loader.environments.get("COMPOSE_PROFILES", scope.environment));
+    let disabled = disabled(&model, request, loader, &scope);
     check::resources(&model, &mut errors);
     check::references(&model, &disabled, &mut errors);
     if let Some(Value::Map(services)) = get_mut(&mut model, "services").map(|services| &mut services.value) {
@@ -166,6 +168,8 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
         warn_of_operators(loader, entry);
     }
     loader.origins.conceal(&mut model, &name);
+    let mut kept_variables = SortedSet::new();
+    loader.origins.kept(&model, &mut kept_variables);
     let network_names = names(&model, "networks", &name);
     let mut services = Vec::new();
     let mut volumes_used = SortedSet::new();
@@ -203,6 +207,7 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
         files: loader.sources.names().map(str::to_owned).collect(),
         warnings: std::mem::take(&mut loader.warnings),
         from_shell: std::mem::take(&mut loader.environments.from_shell).into_iter().collect(),
+        kept_variables: kept_variables.into_iter().collect(),
         name,
         services,
         disabled,
@@ -219,18 +224,21 @@ fn project(loader: &mut Loader, request: &Request) -> Loaded<Project> {
     if errors.is_empty() { Ok(project) } else { Err(errors.into_vec()) }
 }
 
-/// The services whose profiles are not active. `listed` is the variable `COMPOSE_PROFILES`.
-fn disabled(model: &Node, request: &Request, listed: Option<String>) -> Vec<Disabled> {
+/// The services whose profiles are not active.
+fn disabled(model: &Node, request: &Request, loader: &Loader, scope: &Scope) -> Vec<Disabled> {
+    let listed = loader.environments.get("COMPOSE_PROFILES", scope.environment);
     let active: SortedSet<&str> = match &listed {
         Some(listed) if request.profiles.is_empty() => listed.split(',').map(str::trim).collect(),
         _ => request.profiles.iter().map(String::as_str).collect(),
     };
-    let all = entries_at(model, "services").iter().map(|entry| Disabled {
-        name: entry.key.clone(),
-        profiles: items_at(&entry.node, "profiles").iter().map(scalar).collect(),
-    });
-    let is_active = |profile: &String| active.contains("*") || active.contains(profile.as_str());
-    all.filter(|service| !service.profiles.is_empty() && !service.profiles.iter().any(is_active)).collect()
+    let is_active = |profile: &Node| active.contains("*") || active.contains(scalar(profile).as_str());
+    let all = entries_at(model, "services").iter().map(|entry| (&entry.key, items_at(&entry.node, "profiles")));
+    all.filter(|(_, profiles)| !profiles.is_empty() && !profiles.iter().any(is_active))
+        .map(|(name, profiles)| Disabled {
+            name: name.clone(),
+            profiles: profiles.iter().map(|profile| loader.origins.concealed(profile)).collect(),
+        })
+        .collect()
 }
 
 /// No shell reads the text form of a command, so Docker Compose drops it from `&&` or `>` on.

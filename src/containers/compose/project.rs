@@ -32,6 +32,8 @@ pub struct Project {
     pub resolved: serde_json::Value,
     /// The variables whose value came from the shell.
     pub from_shell: Vec<String>,
+    /// The variables whose values a run needs, such as the tag of an image. `resolved` has them.
+    pub kept_variables: Vec<String>,
 }
 
 /// A network or a volume.

@@ -168,7 +168,9 @@ fn dependencies(node: &Node) -> Vec<Dependency> {
         found.entry(name.to_owned()).or_insert(dependency);
     };
     for link in node.get("links").map(items).unwrap_or_default() {
-        implied(scalar(link).split(':').next().unwrap_or_default(), link.place, true);
+        let text = scalar(link);
+        let aliased = text.split_once(':').filter(|(_, alias)| !alias.contains(':'));
+        implied(aliased.map_or(&text, |(name, _)| name), link.place, true);
     }
     for key in ["network_mode", "ipc", "pid", "uts", "cgroup"] {
         if let Some(mode) = node.get(key)

@@ -66,6 +66,12 @@ impl Lowering<'_> {
         };
         self.warnings.extend(project.warnings.iter().cloned());
         let (file, place) = self.place(PATH);
+        if !project.kept_variables.is_empty() {
+            let names = project.kept_variables.join(", ");
+            let message = format!("the run needs the values of {names}, so its folder and reports hold them");
+            let (file, path) = (file.clone(), PATH.to_owned());
+            self.warnings.push(Warning { concern: Concern::Other, file, place, path, message });
+        }
         for message in play::assumptions(&project) {
             self.assumptions.push(Warning {
                 concern: Concern::Other,

@@ -1,0 +1,4 @@
+services:
+  cache:
+    image: shop/cache
+    command: [serve, "${OWN:-}", $PASSWORD]
