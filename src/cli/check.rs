@@ -1,7 +1,9 @@
 //! `sim check`: checks scenarios without running them.
 
 use clap::Args;
+use clustersim_base::text::printable;
 use clustersim_base::words::count;
+use clustersim_containers::docker::up::Moment;
 use clustersim_scenario::InputError;
 use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action};
 
@@ -80,6 +82,12 @@ impl Check {
                         continue;
                     }
                     if let Some(docker) = &plan.docker {
+                        let mut failures = docker.host.services.iter().flat_map(|service| &service.failures);
+                        if let Some((_, message)) = failures.find(|(moment, _)| *moment <= Moment::Create) {
+                            print_out(&format!("{name}: a valid scenario, but up fails: {}\n", printable(message)));
+                            outcome = if outcome == Outcome::Held { Outcome::Failed } else { outcome };
+                            continue;
+                        }
                         print_out(&format!(
                             "{name}: a Docker host, {}, {}, {} s of virtual time: ok\n",
                             count(docker.commands.len(), "command"),
