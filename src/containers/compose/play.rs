@@ -14,7 +14,9 @@ use super::startup::DAEMON;
 use super::units::duration;
 use crate::docker::endpoints::Binding;
 use crate::docker::host::{self, Act, Dependency, HostPlan, HostRecord, Machine, UpResult, describe};
+use crate::docker::options::Config;
 use crate::docker::pace::LONGEST_RUN;
+use crate::docker::publishing::PortConfig;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, Grace};
 use crate::docker::state::{self, Status};
@@ -202,6 +204,7 @@ fn planned(project: &Project, software: &[Software], probes_rest: bool) -> Vec<h
             aliases: vec![Name::new(&service.name)],
             endpoints: service.startup.endpoints.clone(),
             bindings: bindings(service),
+            config: Config { ports: PortConfig::of(&service.ports), ..Config::default() },
             ..ContainerSpec::new(
                 &format!("{}-{}-", project.name, service.name),
                 &service.image_in(&project.name),

@@ -44,6 +44,12 @@ pub struct Ports {
     more: u16,
 }
 
+impl From<Port> for Ports {
+    fn from(first: Port) -> Ports {
+        Ports { first, more: 0 }
+    }
+}
+
 impl Ports {
     pub fn count(&self) -> usize {
         usize::from(self.more) + 1

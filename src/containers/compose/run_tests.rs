@@ -326,3 +326,14 @@ fn described_faults_are_no_fault_of_the_file() {
     assert_eq!(failure(&undisturbed(&described)), "");
     assert_ne!(failure(&undisturbed(&project("a: {image: a, command: 'false'}", ""))), "");
 }
+
+#[test]
+fn docker_ps_shows_the_ports_of_a_service() {
+    let project = project("web: {image: a, ports: ['8080:80', 90]}", &steps(&["docker ps --format {{.Ports}}"]));
+    let played = play(&project, Options::default());
+    let printed = played.record.facts.iter().find_map(|fact| match &fact.what {
+        What::Answer { stdout, .. } => Some(stdout.as_str()),
+        _ => None,
+    });
+    assert_eq!(printed, Some("0.0.0.0:8080->80/tcp, 0.0.0.0:32768->90/tcp"));
+}

@@ -64,6 +64,12 @@ fn a_folder_or_a_data_file_cannot_be_started_in_an_unknown_image() {
 }
 
 #[test]
+fn all_ports_can_be_published() {
+    let answers = printed(&["docker run -d -p 1-65535:1-65535 nginx", "docker ps --format {{.Ports}}"]);
+    assert_eq!(answers[1], "0.0.0.0:1-65535->1-65535/tcp");
+}
+
+#[test]
 fn too_many_ports_are_refused() {
     let line = "docker run -p 1-65535 -p 1-65535/udp -p 1-65535/sctp nginx";
     let refusal = Act::parse(line, DockerVersion::Current).expect_err("too many");

@@ -25,7 +25,7 @@ enum Moment {
 }
 
 impl Moment {
-    /// `10m`, `2026-01-02`, `2026-01-02T15:04:05Z`, or seconds since 1970. The client's zone is UTC.
+    /// `10m`, `2026-01-02`, `2026-01-02T15:04:05Z`, or seconds since 1970. The zone is UTC.
     fn parse(text: &str) -> Option<Moment> {
         let seconds = text.parse::<f64>().ok().filter(|seconds| seconds.is_finite());
         let date = || ["", "Z", ":00Z", "T00:00:00Z"].iter().find_map(|rest| unix_nanos(&format!("{text}{rest}")));

@@ -18,6 +18,8 @@ use crate::compose::ports::{self, Port, Ports};
 
 /// The most ports that one command publishes and exposes: all of TCP and UDP.
 const MOST_PORTS: usize = 131_072;
+/// The number of ports from which taking them is most of the work of a start.
+const MANY_PORTS: usize = 100;
 /// The ports that the engine chooses from: Linux's `ip_local_port_range`.
 const EPHEMERAL: RangeInclusive<u16> = 32_768..=60_999;
 
@@ -97,6 +99,11 @@ fn port_map(entries: impl Iterator<Item = (String, Option<Data>)>) -> Data {
 }
 
 impl PortConfig {
+    /// The ports of a Compose service.
+    pub fn of(ports: &[Port]) -> PortConfig {
+        PortConfig { published: ports.iter().cloned().map(Ports::from).collect(), exposed: Vec::new() }
+    }
+
     /// `HostConfig.PortBindings`.
     pub(super) fn asked(&self) -> Data {
         port_map(self.published.iter().flat_map(Ports::each).map(|port| {
@@ -138,9 +145,14 @@ impl Engine {
         let bindings: Vec<Binding> = bindings.collect();
         container.ephemeral = self.ephemeral;
         self.ephemeral += count - bindings.len();
-        self.pace.steps += count as u64;
+        if count >= MANY_PORTS {
+            // They count towards the limit of a run, but say nothing about its later pace.
+            self.pace.steps += count as u64;
+            self.begin_sample(self.timing.now);
+        }
         // Compose has worked out the bindings of its containers.
-        if container.spec.bindings.is_empty() { bindings } else { container.spec.bindings.clone() }
+        let planned = &self.containers[at].spec.bindings;
+        if planned.is_empty() { bindings } else { planned.clone() }
     }
 
     fn open_ports(&self, at: usize) -> Vec<Open> {
