@@ -47,6 +47,11 @@ fuzz_target!(|text: &[u8]| {
         }
         Err(error) => pointed(&[error]),
     }
+    if let Ok(stream) = clustersim_manifest::parse_manifests("input", text) {
+        for document in &stream.documents {
+            clustersim_manifest::objects("input", document, &clustersim_manifest::Path::default(), &mut Errors::default());
+        }
+    }
 });
 
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| { mutate::mutate(data, size, max_size, seed) });
