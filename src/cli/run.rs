@@ -171,6 +171,9 @@ impl Run {
         {
             eprintln!("warning: {warning}");
         }
+        if folder.is_some() && !self.quiet {
+            warn_of_credentials(&loaded.resolved);
+        }
         let reserved = match folder.as_deref().map(Reserved::new).transpose() {
             Ok(reserved) => reserved,
             Err(error) => {
@@ -282,6 +285,16 @@ impl Run {
             }
             print_coloured(&text, colour());
         }
+    }
+}
+
+fn warn_of_credentials(resolved: &str) {
+    let names = Vec::from_iter(clustersim_scenario::secrets::plain_credentials(resolved));
+    if !names.is_empty() {
+        eprintln!(
+            "warning: the run folder has the values of these variables, which may be secret: {}",
+            names.join(", ")
+        );
     }
 }
 

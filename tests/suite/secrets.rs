@@ -104,3 +104,16 @@ fn no_saved_digest_can_confirm_a_guess() {
     assert!(saved[0].len() > 8);
     saved[0].iter().zip(&saved[1]).for_each(|(one, other)| assert!(one == other, "{}", one.0));
 }
+
+#[test]
+fn a_credential_outside_of_a_secret_is_named_when_it_is_saved() {
+    let folder = tempfile::tempdir().unwrap();
+    let env = "[{name: DB_PW, value: ZQplain}, {name: PASSWORD_FILE, value: /run/a}, {name: TOKEN, value: ''}]";
+    let pod = format!(
+        "kind: Pod\napiVersion: v1\nmetadata: {{name: a}}\nspec: {{containers: [{{name: a, image: a, env: {env}}}]}}"
+    );
+    fs::write(folder.path().join("pod.yaml"), pod).unwrap();
+    let run = |option: &str| sim(folder.path(), &format!("run pod.yaml --until 1s {option}"));
+    assert!(run("--no-plots").contains("which may be secret: DB_PW\n"));
+    assert!(!run("--no-output").contains("DB_PW"));
+}
