@@ -8,6 +8,9 @@ use serde_json::{Value, json};
 
 use super::units::{format_duration, parse_duration};
 
+/// The latest time of a loss. It makes a run of plain manifests that long.
+const LATEST: Duration = Duration::from_secs(365 * 24 * 3600);
+
 /// Which machines a name stands for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Domain {
@@ -60,7 +63,11 @@ fn parse(text: &str) -> Result<Form, String> {
         (_, Ok(count @ 1..=100_000), _) => Form::Any(Lose::Nodes(count)),
         (.., Some(domain)) if !name.is_empty() => {
             let at = time.map(|time| parse_duration(time).ok_or("expected a time after @, such as 90s or 3m"));
-            Form::Named(Loss { domain, name: name.to_owned(), at: at.transpose()? })
+            let at = at.transpose()?;
+            if at.is_some_and(|at| at > LATEST) {
+                return Err(format!("expected a time of at most {} after @", format_duration(LATEST)));
+            }
+            Form::Named(Loss { domain, name: name.to_owned(), at })
         }
         _ => Form::Unknown,
     })
