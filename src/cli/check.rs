@@ -89,7 +89,12 @@ impl Check {
                             continue;
                         }
                         print_out(&format!(
-                            "{name}: a Docker host, {}, {}, {} s of virtual time: ok\n",
+                            "{name}: {}, {}, {}, {} s of virtual time: ok\n",
+                            if docker.other_hosts.is_empty() {
+                                "a Docker host".to_owned()
+                            } else {
+                                count(docker.hosts().count(), "Docker host")
+                            },
                             count(docker.commands.len(), "command"),
                             count(plan.expectations.len(), "expectation"),
                             plan.duration.as_secs()

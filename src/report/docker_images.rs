@@ -98,7 +98,9 @@ impl Exporter for Transcript {
         for fact in report.docker().iter().flat_map(|results| &results.record.facts) {
             if let What::Answer { command, code, stdout, stderr } = &fact.what {
                 lines.push(format!("{}$ {command}", fact.subject.trim_end_matches('/')));
-                lines.extend(stderr.lines().chain(stdout.lines()).map(str::to_owned));
+                // Progress comes before a result, and an error comes last.
+                let parts = if *code == 0 { [stderr, stdout] } else { [stdout, stderr] };
+                lines.extend(parts.into_iter().flat_map(|text| text.lines()).map(str::to_owned));
                 lines.extend([format!("(exit code {code} at {} s)", tenths(fact.at.since(Time::ZERO))), String::new()]);
             }
         }

@@ -186,6 +186,19 @@ fn faults_hit_the_registry_or_one_host() {
 }
 
 #[test]
+fn compose_pulls_its_images_but_not_those_that_it_builds() {
+    let services = json!({ "web": { "image": "nginx" }, "api": { "build": "." } });
+    let mut docker = json!({ "hosts": ["a", "b"], "compose": { "services": services } });
+    let loaded = load_in(None, scenario(&docker, &[]).to_string());
+    assert!(loaded.iter().flat_map(|it| &it.assumptions).all(|it| !it.message.contains("all images")));
+    let record = play(loaded);
+    assert!(record.held(), "{:?}", record.expectations);
+    assert_eq!(record.images.transfers.iter().map(|it| it.image.as_str()).collect::<Vec<_>>(), ["nginx:latest"]);
+    docker["images"] = json!({ "list": { "nginx": { "missing": true } } });
+    assert!(!run(&scenario(&docker, &[])).held());
+}
+
+#[test]
 fn a_failed_build_makes_no_image_and_fails_its_step() {
     let files = json!({ "Dockerfile": ["FROM scratch", "COPY secret /"], ".dockerignore": ["secret"], "secret": "1k" });
     let record = check(
@@ -228,6 +241,8 @@ fn mistakes_about_hosts_and_images_are_reported_with_their_places() {
         (json!({ "steps": [{ "at": "0s", "edit": ["apq"] }] }), "steps[0].edit[0]", "in no build context"),
         (json!({ "faults": [{ "at": "0s", "powerLoss": {} }] }), "faults[0]", "must name its hosts"),
         (claim(json!({ "name": "app", "missing": true })), "expectations[0].image.name", "begin with a host"),
+        (json!({ "steps": vec![&step("a", "docker images")["steps"][0]; 1001] }), "steps[1000].run", "at most 1000"),
+        (json!({ "docker": { "images": { "list": { "a": { "size": "7Ei" } } } } }), "docker.images", "at most 1Pi"),
         (json!({ "docker": { "hosts": ["a", "a"] } }), "docker.hosts[1]", "two hosts"),
         (json!({ "docker": { "files": { "app": "large" } } }), "docker.files.app", "bytes"),
         (json!({ "docker": { "files": { "app": [1] } } }), "docker.files.app", ""),

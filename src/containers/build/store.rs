@@ -117,6 +117,15 @@ pub fn chains(files: &Snapshot) -> Vec<(Digest, Arc<Layer>)> {
     files.layers.iter().map(chain).collect()
 }
 
+/// The number of layers with which both images begin. It is much faster than [`chains`].
+fn common_layers(one: &Snapshot, other: &Snapshot) -> usize {
+    let is_same = |(one, other): &(&Arc<Layer>, &Arc<Layer>)| {
+        Arc::ptr_eq(one, other)
+            || (one.written, one.unknown, &one.changes) == (other.written, other.unknown, &other.changes)
+    };
+    one.layers.iter().zip(&other.layers).take_while(is_same).count()
+}
+
 impl Store {
     /// Adds an image, and returns its id. Images that differ only in the time of their creation
     /// have different ids.
@@ -248,10 +257,10 @@ impl Store {
         self.forget_names(image, removed);
         let Some(stored) = self.images.remove(&image) else { return Ok(()) };
         removed.push(Removed::Image(image));
-        let kept = self.kept_layers();
-        for (chain, layer) in chains(&stored.files).into_iter().rev().take_while(|(chain, _)| !kept.contains(chain)) {
-            removed.push(Removed::Layer(chain, layer.size().unwrap_or(0)));
-        }
+        let shared = self.images.values().map(|other| common_layers(&stored.files, &other.files)).max().unwrap_or(0);
+        let own = chains(&stored.files).into_iter().skip(shared).rev();
+        let unused = own.take_while(|(chain, _)| self.uses.iter().all(|usage| !usage.layers.contains(chain)));
+        removed.extend(unused.map(|(chain, layer)| Removed::Layer(chain, layer.size().unwrap_or(0))));
         match stored.parent.filter(|_| prune) {
             Some(parent) => self.remove(parent, false, true, true, removed),
             None => Ok(()),

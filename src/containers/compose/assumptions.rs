@@ -63,7 +63,7 @@ pub fn sentences(project: &Project, software: &[Software], most: usize) -> Vec<S
     if project.settings.steps.iter().any(selects) {
         sentences.push("the steps with -f, -p or --profile act on the services of this run".to_owned());
     }
-    sentences.push("all images are on the host already".to_owned());
+    sentences.push(super::play::HAS_ALL_IMAGES.to_owned());
     sentences
 }
 

@@ -14,6 +14,7 @@ use super::startup::DAEMON;
 use super::units::duration;
 use crate::docker::endpoints::Binding;
 use crate::docker::host::{self, Act, Dependency, HostPlan, HostRecord, Machine, UpResult, describe};
+use crate::docker::images::usage::ImageUse;
 use crate::docker::options::Config;
 use crate::docker::pace::LONGEST_RUN;
 use crate::docker::publishing::PortConfig;
@@ -21,6 +22,9 @@ use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, Grace};
 use crate::docker::state::{self, Status};
 use crate::docker::up::{ComposeCommand, Moment, Stack};
+
+/// The assumption about a host that does not manage its images.
+pub const HAS_ALL_IMAGES: &str = "all images are on the host already";
 
 /// The time that a run has by default, and that is left after the last command. If `up` still waits
 /// then, or a health check has no result, the run takes longer, up to some [`LONGEST`].
@@ -205,6 +209,7 @@ fn planned(project: &Project, software: &[Software], probes_rest: bool) -> Vec<h
             endpoints: service.startup.endpoints.clone(),
             bindings: bindings(service),
             config: Config { ports: PortConfig::of(&service.ports), ..Config::default() },
+            image_use: ImageUse::of_service(service.build.is_some()),
             ..ContainerSpec::new(
                 &format!("{}-{}-", project.name, service.name),
                 &service.image_in(&project.name),

@@ -3,6 +3,7 @@
 use clustersim_base::text::printable;
 use clustersim_base::{Name, SortedSet, Time};
 use clustersim_containers::docker::host::UpResult;
+use clustersim_containers::docker::images::tags_at;
 use clustersim_containers::docker::results::{HostResults, describe};
 use clustersim_containers::docker::story::{Note, NoteId};
 use clustersim_manifest::{short, suggestion};
@@ -12,7 +13,16 @@ use serde_json::{Value, json};
 use super::words::{tenths, thousandths};
 use crate::text::listed;
 
-/// The stories of the containers that a name refers to.
+/// The name of an image has a tag or a digest. That of a container cannot have a colon.
+fn is_image(name: &str) -> bool {
+    name.contains(':')
+}
+
+fn kind(name: &str) -> &'static str {
+    if is_image(name) { "Image" } else { "Container" }
+}
+
+/// The stories of the containers or images that a name refers to.
 pub struct ContainerStories<'r> {
     scenario: &'r ScenarioInfo,
     results: &'r HostResults,
@@ -40,6 +50,10 @@ impl<'r> ContainerStories<'r> {
         let is_meant = |it: &&Name| **it == *name || story.services.get(*it).is_some_and(|service| *service == *name);
         let mut containers: Vec<&Name> = all.iter().copied().filter(is_meant).collect();
         if containers.is_empty() {
+            let without_host = |it: &&Name| it.split_once('/').is_some_and(|(_, own)| own == name);
+            containers.extend(all.iter().copied().filter(without_host).filter(|_| !results.hosts.is_empty()));
+        }
+        if containers.is_empty() {
             containers.extend(all.iter().copied().filter(|it| it.starts_with(name.trim_end_matches('*'))));
             if containers.len() > 1 && !name.ends_with('*') {
                 let names = listed(containers.iter().map(ToString::to_string));
@@ -60,6 +74,10 @@ impl<'r> ContainerStories<'r> {
 
     fn conclusion(&self, container: &Name) -> String {
         let (record, at) = (&self.results.record, self.at.unwrap_or(Time::NEVER));
+        if is_image(container) {
+            let id = tags_at(&record.tags, at).get(container).map(|(id, _)| format!("has the id {id}"));
+            return format!("State: {}", id.as_deref().unwrap_or("is not on the host"));
+        }
         let state = self.results.state_at(container, at);
         let text = format!("State: {}", state.map_or_else(|| "does not exist".to_owned(), describe));
         if state.is_some_and(|state| state.started_at.is_some()) || !record.story.services.contains_key(container) {
@@ -85,7 +103,8 @@ impl<'r> ContainerStories<'r> {
     pub fn text(&self) -> String {
         let when = self.at.map_or_else(String::new, |at| format!(", at {} s", tenths(at.since(Time::ZERO))));
         let story = |container: &&Name| {
-            let title = format!("Container {container}  ({}, seed {}{when})", self.scenario.name, self.scenario.seed);
+            let title =
+                format!("{} {container}  ({}, seed {}{when})", kind(container), self.scenario.name, self.scenario.seed);
             let mut lines = vec![title, format!("  {}", self.conclusion(container)), String::new()];
             let mut shown = SortedSet::new();
             for (id, note) in self.notes(container) {
@@ -113,7 +132,7 @@ impl<'r> ContainerStories<'r> {
         };
         let stories = self.containers.iter().map(|name| {
             let facts: Value = self.notes(name).map(fact).collect();
-            json!({ "object": format!("Container {name}"), "conclusion": [self.conclusion(name)], "facts": facts })
+            json!({ "object": format!("{} {name}", kind(name)), "conclusion": [self.conclusion(name)], "facts": facts })
         });
         let mut json = json!({ "format": 1, "scenario": self.scenario.name, "seed": self.scenario.seed });
         json["stories"] = stories.collect();

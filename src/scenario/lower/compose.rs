@@ -22,7 +22,7 @@ const PATH: &str = "docker.compose";
 impl Lowering<'_> {
     /// Reads the project that a Docker host starts. `None` if there is none, or if it has errors.
     /// Variables come from `.env` alone, so that the run doesn't depend on a shell.
-    pub fn compose(&mut self, scenario: &Scenario, written: &DockerHost) -> Option<Project> {
+    pub fn compose(&mut self, scenario: &Scenario, written: &DockerHost, manages_images: bool) -> Option<Project> {
         let written = &written.compose.as_ref()?.0;
         let inline = match written {
             serde_json::Value::String(_) => None,
@@ -72,7 +72,9 @@ impl Lowering<'_> {
             let (file, path) = (file.clone(), PATH.to_owned());
             self.warnings.push(Warning { concern: Concern::Other, file, place, path, message });
         }
-        for message in play::assumptions(&project) {
+        for message in
+            play::assumptions(&project).into_iter().filter(|it| !manages_images || it != play::HAS_ALL_IMAGES)
+        {
             self.assumptions.push(Warning {
                 concern: Concern::Other,
                 file: file.clone(),

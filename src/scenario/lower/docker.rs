@@ -40,7 +40,7 @@ impl Lowering<'_> {
             words.push((at, describe(&edit)));
             acts.iter_mut().for_each(|acts| acts.insert(0, (at, edit.clone())));
         }
-        let project = self.compose(scenario, written);
+        let project = self.compose(scenario, written, managed.is_some());
         if let Some(project) = &project {
             acts[0].extend(project.settings.steps.iter().cloned());
             words.extend(compose::steps(project));

@@ -17,8 +17,8 @@ use super::{Lowering, at};
 use crate::file::{DockerFile, DockerHost, Scenario};
 
 const FILES: &str = "docker.files";
-/// The most bytes of all files, and of a step's layer. Sums of them cannot overflow.
-const MAX_SIZE: u64 = 1 << 50;
+/// The most bytes of all files together, and of a layer. Sums of them cannot overflow.
+pub const MAX_SIZE: u64 = 1 << 50;
 
 type Files = SortedMap<String, WorkFile>;
 
@@ -84,16 +84,14 @@ impl Lowering<'_> {
     fn files_beside(&mut self, typed: &[Typed]) -> Files {
         let (mut files, mut read) = (Files::new(), SortedSet::new());
         for step in typed {
-            match step.image_command() {
-                Some(ImageCommand::Build(build)) if read.insert((&build.context, ignore_files(build))) => {
+            if let Some(ImageCommand::Build(build)) = step.image_command() {
+                if read.insert((&build.context, ignore_files(build))) {
                     self.read_context(build, &step.path, &mut files);
                 }
-                Some(ImageCommand::Build(build)) => self.read_text(&build.dockerfile, &step.path, &mut files),
-                Some(ImageCommand::Import { file, .. }) => {
-                    let found = self.source.beside(file).and_then(|(_, path)| path.metadata().ok());
-                    files.extend(found.map(|found| (file.clone(), WorkFile::Sized(found.len()))));
-                }
-                _ => {}
+                self.read_text(&build.dockerfile, &step.path, &mut files);
+            } else if let Some(ImageCommand::Import { file, .. }) = step.image_command() {
+                let found = self.source.beside(file).and_then(|(_, path)| path.metadata().ok());
+                files.extend(found.map(|found| (file.clone(), WorkFile::Sized(found.len()))));
             }
         }
         let value = |(path, file): (&String, &WorkFile)| {
@@ -108,7 +106,7 @@ impl Lowering<'_> {
         files
     }
 
-    /// Adds the files that a build is sent, its Dockerfile and its ignore rules.
+    /// Adds the files that a build is sent, and its ignore rules.
     fn read_context(&mut self, build: &BuildRequest, path: &str, files: &mut Files) {
         let context = if build.context.is_empty() { "." } else { &build.context };
         let Some((_, folder)) = self.path_beside(context, path) else { return };
@@ -126,7 +124,7 @@ impl Lowering<'_> {
                 Err(errors) => errors.into_iter().for_each(|error| self.errors.push(error)),
             }
         }
-        ignore_files(build).iter().chain([&build.dockerfile]).for_each(|name| self.read_text(name, path, files));
+        ignore_files(build).iter().for_each(|name| self.read_text(name, path, files));
     }
 
     /// Adds a text file if it exists, with the ends of lines that `docker.files` gives it.

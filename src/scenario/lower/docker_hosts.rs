@@ -17,10 +17,13 @@ use clustersim_simulator::engine::docker::{RegistryFault, SharedImages};
 use clustersim_simulator::engine::plan::{self, Expectation, Predicate};
 use clustersim_simulator::models::registry::Trouble;
 
+use super::docker_files::MAX_SIZE;
 use super::{Lowering, at};
 use crate::file::{self, DockerHost, DockerImageClaim, Images, Scenario, StepCost};
 
 const MAX_HOSTS: usize = 100;
+/// The most commands about images. Each looks at all images of its host.
+const MAX_COMMANDS: usize = 1000;
 /// 1 Gbit/s in bytes per second (ours).
 const BANDWIDTH: u64 = 125_000_000;
 /// `max-download-attempts` of Docker Engine (moby `daemon/config/config.go`).
@@ -171,11 +174,14 @@ impl Lowering<'_> {
         self.require_images(has_images, path);
         let draft = self.drafts(fault, path, lasts).pop()?;
         let description = fault.description.clone().unwrap_or_else(|| draft.description());
-        let (on, trouble) = match draft.fault {
-            plan::Fault::RegistryDown(down) => (down.on, Trouble::Down),
-            plan::Fault::RegistrySlow(slow) => (slow.on, Trouble::Slow(slow.bandwidth)),
-            plan::Fault::RegistryUnauthorized(refusing) => (refusing.on, Trouble::Unauthorized),
-            _ => return None,
+        let (on, trouble) = if let plan::Fault::RegistryDown(down) = draft.fault {
+            (down.on, Trouble::Down)
+        } else if let plan::Fault::RegistrySlow(slow) = draft.fault {
+            (slow.on, Trouble::Slow(slow.bandwidth))
+        } else if let plan::Fault::RegistryUnauthorized(refusing) = draft.fault {
+            (refusing.on, Trouble::Unauthorized)
+        } else {
+            return None;
         };
         let ends = lasts.map_or(Time::NEVER, |span| begins + span);
         Some((RegistryFault { server: on.0, trouble, begins, ends }, description))
@@ -202,12 +208,24 @@ impl Lowering<'_> {
         if !is_asked && !commands().any(ImageCommand::needs_images) {
             return (None, SharedImages::default());
         }
+        if let Some(step) = typed.iter().filter(|step| step.image_command().is_some()).nth(MAX_COMMANDS) {
+            self.error(&step.path, "too many steps manage images".to_owned(), |error| {
+                error.expecting(format!("at most {MAX_COMMANDS}"))
+            });
+            return (Some(Arc::default()), SharedImages::default());
+        }
         let usual = Images::default();
         let images = written.images.as_ref().unwrap_or(&usual);
         if images.disk.is_some() {
             self.error("docker.images.disk", "this field needs a cluster".to_owned(), |error| error);
         }
         let mut catalog = self.images(images);
+        let sizes = catalog.sizes.keys().chain(catalog.tags.0.keys()).map(|name| catalog.index(name));
+        if catalog.default_size > MAX_SIZE
+            || sizes.into_iter().any(|index| index.blobs().any(|blob| blob.size.max(blob.unpacked) > MAX_SIZE))
+        {
+            self.error("docker.images", "a layer is too large".to_owned(), |error| error.expecting("at most 1Pi"));
+        }
         catalog.downloads_per_node = true;
         catalog.download_attempts = images.max_download_attempts.unwrap_or(DOWNLOAD_ATTEMPTS);
         let files = self.docker_files(written, typed);

@@ -13,7 +13,7 @@ use clustersim_objects::image_reference::canonical;
 
 use super::command::BuildRequest;
 use super::runner::HostRunner;
-use super::transfers::{Message, Shipped, TransferError, Transferred, full_name};
+use super::transfers::{Message, Prints, Shipped, TransferError, Transferred, full_name};
 use super::words::{self, long, short};
 use super::workdir::Cost;
 use super::{BuildRun, HostImages, Job, Made, Progress, Wait, from_daemon};
@@ -94,8 +94,8 @@ impl Attempt {
 }
 
 impl HostImages {
-    fn attempt(&self, build: &Build) -> Attempt {
-        let (mut store, mut cache) = (self.store.clone(), self.cache.clone());
+    /// Runs a builder on a store and a cache.
+    fn attempt(&self, build: &Build, mut store: Store, mut cache: buildkit::Cache) -> Attempt {
         let options = &build.request.options;
         let bases = KnownBases { known: &build.bases, missing: RefCell::default() };
         let sources =
@@ -277,7 +277,10 @@ impl Engine {
     fn prepare(&mut self, now: Time, job: &Job, mut build: Box<Build>) -> Progress {
         let builder = build.request.options.builder;
         let attempt = loop {
-            let attempt = self.shelf.attempt(&build);
+            let attempt = match builder {
+                Builder::Classic => self.shelf.attempt(&build, self.shelf.store.clone(), buildkit::Cache::default()),
+                Builder::BuildKit => self.shelf.attempt(&build, Store::default(), self.shelf.cache.clone()),
+            };
             let Some(name) = attempt.missing else { break attempt };
             let Some(base) = self.shelf.base(&name, builder).filter(|_| !build.request.pulls) else {
                 self.shelf.ask_for_pull(job, &name, &build.request.options.platform);
@@ -334,7 +337,8 @@ impl Engine {
 
     /// The time of the steps has passed.
     pub(super) fn built(&mut self, now: Time, job: &mut Job, build: &Build) -> Progress {
-        let (request, attempt) = (&build.request, self.shelf.attempt(build));
+        let (store, cache) = (std::mem::take(&mut self.shelf.store), std::mem::take(&mut self.shelf.cache));
+        let (request, attempt) = (&build.request, self.shelf.attempt(build, store, cache));
         let (is_classic, steps) = (request.options.builder == Builder::Classic, attempt.steps().to_vec());
         (self.shelf.store, self.shelf.cache, self.shelf.texts) = (attempt.store, attempt.cache, attempt.runner.texts);
         let image = attempt.result.as_ref().ok().and_then(|built| built.image.clone());
@@ -388,6 +392,6 @@ impl Engine {
         request.tags.iter().for_each(|tag| self.tag_image(now, image.id, tag));
         self.note_origin(now, image.id, &request.tags, &format!("was built ({})", build.summary));
         let pushed = request.tags.iter().filter(|_| request.pushes).map(|tag| canonical(tag));
-        self.push_all(job, pushed.collect(), true)
+        self.push_all(job, pushed.collect(), if request.quiet { Prints::Nothing } else { Prints::Layers })
     }
 }

@@ -105,6 +105,10 @@ impl Engine {
         let policy = spec.image_use.pull;
         let result = match self.shelf.named(&spec.image) {
             Ok(id) if policy != PullPolicy::Always => self.inherit(id, &mut spec),
+            Err(_) if policy == PullPolicy::Built => {
+                self.shelf.assume(format!("Docker Compose is assumed to build {} in no time", spec.image));
+                Ok(())
+            }
             Err(error) if policy == PullPolicy::Never || image_reference::check(&spec.image).is_err() => Err(error),
             Ok(_) | Err(_) => {
                 let mut job = self.new_job("");

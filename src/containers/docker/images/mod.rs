@@ -230,6 +230,9 @@ impl HostImages {
     /// Records the tags that have changed.
     pub(super) fn record_tags(&mut self, now: Time) {
         let tags = self.store.names.iter().filter(|(name, _)| !name.contains('@'));
+        if tags.clone().eq(self.recorded.iter()) {
+            return;
+        }
         let tags: SortedMap<String, Digest> = tags.map(|(name, id)| (name.clone(), *id)).collect();
         for name in self.recorded.keys().filter(|name| !tags.contains_key(*name)) {
             self.changes.push(TagChange { at: now, name: Name::new(name), image: None });

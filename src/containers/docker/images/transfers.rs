@@ -155,7 +155,15 @@ impl TransferError {
 pub(super) struct Push {
     /// The first one is under way.
     names: VecDeque<String>,
-    quiet: bool,
+    prints: Prints,
+}
+
+/// What a push prints about each tag.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Prints {
+    Layers,
+    Name,
+    Nothing,
 }
 
 /// A name with its registry: `docker.io/library/nginx:latest`.
@@ -286,13 +294,13 @@ impl Engine {
         } else if lacks_tag(name) && !quiet {
             job.output.stdout.push("Using default tag: latest".to_owned());
         }
-        self.push_all(job, names, quiet)
+        self.push_all(job, names, if quiet { Prints::Name } else { Prints::Layers })
     }
 
     /// Begins to push the first of these tags.
-    pub(super) fn push_all(&mut self, job: &mut Job, names: VecDeque<String>, quiet: bool) -> Progress {
+    pub(super) fn push_all(&mut self, job: &mut Job, names: VecDeque<String>, prints: Prints) -> Progress {
         let Some(name) = names.front() else { return Ok(None) };
-        if !quiet {
+        if prints == Prints::Layers {
             let full = full_name(name);
             let full = &full[..full.len() - version(name).len() - 1];
             job.output.stdout.push(format!("The push refers to repository [{full}]"));
@@ -308,7 +316,7 @@ impl Engine {
             return Err(DENIED.to_owned());
         }
         self.shelf.ask(job, name, Direction::Push(self.shelf.ship(id).into()));
-        Ok(Some(Wait::Push(Push { names, quiet })))
+        Ok(Some(Wait::Push(Push { names, prints })))
     }
 
     fn pushed(&mut self, now: Time, job: &mut Job, name: &str, pushed: &Transferred) -> Vec<String> {
@@ -355,12 +363,16 @@ impl Engine {
                     None
                 })
             }
-            Wait::Push(Push { mut names, quiet }) => {
+            Wait::Push(Push { mut names, prints }) => {
                 let name = names.pop_front().unwrap_or_default();
                 self.or_noted(now, &name, "pushed", result).and_then(|pushed| {
                     let lines = self.pushed(now, &mut job, &name, &pushed);
-                    job.output.stdout.extend(if quiet { vec![full_name(&name)] } else { lines });
-                    self.push_all(&mut job, names, quiet)
+                    job.output.stdout.extend(match prints {
+                        Prints::Layers => lines,
+                        Prints::Name => vec![full_name(&name)],
+                        Prints::Nothing => Vec::new(),
+                    });
+                    self.push_all(&mut job, names, prints)
                 })
             }
             Wait::Disk(_) | Wait::Prune(_) => unreachable!("the job asked for no transfer"),

@@ -13,6 +13,8 @@ pub enum PullPolicy {
     Missing,
     Always,
     Never,
+    /// A Compose service with `build`: if the host lacks the image, it is assumed to be built.
+    Built,
 }
 
 /// The options of a container that concern its image.
@@ -48,6 +50,11 @@ pub(super) fn pairs(options: &Options, name: &str) -> Vec<(String, String)> {
 }
 
 impl ImageUse {
+    /// For the containers of a Compose service.
+    pub fn of_service(has_build: bool) -> ImageUse {
+        ImageUse { pull: if has_build { PullPolicy::Built } else { PullPolicy::Missing }, ..ImageUse::default() }
+    }
+
     /// `arguments` are the words after the image's name. The error has the client's words.
     pub(in crate::docker) fn read(options: &Options, arguments: &[String]) -> Result<ImageUse, String> {
         let pull = match last(options, "pull") {

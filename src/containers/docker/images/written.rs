@@ -21,9 +21,10 @@ pub fn visible(text: String) -> String {
     if text.contains('\0') { text.split('\0').step_by(2).collect() } else { text }
 }
 
+/// At most 1 TiB, so that sums of files cannot overflow.
 fn size_of(text: &str) -> u64 {
     let part = |(at, part): (usize, &str)| part.parse().ok().filter(|_| at % 2 == 1).unwrap_or(part.len() as u64);
-    text.split('\0').enumerate().map(part).fold(0, u64::saturating_add)
+    text.split('\0').enumerate().map(part).fold(0, u64::saturating_add).min(1 << 40)
 }
 
 /// The files of an image that are known, as they are in its highest layer.
