@@ -87,6 +87,15 @@ fn the_shipped_scenario_moves_only_the_changed_layer_and_replays() {
 }
 
 #[test]
+fn a_run_that_stops_early_counts_no_later_requests() {
+    let mut loaded =
+        clustersim_scenario::load(&clustersim_scenario::find("docker-build-deploy").unwrap(), &[]).unwrap();
+    loaded.plan.stop_after = Some(clustersim_base::Duration::from_secs(100));
+    let served = &play(Ok(loaded)).docker.unwrap().requests[0];
+    assert!(served.failed.is_empty() && (150..250).contains(&served.sent), "{served:?}");
+}
+
+#[test]
 fn another_host_gets_an_image_only_after_its_push() {
     check(
         &two_hosts(),

@@ -73,7 +73,10 @@ pub fn play(plan: &Plan, docker: &DockerPlan) -> Record {
     let seed = Seed(plan.seed);
     let HostsRecord { record, images, assumptions } = docker_hosts::run(docker, seed, plan.start, until);
     let acts = docker.acts.iter().filter(|(at, _)| *at <= until).cloned().collect();
-    let mut results = HostResults::new(record, &docker.requests, acts, seed);
+    // A run that is stopped early sends no later requests.
+    let sent = |all: &Requests| Requests { start: all.start.min(until), end: all.end.min(until), ..all.clone() };
+    let requests: Vec<Requests> = docker.requests.iter().map(sent).collect();
+    let mut results = HostResults::new(record, &requests, acts, seed);
     results.hosts = docker.hosts().map(|host| host.name.clone()).filter(|name| !name.is_empty()).collect();
     let (failed_steps, unfinished) = steps(plan, docker, &results, until);
     let mut digester = Digester::default();
