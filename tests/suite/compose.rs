@@ -38,7 +38,8 @@ fn no_output_has_a_planted_value_and_the_run_folder_replays() {
         let output = sim("tests/compose/planted", arguments).env("SHELL_SECRET", "ZQshell").output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {}", shown(&output));
         let text = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
-        assert!(!has_value(text.as_bytes()), "{arguments:?}: {text}");
+        // The random name of the folder can have the two letters.
+        assert!(!has_value(text.replace(out, "").as_bytes()), "{arguments:?}: {text}");
         text
     };
     for command in ["check .", "run .", "run . --json", "explain . *", "explain . db --json", "check scenario.json"] {

@@ -91,6 +91,7 @@ pub fn decided(played: &Played, stories: &[ServiceStory], most: usize) -> Vec<St
                 note(Decision::RanOn);
             }
             let lacks_check = matches!(services[other].health, Health::OfImage(_))
+                && played.software[other].health.is_none()
                 && software::has_official_image(&services[other])
                 && services[other].conduct.as_ref().is_none_or(|conduct| conduct.image_health_check.is_none());
             match (dependency.condition, has_started(at)) {

@@ -267,6 +267,8 @@ pub struct Implied {
     pub completes: bool,
     /// Its health check must not have failed.
     pub has_check: bool,
+    /// More restarts than these are a loop. `None` if its software is not known to end.
+    pub tolerated_restarts: Option<u32>,
     /// The command before which this holds, with its time. `None`: it holds at the end.
     pub halted: Option<(Time, String)>,
 }
@@ -276,7 +278,7 @@ pub fn implied(project: &Project, acts: &[(Time, Act)], until: Time) -> Vec<Impl
     let software = software::of_all(project);
     let intents = intents(&planned(project, &software, false), acts, until);
     let mut implied = Vec::new();
-    for (software, Intent { containers, halted }) in software.iter().zip(intents) {
+    for ((service, software), Intent { containers, halted }) in project.services.iter().zip(&software).zip(intents) {
         let length = halted.as_ref().map_or(until, |(at, _)| *at).since(Time::ZERO);
         let completes = software.job.is_some_and(|job| job.is_awaited || job.takes.is_some_and(|takes| takes < length));
         let has_check = software.health.is_some() && !completes;
@@ -284,6 +286,7 @@ pub fn implied(project: &Project, acts: &[(Time, Act)], until: Time) -> Vec<Impl
             container,
             completes,
             has_check,
+            tolerated_restarts: software.tolerated_restarts(service.restart, length).filter(|_| !completes),
             halted: halted.clone(),
         }));
     }

@@ -60,6 +60,8 @@ fn a_service_that_cannot_start_fails_with_the_words_of_docker() {
         ("image: a, pre_start: [{image: 'a b'}]", "unable to get image 'a b'"),
         ("build: {context: app, tags: ['a:']}", "invalid tag \"a:\""),
         ("build: gone", "unable to prepare context: path \"gone\" not found"),
+        ("build: app/Dockerfile", "unable to prepare context: path \"app/Dockerfile\" not found"),
+        ("build: app, image: Shop/web", ""),
         ("build: empty", "open empty/Dockerfile: no such file or directory"),
         ("build: {context: app, target: prod}", "target stage \"prod\" could not be found"),
         ("build: {context: app, target: base}", ""),
@@ -184,6 +186,39 @@ fn a_restart_loop_names_its_policy() {
     assert!(reason.contains("it exited (0), and has \"restart: unless-stopped\", so it never counts"), "{reason}");
     let played = play(&project, Options::default());
     assert!(Summary::new(&played).text(false).contains("x-job-1 started again"));
+}
+
+#[test]
+fn a_slow_restart_loop_fails_but_repeated_kills_do_not() {
+    let slow = "a: {image: a, command: sh -c 'sleep 200; exit 1', restart: on-failure}";
+    assert_fails(slow, "", "is restarted again and again");
+    assert_fails("a: {image: a, command: sleep 200, restart: always}", "", "");
+    let kills = "x-sim: {duration: 4m, steps: [{at: 1m, kill: a}, {at: 2m, kill: a}, {at: 3m, kill: a}]}";
+    assert_fails("a: {image: a, restart: always}", kills, "");
+}
+
+#[test]
+fn a_command_that_lasts_is_not_taken_for_a_job() {
+    for script in [
+        "sleep inf",
+        "cat /dev/zero > /dev/null",
+        "tail -f /dev/null &> /dev/null",
+        "for i in $$(seq 1 2 999); do sleep 1; done",
+        "for i in $$(seq 999 -1 1); do sleep 1; done",
+        "for i in $$(seq 3600); do sleep 1; done",
+        "n=3600; for i in $$(seq $$n); do sleep 1; done",
+        "for i in $$(seq 100000); do for j in $$(seq 100000); do :; done; done",
+    ] {
+        let project = project(&format!("a: {{image: alpine, command: [sh, -c, '{script}']}}"), "");
+        assert_eq!((exits(&project, "a"), failure(&project)), (vec![], String::new()), "{script}");
+    }
+}
+
+#[test]
+fn an_image_that_another_service_builds_is_not_an_official_one() {
+    let waiting = "b: {image: shop}, c: {image: a, depends_on: {b: {condition: service_healthy}}}";
+    assert_fails(&format!("a: {{build: app, image: shop}}, {waiting}"), "", "");
+    assert_fails(waiting, "", "has no healthcheck configured");
 }
 
 #[test]

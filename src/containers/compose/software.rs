@@ -10,6 +10,7 @@ use crate::docker::host::Condition;
 use crate::docker::program::{Behaviour, Exit, Need, OnStop, Program, Without};
 use crate::docker::sandbox::Sandbox;
 use crate::docker::shell::survey::{Survey, is_no_program};
+use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Probe, RestartPolicy};
 
 /// From the start of an unknown server until it is ready, and of an unknown job until it ends.
@@ -27,9 +28,26 @@ pub struct Software {
     pub probe_can_rest: bool,
     /// `None` if the service should keep running.
     pub job: Option<Job>,
+    /// How each run ends if it is left alone. `None` if that is unknown, or differs between runs.
+    pub end: Option<Exit>,
     /// Why the engine cannot start the process.
     pub start_error: Option<String>,
     pub assumed: Vec<Assumed>,
+}
+
+impl Software {
+    /// The most restarts that are no loop yet, if each run ends by itself and is restarted within
+    /// `length`. A process that ends well may be meant to repeat now and then.
+    pub fn tolerated_restarts(&self, policy: RestartPolicy, length: Duration) -> Option<u32> {
+        let end = self.end?;
+        let is_restarted = match policy {
+            RestartPolicy::No => false,
+            RestartPolicy::OnFailure { .. } => end.code != 0,
+            RestartPolicy::Always | RestartPolicy::UnlessStopped => true,
+        };
+        let tolerated: u32 = if end.code == 0 { 2 } else { 0 };
+        (is_restarted && end.after.nanos() < length.nanos() / (1 + u64::from(tolerated))).then_some(tolerated)
+    }
 }
 
 /// A service that should end with exit code 0.
@@ -65,6 +83,8 @@ struct Demands<'a> {
     /// The services that another one needs, or whose network it uses.
     presence: SortedSet<&'a str>,
     replicas: SortedMap<&'a str, u32>,
+    /// The images that the project builds.
+    built: SortedSet<String>,
 }
 
 /// The software of each service, in their order.
@@ -72,6 +92,7 @@ pub fn of_all(project: &Project) -> Vec<Software> {
     let mut demands = Demands::default();
     for service in &project.services {
         demands.replicas.insert(&service.name, service.replicas);
+        demands.built.extend(service.build.as_ref().map(|_| repository(&service.image_in(&project.name))));
         for dependency in &service.depends_on {
             match dependency.condition {
                 Condition::CompletedSuccessfully => _ = demands.completion.insert(&dependency.service),
@@ -156,6 +177,11 @@ fn software(service: &Service, demands: &Demands) -> Software {
     let restarts = matches!(service.restart, RestartPolicy::Always | RestartPolicy::UnlessStopped);
     let is_used = !service.ports.is_empty() || demands.presence.contains(name) || demands.health.contains(name);
     let is_job = is_awaited || succeeds.is_some() && !restarts && (conduct.describes_end() || !is_used);
+    let is_too_large = service.limits.memory.is_some_and(|limit| behaviour.memory > limit);
+    let killed =
+        behaviour.ready_after.filter(|_| is_too_large).map(|after| Exit { after, code: Signal::KILL.exit_code() });
+    let own = behaviour.exit.filter(|_| behaviour.failing_runs.is_none());
+    let end = killed.or(own).or(behaviour.completes_after.map(|after| Exit { after, code: 0 }));
     let program = match course.words.filter(|_| !is_described) {
         Some(words) => Program::Command(words),
         None => Program::Behaviour(behaviour),
@@ -176,6 +202,7 @@ fn software(service: &Service, demands: &Demands) -> Software {
         health,
         probe,
         job: is_job.then_some(Job { is_awaited, takes: succeeds }),
+        end,
         start_error: start_error(service),
         assumed,
     }
@@ -232,7 +259,9 @@ fn health(service: &Service, conduct: &Conduct, program: &Program, demands: &Dem
             // Without a check, a wait for the service's health fails. Official images have none
             // (<https://github.com/docker-library/healthcheck>).
             let is_awaited = demands.health.contains(service.name.as_str());
-            let has_one = conduct.image_health_check.unwrap_or(is_awaited && !has_official_image(service));
+            let is_built = service.image.as_deref().is_some_and(|image| demands.built.contains(&repository(image)));
+            let has_one =
+                conduct.image_health_check.unwrap_or(is_awaited && (is_built || !has_official_image(service)));
             let test = ["CMD", "health-check-of-the-image"].map(str::to_owned).to_vec();
             (has_one.then(|| HealthCheck { test, ..timings.clone() }), Probe::Assumed)
         }

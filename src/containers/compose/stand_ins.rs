@@ -36,7 +36,8 @@ fn is_program(word: &str) -> bool {
 /// `5`, `0.5`, `30s`, `64M` or `infinity`.
 fn is_number(word: &str) -> bool {
     let digits = word.strip_suffix(['s', 'm', 'h', 'd', 'k', 'K', 'M', 'G']).unwrap_or(word);
-    word == "infinity" || !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
+    matches!(word, "inf" | "infinity")
+        || !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
 }
 
 /// The words so far of the simple command that is open at the end of a text.

@@ -73,7 +73,12 @@ fn invalid_image(own: &str, node: &Node) -> Option<String> {
     let is_image = |mount: &&Node| mount.get("type").and_then(Node::as_str) == Some("image");
     let mounted = items_at(node, "volumes").iter().filter(is_image).filter_map(|mount| mount.get("source"));
     let others = of_hooks.chain(mounted).map(scalar).filter(|name| !name.is_empty());
-    let wrong = |name: String| image_reference::check(&name).err().map(|why| (name, why));
+    let wrong = |name: String| {
+        // A first part with capitals names a registry, which a build doesn't contact.
+        let built = name.split_once('/').filter(|_| node.get("build").is_some());
+        let checked = built.map_or_else(|| name.clone(), |(first, rest)| format!("{}/{rest}", first.to_lowercase()));
+        image_reference::check(&checked).err().map(|why| (name, why))
+    };
     if let Some((name, why)) = std::iter::once(own.to_owned()).chain(others).find_map(wrong) {
         return Some(format!("unable to get image '{name}': {DAEMON}: {why}"));
     }
@@ -107,7 +112,7 @@ fn unbuildable(sources: &Sources, context: &str, build: &Node) -> Option<String>
     if is_remote(context) || context.starts_with('~') || is_missing(".") {
         return None;
     }
-    if is_missing(context) {
+    if is_missing(context) || sources.read(context).is_ok() {
         return Some(format!("unable to prepare context: path \"{context}\" not found"));
     }
     let given = |key: &str| build.get(key).map(scalar).filter(|text| !text.is_empty());

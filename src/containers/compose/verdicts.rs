@@ -8,6 +8,7 @@ use super::play::Played;
 use super::story::{ContainerLife, Lives, exit_text};
 use crate::docker::host::UpResult;
 use crate::docker::program::Program;
+use crate::docker::signal::Signal;
 use crate::docker::spec::{Probe, RestartPolicy};
 use crate::docker::state::{ContainerState, Health, Status};
 
@@ -62,7 +63,13 @@ impl<'a> Judge<'a> {
         let ran = now.since(state.started_at.unwrap_or(Time::ZERO));
         let before = life.exits.iter().rev().take(3).map(|exit| exit.ran * 2).max().unwrap_or(Duration::ZERO);
         let restarts_job = software.job.is_some() && life.exits.last().is_some_and(|exit| exit.code == 0);
-        if state.restart_count > 2 && ran < before.max(SETTLED) || state.restart_count > 0 && restarts_job {
+        // A kill from outside says nothing about the next run.
+        let is_killed = life.exits.last().is_some_and(|it| it.code == Signal::KILL.exit_code() && !it.out_of_memory);
+        let tolerated = software.tolerated_restarts(self.played.project.services[at].restart, now.since(Time::ZERO));
+        if state.restart_count > 2 && ran < before.max(SETTLED) && !is_killed
+            || state.restart_count > 0 && restarts_job
+            || tolerated.is_some_and(|most| state.restart_count > most)
+        {
             return Some(self.looping(at, life, state));
         }
         let lack = self.lack(at, life, state, now);

@@ -113,18 +113,20 @@ impl Lowering<'_> {
 /// job. This holds at the end, or before the command of Docker Compose that ends the service.
 pub fn implied(project: &Project, host: &HostPlan, start: Time) -> Vec<Expectation> {
     let mut expectations = Vec::new();
-    for Implied { container, completes, has_check, halted } in play::implied(project, &host.acts, host.until) {
+    for Implied { container, completes, has_check, tolerated_restarts, halted } in
+        play::implied(project, &host.acts, host.until)
+    {
         let at = start + halted.as_ref().map_or(host.until, |(at, _)| *at).since(Time::ZERO);
         let (when, words) = match &halted {
             Some((_, line)) => (When::By(at), format!("before {line}")),
             None => (When::AtEnd, "at the end".to_owned()),
         };
-        let mut expect = |state: &str, when, condition| {
+        let mut expect = |state: &str, when, condition, most: Option<u32>| {
             let claim = Claim::Container {
                 container: container.clone(),
                 condition: Some(condition),
                 exit_code: completes.then_some(0),
-                restarts: (None, None),
+                restarts: (None, most.map(u64::from)),
             };
             expectations.push(Expectation {
                 description: format!("{words}: {container} {state}").into(),
@@ -133,12 +135,15 @@ pub fn implied(project: &Project, host: &HostPlan, start: Time) -> Vec<Expectati
                 predicate: Predicate::Docker(claim),
             });
         };
-        match completes {
-            true => expect("completed", when, Condition::Is(Status::Exited)),
-            false => expect("runs", when, Condition::Is(Status::Running)),
+        match (completes, tolerated_restarts) {
+            (true, _) => expect("completed", when, Condition::Is(Status::Exited), None),
+            (false, None) => expect("runs", when, Condition::Is(Status::Running), None),
+            (false, most @ Some(_)) => {
+                expect("runs, and is in no restart loop", when, Condition::Is(Status::Running), most)
+            }
         }
         if has_check {
-            expect("is not unhealthy", When::Never { from: at, until: at }, Condition::Has(Health::Unhealthy));
+            expect("is not unhealthy", When::Never { from: at, until: at }, Condition::Has(Health::Unhealthy), None);
         }
     }
     expectations

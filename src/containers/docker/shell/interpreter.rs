@@ -18,7 +18,7 @@ const STEPS_PER_TURN: u32 = 5000;
 /// The steps after which a loop without any wait is taken to have no end: 2 s.
 const ENDLESS: u64 = 1_000_000;
 /// A shell that has printed this many bytes, or set a variable to as many, lets time pass.
-const MUCH: usize = 4096;
+pub const MUCH: usize = 4096;
 /// A record keeps no more lines, so a loop that only prints has no further effect.
 const PRINTS: u32 = 10_000;
 
@@ -248,7 +248,12 @@ impl Shell {
                 Step::Subshell(steps) => return self.fork(steps, false),
                 Step::Items(words) => match self.variables.fields(words, files) {
                     Ok(items) => frame.items.push(items.into()),
-                    Err(_) => frame.items.push(VecDeque::new()),
+                    // Without its words, the end of the loop is unknown.
+                    Err(error) => {
+                        frame.at = place;
+                        self.printed.push_str(&format!("sh: {error}\n"));
+                        return Turn::Spins;
+                    }
                 },
                 Step::Next { variable, end } => match frame.items.last_mut().and_then(VecDeque::pop_front) {
                     Some(item) => {
@@ -464,5 +469,5 @@ pub fn output_of(script: &Node, variables: Variables, files: &mut Files) -> Resu
             _ => break,
         }
     }
-    Err("$(...) with a command that waits is not simulated".to_owned())
+    Err("$(...) with a command that waits or prints much is not simulated".to_owned())
 }

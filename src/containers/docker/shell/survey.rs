@@ -3,6 +3,7 @@
 
 use clustersim_base::{Duration, SortedSet};
 
+use super::interpreter::MUCH;
 use super::syntax::{Call, Node, Part, Simple, Word, call, parse, strictness};
 use super::tools;
 
@@ -234,17 +235,30 @@ impl Walk {
         self.found.looks_outside |= is_name && !self.is_printed && !self.assigned.contains(name);
     }
 
+    /// A concealed value such as `%DELAY%` is as unknown as one of the environment.
+    fn assign(&mut self, name: &str, value: &str) {
+        if value.matches('%').count() < 2 {
+            self.assigned.insert(name.to_owned());
+        } else {
+            self.assigned.remove(name);
+        }
+    }
+
     fn simple(&mut self, simple: &Simple) -> Ways {
         let prints = matches!(simple.words.first().map(Vec::as_slice), Some([Part::Text(name)]) if name == "echo");
         let before = std::mem::replace(&mut self.is_printed, prints && !self.is_captured);
         let words: Vec<String> = simple.words.iter().map(|word| self.word(word)).collect();
         self.is_printed = before;
         for (name, word) in &simple.assignments {
-            self.word(word);
-            self.assigned.insert(name.clone());
+            let value = self.word(word);
+            self.assign(name, &value);
         }
         if let Some(redirection) = &simple.output {
             let path = self.word(&redirection.file);
+            // With these paths, bash connects to a port.
+            if path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/") {
+                return self.unknown();
+            }
             self.found.writes.insert(path);
         }
         let Some((name, arguments)) = words.split_first() else { return BOTH };
@@ -256,7 +270,8 @@ impl Walk {
                 OK
             }
             "export" | "local" | "readonly" => {
-                self.assigned.extend(arguments.iter().filter_map(|word| Some(word.split_once('=')?.0.to_owned())));
+                let assignments = arguments.iter().filter_map(|word| word.split_once('='));
+                assignments.for_each(|(name, value)| self.assign(name, value));
                 OK
             }
             "exit" => {
@@ -298,6 +313,15 @@ impl Walk {
         let operands = || arguments.iter().filter(|word| !word.starts_with('-')).cloned();
         let has_flag = |letters: &[char]| arguments.iter().any(|word| word.starts_with('-') && word.contains(letters));
         match name {
+            "seq" if !arguments.iter().any(|word| word == VARIABLE) => {
+                let effect = tools::run(words, &mut tools::Files::new()).unwrap_or_default();
+                if effect.code == 0 && effect.output.len() <= MUCH { OK } else { self.unknown() }
+            }
+            // The interpreter has no formats.
+            "printf" if arguments.len() > 1 => {
+                self.outside();
+                OK
+            }
             "true" | "echo" | "printf" | "seq" => OK,
             "false" => FAILED,
             "sleep" => {
@@ -313,6 +337,8 @@ impl Walk {
                     self.found.looks_outside |= !matches!(pair[0].as_str(), "-e" | "-f" | "-r" | "-s");
                     self.found.reads.insert(pair[1].clone());
                 }
+                let is_other = |word: &String| matches!(word.as_str(), "<" | ">" | "(" | "-nt" | "-ot" | "-ef");
+                self.found.looks_outside |= arguments.iter().any(is_other);
                 BOTH
             }
             "touch" => {
@@ -325,6 +351,9 @@ impl Walk {
             }
             "rm" if has_flag(&['f']) => BOTH,
             "cat" | "rm" if operands().next().is_some() => {
+                // A device can have no end.
+                self.found.may_last |= operands().any(|path| path.starts_with("/dev/") && path != "/dev/null");
+                self.found.looks_outside |= name == "cat" && operands().count() < arguments.len();
                 self.found.reads.extend(operands());
                 BOTH
             }
@@ -382,6 +411,13 @@ mod tests {
             "[ $(id -u) = 0 ]",
             "trap serve EXIT",
             "for i in {1..9}; do sleep 1; done",
+            "for i in $(seq 100000); do :; done",
+            "for i in $(seq -w 10); do sleep 1; done",
+            "echo > /dev/tcp/localhost/80",
+            "n=%DELAY% && sleep $n",
+            "touch /a; cat -n /a",
+            "[ /a -nt /b ]",
+            "printf %s a > /a; [ $(cat /a) = a ]",
         ] {
             assert!(!of(script).is_predictable(), "{script}");
         }

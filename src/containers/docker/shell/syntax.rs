@@ -343,6 +343,10 @@ impl Reader {
             self.blanks(false);
             match self.peek() {
                 None | Some('\n' | ';' | ')' | '|') => break,
+                Some('&') if self.starts("&>") => {
+                    self.at += 1;
+                    self.redirection("1", &mut simple)?;
+                }
                 Some('&') => break,
                 Some('<' | '(') => return Err("input redirections and functions are not simulated".to_owned()),
                 Some('>') => self.redirection("1", &mut simple)?,

@@ -54,7 +54,7 @@ pub fn run(words: &[String], files: &mut Files) -> Option<Effect> {
             _ => printed(arguments.join(" ") + "\n"),
         },
         "printf" => printed(arguments.first().map(|text| text.replace("\\n", "\n")).unwrap_or_default()),
-        "sleep" if arguments.iter().any(|text| text == "infinity") => {
+        "sleep" if arguments.iter().any(|text| text.parse() == Ok(f64::INFINITY)) => {
             Effect { after: Duration::MAX, ..Effect::default() }
         }
         "sleep" => match arguments.iter().map(|text| seconds(text)).sum::<Option<f64>>() {
@@ -68,8 +68,12 @@ pub fn run(words: &[String], files: &mut Files) -> Option<Effect> {
             None => code(1),
         },
         "seq" => match arguments.iter().map(|text| text.parse().ok()).collect::<Option<Vec<i64>>>().as_deref() {
-            Some([last]) => printed(sequence(1, *last)),
-            Some([first, last]) => printed(sequence(*first, *last)),
+            Some([last]) => printed(sequence(1, 1, *last)),
+            Some([first, last]) => printed(sequence(*first, 1, *last)),
+            Some([first, step, last]) if *step > 0 => printed(sequence(*first, *step, *last)),
+            Some([first, step, last]) if *step < 0 => {
+                printed(lines((*last..=*first).rev().step_by(step.unsigned_abs() as usize)))
+            }
             _ => code(1),
         },
         "test" => code(i32::from(!test(arguments, files))),
@@ -117,9 +121,13 @@ pub fn run(words: &[String], files: &mut Files) -> Option<Effect> {
     })
 }
 
+fn sequence(first: i64, step: i64, last: i64) -> String {
+    lines((first..=last).step_by(step as usize))
+}
+
 /// Whole numbers, one in a line. Nobody needs more than the first hundred thousand.
-fn sequence(first: i64, last: i64) -> String {
-    (first..=last).take(100_000).map(|number| format!("{number}\n")).collect()
+fn lines(numbers: impl Iterator<Item = i64>) -> String {
+    numbers.take(100_000).map(|number| format!("{number}\n")).collect()
 }
 
 /// `0.5`, `2`, `3m`.
