@@ -275,20 +275,25 @@ impl Dump {
             }
             None => self.listed.extend(of_path),
         }
+        // Items are cut at line feeds. After a lone carriage return, several are in one piece, or
+        // some remain in the head.
         let parse = |piece: &Piece| {
-            let mut value = piece.parse(file)?;
-            let value = value.get_mut(0).filter(|_| is_yaml).map(Value::take).unwrap_or(value);
-            Ok((piece.line, item(&context, piece.line, value)))
+            let values = match piece.parse(file)? {
+                Value::Array(values) if is_yaml => values,
+                value => vec![value],
+            };
+            Ok(values.into_iter().map(|value| (piece.line, item(&context, piece.line, value))).collect())
         };
-        let parsed: Vec<Result<_, InputError>> = match inner {
-            Some(Value::Array(inner)) if document.items.is_empty() => {
-                inner.into_iter().map(|value| Ok((line, item(&context, line, value)))).collect()
-            }
-            _ => document.items.par_iter().map(parse).collect(),
-        };
+        let parsed: Vec<Result<Vec<_>, InputError>> = document.items.par_iter().map(parse).collect();
+        let inner = if let Some(Value::Array(inner)) = inner { inner } else { Vec::new() };
+        let inner = inner.into_iter().filter(|value| document.items.is_empty() || value.is_object());
+        let mut found: Vec<_> = inner.map(|value| (line, item(&context, line, value))).collect();
+        for items in parsed {
+            found.extend(items?);
+        }
         let mut is_known = !head.is_null() || of_path.is_some();
-        for result in parsed {
-            match result? {
+        for found in found {
+            match found {
                 (_, Some(item)) => {
                     self.insert(item);
                     is_known = true;

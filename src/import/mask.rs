@@ -12,6 +12,7 @@ use clustersim_objects::node::labels::RACK;
 use clustersim_objects::{Kind, Quantity};
 use serde_json::Value;
 
+use super::clean::items;
 use super::vocabulary::{self, AMOUNTS, KEPT_FIELDS, NODE_CONDITIONS, USERS_MAPS};
 
 /// Longer numbers are replaced: they identify cloud accounts. Names of Jobs have up to ten digits.
@@ -34,7 +35,13 @@ impl Mask {
         {
             conditions.retain(|condition| NODE_CONDITIONS.iter().any(|known| condition["type"] == *known));
         }
+        let gates = object["spec"]["readinessGates"].as_array().into_iter().flatten();
+        let gates: Vec<Value> = gates.map(|gate| gate["conditionType"].clone()).collect();
         self.value("", object);
+        // A condition keeps the name of its readiness gate, even if that looks like a built-in one.
+        for condition in items(object, "/status/conditions").filter(|condition| gates.contains(&condition["type"])) {
+            condition["type"] = self.text(condition["type"].as_str().unwrap_or_default()).into();
+        }
     }
 
     fn value(&mut self, field: &str, value: &mut Value) {
@@ -42,6 +49,8 @@ impl Mask {
         match value {
             Value::String(path) if field == "fieldPath" && path.contains('[') => *path = self.text(path),
             _ if KEPT_FIELDS.contains(&field) => {}
+            // The items of `env` have Kubernetes' own fields.
+            Value::Array(items) if USERS_MAPS.contains(&field) => items.iter_mut().for_each(|it| self.value("", it)),
             Value::Array(items) => items.iter_mut().for_each(|item| self.value(field, item)),
             Value::Object(fields) if USERS_MAPS.contains(&field) && fields.values().all(is_flat) => {
                 let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -76,6 +85,7 @@ impl Mask {
             },
             "resources" if vocabulary::is_resource(text.split('/').next().unwrap_or_default()) => text.to_owned(),
             "kubeletVersion" => text.split(['-', '+']).next().unwrap_or_default().to_owned(),
+            "conditionType" => self.text(text),
             "type" if text.starts_with("container_") && text.ends_with("_t") => text.to_owned(),
             _ if is_word && vocabulary::is_enumeration(field) => text.to_owned(),
             _ => self.text(text),

@@ -13,11 +13,12 @@ use super::clean::items;
 const LABELS: [&str; 4] = ["labels", "matchLabels", "nodeSelector", "selector"];
 
 /// Fields with text for programs that are not simulated.
-const FREE_TEXTS: [&str; 13] = [
+const FREE_TEXTS: [&str; 14] = [
     "args",
     "caBundle",
     "command",
     "expression",
+    "gmsaCredentialSpec",
     "message",
     "messageExpression",
     "mountOptions",

@@ -70,7 +70,7 @@ fn each_limit_is_named() {
 /// A node and three budgets in each format, and whether its end shows that it is complete.
 fn forms() -> Vec<(Vec<u8>, bool)> {
     let object = |text: &str| clustersim_manifest::parse_quickly(text).unwrap();
-    let budgets = ["x", "y", "z"].map(|name| object(&BUDGET.replace("name: a", &format!("name: {name}"))));
+    let budgets = ["x", "w", "z"].map(|name| object(&BUDGET.replace("name: a", &format!("name: {name}"))));
     let all: Vec<Value> = [object(NODE)].into_iter().chain(budgets).collect();
     let (yaml, json) = (kubectl_yaml::document(&list(&all)), format!("{:#}", list(&all)));
     let texts: Vec<String> = all.iter().map(kubectl_yaml::document).collect();
@@ -106,6 +106,15 @@ fn a_dump_that_is_cut_anywhere_is_refused_or_whole() {
             let expected = if shows_its_end { 3 } else { begun };
             assert!(silently_read(cut).is_none_or(|found| found == expected), "{text}");
         }
+    }
+}
+
+#[test]
+fn a_lone_carriage_return_hides_no_item() {
+    let item = |text: &str| format!("- {}", text.trim_end().replace('\n', "\n  "));
+    for gap in ["\r", "\n\r"] {
+        let text = format!("apiVersion: v1\nitems:\n{}{gap}{}\nkind: List\n", item(NODE), item(BUDGET));
+        assert_eq!(silently_read(text.as_bytes()), Some(1), "{gap:?}");
     }
 }
 

@@ -27,6 +27,7 @@ fn free_text_is_left_out_wherever_it_is() {
     in_containers(&mut all, |container| {
         (container["command"], container["args"]) = (json!(["ZQ"]), json!(["--plain", "ZQ", 4711]));
         container["livenessProbe"] = json!({ "exec": { "command": ["check", "ZQ"] } });
+        container["securityContext"]["windowsOptions"] = json!({ "gmsaCredentialSpec": "ZQ" });
         container["lifecycle"] = json!({
             "preStop": { "exec": { "command": ["/bin/sh", "-c", "sleep 7 && stop ZQ", "ZQ"] } },
             "postStart": { "httpGet": { "port": 80, "path": "/ZQ", "httpHeaders": [{ "name": "a", "value": "ZQ" }] } },
@@ -132,6 +133,9 @@ fn masking_covers_every_name() {
     pod["spec"]["volumes"] =
         json!([{ "name": "zq", "secret": { "secretName": "zq", "items": [{ "key": "ZQ", "path": "ZQ" }] } }]);
     pod["spec"]["containers"][0]["ports"] = json!([{ "name": "zq", "containerPort": 80 }]);
+    pod["spec"]["containers"][0]["env"] = json!([{ "name": "ZQ", "value": "ZQ" }]);
+    pod["spec"]["readinessGates"] = json!([{ "conditionType": "ZQHealthy" }]);
+    pod["status"]["conditions"].as_array_mut().unwrap().push(json!({ "type": "ZQHealthy", "status": "True" }));
     let mut homeless = pod.clone();
     (homeless["metadata"]["name"], homeless["spec"]["nodeName"]) = (json!("zq"), json!("zq"));
     let rule = json!({ "apiGroups": ["zq.example"], "apiVersions": ["v1"], "resources": ["zqs", "pods/eviction"], "operations": ["UPDATE"] });
@@ -159,11 +163,9 @@ fn masking_covers_every_name() {
     for word in outputs.split(|letter: char| !letter.is_alphanumeric()) {
         assert!(!names.contains(&word) && !["shop", "messagequeue", "example"].contains(&word), "{word}");
     }
-    assert!(
-        outputs.contains("pods/eviction") && masked.warnings.len() == plain.warnings.len(),
-        "{:?}",
-        masked.warnings
-    );
+    assert!(outputs.contains("pods/eviction") && !outputs.contains("unknown fields"), "{:?}", masked.warnings);
+    // Masking turns the label that is a number into a text.
+    assert_eq!(masked.warnings.len(), plain.warnings.len() - 1, "{:?}", masked.warnings);
     let kinds = |cluster: &Cluster| at(&mut start(cluster, &[]), 0).values().filter_map(Object::as_pod).count();
     assert_eq!(kinds(&masked), kinds(&plain));
     assert_steady(&masked, 40);
