@@ -74,8 +74,8 @@ pub struct Build {
     #[arg(long, value_name = "CACHE")]
     cache_to: Vec<String>,
     /// The build after the change uses no cache.
-    #[arg(long)]
-    no_cache: bool,
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    no_cache: Option<bool>,
     /// The build after the change uses no cache for these stages.
     #[arg(long, value_name = "STAGES", value_delimiter = ',', conflicts_with_all = ["classic", "no_cache"])]
     no_cache_filter: Vec<String>,
@@ -144,7 +144,7 @@ impl Build {
             target: self.target,
             arguments: self.build_arg.into_iter().filter_map(from_environment).collect(),
             labels: self.label.into_iter().map(|(name, value)| (name, value.unwrap_or_default())).collect(),
-            no_cache: self.no_cache,
+            no_cache: self.no_cache == Some(true),
             no_cache_stages: self.no_cache_filter,
             ..Options::default()
         };

@@ -1,7 +1,7 @@
 //! Suggests edits that keep expensive steps cached: a later `COPY` or `ARG`, or a line in
 //! `.dockerignore`. No command runs, so each suggestion names its condition.
 
-use clustersim_base::{Duration, SortedSet};
+use clustersim_base::{Duration, SortedMap, SortedSet};
 
 use super::change::{Fate, Reason, files};
 use super::clock::Clock;
@@ -25,6 +25,7 @@ const NODE: &[&str] = &[
     ".yarnrc.yml",
 ];
 const PYTHON: &[&str] = &["pyproject.toml", "poetry.lock", "uv.lock", "Pipfile", "Pipfile.lock"];
+const REQUIREMENTS: &str = "requirements/";
 
 /// Commands that install dependencies, with the files that they usually read.
 const INSTALLERS: [(&str, &[&str]); 27] = [
@@ -54,7 +55,7 @@ const INSTALLERS: [(&str, &[&str]); 27] = [
     ("composer install", &["composer.json", "composer.lock"]),
     ("mvn dependency:go-offline", &["pom.xml"]),
     ("mix deps.get", &["mix.exs", "mix.lock"]),
-    ("dotnet restore", &[".csproj", ".fsproj", ".sln"]),
+    ("dotnet restore", &[".csproj", ".fsproj", ".sln", ".props", "global.json", "nuget.config", "NuGet.Config"]),
 ];
 
 /// Commands that often accompany an installer, and read no files.
@@ -90,6 +91,30 @@ const NEEDLESS: [&str; 27] = [
     "compose.yaml",
     "docker-compose.yml",
 ];
+
+/// Those of [`NEEDLESS`] that are also common names of packages, if they are in a folder.
+const PACKAGES: [&str; 4] = ["coverage", "log", "logs", "target"];
+
+/// Parts of the paths from which installers read their settings and certificates.
+const SETTINGS: [&str; 10] = [
+    "/etc/apk",
+    "/etc/apt",
+    "/etc/dnf",
+    "/etc/pki",
+    "/etc/ssl",
+    "/etc/yum",
+    "/etc/zypp",
+    "ca-certificates",
+    "npmrc",
+    "pip.conf",
+];
+
+/// Variables that tools read, although no command mentions them.
+const IMPLICIT: &str = "CC CFLAGS CGO_ENABLED CXX DEBIAN_FRONTEND GOARCH GOFLAGS GOOS GOPROXY HOME JAVA_HOME LDFLAGS \
+                        MIX_ENV NODE_ENV NODE_OPTIONS PATH PYTHONPATH RAILS_ENV RUSTFLAGS";
+/// The beginnings of further ones.
+const IMPLICIT_STARTS: [&str; 9] =
+    ["BUNDLE_", "CARGO_", "NEXT_PUBLIC_", "NPM_CONFIG_", "PIP_", "POETRY_", "REACT_APP_", "UV_", "VITE_"];
 
 /// An edit of the Dockerfile or `.dockerignore`.
 pub struct Advice {
@@ -149,6 +174,19 @@ fn command(step: &Step) -> &str {
     text.split_once(" -c ").filter(|(shell, _)| shell.contains("sh")).map_or(text, |(_, command)| command)
 }
 
+/// The words of a command, with the values of options and the commands within `$( )`.
+fn words(command: &str) -> impl Iterator<Item = &str> {
+    command.split(|letter: char| letter.is_whitespace() || "=()<`;,\"'".contains(letter))
+}
+
+/// Whether a command seems to use the file or folder with this name, as `mkdocs` uses `docs`.
+fn mentions(command: &str, name: &str) -> bool {
+    let is_test = |word: &str| name.starts_with("test") && ["test", "pytest"].contains(&word);
+    words(command)
+        .flat_map(|word| word.split('/'))
+        .any(|word| is_test(word) || word.strip_prefix("mk").unwrap_or(word) == name)
+}
+
 impl Adviser<'_> {
     /// The reasons of a step that is rebuilt. Without a change, there are none.
     fn reasons(&self, at: usize) -> &[Reason] {
@@ -187,15 +225,21 @@ impl Adviser<'_> {
     fn ignore(&self, at: usize) -> Option<Advice> {
         let (all, changed) = self.copied(at)?;
         let named = |word: &str| self.steps[at].text.split([' ', '/', '"']).any(|part| part == word);
+        let runs: Vec<&Step> = self.later(at).map(|at| &self.steps[at]).filter(|it| it.kind == Kind::Run).collect();
+        let mut used = SortedMap::new();
         let needless = |path: &String| {
             let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
             let is_needless = |name: &str| match self.fates {
                 Some(_) => NEEDLESS.contains(&name) || name.ends_with(".md") || name.ends_with(".log"),
                 None => name == ".git",
             };
-            let part = ends.map(|end| &path[..end]).find(|part| is_needless(name(part)))?;
-            // A `COPY` that names the path needs it.
-            (!named(name(part)) && all.len() > 1).then(|| part.to_owned())
+            let is_package = |part: &str| part.contains('/') && PACKAGES.contains(&name(part));
+            let part = ends.map(|end| &path[..end]).find(|part| is_needless(name(part)) && !is_package(part))?;
+            // A step that names the path needs it.
+            let is_used = *used.entry(name(part).to_owned()).or_insert_with_key(|name| {
+                named(name) || (name != ".git" && runs.iter().any(|run| mentions(command(run), name)))
+            });
+            (!is_used && all.len() > 1).then(|| part.to_owned())
         };
         let paths: Vec<Option<String>> = changed.iter().map(needless).collect();
         let is_enough = self.fates.is_none() || paths.iter().all(Option::is_some);
@@ -210,6 +254,10 @@ impl Adviser<'_> {
         let (all, changed) = self.copied(copy)?;
         // Single files for the running container, which build commands rarely read.
         let target = self.steps[copy].text.rsplit(' ').next().unwrap_or_default();
+        if SETTINGS.iter().any(|part| target.contains(part)) {
+            return None;
+        }
+        let program = target.strip_prefix("/etc/").and_then(|rest| rest.split_once('/')).map_or(target, |(it, _)| it);
         let is_for_runtime = all.len() == 1 && (target.starts_with("/etc/") || all[0].contains("entrypoint"));
         let (mut keeps, mut first, mut split) = (Vec::new(), SortedSet::new(), false);
         for at in self.later(copy).take_while(|at| self.follows(*at)) {
@@ -219,7 +267,7 @@ impl Adviser<'_> {
             let command = command(&self.steps[at]);
             let (needed, is_whole) = match installs(command, &all) {
                 Some(found) => found,
-                None if is_for_runtime && !command.contains(name(&all[0])) && !command.contains(target) => {
+                None if is_for_runtime && !command.contains(name(&all[0])) && !command.contains(program) => {
                     (Vec::new(), true)
                 }
                 None => break,
@@ -242,7 +290,10 @@ impl Adviser<'_> {
     fn move_variables(&self, start: usize) -> Option<Advice> {
         let variable = |reason: &Reason| if let Reason::Variable(name) = reason { Some(name.clone()) } else { None };
         let names: Vec<String> = self.reasons(start).iter().map(variable).collect::<Option<_>>()?;
-        if names.is_empty() || self.steps[start].kind != Kind::Run {
+        let is_implicit = |name: &String| {
+            IMPLICIT.split(' ').any(|known| known == name) || IMPLICIT_STARTS.iter().any(|it| name.starts_with(it))
+        };
+        if names.is_empty() || names.iter().any(is_implicit) || self.steps[start].kind != Kind::Run {
             return None;
         }
         let is_kept = |at: &usize| {
@@ -260,22 +311,29 @@ impl Adviser<'_> {
 /// the command does nothing else.
 fn installs(command: &str, files: &[String]) -> Option<(Vec<String>, bool)> {
     let (mut patterns, mut arguments, mut is_whole) = (None::<SortedSet<&str>>, SortedSet::new(), true);
+    let mut reads_folder = false;
     for part in command.split(['&', ';', '|', '\n']).filter(|part| !part.trim().is_empty()) {
         let is_prefix = |word: &&str| word.contains('=') || ["sudo", "python", "python3", "-m"].contains(word);
-        let words: Vec<&str> = part.split_whitespace().skip_while(is_prefix).collect();
-        let plain: Vec<&str> = words.iter().copied().filter(|word| !word.starts_with('-')).collect();
+        let given: Vec<&str> = part.split_whitespace().skip_while(is_prefix).collect();
+        let plain: Vec<&str> = given.iter().copied().filter(|word| !word.starts_with('-')).collect();
         let plain = if plain == ["yarn"] { vec!["yarn", "install"] } else { plain };
         let found = INSTALLERS.iter().find(|(start, _)| plain.starts_with(&start.split(' ').collect::<Vec<_>>()));
         // `pip install .` builds the project itself.
         let is_project = |word: &&str| {
-            (word.starts_with(['.', '/']) && !name(word).trim_start_matches('.').contains('.')) || word.contains('*')
+            (word.starts_with(['.', '/']) && !name(word).trim_start_matches('.').contains('.'))
+                || (word.ends_with('/') && !word.contains("://"))
+                || word.contains('*')
         };
+        let has_unknown_file = given.windows(2).any(|pair| pair[0] == "-r" && pair[1].contains('$'));
         match found {
-            Some((_, read)) if !plain.iter().any(is_project) => {
+            Some((_, read)) if !plain.iter().any(is_project) && !has_unknown_file => {
                 patterns.get_or_insert_default().extend(read.iter().copied());
-                arguments.extend(plain.iter().map(|word| name(word)).filter(|word| word.contains('.')));
+                let reads_a_list = part.contains('<') || words(part).any(|word| word == "cat");
+                arguments.extend(words(part).map(name).filter(|word| reads_a_list || word.contains('.')));
+                // The files of this folder include each other.
+                reads_folder |= part.contains(REQUIREMENTS);
             }
-            None if plain.first().is_none_or(|first| HELPERS.contains(first)) || plain.contains(&"cache") => {}
+            None if plain.first().is_none_or(|first| HELPERS.contains(first)) || plain.get(1) == Some(&"cache") => {}
             Some(_) | None => {
                 is_whole = false;
                 break;
@@ -286,7 +344,8 @@ fn installs(command: &str, files: &[String]) -> Option<(Vec<String>, bool)> {
     let is_read = |path: &&String| {
         let name = name(path);
         let fits = |pattern: &&str| name == *pattern || (pattern.starts_with('.') && name.ends_with(pattern));
-        (arguments.contains(name) || patterns.iter().any(fits)) && !path.split('/').any(|part| NEEDLESS.contains(&part))
+        let is_named = (!name.is_empty() && arguments.contains(name)) || (reads_folder && path.contains(REQUIREMENTS));
+        (is_named || patterns.iter().any(fits)) && !path.split('/').any(|part| NEEDLESS.contains(&part))
     };
     Some((files.iter().filter(is_read).cloned().collect(), is_whole))
 }

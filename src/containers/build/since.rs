@@ -1,6 +1,7 @@
 //! A build context as it was at an earlier revision of its Git repository.
 
 use std::io::Read;
+use std::os::unix::fs::MetadataExt;
 
 use clustersim_base::{Digest, SortedMap, SortedSet};
 
@@ -64,13 +65,26 @@ pub fn earlier(disk: &OnDisk, listing: &Listing) -> Result<Earlier, String> {
         true
     });
 
-    let usual = usual_mode(&files, listing);
+    let usual = usual_mode(&files, listing, std::fs::metadata(&disk.root).map_or(0, |root| root.mode()));
+    for folder in &old_folders {
+        if files.get(*folder).is_some_and(|(it, _)| it.is_folder() && it.mode & 0o077 != executable(usual) & 0o077) {
+            doubts.insert((*folder).to_owned(), (Doubt::Mode, (*folder).to_owned()));
+        }
+    }
     let mut differing = Vec::new();
     for (path, blob) in &listing.tracked {
         let is_suspect = listing.suspects.contains(path);
         let Some((entry, _)) = files.get(path) else {
-            let is_removed = is_suspect && !listing.sparse.contains(path) && disk.ignore.rule_for(path).is_none();
-            differing.extend(is_removed.then_some(path));
+            if !is_suspect || listing.sparse.contains(path) {
+                continue;
+            } else if disk.ignore.rule_for(path).is_none() {
+                differing.push(path);
+                continue;
+            }
+            // The folders of a file that is left out may have been sent.
+            for folder in folders_above(path) {
+                files.entry(folder.to_owned()).or_insert_with(|| with_sum(folder, Entry::FOLDER, b""));
+            }
             continue;
         };
         let is_file = matches!(entry.node, Node::File { .. });
@@ -78,7 +92,7 @@ pub fn earlier(disk: &OnDisk, listing: &Listing) -> Result<Earlier, String> {
             is_file && blob.mode != Mode::Link && is_executable(entry) != (blob.mode == Mode::Executable);
         if is_suspect || (has_other_mode && !listing.ignores_modes) {
             differing.push(path);
-        } else if has_other_mode || (is_file && entry.mode & !0o111 != usual) {
+        } else if has_other_mode || (is_file && entry.mode != old_mode(None, is_executable(entry), usual)) {
             doubts.insert(path.clone(), (Doubt::Mode, path.clone()));
         }
     }
@@ -120,22 +134,28 @@ fn is_executable(entry: &Entry) -> bool {
     entry.mode & 0o100 != 0
 }
 
-/// The permissions that the user's umask gives to a checkout: those of most tracked files.
-fn usual_mode(files: &Files, listing: &Listing) -> u32 {
+/// The permissions that the user's umask gives to a checkout: those of most tracked files. The
+/// umask does not hide a file from those who may read the folder with the mode `root`.
+fn usual_mode(files: &Files, listing: &Listing, root: u32) -> u32 {
     let mut counts: SortedMap<u32, usize> = SortedMap::new();
     for (entry, _) in listing.tracked.keys().filter_map(|path| files.get(path)) {
-        if matches!(entry.node, Node::File { .. }) {
+        if matches!(entry.node, Node::File { .. }) && root & !entry.mode & 0o044 == 0 {
             *counts.entry(entry.mode & !0o111).or_default() += 1;
         }
     }
     counts.into_iter().max_by_key(|(mode, count)| (*count, *mode == 0o644)).map_or(0o644, |(mode, _)| mode)
 }
 
+/// The mode of a program or folder in a checkout whose other files have the mode `usual`.
+fn executable(usual: u32) -> u32 {
+    usual | 0o100 | (usual & 0o444) >> 2
+}
+
 /// The earlier mode of a file. Git only records whether it was executable.
-fn old_mode(today: Option<&Entry>, executable: bool, usual: u32) -> u32 {
+fn old_mode(today: Option<&Entry>, was_executable: bool, usual: u32) -> u32 {
     match today.filter(|entry| matches!(entry.node, Node::File { .. })) {
-        Some(entry) if is_executable(entry) == executable => entry.mode,
-        _ if executable => usual | 0o100 | (usual & 0o444) >> 2,
+        Some(entry) if is_executable(entry) == was_executable => entry.mode,
+        _ if was_executable => executable(usual),
         _ => usual,
     }
 }

@@ -302,6 +302,16 @@ fn named_contexts_replace_images_and_stages() {
 }
 
 #[test]
+fn no_tip_moves_a_variable_that_tools_read() {
+    for (name, has_tip) in [("NODE_ENV", false), ("VITE_URL", false), ("COMMIT", true)] {
+        let folder = context(&[("Dockerfile", &format!("FROM a\nARG {name}\nRUN npm run build\n"))]);
+        let changed_arguments = vec![(name.to_owned(), None)];
+        let answer = text(&Question { changed_arguments, ..question(folder.path(), Change::None) });
+        assert_eq!(answer.contains("Tip: "), has_tip, "{answer}");
+    }
+}
+
+#[test]
 fn tips_name_edits_that_keep_slow_steps() {
     let tips = |steps: &str, changed: &str| {
         let dockerfile = format!("FROM a\n{steps}\n");
@@ -316,6 +326,7 @@ fn tips_name_edits_that_keep_slow_steps() {
          That keeps \"RUN npm ci\" cached: 1 min (assumed)"
     );
     assert!(tips("COPY . .\nRUN pip install -r requirements.txt && make", "src").starts_with("split line 3"));
+    assert!(tips("COPY . .\nRUN npm ci && node app.js cache", "src").starts_with("split line 3"));
     assert!(tips("COPY . .\nRUN make", "docs/a").starts_with("add docs to .dockerignore"));
     assert!(tips("COPY app.conf /etc/\nRUN make", "app.conf").starts_with("move \"COPY app.conf /etc/\" below"));
     for (steps, changed) in [
@@ -323,6 +334,17 @@ fn tips_name_edits_that_keep_slow_steps() {
         ("COPY . .\nRUN make", "src/a.js"),
         ("COPY . .\nRUN pip install .", "src/a.js"),
         ("COPY docs docs\nRUN make", "docs/a"),
+        ("COPY . .\nRUN mkdocs build", "docs/a"),
+        ("COPY . .\nRUN npm test", "tests/a"),
+        ("COPY . .\nRUN make", "src/log/a.go"),
+        ("COPY . .\nRUN pip install src/", "src/a.js"),
+        ("COPY . .\nRUN pip install --requirement=requirements.txt", "requirements.txt"),
+        ("COPY . .\nRUN pip install -r $FILE", "requirements.txt"),
+        ("COPY . .\nRUN pip install -r requirements/prod.txt", "requirements/base.txt"),
+        ("COPY . .\nRUN apt-get install $(cat packages)", "packages"),
+        ("COPY . .\nRUN dotnet restore", "Directory.Packages.props"),
+        ("COPY app.conf /etc/apt/apt.conf.d/\nRUN apt-get update", "app.conf"),
+        ("COPY app.conf /etc/nginx/\nRUN nginx -t", "app.conf"),
     ] {
         assert_eq!(tips(steps, changed), "", "{steps}");
     }

@@ -111,6 +111,32 @@ fn files_with_an_unknown_past_are_named() {
 }
 
 #[test]
+fn permissions_that_no_checkout_gives_are_named() {
+    for (path, before, after) in [("a", 0o755, 0o744), ("a", 0o644, 0o654), ("a", 0o644, 0o600), ("d", 0o755, 0o700)] {
+        let folder = context(&[("Dockerfile", "FROM a\nCOPY . /\n"), ("src/a", "1"), ("src/d/b", "1")]);
+        let (dockerfile, src) = (folder.path().join("Dockerfile"), folder.path().join("src"));
+        write(&src, &[(".dockerignore", ".dockerignore\nd/b")]);
+        for (path, mode) in [("", 0o755), ("a", 0o644), ("d", 0o755), (path, before)] {
+            chmod(&src.join(path), mode);
+        }
+        commit(folder.path());
+        let question = Question { dockerfile, ..since(&src, "HEAD") };
+        assert!(text(&question).starts_with("Nothing is rebuilt\n"));
+        chmod(&src.join(path), after);
+        assert!(text(&question).contains(&format!("the permissions of {path}\n")), "{after:o}");
+    }
+}
+
+#[test]
+fn a_removed_folder_counts_even_if_its_files_were_left_out() {
+    let folder = repository();
+    write(folder.path(), &[("src/old/b.test", "")]);
+    commit(folder.path());
+    git(folder.path(), "rm --quiet -r src/old");
+    assert_eq!(fates(&since(folder.path(), "HEAD")), "crr");
+}
+
+#[test]
 fn each_commit_changes_the_repository_in_the_context() {
     let folder = context(&[("Dockerfile", "FROM a\nCOPY . /app\nRUN make\n")]);
     commit(folder.path());
