@@ -98,7 +98,7 @@ impl Plan {
                 }
             });
         }
-        let target = target(&file.stages, &options.target)?;
+        let target = target(&file.stages, options)?;
         let needed = match options.builder {
             Builder::Classic => (0..file.stages.len()).map(|stage| stage <= target).collect(),
             Builder::BuildKit => needed(&file.stages, &bases, target)?,
@@ -150,12 +150,17 @@ pub fn find(stages: &[Stage], name: &str) -> Option<usize> {
     name.parse().ok().filter(|index| *index < stages.len()).or_else(by_name)
 }
 
-fn target(stages: &[Stage], name: &str) -> Result<usize, Fault> {
+fn target(stages: &[Stage], options: &Options) -> Result<usize, Fault> {
+    let name = options.target.as_str();
     if name.is_empty() {
         return Ok(stages.len() - 1);
     }
     find(stages, name).ok_or_else(|| {
-        let mut fault = Fault::new(0, format!("target stage {name:?} could not be found"));
+        let message = match (options.builder, options.release) == (Builder::Classic, Release::Docker20) {
+            true => format!("failed to reach build target {name} in Dockerfile"),
+            false => format!("target stage {name:?} could not be found"),
+        };
+        let mut fault = Fault::new(0, message);
         fault.suggestion = clustersim_manifest::nearest(name, stages.iter().map(|stage| stage.name.as_str()));
         fault
     })

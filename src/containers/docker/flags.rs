@@ -53,11 +53,11 @@ impl Flags {
                 for (at, letter) in letters.char_indices() {
                     let unknown = || format!("unknown shorthand flag: '{letter}' in -{letters}");
                     let flag = self.by_letter(letter).ok_or_else(unknown)?;
-                    if !flag.2 {
+                    let rest = &letters[at + letter.len_utf8()..];
+                    if !flag.2 && (rest == "=" || !rest.starts_with('=')) {
                         given.push((flag.0, "true".to_owned()));
                         continue;
                     }
-                    let rest = &letters[at + letter.len_utf8()..];
                     let missing = || format!("flag needs an argument: '{letter}' in -{letters}");
                     let value = match rest.strip_prefix('=').unwrap_or(rest) {
                         "" => words.next().ok_or_else(missing)?.clone(),

@@ -138,7 +138,7 @@ impl Engine {
         for name in containers {
             match self.find(name) {
                 Some(at) => found.push(self.containers[at].inspected(self.image_id(at), self.inspected_ports(at))),
-                None if let Some(image) = self.shelf.inspected(name).filter(|_| kind != "container") => {
+                None if let Some(image) = self.inspected_image(name).filter(|_| kind != "container") => {
                     found.push(image)
                 }
                 None => printed.fail(format!("Error: No such {kind}: {name}")),

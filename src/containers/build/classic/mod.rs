@@ -391,7 +391,8 @@ impl Classic<'_> {
             }
             let restored = Stored {
                 parent: self.state.image,
-                command: command.to_owned(),
+                // A build without `--cache-from` does not find it.
+                command: String::new(),
                 metadata: self.state.metadata.clone(),
                 history: image.history[..=known].to_vec(),
                 files,

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 
 use clustersim_base::{Digest, Name, SortedMap, SortedSet, Time};
-use clustersim_objects::image_reference::{canonical, repository};
+use clustersim_objects::image_reference::{self, canonical, repository};
 
 use super::command::NewImage;
+use super::inspect::Source;
 use super::transfers::{Message, Shipped};
 use super::words::long;
 use super::{Job, Made, Progress, Wait, from_daemon, written};
 use crate::build::config::History;
 use crate::build::dockerfile::{Instruction, Lexer, Quotes, Variable, parse};
-
 use crate::build::evaluate::Metadata;
 use crate::build::files::{Entry, Layer, Snapshot, combine, digest_of, digest_texts};
 use crate::build::store::{Stored, chains};
@@ -59,10 +59,12 @@ const CHANGES: [&str; 11] = [
 /// The empty files that the engine puts into each container.
 const STUBS: [&str; 5] = [".dockerenv", "dev/console", "etc/hostname", "etc/hosts", "etc/resolv.conf"];
 
+/// The target of the link `/etc/mtab`, which the engine adds. Its length counts as a size.
+const MOUNTS: &[u8] = b"/proc/mounts";
+
 /// Applies `--change` and `--author`.
 fn changed(mut metadata: Metadata, new: &NewImage) -> Result<Metadata, String> {
     new.author.clone_into(&mut metadata.author);
-    metadata.has_command = true;
     for change in &new.changes {
         let name = change.split_whitespace().next().unwrap_or_default().to_lowercase();
         if !CHANGES.contains(&name.as_str()) {
@@ -89,6 +91,7 @@ fn flatten(files: &Snapshot) -> Layer {
     let mut layer = Layer::default();
     layer.changes.extend(written::known_files(files).into_iter().map(|(path, entry)| (path, Some(entry))));
     STUBS.iter().for_each(|path| layer.add(path, Entry::file(0, digest_of(b"")), &Snapshot::default()));
+    layer.add("etc/mtab", Entry::file(MOUNTS.len() as u64, digest_of(MOUNTS)), &Snapshot::default());
     let known = |layer: &Layer| layer.changes.values().flatten().filter_map(Entry::size).fold(0, u64::saturating_add);
     let hidden = files.layers.iter().map(|layer| layer.size().unwrap_or(0).saturating_sub(known(layer)));
     layer.size = Some(hidden.fold(known(&layer), u64::saturating_add));
@@ -124,7 +127,9 @@ impl Engine {
             let tags = self.shelf.store.names.iter().filter(|(tag, _)| !tag.contains('@') && is_meant(tag));
             let mut found: Vec<(Digest, Option<String>)> = tags.map(|(tag, id)| (*id, Some(tag.clone()))).collect();
             if found.is_empty() {
-                let missing = if is_repository {
+                let missing = if let Err(error) = image_reference::check(name) {
+                    error.to_owned()
+                } else if is_repository {
                     format!("No such image: {name}")
                 } else {
                     "reference does not exist".to_owned()
@@ -156,6 +161,8 @@ impl Engine {
                 self.use_disk(now, job, bytes, DiskWork::Load(images))
             }
             None if !self.shelf.plan().files.contains_key(file) => Err(no_file(file)),
+            // The engine takes each folder for an image of its first format.
+            Some(Archive::Files(_)) if self.is_old_client() => Err(no_file("bin/json")),
             Some(Archive::Files(_)) | None => Err(from_daemon("unrecognized image format")),
         }
     }
@@ -189,7 +196,7 @@ impl Engine {
             ..Stored::default()
         };
         let comment = if new.message.is_empty() { "Imported from -" } else { &new.message };
-        let made = vec![Made { at: Some(now), comment: comment.to_owned() }];
+        let made = vec![Made { at: Some(now), comment: comment.to_owned(), source: Some(Arc::default()) }];
         let text = format!("was imported from {file}");
         self.use_disk(now, job, bytes, DiskWork::Add { image: image.into(), made, name: new.name.clone(), text })
     }
@@ -202,7 +209,17 @@ impl Engine {
             let path = format!("/var/lib/docker/image/overlay2/imagedb/content/{}", long(parent).replace(':', "/"));
             return Err(from_daemon(format!("failed to get digest {}: {}", long(parent), no_file(&path))));
         };
-        let metadata = Metadata { config: attached.config.clone(), ..Metadata::default() };
+        let (spec, config) = (&self.containers[at].spec, self.committed_config(at));
+        let source = Source {
+            id: attached.id.clone(),
+            hostname: spec.config.hostname.as_deref().unwrap_or(&attached.id[..12]).to_owned(),
+            image: spec.image.clone(),
+            config: config.clone(),
+            tty: spec.config.tty,
+            interactive: spec.config.interactive,
+            is_attached: !spec.image_use.is_detached,
+        };
+        let metadata = Metadata { config, ..Metadata::default() };
         let mut image = Stored {
             parent: Some(parent),
             command: String::new(),
@@ -215,7 +232,7 @@ impl Engine {
         image.history.push(History { created_by: attached.config.cmd.join(" "), empty_layer: layer.is_empty() });
         image.files.layers.extend((!layer.is_empty()).then(|| Arc::new(layer)));
         let mut made = self.shelf.made.get(&parent).cloned().unwrap_or_default();
-        made.push(Made { at: Some(now), comment: new.message.clone() });
+        made.push(Made { at: Some(now), comment: new.message.clone(), source: Some(source.into()) });
         self.shelf.texts.extend(written::new_texts(&attached.seen, &self.containers[at].sandbox.files));
         self.event(now, at, "commit", &[]);
         let text = format!("was committed from the container {container}");

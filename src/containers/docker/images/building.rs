@@ -12,6 +12,7 @@ use clustersim_manifest::short as shortened;
 use clustersim_objects::image_reference::canonical;
 
 use super::command::BuildRequest;
+use super::inspect::{Source, step_container};
 use super::runner::HostRunner;
 use super::transfers::{Message, Prints, Shipped, TransferError, Transferred, full_name};
 use super::words::{self, long, short};
@@ -20,7 +21,7 @@ use super::{BuildRun, HostImages, Job, Made, Progress, Wait, from_daemon};
 use crate::build::context::Context;
 use crate::build::dockerfile::{Dockerfile, parse_named};
 use crate::build::evaluate::Metadata;
-use crate::build::files::{Contents, Layer, digest_texts};
+use crate::build::files::{Contents, Layer, combine, digest_texts};
 use crate::build::outcome::{Built, Failure, Input, Kind, Step};
 use crate::build::report::bytes;
 use crate::build::runner::{Bases, Sources};
@@ -198,11 +199,20 @@ impl HostImages {
             let of_base = || bases.map(|base| &base.made).max_by_key(|made| made.len());
             let mut made =
                 parents.find_map(|parent| self.made.get(&parent)).or_else(of_base).cloned().unwrap_or_default();
-            made.resize(history.len(), Made { at: Some(now), comment: comment.to_owned() });
+            made.resize(history.len(), Made { at: Some(now), comment: comment.to_owned(), source: None });
+            if let Some(last) = made.last_mut().filter(|_| builder == Builder::Classic) {
+                let Stored { parent, command, metadata, .. } = self.image(id);
+                last.source = Some(Source::of_step(id, *parent, command, &metadata.config).into());
+            }
             self.made.insert(id, made);
             self.platforms.insert(id, build.request.options.platform.clone());
         }
     }
+}
+
+/// The first line of the classic builder.
+fn sending(context: &Context) -> String {
+    format!("Sending build context to Docker daemon  {}", words::size(context.files.size().0, 4))
 }
 
 impl Build {
@@ -223,6 +233,12 @@ impl Build {
             if self.request.options.builder == Builder::Classic {
                 lines.push(format!("Step {number}/{total} : {text}"));
                 lines.extend(cached.then(|| " ---> Using cache".to_owned()));
+                if step.ran && step.kind != Kind::Base {
+                    // A step that failed has the result of the one before.
+                    let container = step_container(if is_done { step.result } else { combine([step.result]) });
+                    lines.push(format!(" ---> Running in {}", &container[..12]));
+                    lines.extend(is_done.then(|| format!("Removing intermediate container {}", &container[..12])));
+                }
                 lines.extend(
                     (is_done && step.result != Digest::default()).then(|| format!(" ---> {}", short(step.result))),
                 );
@@ -262,8 +278,7 @@ impl Engine {
             }
         })?;
         if is_classic && !request.quiet {
-            let size = words::size(context.files.size().0, 4);
-            job.output.stdout.push(format!("Sending build context to Docker daemon  {size}"));
+            job.output.stdout.push(sending(&context));
         }
         let (bases, steps, pulling, summary) = Default::default();
         self.prepare(
@@ -376,6 +391,9 @@ impl Engine {
         }
         if !request.quiet {
             if is_classic { &mut output.stdout } else { &mut output.stderr }.extend(lines);
+        } else if is_classic && image.is_none() {
+            // The client prints what it has held back.
+            output.stderr.extend([sending(&build.context)].into_iter().chain(lines));
         }
         let Some(image) = image else {
             let failure = attempt.result.err();
@@ -384,7 +402,7 @@ impl Engine {
                 .tags
                 .iter()
                 .for_each(|tag| _ = self.note_image(now, tag, format!("could not be built: {message}"), job.cause));
-            output.fail(build.error(message));
+            output.fail(if is_classic && steps.is_empty() { from_daemon(message) } else { build.error(message) });
             output.code = failure.filter(|_| is_classic).map_or(1, |failure| failure.status);
             return Ok(None);
         };

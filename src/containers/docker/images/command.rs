@@ -13,6 +13,7 @@ use crate::docker::command::{Options, Reader, Refusal, is_set, last};
 use crate::docker::flags::{Flag, Flags};
 use crate::docker::options::all;
 use crate::docker::spec::DockerVersion;
+use crate::docker::template::Template;
 
 /// A command about images. Paths are [`normal_path`]s.
 #[derive(Clone, Debug, PartialEq)]
@@ -231,6 +232,7 @@ pub(in crate::docker) fn read(
     let group = || GROUPED.iter().filter(|(group, ..)| *group == first);
     let (verb, rest) = match group().find(|(_, word, _)| *word == second) {
         Some((.., verb)) => (*verb, &words[2..]),
+        None if first == "inspect" && asks_for_images(words) => ("image inspect", &words[1..]),
         None if !VERBS.contains(&first) => return None,
         None if group().next().is_none() => (first, &words[1..]),
         None => {
@@ -250,6 +252,11 @@ pub(in crate::docker) fn read(
     Some(Reader { verb, version, names_container: false }.image_command(rest, builder.unwrap_or(usual)))
 }
 
+/// Whether `docker inspect` has `--type image`.
+fn asks_for_images(words: &[String]) -> bool {
+    words.iter().any(|word| word == "--type=image") || words.windows(2).any(|pair| pair == ["--type", "image"])
+}
+
 /// The options of a command, and the least and most arguments.
 fn grammar(verb: &str) -> (&'static [Flag], usize, usize) {
     const MANY: usize = usize::MAX;
@@ -265,7 +272,7 @@ fn grammar(verb: &str) -> (&'static [Flag], usize, usize) {
         "rmi" => (&[FORCE, ("no-prune", None, false)], 1, MANY),
         "images" => (&[ALL, QUIET, FORMAT, NO_TRUNC, ("filter", Some('f'), true), ("digests", None, false)], 0, 1),
         "history" => (&[QUIET, FORMAT, NO_TRUNC, ("human", Some('H'), false)], 1, 1),
-        "image inspect" => (&[("format", Some('f'), true)], 1, MANY),
+        "image inspect" => (&[("format", Some('f'), true), ("type", None, true)], 1, MANY),
         "system df" => (&[FORMAT, ("verbose", Some('v'), false)], 0, 0),
         "system prune" => (&[ALL, FORCE, FILTER, ("volumes", None, false)], 0, 0),
         "image prune" => (&[ALL, FORCE, FILTER], 0, 0),
@@ -326,12 +333,17 @@ impl Reader<'_> {
             "tag" => tag(first, &arguments[1])?,
             "rmi" => ImageCommand::Remove { names: arguments, force: set("force"), prune: !set("no-prune") },
             "images" => {
-                let mut filters = filters(&options, &["before", "dangling", "label", "reference", "since"])?;
+                let mut filters =
+                    filters(&options, self.version, &["before", "dangling", "label", "reference", "since"])?;
                 filters.extend(arguments.into_iter().map(|pattern| ("reference".to_owned(), pattern)));
                 ImageCommand::List(List { all: set("all"), digests: set("digests"), filters, style })
             }
             "history" => ImageCommand::History { name: first, style },
-            "image inspect" => ImageCommand::Inspect { names: arguments, format: text("format") },
+            "image inspect" => {
+                let refusal = |text| Refusal { code: 64, text: format!("template parsing error: {text}") };
+                last(&options, "format").map(Template::parse).transpose().map_err(refusal)?;
+                ImageCommand::Inspect { names: arguments, format: text("format") }
+            }
             "system df" => ImageCommand::Space { verbose: set("verbose"), format: text("format") },
             "save" => ImageCommand::Save { file: output()?, names: arguments },
             "load" => {
@@ -372,8 +384,11 @@ impl Reader<'_> {
             all: is_set(options, "all"),
             ..Prune::default()
         };
-        for (name, value) in filters(options, &["label", "label!", "until"])? {
-            if name == "until" {
+        let known = ["dangling", "label", "label!", "until"];
+        for (name, value) in filters(options, self.version, &known[usize::from(self.verb != "image prune")..])? {
+            if name == "dangling" {
+                prune.all |= matches!(value.as_str(), "false" | "0");
+            } else if name == "until" {
                 let refusal = || wrong(format!("until={value}: expected a duration such as 24h"));
                 prune.age = Some(duration(&value).ok_or_else(refusal)?);
             } else {
@@ -455,9 +470,10 @@ fn registry(address: &str) -> String {
     }
 }
 
-fn filters(options: &Options, known: &[&str]) -> Result<Vec<(String, String)>, Refusal> {
+fn filters(options: &Options, version: DockerVersion, known: &[&str]) -> Result<Vec<(String, String)>, Refusal> {
     let filters = pairs(options, "filter");
-    let invalid = |text: &str| Err(wrong(super::from_daemon(format!("invalid filter '{text}'"))));
+    let word = if version == DockerVersion::V20_10 { "Invalid" } else { "invalid" };
+    let invalid = |text: &str| Err(wrong(super::from_daemon(format!("{word} filter '{text}'"))));
     for (name, value) in &filters {
         if !known.contains(&name.as_str()) {
             return invalid(name);

@@ -11,15 +11,15 @@ use super::words::{self, long, short};
 use super::written::{self, is_within};
 use super::{HostImages, Job, Output, Wait, from_daemon};
 use crate::build::DEFAULT_PLATFORM;
-use crate::build::config::{Config, HealthConfig};
-use crate::build::files::{Found, Layer, Snapshot, clean, digest_texts};
+use crate::build::config::{Config, HealthConfig, Nothing};
+use crate::build::files::{Entry, Found, Layer, Snapshot, clean, digest_texts};
 use crate::build::store::{Use, chains};
 use crate::docker::engine::{Api, Engine, Failure};
 use crate::docker::program::Program;
 use crate::docker::shell::tools::Files;
 use crate::docker::signal::Signal;
-use crate::docker::spec::{ContainerSpec, HealthCheck};
-use crate::docker::template::align;
+use crate::docker::spec::{ContainerSpec, HealthCheck, Image};
+use crate::docker::template::{Data, align};
 
 /// What a container got from its image.
 pub(super) struct Attached {
@@ -91,7 +91,38 @@ fn health_check(config: &HealthConfig) -> Option<HealthCheck> {
     Some(check)
 }
 
+/// The opposite of [`health_check`]. An image has 0 for a default.
+fn health_config(check: &HealthCheck) -> HealthConfig {
+    let usual = HealthCheck::new(Vec::new());
+    let nanos = |span: Duration, usual: Duration| if span == usual { 0 } else { span.nanos() };
+    HealthConfig {
+        test: match check.test.as_slice() {
+            [shell, flag, script] if shell == "/bin/sh" && flag == "-c" => vec!["CMD-SHELL".to_owned(), script.clone()],
+            words => [&["CMD".to_owned()], words].concat(),
+        },
+        interval: nanos(check.interval, usual.interval),
+        timeout: nanos(check.timeout, usual.timeout),
+        start_period: nanos(check.start_period, usual.start_period),
+        start_interval: nanos(check.start_interval, usual.start_interval),
+        retries: if check.retries == usual.retries { 0 } else { check.retries.into() },
+    }
+}
+
 impl Engine {
+    /// The configuration that `docker commit` takes from a container.
+    pub(super) fn committed_config(&self, at: usize) -> Config {
+        let (spec, mut config) = (&self.containers[at].spec, self.shelf.containers[&at].config.clone());
+        if let Data::Map(ports) = spec.config.ports.exposed() {
+            config.exposed_ports.extend(ports.into_keys().map(|port| (port, Nothing {})));
+        }
+        let anonymous = spec.image_use.mounts.iter().filter(|(mounted, _)| *mounted == Mounted::AnonymousVolume);
+        config.volumes.extend(anonymous.map(|(_, path)| (path.clone(), Nothing {})));
+        config.stop_signal = spec.config.stop_signal.clone().unwrap_or(config.stop_signal);
+        let none = || HealthConfig { test: vec!["NONE".to_owned()], ..HealthConfig::default() };
+        let own = spec.image_use.no_healthcheck.then(none).or_else(|| spec.health.as_ref().map(health_config));
+        Config { healthcheck: own.or(config.healthcheck), ..config }
+    }
+
     /// Finds the image of a new container, and fills in what the container inherits. `None`: the
     /// request has failed, or is repeated when the image has been pulled.
     pub(in crate::docker) fn with_image(
@@ -249,11 +280,18 @@ impl Engine {
         )
     }
 
-    /// What a container has written outside its mounts.
+    /// What a container has written outside its mounts, and the folders that the engine made.
     pub(super) fn own_layer(&self, at: usize) -> Layer {
         let mut layer = self.all_changes(at);
-        let mounts = &self.shelf.containers[&at].mounts;
+        let Attached { mounts, config, files, image, .. } = &self.shelf.containers[&at];
         layer.changes.retain(|path, _| !mounts.iter().any(|(mount, _)| is_within(path, mount)));
+        let points = mounts.iter().filter(|_| self.containers[at].runs > 0).map(|(path, _)| path.clone());
+        for folder in points.chain([clean(&config.working_dir)]) {
+            let is_usual = Image::default().kind_of(&format!("/{folder}")).is_some();
+            if image.is_some() && !is_usual && files.find(&folder) == Found::Missing {
+                layer.add(&folder, Entry::FOLDER, files);
+            }
+        }
         layer
     }
 
@@ -286,7 +324,7 @@ impl Engine {
     pub(super) fn diff(&self, container: &Name) -> Result<Vec<String>, String> {
         let at = self.container_named(container)?;
         let (image, mut lines) = (&self.shelf.containers[&at].files, SortedMap::new());
-        let (known, usual) = (written::known_files(image), crate::docker::spec::Image::default());
+        let (known, usual) = (written::known_files(image), Image::default());
         for (path, change) in self.own_layer(at).changes {
             lines.extend(
                 path.match_indices('/')

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, SortedMap, Time};
+use clustersim_base::{Duration, Order, SortedMap, Time};
 use clustersim_test_support::upstream_cases::{other_cases, read_cases};
 use serde_json::Value;
 
@@ -31,41 +31,98 @@ type Answer = (i64, String, String);
 struct Terminal<'a> {
     host: Host<'a>,
     now: Time,
-    /// The recordings have `<path>` for all files. `docker import` reads this one.
+    /// The recordings have `<path>` for all files. `docker import` reads the first of these, and
+    /// `docker load` the second.
     imported: &'static str,
+    loaded: &'static str,
+}
+
+/// Splits a script at the separators that are not within quotes or `$(...)`. Each part comes with
+/// the separator after it.
+fn split<'a>(script: &'a str, separators: &[&'a str]) -> Vec<(&'a str, &'a str)> {
+    let (mut parts, mut start, mut closing) = (Vec::new(), 0, None);
+    for (at, letter) in script.char_indices() {
+        match (closing, letter) {
+            (Some(end), _) => closing = closing.filter(|_| letter != end),
+            (None, '"' | '\'') => closing = Some(letter),
+            (None, '(') => closing = Some(')'),
+            (None, _) => {
+                if let Some(separator) = separators.iter().find(|it| at >= start && script[at..].starts_with(**it)) {
+                    parts.push((script[start..at].trim(), *separator));
+                    start = at + separator.len();
+                }
+            }
+        }
+    }
+    parts.push((script[start..].trim(), ""));
+    parts
+}
+
+/// What a tool in a pipeline prints. `None` if the command is no such tool.
+fn filtered(command: &str, input: &str) -> Option<String> {
+    let (words, mut lines): (Vec<&str>, Vec<&str>) = (command.split(' ').collect(), input.lines().collect());
+    let number = || words.last()?.trim_start_matches(['-', 'n']).parse::<usize>().ok();
+    match words[..] {
+        ["sort"] => lines.order(),
+        ["wc", "-l"] => return Some(lines.len().to_string()),
+        ["head", ..] => lines.truncate(number()?),
+        ["tail", ..] => drop(lines.drain(..lines.len().saturating_sub(number()?))),
+        ["grep", word] => lines.retain(|line| line.contains(word.trim_matches(['"', '\'']))),
+        ["echo", ..] => return Some(words[1..].join(" ")),
+        _ => return None,
+    }
+    Some(lines.join("\n"))
 }
 
 impl Terminal<'_> {
-    /// Runs a line with `$(...)`, `;`, `&&` and `|`.
+    /// Runs a line with `$(...)`, `;`, `&&`, `||` and `|`.
     fn shell(&mut self, line: &str) -> Answer {
         let Some(script) = line.strip_prefix("sh -c \"").and_then(|script| script.strip_suffix('"')) else {
             return self.docker(line);
         };
+        let (mut all, mut runs) = (Answer::default(), true);
+        for (pipeline, separator) in split(script, &[";", "&&", "||"]) {
+            if runs {
+                let (code, stdout, stderr) = self.pipeline(pipeline);
+                all = (code, format!("{}\n{stdout}", all.1), format!("{}\n{stderr}", all.2));
+            }
+            runs = separator == ";" || (separator == "&&") == (all.0 == 0);
+        }
+        all
+    }
+
+    fn pipeline(&mut self, pipeline: &str) -> Answer {
         let mut all = Answer::default();
-        for command in script.split("; ").flat_map(|part| part.split(" && ")).flat_map(|part| part.split(" | ")) {
-            let mut command = command.replace(" > ", " -o ").replace(" < ", " -i ");
+        for (command, _) in split(pipeline, &["|"]) {
+            let mut command = command.to_owned();
             while let Some((start, length)) = command.find("$(").and_then(|at| Some((at, command[at..].find(')')?))) {
-                let (_, output, _) = self.docker(&command[start + 2..start + length]);
+                let (_, output, _) = self.pipeline(&command[start + 2..start + length]);
                 command.replace_range(start..=start + length, &output.replace('\n', " "));
             }
-            // A file stands for the pipe.
-            match command.split(' ').nth(1) {
-                Some("save" | "export") if !command.contains(" -o ") => command.push_str(" -o <path>"),
-                Some("load") if !command.contains(" -i ") => command.push_str(" -i <path>"),
-                Some("import") => command = command.replace(" - ", " <path> "),
-                _ => {}
-            }
-            let (code, stdout, stderr) = self.docker(&command);
-            all = (code, format!("{}\n{stdout}", all.1), format!("{}\n{stderr}", all.2));
+            // A file stands for a pipe or a redirection.
+            let bare = command.replace(" > <path>", "").replace(" < <path>", "");
+            let command = match verb(&bare) {
+                "save" | "export" if !bare.contains(" -o ") => bare + " -o <path>",
+                "load" if !bare.contains(" -i ") => bare + " -i <path>",
+                "import" => format!("{bare} ").replace(" - ", " <path> "),
+                _ => bare,
+            };
+            let (code, stdout, stderr) = match filtered(&command, &all.1) {
+                Some(output) => (0, output, String::new()),
+                None => self.docker(&command),
+            };
+            all = (code, stdout, format!("{}\n{stderr}", all.2));
         }
         all
     }
 
     fn docker(&mut self, line: &str) -> Answer {
-        let verb = line.split(' ').nth(1);
-        self.imported = if verb == Some("export") { "export.tar" } else { self.imported };
-        let line =
-            line.replace("<path>", if matches!(verb, Some("import" | "export")) { self.imported } else { "image.tar" });
+        match verb(line) {
+            "export" => (self.imported, self.loaded) = ("export.tar", "export.tar"),
+            "save" => self.loaded = "image.tar",
+            _ => {}
+        }
+        let line = line.replace("<path>", if verb(line) == "import" { self.imported } else { self.loaded });
         match Act::parse(&line, DockerVersion::V20_10) {
             Ok(act) => self.host.add(self.now, act),
             Err(refusal) => return (refusal.code.into(), String::new(), refusal.text),
@@ -85,6 +142,11 @@ impl Terminal<'_> {
     }
 }
 
+/// The word that says what a `docker` command does.
+fn verb(line: &str) -> &str {
+    line.split(' ').skip(1).find(|word| !matches!(*word, "image" | "container")).unwrap_or_default()
+}
+
 /// All differences of a case.
 fn differences(case: &Value) -> Vec<String> {
     let texts = DOCKERFILES.map(|(path, text)| (path, WorkFile::Text(text.to_owned())));
@@ -93,7 +155,8 @@ fn differences(case: &Value) -> Vec<String> {
     let managed = Some(Arc::new(ImagePlan { files, disk_rate: 150_000_000, ..ImagePlan::default() }));
     let plan =
         HostPlan { version: DockerVersion::V20_10, managed, until: Time::from_secs(3600), ..HostPlan::default() };
-    let mut terminal = Terminal { host: Host::new(&plan, &[]), now: Time::ZERO, imported: "base.tar" };
+    let mut terminal =
+        Terminal { host: Host::new(&plan, &[]), now: Time::ZERO, imported: "base.tar", loaded: "image.tar" };
     let mut base = Layer::default();
     base.add("bin/busybox", Entry::file(BASE, digest_of(b"busybox")), &Snapshot::default());
     ["etc", "tmp"].iter().for_each(|folder| base.add(folder, Entry::FOLDER, &Snapshot::default()));
@@ -105,13 +168,20 @@ fn differences(case: &Value) -> Vec<String> {
         let (code, stdout, stderr) = terminal.shell(command);
         // The recording has the time at which each command had returned.
         terminal.now = terminal.now.max(Time::ZERO + Duration::from_millis(step["at_ms"].as_u64().unwrap_or(0)));
-        let wanted: Vec<&str> = step["stdout"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-        // The small shell does not print the statistics of `dd`.
-        let errors = step["stderr"].as_str().unwrap_or_default().lines().filter(|line| !line.contains(" records "));
-        let errors: Vec<&str> = errors.collect();
+        // An engine without a bridge warns about it in each build.
+        let wanted = step["stdout"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let wanted: Vec<&str> = wanted.filter(|line| !line.contains("IPv4 forwarding is disabled")).collect();
+        // The tools of the small shell print no errors and no statistics.
+        let is_simulated = |line: &&str| !line.contains(" records ") && !line.starts_with("cat: ");
+        let errors: Vec<&str> = step["stderr"].as_str().unwrap_or_default().lines().filter(is_simulated).collect();
         // Images of the same second have no order.
-        let is_ordered = !command.starts_with("docker images") && !command.ends_with("df -v");
-        let agrees = ids.same(&wanted.join("\n"), &stdout, is_ordered) & ids.same(&errors.join("\n"), &stderr, true);
+        let is_ordered = !command.contains("docker images") && !command.ends_with("df -v");
+        // A prune takes tags in the order of a Go map, and their order decides that of the ids.
+        let has_no_order = wanted.iter().filter(|line| line.starts_with("untagged: ")).count() > 1;
+        let wanted = wanted.join("\n");
+        let same =
+            ids.same(&wanted, &stdout, is_ordered) || has_no_order && without_ids(&wanted) == without_ids(&stdout);
+        let agrees = same & ids.same(&errors.join("\n"), &stderr, true);
         if step["rc"] != code || !agrees {
             differences.push(format!(
                 "{command}: {code} {stdout:?} {stderr:?}, expected {} {wanted:?} {errors:?}",
@@ -150,19 +220,29 @@ impl Ids {
             None if is_id(wanted) && is_id(found) && self.0.values().all(|known| known != found) => {
                 self.0.insert(wanted.clone(), found.clone()).is_none()
             }
-            None => wanted == found,
+            None => wanted == found || wanted == "<path>",
         };
         wanted.len() == found.len() && wanted.iter().zip(found).all(same)
     }
 }
 
+/// The words of each line that are no ids, with the lines in alphabetical order.
+fn without_ids(text: &str) -> Vec<Vec<String>> {
+    let line = |line| words(line).into_iter().filter(|word| !is_id(word)).collect::<Vec<_>>();
+    let mut lines: Vec<_> = text.lines().map(line).filter(|line| !line.is_empty()).collect();
+    lines.order();
+    lines
+}
+
 fn is_id(word: &str) -> bool {
-    matches!(word.len(), 12 | 64) && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+    word.len() >= 12 && word.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Splits a line into words, with short ids and without times and paths of the engine.
 fn words(line: &str) -> Vec<String> {
-    let line = line.replace("Less than a second", "0 seconds");
+    let line = line.replace("Less than a second", "0 seconds").replace(" +0000 UTC", "");
+    // The recordings don't say what else was in the context.
+    let line = if line.starts_with("Sending build context") { "Sending build context" } else { &line };
     let mut words: Vec<String> = Vec::new();
     for part in line.split([' ', '=', '[', ']', '"', ',']).filter(|part| !part.is_empty()) {
         let shape = |places: [usize; 2], mark| {
@@ -171,10 +251,10 @@ fn words(line: &str) -> Vec<String> {
         };
         match part {
             "second" | "seconds" => drop(words.pop()),
-            _ if shape([4, 7], b'-') || shape([2, 5], b':') => words.push("TIME".to_owned()),
-            _ if part.starts_with("/var/lib/docker/") => words.push("<path>".to_owned()),
+            _ if shape([4, 7], b'-') => words.push("TIME".to_owned()),
+            _ if shape([2, 5], b':') => {}
             _ => {
-                let pieces = part.split(':').filter(|piece| !piece.is_empty());
+                let pieces = part.split([':', '…']).filter(|piece| !piece.is_empty());
                 words.extend(pieces.map(|piece| if is_id(piece) { &piece[..12] } else { piece }.to_owned()));
             }
         }

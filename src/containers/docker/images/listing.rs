@@ -1,18 +1,14 @@
-//! `docker images`, `history` and `image inspect`.
+//! `docker images` and `history`.
 
-use clustersim_base::{Digest, Duration, Order, SortedSet, Time};
+use clustersim_base::{Digest, Order, SortedSet, Time};
 use clustersim_objects::image_reference::repository;
 use serde_json::json;
 
 use super::command::{List, Style};
 use super::removing::has_label;
 use super::words::{self, cut, fits, formatted, long, short};
-use super::{HostImages, Output, from_daemon};
-use crate::build::DEFAULT_PLATFORM;
-use crate::build::config::Config;
-use crate::docker::engine::Engine;
+use super::{HostImages, from_daemon};
 use crate::docker::listing::roughly;
-use crate::docker::template::{Data, Template};
 
 const NONE: &str = "<none>";
 
@@ -33,7 +29,7 @@ pub(super) fn ago(now: Time, created: Option<Time>) -> String {
 
 impl HostImages {
     /// A time of the run as a date, in RFC 3339. `None` is Go's zero time.
-    fn date(&self, at: Option<Time>) -> String {
+    pub(super) fn date(&self, at: Option<Time>) -> String {
         at.map_or_else(
             || "0001-01-01T00:00:00Z".to_owned(),
             |at| (self.plan().start + at.since(Time::ZERO)).to_rfc3339(),
@@ -156,90 +152,5 @@ impl HostImages {
             ("Comment", "COMMENT"),
         ];
         formatted(style.format(), (&columns, &[("CreatedAt", "CREATED AT")]), &rows)
-    }
-
-    /// What `docker image inspect` shows. `None` if there is no such image.
-    pub(in crate::docker) fn inspected(&self, name: &str) -> Option<Data> {
-        let id = self.find(name)?;
-        let image = self.image(id);
-        let list = |names: Vec<&str>| Data::List(names.into_iter().map(Data::from).collect());
-        let layers = Data::texts(image.files.layers.iter().map(|layer| long(layer.identity())));
-        let digests = self.store.names_of(id).into_iter().filter(|name| name.contains('@')).collect();
-        let mut platform = self.platforms.get(&id).map_or(DEFAULT_PLATFORM, String::as_str).split('/');
-        let (os, architecture) = (platform.next().unwrap_or_default(), platform.next().unwrap_or_default());
-        let comment = self.made.get(&id).and_then(|made| made.last()).map_or("", |made| &made.comment);
-        let size = image.files.size().0;
-        Some(Data::fields(
-            "types.ImageInspect",
-            [
-                ("ID:Id", long(id).into()),
-                ("RepoTags", list(self.tags(id))),
-                ("RepoDigests", list(digests)),
-                ("Parent", image.parent.map(long).unwrap_or_default().into()),
-                ("Comment", comment.into()),
-                ("Created", self.date(self.created(id)).into()),
-                ("Author", image.metadata.author.as_str().into()),
-                ("Config", inspected_config(&image.metadata.config)),
-                ("Architecture", architecture.into()),
-                ("Os", os.into()),
-                ("Size", size.into()),
-                ("VirtualSize", size.into()),
-                ("RootFS", Data::fields("types.RootFS", [("Type", "layers".into()), ("Layers?", layers)])),
-            ],
-        ))
-    }
-}
-
-fn inspected_config(config: &Config) -> Data {
-    let map = |value: serde_json::Value| if value == json!({}) { Data::NoMap } else { Data::from(&value) };
-    let span = |nanos| Data::Span(Duration::from_nanos(nanos));
-    let health = config.healthcheck.as_ref().map_or(Data::Nil, |check| {
-        let fields = [
-            ("Test", Data::texts(&check.test)),
-            ("Interval?", span(check.interval)),
-            ("Timeout?", span(check.timeout)),
-            ("StartPeriod?", span(check.start_period)),
-            ("Retries?", check.retries.into()),
-        ];
-        Data::fields("*container.HealthConfig", fields)
-    });
-    Data::fields(
-        "*container.Config",
-        [
-            ("User", config.user.as_str().into()),
-            ("ExposedPorts?", map(json!(config.exposed_ports))),
-            ("Env", Data::texts(&config.env)),
-            ("Cmd", Data::texts(&config.cmd)),
-            ("Healthcheck?", health),
-            ("Volumes", map(json!(config.volumes))),
-            ("WorkingDir", config.working_dir.as_str().into()),
-            ("Entrypoint", Data::texts(&config.entrypoint)),
-            ("OnBuild", Data::texts(&config.on_build)),
-            ("Labels", map(json!(config.labels))),
-            ("StopSignal?", config.stop_signal.as_str().into()),
-            ("Shell?", Data::texts(&config.shell)),
-        ],
-    )
-}
-
-impl Engine {
-    pub(super) fn inspect_images(&self, names: &[String], format: Option<&str>, output: &mut Output) {
-        let mut found = Vec::new();
-        for name in names {
-            match self.shelf.inspected(name) {
-                Some(image) => found.push(image),
-                None if self.is_old_client() => output.fail(format!("Error: No such image: {name}")),
-                None => self.shelf.named(name).err().into_iter().for_each(|error| output.fail(from_daemon(error))),
-            }
-        }
-        let Some(format) = format.filter(|format| !matches!(*format, "" | "json")) else {
-            return output.stdout.push(Data::List(found).pretty_json());
-        };
-        for image in &found {
-            match Template::parse(format).and_then(|template| template.inspect(image)) {
-                Ok(text) => output.stdout.push(text),
-                Err(error) => output.fail(format!("template parsing error: {error}")),
-            }
-        }
     }
 }

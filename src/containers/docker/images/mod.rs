@@ -12,6 +12,7 @@ pub mod command;
 mod containers;
 #[cfg(test)]
 mod docker_cases;
+mod inspect;
 mod listing;
 mod removing;
 mod runner;
@@ -84,6 +85,8 @@ struct Made {
     /// `None`: before the run.
     at: Option<Time>,
     comment: String,
+    /// `None` if BuildKit or an unknown tool made it.
+    source: Option<Arc<inspect::Source>>,
 }
 
 /// What a command prints, and its exit code.
@@ -139,6 +142,8 @@ pub struct HostImages {
     made: SortedMap<Digest, Vec<Made>>,
     /// The platform of each image that was built.
     platforms: SortedMap<Digest, String>,
+    /// When each image last got a tag.
+    tagged: SortedMap<Digest, Time>,
     /// The note that says how each image came to the host.
     origins: SortedMap<Digest, Option<NoteId>>,
     /// The contents of the files that scripts wrote.
@@ -352,6 +357,7 @@ impl Engine {
 
     fn tag_image(&mut self, now: Time, id: Digest, name: &str) {
         self.shelf.store.names.insert(canonical(name), id);
+        self.shelf.tagged.insert(id, now);
         self.image_event(now, &canonical(name), "tag", id);
     }
 

@@ -26,6 +26,7 @@ pub struct ImageUse {
     pub(super) arguments: Option<Vec<String>>,
     pub(super) entrypoint: Option<String>,
     pub(super) no_healthcheck: bool,
+    pub(super) is_detached: bool,
     pub(super) mounts: Vec<(Mounted, String)>,
     /// The image that the engine found for the name.
     pub(super) id: Option<Digest>,
@@ -76,6 +77,7 @@ impl ImageUse {
             platform: last(options, "platform").map(str::to_owned),
             arguments: Some(arguments.to_vec()),
             entrypoint: last(options, "entrypoint").map(str::to_owned),
+            is_detached: is_set(options, "detach"),
             no_healthcheck: is_set(options, "no-healthcheck"),
             mounts,
             id: None,
