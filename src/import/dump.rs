@@ -233,9 +233,16 @@ impl Dump {
         files.insert(name.clone(), why);
     }
 
-    /// Returns whether the document is an object, a list or a report of usage.
+    /// Returns whether the document is an object, a list, an error or a report of usage.
     fn document(&mut self, file: &Arc<str>, of_path: Option<Kind>, document: &Document) -> Result<bool, InputError> {
         let mut head = document.head.parse(file)?;
+        // The API's own form of an error, as curl saves it.
+        if head["kind"] == "Status" && head["status"] == "Failure" {
+            let named = kinds::of_error(head["message"].as_str().unwrap_or_default());
+            self.incomplete.extend(named.into_iter().chain(of_path));
+            self.skipped.insert(file.to_string(), Unused::ErrorMessage);
+            return Ok(true);
+        }
         let (line, is_yaml) = (document.head.line, document.head.syntax == Syntax::Yaml);
         let mut context = Context {
             file,

@@ -249,6 +249,7 @@ fn mistakes_about_hosts_and_images_are_reported_with_their_places() {
         (step("b", "docker compose down"), "steps[0].host", "first host"),
         (json!({ "steps": [{ "at": "0s", "edit": ["apq"] }] }), "steps[0].edit[0]", "in no build context"),
         (json!({ "faults": [{ "at": "0s", "powerLoss": {} }] }), "faults[0]", "must name its hosts"),
+        (claim(json!({ "name": "a/apq:1", "missing": true })), "expectations[0].image.name", "always missing"),
         (claim(json!({ "name": "app", "missing": true })), "expectations[0].image.name", "begin with a host"),
         (json!({ "steps": vec![&step("a", "docker images")["steps"][0]; 1001] }), "steps[1000].run", "at most 1000"),
         (json!({ "docker": { "images": { "list": { "a": { "size": "7Ei" } } } } }), "docker.images", "at most 1Pi"),

@@ -41,6 +41,10 @@ impl Lowering<'_> {
             acts.iter_mut().for_each(|acts| acts.insert(0, (at, edit.clone())));
         }
         let project = self.compose(scenario, written, managed.is_some());
+        if let Some(plan) = &managed {
+            let of_compose = project.iter().flat_map(|it| it.services.iter().map(|service| service.image_in(&it.name)));
+            self.unknown_images(scenario, written, plan, &Vec::from_iter(of_compose), &hosts);
+        }
         if let Some(project) = &project {
             acts[0].extend(project.settings.steps.iter().cloned());
             words.extend(compose::steps(project));

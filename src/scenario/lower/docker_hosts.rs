@@ -81,7 +81,42 @@ fn own_names(typed: &[Typed], files: &SortedMap<String, WorkFile>) -> SortedSet<
     own
 }
 
+/// Every word that may name an image. It can stand anywhere in a command or a Dockerfile.
+fn possible_names<'a>(
+    scenario: &'a Scenario,
+    written: &'a DockerHost,
+    files: &'a SortedMap<String, WorkFile>,
+) -> impl Iterator<Item = &'a str> {
+    let texts =
+        scenario.steps.iter().filter_map(|step| step.run.as_deref()).chain(files.values().filter_map(WorkFile::text));
+    let listed = written.images.iter().flat_map(|images| images.list.keys().map(String::as_str));
+    texts.flat_map(|text| text.split([' ', '\n', '=', '"', '\''])).chain(listed)
+}
+
 impl Lowering<'_> {
+    /// Refuses an image that is expected to be missing and that nothing names, as after a typo.
+    pub fn unknown_images(
+        &mut self,
+        scenario: &Scenario,
+        written: &DockerHost,
+        plan: &ImagePlan,
+        of_compose: &[String],
+        hosts: &[Name],
+    ) {
+        for (index, claim) in scenario.expectations.iter().enumerate() {
+            let missing = claim.image.as_ref().filter(|claim| claim.missing);
+            let Some((_, image)) = missing.and_then(|claim| split_host(&claim.name, hosts)) else { continue };
+            let names = || possible_names(scenario, written, &plan.files).chain(of_compose.iter().map(String::as_str));
+            let wanted = canonical(image);
+            if !names().any(|name| canonical(name) == wanted) {
+                let message = format!("no step, file or service names {}, so it is always missing", short(image));
+                self.error(&format!("expectations[{index}].image.name"), message, |error| {
+                    error.suggesting(image, names())
+                });
+            }
+        }
+    }
+
     /// The names of the hosts. There is at least one, whose name may be empty.
     pub fn host_names(&mut self, written: &DockerHost) -> Vec<Name> {
         if written.hosts.len() > MAX_HOSTS {
@@ -229,12 +264,8 @@ impl Lowering<'_> {
         catalog.downloads_per_node = true;
         catalog.download_attempts = images.max_download_attempts.unwrap_or(DOWNLOAD_ATTEMPTS);
         let files = self.docker_files(written, typed);
-        // The name of an image can stand anywhere in a command or a Dockerfile.
-        let lines = scenario.steps.iter().filter_map(|step| step.run.as_deref());
-        let words =
-            lines.chain(files.values().filter_map(|file| file.text())).flat_map(|text| text.split([' ', '\n', '=']));
         let mut used: SortedSet<String> =
-            words.chain(images.list.keys().map(String::as_str)).map(|name| host(name).to_owned()).collect();
+            possible_names(scenario, written, &files).map(|name| host(name).to_owned()).collect();
         used.insert(DEFAULT_HOST.to_owned());
         used.extend(written.compose.iter().flat_map(|_| images.registries.keys().cloned()));
         self.add_servers(images, &used, &mut catalog);

@@ -12,12 +12,15 @@ use crate::whatif::sim;
 #[test]
 fn each_file_that_gives_no_objects_is_named_in_folders_and_archives() {
     let forbidden = "Error from server (Forbidden): poddisruptionbudgets.policy is forbidden: User \"a\" cannot list\n";
+    let answer =
+        serde_json::json!({ "kind": "Status", "apiVersion": "v1", "status": "Failure", "message": forbidden[31..] });
     let quoted = format!("Apply this one day\n{BUDGET}");
     // The file, its bytes, whether it makes a verdict unsure, and whether budgets are unknown.
-    let cases: [(&str, Vec<u8>, bool, bool); 13] = [
+    let cases: [(&str, Vec<u8>, bool, bool); 14] = [
         ("a.yaml", Vec::new(), true, false),
         ("pdb.yaml", Vec::new(), true, true),
         ("a.txt", forbidden.into(), true, true),
+        ("a.json", answer.to_string().into(), true, true),
         ("b/c/a.yaml", forbidden.into(), true, true),
         ("a.out", "error: the server doesn't have a resource type \"pdb\"\n".into(), true, true),
         ("pdb.txt", "NAME   MIN AVAILABLE\nweb    1\n".into(), true, true),
