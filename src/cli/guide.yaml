@@ -63,6 +63,8 @@ steps:
   #- { at: 3m, patch: { kind: Deployment, name: web, fields: {spec: {paused: true}} } }
   #- { at: 3m, delete: { kind: Deployment, name: web } }
   #- { at: 3m, apply: [{ manifest: { apiVersion: ..., kind: ... } }] }
+  # In a saved scenario, a manifest that kubectl refuses:
+  #- { at: 3m, refused: { object: ingress/web, reason: a removed version } }
   # With etcdctl. New members need cluster.controlPlane.etcdSpares.
   #- { at: 3m, etcdMoveLeader: etcd-2 }
   #- { at: 3m, etcdCompact: { keep: 1000 } }
@@ -76,6 +78,8 @@ steps:
   #- { at: 3m, etcdSnapshotRestore: { members: [etcd-1, ...] } }
   # On a Docker host (docker: {}) instead of a cluster:
   #- { at: 3m, run: docker restart web, ... }
+  #- { at: 3m, host: ci, run: docker build -t shop/web ., ... }
+  #- { at: 3m, edit: [app/main.js], ... }
 # What fails. Each fault has one kind. It lasts `for` a time, `until` a time, or to
 # the end. Choose machines by nodes, groups, racks, zones, regions, machines,
 # components (the machines of these processes) or nodesOf (the nodes of a workload).

@@ -2,7 +2,7 @@
 
 use clustersim_base::SortedSet;
 use clustersim_manifest::upstream::Type;
-use clustersim_objects::Object;
+use clustersim_objects::{Kind, Object};
 use serde_json::Value;
 
 use super::classes::{self, FieldClass};
@@ -19,9 +19,10 @@ pub struct Changed {
     pub is_annotation: bool,
 }
 
-/// `old` is `None` for a new object. Returns `None` if the fields of the kind are not known.
+/// `old` is `None` for a new object. Returns `None` if the kind is not modelled.
 pub fn between(old: Option<&Object>, new: &Object) -> Option<Vec<Changed>> {
-    let of = Type::find(new.kind().api_version(), new.kind().name())?;
+    let kind = Kind::MODELLED.into_iter().find(|kind| *kind == new.kind())?;
+    let of = Type::find(kind.api_version(), kind.name())?;
     let mut walk = Walk { is_new: old.is_none(), runs_programs: new.pod_spec().is_some(), found: Vec::new() };
     walk.fields(of, "", &old.map(Object::to_json).unwrap_or_default(), &new.to_json());
     Some(walk.found)
@@ -180,7 +181,6 @@ fn is_same(field: &str, old: &Value, new: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use clustersim_objects::Kind;
     use serde_json::json;
 
     use super::*;
