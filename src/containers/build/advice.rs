@@ -92,7 +92,7 @@ const NEEDLESS: [&str; 27] = [
     "docker-compose.yml",
 ];
 
-/// Those of [`NEEDLESS`] that are also common names of packages, if they are in a folder.
+/// Packages often have these names too, so a tip ignores them only at the top of the context.
 const PACKAGES: [&str; 4] = ["coverage", "log", "logs", "target"];
 
 /// Parts of the paths from which installers read their settings and certificates.

@@ -137,6 +137,15 @@ pub trait Contents {
     }
 }
 
+/// For contexts whose files are known only by their digests.
+pub struct NoContents;
+
+impl Contents for NoContents {
+    fn bytes(&self, _: Digest) -> Option<Vec<u8>> {
+        None
+    }
+}
+
 /// Passes a stream to `part` piece by piece, and returns its length.
 pub fn read_parts(stream: &mut dyn Read, part: &mut dyn FnMut(&[u8])) -> std::io::Result<u64> {
     let (mut buffer, mut length) = (vec![0; 1 << 12], 0);

@@ -6,12 +6,11 @@ use super::change::{self, Kept, NotRun};
 use super::clock::Clock;
 use super::context::{Context, Sum};
 use super::dockerfile::{Dockerfile, Fault};
-use super::files::{Entry, clean, digest_texts};
+use super::files::{Entry, NoContents, clean, digest_texts};
 use super::image_file::Images;
 use super::outcome::Built;
 use super::report::Report;
 use super::runner::Sources;
-use super::texts::NoContents;
 use super::{Options, buildkit};
 
 /// The files of a context by path: the size, and a text that stands for the content. The path of a

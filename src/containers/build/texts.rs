@@ -1,24 +1,13 @@
 //! Runs the readers and builders on texts in memory, for property tests and fuzzers.
 
-use clustersim_base::Digest;
-
 use super::change::{self, Kept};
 use super::context::Context;
 use super::dockerfile::parse;
-use super::files::Contents;
+use super::files::NoContents;
 use super::ignore::Ignore;
 use super::image_file::Images;
 use super::runner::Sources;
 use super::{Builder, Options, Release};
-
-/// For contexts whose files are known only by their digests.
-pub(super) struct NoContents;
-
-impl Contents for NoContents {
-    fn bytes(&self, _: Digest) -> Option<Vec<u8>> {
-        None
-    }
-}
 
 /// Builds a small context before and after a change, with each builder and release. Returns how
 /// many of the four accept both files. No input may cause a panic.

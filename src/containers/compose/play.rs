@@ -17,7 +17,7 @@ use crate::docker::host::{self, Act, Dependency, HostPlan, HostRecord, Machine, 
 use crate::docker::images::usage::ImageUse;
 use crate::docker::options::Config;
 use crate::docker::pace::LONGEST_RUN;
-use crate::docker::publishing::PortConfig;
+use crate::docker::publishing::{PortConfig, binding};
 use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, Grace};
 use crate::docker::state::{self, Status};
@@ -247,17 +247,13 @@ fn networks(project: &Project, service: &Service) -> Vec<Name> {
 /// The ports of the host that a container takes. Port 0 asks for any free one.
 fn bindings(service: &Service) -> Vec<Binding> {
     let has_ports = service.networks != ["host"] && service.networks != ["none"];
-    let binding = |port: &super::Port| {
-        let ports = port.published.filter(|(first, _)| *first != 0 && has_ports)?;
-        Some(Binding { address: port.host_ip.parse().ok(), ports, protocol: Name::new(&port.protocol) })
-    };
     // Docker Compose drops a port that a service repeats.
     let mut seen = SortedSet::new();
     let ports = service.ports.iter().filter(|port| {
         let address = if port.host_ip.is_empty() { "0.0.0.0" } else { &port.host_ip };
         seen.insert((address, port.published, port.target, &port.protocol))
     });
-    ports.filter_map(binding).collect()
+    ports.filter(|_| has_ports).filter_map(binding).collect()
 }
 
 /// The state that a Compose file implies for a container.

@@ -2,22 +2,21 @@
 //! merged from several files still has the position that it came from.
 
 use std::cell::RefCell;
-use std::io::{self, Read};
+use std::io;
 
 use clustersim_base::SortedMap;
 use clustersim_manifest::{Document, Errors, InputError, Node, Place, Value, parse_compose};
 
 use super::limits::{Budget, MAX_FILE_BYTES};
 use super::syntax;
+use crate::build::disk::read_up_to;
 
 /// Reads a file by its path. The command line passes [`read_disk`]; tests have their own.
 pub type ReadFile<'a> = dyn Fn(&str) -> io::Result<Vec<u8>> + 'a;
 
 /// Reads a file up to the first byte beyond the limit of its size.
 pub fn read_disk(path: &str) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
+    read_up_to(path.as_ref(), MAX_FILE_BYTES)
 }
 
 /// The files that were read, and the way to read more. Each file is read and parsed once.

@@ -7,8 +7,9 @@ use super::client::status_word;
 use super::command::{Options, Reader, Refusal, is_set, last};
 use super::container::Container;
 use super::engine::Engine;
+use super::images::words::cut;
 use super::inspect::health_word;
-use super::options::{all, number};
+use super::options::{all, has_label, number};
 use super::state::{Health, Status};
 use super::template::{self, Data};
 
@@ -109,10 +110,7 @@ impl Filter {
             Filter::Exited => !state.running && state.started_at.is_some() && value.parse() == Ok(state.exit_code),
             Filter::Health => state.health.map_or("none", health_word) == value,
             Filter::Id => container.id.starts_with(value),
-            Filter::Label => match value.split_once('=') {
-                Some((key, value)) => spec.config.labels.get(key).is_some_and(|known| known == value),
-                None => spec.config.labels.contains_key(value),
-            },
+            Filter::Label => has_label(&spec.config.labels, value),
             Filter::Name => ["^", "^/"].iter().any(|start| format!("{start}{}$", spec.name).contains(value)),
             Filter::Network => container.networks.iter().any(|name| *name == *value),
             Filter::Status => status_word(state.status) == value,
@@ -156,8 +154,8 @@ fn row(engine: &Engine, at: usize, now: Time, truncates: bool) -> Data {
     let (spec, labels) = (&container.spec, &container.spec.config.labels);
     let quoted = |word: &String| if word.contains(' ') { format!("'{word}'") } else { word.clone() };
     let mut command = container.words().iter().map(quoted).collect::<Vec<_>>().join(" ");
-    if truncates && command.chars().count() > 20 {
-        command = command.chars().take(19).chain(['…']).collect();
+    if truncates {
+        command = cut(&command, 20);
     }
     let networks: Vec<&str> = container.networks.iter().map(|name| name.as_str()).collect();
     Data::fields(

@@ -29,7 +29,7 @@ pub struct Config {
     pub hostname: Option<String>,
     pub tty: bool,
     pub interactive: bool,
-    /// Its input stays open and nobody types, so a program that reads it waits for ever.
+    /// The engine keeps standard input open with no client attached, so a read from it blocks.
     pub awaits_input: bool,
     pub read_only: bool,
     pub privileged: bool,
@@ -59,6 +59,23 @@ pub(super) fn all(options: &Options, name: &str) -> Vec<String> {
 pub(super) fn process(options: &Options, words: &[String]) -> Process {
     let value = |name| last(options, name).map(str::to_owned);
     Process { words: words.to_vec(), user: value("user"), workdir: value("workdir"), environment: all(options, "env") }
+}
+
+/// All values of an option, each as `NAME=VALUE`.
+pub(super) fn pairs(options: &Options, name: &str) -> Vec<(String, String)> {
+    let split = |pair: String| match pair.split_once('=') {
+        Some((name, value)) => (name.to_owned(), value.to_owned()),
+        None => (pair, String::new()),
+    };
+    all(options, name).into_iter().map(split).collect()
+}
+
+/// Whether labels have `KEY` or `KEY=VALUE`.
+pub(super) fn has_label(labels: &SortedMap<String, String>, wanted: &str) -> bool {
+    match wanted.split_once('=') {
+        Some((key, value)) => labels.get(key).is_some_and(|own| own == value),
+        None => labels.contains_key(wanted),
+    }
 }
 
 /// A time-out in seconds. A negative one never ends.
@@ -161,14 +178,10 @@ impl Reader<'_> {
             let text = format!("the working directory '{workdir}' is invalid, it needs to be an absolute path");
             return Err(self.rejected(text));
         }
-        let label = |text: &String| {
-            let (key, value) = text.split_once('=').unwrap_or((text, ""));
-            (key.to_owned(), value.to_owned())
-        };
         Ok(Config {
             entrypoint: usize::from(last(options, "entrypoint").is_some_and(|path| !path.is_empty())),
             environment: all(options, "env"),
-            labels: all(options, "label").iter().map(label).collect(),
+            labels: pairs(options, "label").into_iter().collect(),
             workdir,
             groups: all(options, "group-add"),
             hostname: last(options, "hostname").map(str::to_owned),

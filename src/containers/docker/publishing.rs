@@ -77,7 +77,7 @@ fn exposed(text: &str) -> Result<Ports, String> {
 }
 
 /// The ports of the host that it may take. `None`: any free one.
-fn binding(port: &Port) -> Option<Binding> {
+pub fn binding(port: &Port) -> Option<Binding> {
     let ports = port.published.filter(|(first, _)| *first != 0)?;
     Some(Binding { address: port.host_ip.parse().ok(), ports, protocol: Name::new(&port.protocol) })
 }

@@ -8,7 +8,7 @@ use clustersim_objects::image_reference::{self, canonical, repository};
 
 use super::command::NewImage;
 use super::inspect::Source;
-use super::transfers::{Message, Shipped};
+use super::transfers::{Message, Shipped, lacks_tag};
 use super::words::long;
 use super::{Job, Made, Progress, Wait, from_daemon, written};
 use crate::build::config::History;
@@ -121,7 +121,7 @@ impl Engine {
         let mut images: Vec<(Shipped, Vec<String>)> = Vec::new();
         for name in names {
             // A name without a tag stands for all tags of its repository.
-            let is_repository = !name.rsplit('/').next().unwrap_or(name).contains(':');
+            let is_repository = lacks_tag(name);
             let is_meant =
                 |tag: &str| if is_repository { repository(tag) == repository(name) } else { tag == canonical(name) };
             let tags = self.shelf.store.names.iter().filter(|(tag, _)| !tag.contains('@') && is_meant(tag));

@@ -21,7 +21,7 @@ use super::{BuildRun, HostImages, Job, Made, Progress, Wait, from_daemon};
 use crate::build::context::Context;
 use crate::build::dockerfile::{Dockerfile, parse_named};
 use crate::build::evaluate::Metadata;
-use crate::build::files::{Contents, Layer, combine, digest_texts};
+use crate::build::files::{Layer, NoContents, combine, digest_texts};
 use crate::build::outcome::{Built, Failure, Input, Kind, Step};
 use crate::build::report::bytes;
 use crate::build::runner::{Bases, Sources};
@@ -67,14 +67,6 @@ impl Bases for KnownBases<'_> {
         }
         self.missing.borrow_mut().get_or_insert_with(|| name.to_owned());
         Shipped::of_layers(name, vec![Layer::unknown(Digest::default()).into()]).image
-    }
-}
-
-struct NoContents;
-
-impl Contents for NoContents {
-    fn bytes(&self, _: Digest) -> Option<Vec<u8>> {
-        None
     }
 }
 

@@ -6,12 +6,11 @@ use clustersim_manifest::nearest;
 use clustersim_objects::image_reference::{self, DEFAULT_HOST};
 use clustersim_objects::schedule::duration;
 
-use super::usage::pairs;
 use super::workdir::normal_path;
 use crate::build::{self, Builder, Release};
 use crate::docker::command::{Options, Reader, Refusal, is_set, last};
 use crate::docker::flags::{Flag, Flags};
-use crate::docker::options::all;
+use crate::docker::options::{all, pairs};
 use crate::docker::spec::DockerVersion;
 use crate::docker::template::Template;
 

@@ -5,10 +5,10 @@ use clustersim_objects::image_reference::repository;
 use serde_json::json;
 
 use super::command::{List, Style};
-use super::removing::has_label;
 use super::words::{self, cut, fits, formatted, long, short};
 use super::{HostImages, from_daemon};
 use crate::docker::listing::roughly;
+use crate::docker::options::has_label;
 
 const NONE: &str = "<none>";
 

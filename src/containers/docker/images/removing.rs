@@ -9,6 +9,7 @@ use super::words::{self, long, short};
 use super::{Job, Output, Progress, Wait, from_daemon};
 use crate::build::store::Removed;
 use crate::docker::engine::Engine;
+use crate::docker::options::has_label;
 use crate::docker::steps::Step;
 
 /// How often a prune looks whether its containers are gone.
@@ -19,14 +20,6 @@ pub(super) struct Pruning {
     prune: Prune,
     /// Their indexes, and the bytes that each has written.
     containers: Vec<(usize, u64)>,
-}
-
-/// Whether labels have `KEY` or `KEY=VALUE`.
-pub(super) fn has_label(labels: &SortedMap<String, String>, wanted: &str) -> bool {
-    match wanted.split_once('=') {
-        Some((key, value)) => labels.get(key).is_some_and(|own| own == value),
-        None => labels.contains_key(wanted),
-    }
 }
 
 impl Prune {

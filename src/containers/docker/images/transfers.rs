@@ -180,7 +180,7 @@ fn version(name: &str) -> String {
     canonical(name)[repository(name).len() + 1..].to_owned()
 }
 
-fn lacks_tag(name: &str) -> bool {
+pub(super) fn lacks_tag(name: &str) -> bool {
     !name.rsplit('/').next().unwrap_or(name).contains(':')
 }
 

@@ -41,15 +41,6 @@ pub(super) enum Mounted {
     Other,
 }
 
-/// All values of an option, each as `NAME=VALUE`.
-pub(super) fn pairs(options: &Options, name: &str) -> Vec<(String, String)> {
-    let split = |pair: String| match pair.split_once('=') {
-        Some((name, value)) => (name.to_owned(), value.to_owned()),
-        None => (pair, String::new()),
-    };
-    all(options, name).into_iter().map(split).collect()
-}
-
 impl ImageUse {
     /// For the containers of a Compose service.
     pub fn of_service(has_build: bool) -> ImageUse {

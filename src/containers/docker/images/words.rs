@@ -30,7 +30,7 @@ pub fn size(bytes: u64, digits: usize) -> String {
 }
 
 /// A text of at most this many characters, with `…` if it was longer.
-pub(super) fn cut(text: &str, most: usize) -> String {
+pub fn cut(text: &str, most: usize) -> String {
     match text.chars().count() > most {
         true => text.chars().take(most - 1).chain(['…']).collect(),
         false => text.to_owned(),

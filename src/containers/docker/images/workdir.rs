@@ -3,14 +3,12 @@
 use std::path::Path;
 
 use clustersim_base::{Digest, Duration, SortedMap};
-use sha2::Digest as _;
 
 use super::command::BuildRequest;
-use super::written::is_within;
 use super::{Archive, HostImages};
-use crate::build::context::{Context, begin_sum};
+use crate::build::context::{Context, with_sum};
 use crate::build::disk;
-use crate::build::files::{Entry, combine, digest_texts};
+use crate::build::files::{Entry, combine, digest_texts, is_within};
 use crate::build::ignore::Ignore;
 
 /// A file of the scenario.
@@ -119,10 +117,10 @@ impl HostImages {
         if !exists {
             return Err(format!("unable to prepare context: path \"{folder}\" not found"));
         }
-        let with_sum = |(path, (entry, content)): (String, (Entry, Digest))| {
-            let sum = begin_sum(&path, &entry, "").chain_update(content.0.to_le_bytes()).finalize().into();
-            (path, (entry, sum))
+        let summed = |(path, (entry, content)): (String, (Entry, Digest))| {
+            let file = with_sum(&path, entry, &content.0.to_le_bytes());
+            (path, file)
         };
-        Ok(Context::sent(tree.into_iter().map(with_sum).collect(), &ignore.of(dialect)))
+        Ok(Context::sent(tree.into_iter().map(summed).collect(), &ignore.of(dialect)))
     }
 }

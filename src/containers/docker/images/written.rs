@@ -5,7 +5,7 @@
 
 use clustersim_base::{Digest, SortedMap};
 
-use crate::build::files::{Entry, Layer, Node, Snapshot, Tree, clean, digest_of};
+use crate::build::files::{Entry, Layer, Node, Snapshot, Tree, clean, digest_of, is_within};
 use crate::docker::shell::tools::Files;
 
 /// The most files of an image that a script sees. Each container has a copy of the list.
@@ -48,11 +48,6 @@ pub(super) fn files_of(image: &Snapshot, texts: &SortedMap<Digest, String>) -> F
         Node::Folder | Node::Link(_) | Node::Unknown(_) => None,
     };
     known_files(image).into_iter().filter_map(file).take(MOST_FILES).collect()
-}
-
-/// Whether a path is a folder or below it. Neither has a slash at an end.
-pub(super) fn is_within(path: &str, folder: &str) -> bool {
-    folder.is_empty() || path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// What a script changed in the files of an image. `folder` is its working directory.
