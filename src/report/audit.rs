@@ -87,7 +87,7 @@ impl Line {
                 key = stored.key.clone();
                 served(stored)
             }
-            Body::Done | Body::List { .. } | Body::Watch(_) => done,
+            Body::Done | Body::List { .. } | Body::Watch(_) | Body::Submitted(_) => done,
         };
         Line { client, verb, key, subresource, request, code, response, received, answered }
     }
@@ -191,7 +191,12 @@ fn request(key: &Key, verb: &Verb) -> (&'static str, Option<&'static str>, Value
             body["deleteOptions"] = delete_options(options);
             ("create", Some("eviction"), body)
         }
-        Verb::Get { .. } | Verb::List { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Submit(_)
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. } => {
             unreachable!("the audit collects no reads")
         }
     }

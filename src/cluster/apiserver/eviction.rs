@@ -90,6 +90,7 @@ pub(super) fn counted(now: Time, pod: &Key, current: &Stored, planted: Planted) 
     if status.observed_generation < budget.meta.generation {
         return Err(ApiError {
             retry_after: Some(RETRY_AFTER),
+            details: None,
             ..ApiError::new(Reason::TooManyRequests, FORBIDDEN_FOR_NOW)
         });
     }

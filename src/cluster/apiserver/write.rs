@@ -36,7 +36,12 @@ pub fn key_of(verb: &Verb) -> Option<Key> {
         Verb::Create { object } | Verb::Update { object, .. } => Some(object.key()),
         Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
         Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),
-        Verb::Get { .. } | Verb::List { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => None,
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Submit(_)
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. } => None,
     }
 }
 
@@ -90,7 +95,13 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
         Verb::Delete { key, options } => delete(now, key, options, current),
         Verb::Bind { pod, uid, node } => bind(now, pod, uid, node, &current.object),
         Verb::Evict { .. } => unreachable!("the transaction handles evictions itself"),
-        Verb::Create { .. } | Verb::Get { .. } | Verb::List { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
+        Verb::Create { .. }
+        | Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Submit(_)
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. } => {
             unreachable!("{verb:?} does not change a stored object")
         }
     }

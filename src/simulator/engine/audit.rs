@@ -60,7 +60,12 @@ impl Audit {
 /// The object that a request changes. `None` for reads.
 fn written(verb: &Verb) -> Option<Key> {
     match verb {
-        Verb::Get { .. } | Verb::List { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => None,
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Submit(_)
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. } => None,
         Verb::Create { object } | Verb::Update { object, .. } => Some(object.key()),
         Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
         Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),

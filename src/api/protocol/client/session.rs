@@ -519,6 +519,7 @@ impl<T> Session<T> {
         }
         let result = match body {
             Body::Object(stored) => Ok(Reply::Object(stored)),
+            Body::Submitted(submitted) => Ok(Reply::Object(submitted.stored)),
             Body::Done => Ok(Reply::Done),
             Body::List { revision, items } => Ok(Reply::List { revision, items }),
             Body::Error(error) if self.retries(now, id, &error) => return,
@@ -622,7 +623,7 @@ impl<T> Session<T> {
                 self.send_reflector_requests(now, out);
                 self.report_if_synced(outputs);
             }
-            Body::Object(_) | Body::Done => {
+            Body::Object(_) | Body::Submitted(_) | Body::Done => {
                 let error = ApiError::new(Reason::InternalError, "a list was answered with something else");
                 reflector.failed(now, &error, out.cause(), &mut self.stream);
                 self.send_reflector_requests(now, out);

@@ -7,6 +7,8 @@ use clustersim_base::{Duration, Name, Revision};
 use clustersim_objects::{Key, Kind, LabelSelector, Object, Stored, Uid};
 use serde::{Deserialize, Serialize};
 
+use super::submission::{Details, Submission, Submitted};
+
 /// A client's request on its connection. Every response carries the request's id. A watch gets many
 /// responses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -74,6 +76,14 @@ pub enum Verb {
         pod: Key,
         options: DeleteOptions,
     },
+    /// A list as it was at an earlier revision, read from etcd (`resourceVersionMatch=Exact`).
+    ListAt {
+        kind: Kind,
+        scope: Scope,
+        revision: Revision,
+    },
+    /// A write in the form in which REST clients send it. The answer is [`Body::Submitted`].
+    Submit(Box<Submission>),
 }
 
 /// The part of an object that a write changes.
@@ -192,6 +202,7 @@ pub enum Body {
     },
     Watch(WatchEvent),
     Error(ApiError),
+    Submitted(Box<Submitted>),
 }
 
 /// An event of a watch.
@@ -216,6 +227,7 @@ pub struct ApiError {
     pub message: String,
     /// For 429 and 503: when the client may retry.
     pub retry_after: Option<Duration>,
+    pub details: Option<Box<Details>>,
 }
 
 /// The reason for a failure, as in `metav1.StatusReason`.
@@ -270,7 +282,7 @@ impl Reason {
 
 impl ApiError {
     pub fn new(reason: Reason, message: impl Into<String>) -> ApiError {
-        ApiError { reason, message: message.into(), retry_after: None }
+        ApiError { reason, message: message.into(), retry_after: None, details: None }
     }
 
     /// For example: `deployments.apps "web" not found`.

@@ -64,7 +64,12 @@ pub(crate) fn access(verb: &Verb, kind: Kind) -> Access {
         Verb::Delete { .. } => (Operation::Delete, Subresource::None),
         Verb::Bind { .. } => (Operation::Create, Subresource::Binding),
         Verb::Evict { .. } => (Operation::Create, Subresource::Eviction),
-        Verb::Get { .. } | Verb::List { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
+        Verb::Get { .. }
+        | Verb::List { .. }
+        | Verb::ListAt { .. }
+        | Verb::Submit(_)
+        | Verb::Watch { .. }
+        | Verb::CancelWatch { .. } => {
             unreachable!("{verb:?} is not a write")
         }
     };

@@ -279,7 +279,12 @@ impl Counting {
                 object.meta().namespace == NODE_LEASES
             }
             Verb::Create { .. } | Verb::Update { .. } => false,
-            Verb::Watch { .. } | Verb::CancelWatch { .. } | Verb::Bind { .. } | Verb::Evict { .. } => false,
+            Verb::ListAt { .. }
+            | Verb::Submit(_)
+            | Verb::Watch { .. }
+            | Verb::CancelWatch { .. }
+            | Verb::Bind { .. }
+            | Verb::Evict { .. } => false,
         }
     }
 

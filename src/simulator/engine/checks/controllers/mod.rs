@@ -162,7 +162,12 @@ impl Controllers {
     /// A manager sends a request.
     pub fn requested(&mut self, sent: &Sent, violations: &mut Vec<String>) {
         let kind = match &sent.request.verb {
-            Verb::Get { .. } | Verb::List { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => return,
+            Verb::Get { .. }
+            | Verb::List { .. }
+            | Verb::ListAt { .. }
+            | Verb::Submit(_)
+            | Verb::Watch { .. }
+            | Verb::CancelWatch { .. } => return,
             Verb::Create { object } | Verb::Update { object, .. } => object.kind(),
             Verb::Patch { key, .. } | Verb::Delete { key, .. } => key.kind(),
             Verb::Bind { .. } | Verb::Evict { .. } => Kind::Pod,
@@ -193,6 +198,8 @@ impl Controllers {
             | Verb::Get { .. }
             | Verb::List { .. }
             | Verb::Watch { .. }
+            | Verb::ListAt { .. }
+            | Verb::Submit(_)
             | Verb::CancelWatch { .. } => {}
         }
     }

@@ -1,0 +1,1 @@
+//! Serves a simulated cluster to real clients of the Kubernetes API.
