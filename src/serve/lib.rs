@@ -1,1 +1,3 @@
 //! Serves a simulated cluster to real clients of the Kubernetes API.
+
+pub mod http;

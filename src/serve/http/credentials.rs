@@ -1,0 +1,115 @@
+//! The certificates and the token of one server, and the kubeconfig that gives them to clients.
+
+use std::io;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+};
+use ring::digest::{SHA256, digest};
+use ring::rand::{SecureRandom, SystemRandom};
+use rustls::ServerConfig;
+use rustls::pki_types::{PrivatePkcs8KeyDer, UnixTime};
+
+/// The name of the cluster, the context and the user in the kubeconfig.
+pub const NAME: &str = "clustersim";
+
+const DAY: std::time::Duration = std::time::Duration::from_secs(86_400);
+/// The life of the certificates. macOS refuses a server certificate of more than 825 days.
+const VALID_DAYS: u32 = 800;
+
+/// New for each server. The private keys never leave the process.
+pub struct Credentials {
+    pub token: String,
+    pub tls: Arc<ServerConfig>,
+    /// The certificate that has signed the server's, in DER.
+    authority: Vec<u8>,
+}
+
+impl Credentials {
+    pub fn new() -> io::Result<Credentials> {
+        let mut secret = [0; 32];
+        SystemRandom::new().fill(&mut secret).map_err(|_| io::Error::other("the system gives no random numbers"))?;
+        let (authority, tls) = certificates().map_err(io::Error::other)?;
+        Ok(Credentials { token: BASE64_URL_SAFE_NO_PAD.encode(secret), tls: Arc::new(tls), authority })
+    }
+
+    /// Compares digests, so that the time of the comparison doesn't depend on the common prefix.
+    pub fn is_token(&self, given: &str) -> bool {
+        let [given, own] = [given, &self.token].map(|token| digest(&SHA256, token.as_bytes()));
+        given.as_ref().iter().zip(own.as_ref()).fold(0, |difference, (left, right)| difference | (left ^ right)) == 0
+    }
+
+    pub fn kubeconfig(&self, url: &str) -> String {
+        let mut pem = b"-----BEGIN CERTIFICATE-----\n".to_vec();
+        for line in BASE64_STANDARD.encode(&self.authority).as_bytes().chunks(64) {
+            pem.extend_from_slice(line);
+            pem.push(b'\n');
+        }
+        pem.extend_from_slice(b"-----END CERTIFICATE-----\n");
+        let (authority, token) = (BASE64_STANDARD.encode(pem), &self.token);
+        format!(
+            "\
+apiVersion: v1
+kind: Config
+current-context: {NAME}
+clusters:
+- name: {NAME}
+  cluster:
+    server: {url}
+    certificate-authority-data: {authority}
+contexts:
+- name: {NAME}
+  context:
+    cluster: {NAME}
+    user: {NAME}
+users:
+- name: {NAME}
+  user:
+    token: \"{token}\"
+"
+        )
+    }
+}
+
+#[allow(deprecated, reason = "it lacks post-quantum key exchange, but this traffic never leaves the machine")]
+pub fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+/// An authority, and a server with a certificate from it. Strict verifiers refuse a certificate
+/// that has both roles.
+fn certificates() -> Result<(Vec<u8>, ServerConfig), Box<dyn std::error::Error + Send + Sync>> {
+    let mut authority = parameters("clustersim authority", &[])?;
+    authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    let authority_key = KeyPair::generate()?;
+    let root = authority.self_signed(&authority_key)?;
+
+    let mut server = parameters(NAME, &["127.0.0.1", "localhost"])?;
+    server.is_ca = IsCa::ExplicitNoCa;
+    server.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    server.use_authority_key_identifier_extension = true;
+    let key = KeyPair::generate()?;
+    let certificate = server.signed_by(&key, &Issuer::new(authority, authority_key))?;
+
+    let mut tls = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate.der().clone()], PrivatePkcs8KeyDer::from(key.serialize_der()).into())?;
+    tls.alpn_protocols = vec![b"http/1.1".to_vec()];
+    Ok((root.der().to_vec(), tls))
+}
+
+/// Clients check the dates against the wall clock, whatever the virtual time is.
+fn parameters(subject: &str, hosts: &[&str]) -> Result<CertificateParams, rcgen::Error> {
+    let mut parameters = CertificateParams::new(hosts.iter().map(|host| (*host).to_owned()).collect::<Vec<_>>())?;
+    parameters.distinguished_name.push(DnType::CommonName, subject);
+    let now = rcgen::date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(UnixTime::now().as_secs());
+    parameters.not_before = now - DAY;
+    parameters.not_after = now + DAY * VALID_DAYS;
+    Ok(parameters)
+}

@@ -1,0 +1,125 @@
+//! Failed requests, as `Status` objects (apimachinery `pkg/api/errors`).
+
+use clustersim_protocol::wire::ApiError;
+use clustersim_protocol::wire::api::Reason;
+use clustersim_protocol::wire::submission::{Details, StatusCause};
+use hyper::header::RETRY_AFTER;
+use serde_json::{Map, Value};
+
+use super::response::{Response, json};
+
+/// A `Status` with `status: Failure`. Unlike an [`ApiError`], it can have any HTTP status.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    pub code: u16,
+    /// A `metav1.StatusReason`, or empty.
+    pub reason: &'static str,
+    pub message: String,
+    pub details: Option<Box<Details>>,
+    /// Seconds after which the client may try again.
+    pub retry_after: Option<u64>,
+}
+
+impl Failure {
+    pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Failure {
+        Failure { code, reason, message: message.into(), details: None, retry_after: None }
+    }
+
+    pub fn bad_request(message: impl Into<String>) -> Failure {
+        Failure::new(400, "BadRequest", message)
+    }
+
+    pub fn no_route() -> Failure {
+        Failure::new(404, "NotFound", "the server could not find the requested resource").with(Details::default())
+    }
+
+    pub fn wrong_method() -> Failure {
+        let message = "the server does not allow this method on the requested resource";
+        Failure::new(405, "MethodNotAllowed", message).with(Details::default())
+    }
+
+    pub fn too_many(message: String) -> Failure {
+        Failure { retry_after: Some(1), ..Failure::new(429, "TooManyRequests", message) }
+    }
+
+    /// The refusal of a document that is not stored, such as the options of a request.
+    pub fn invalid(group: &str, kind: &str, causes: Vec<StatusCause>) -> Failure {
+        let parts: Vec<String> = causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)).collect();
+        let all = if parts.len() == 1 { parts.concat() } else { format!("[{}]", parts.join(", ")) };
+        let dot = if group.is_empty() { "" } else { "." };
+        let details = Details { group: group.to_owned(), kind: kind.to_owned(), causes, ..Details::default() };
+        Failure::new(422, "Invalid", format!("{kind}{dot}{group} \"\" is invalid: {all}")).with(details)
+    }
+
+    pub fn with(self, details: Details) -> Failure {
+        Failure { details: Some(Box::new(details)), ..self }
+    }
+
+    pub fn to_json(&self) -> Value {
+        let mut status = texts(&[
+            ("kind", "Status"),
+            ("apiVersion", "v1"),
+            ("status", "Failure"),
+            ("message", &self.message),
+            ("reason", self.reason),
+        ]);
+        status["metadata"] = Map::new().into();
+        status["code"] = self.code.into();
+        if let Some(details) = &self.details {
+            status["details"] = texts(&[("name", &details.name), ("group", &details.group), ("kind", &details.kind)]);
+            if !details.causes.is_empty() {
+                let cause =
+                    |it: &StatusCause| texts(&[("reason", &it.reason), ("message", &it.message), ("field", &it.field)]);
+                status["details"]["causes"] = details.causes.iter().map(cause).collect();
+            }
+        }
+        if let Some(seconds) = self.retry_after {
+            status["details"]["retryAfterSeconds"] = seconds.into();
+        }
+        status
+    }
+
+    pub fn response(&self) -> Response {
+        self.with_headers(json(self.code, &self.to_json()))
+    }
+
+    /// Adds the headers of the failure to a response that has its `Status`.
+    pub fn with_headers(&self, mut response: Response) -> Response {
+        if let Some(seconds) = self.retry_after {
+            response.headers_mut().insert(RETRY_AFTER, seconds.into());
+        }
+        response
+    }
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Failure {
+        let reason = match error.reason {
+            Reason::BadRequest => "BadRequest",
+            Reason::Forbidden | Reason::NamespaceTerminating => "Forbidden",
+            Reason::NotFound => "NotFound",
+            Reason::AlreadyExists => "AlreadyExists",
+            Reason::Conflict => "Conflict",
+            Reason::Expired => "Expired",
+            Reason::Invalid => "Invalid",
+            Reason::TooManyRequests => "TooManyRequests",
+            Reason::InternalError | Reason::WebhookFailed => "InternalError",
+            Reason::ServiceUnavailable | Reason::ConnectionLost => "ServiceUnavailable",
+            Reason::Timeout => "Timeout",
+        };
+        // A lost connection gets no `Retry-After`, because clients would repeat a write whose
+        // outcome is unknown.
+        let code = if error.reason == Reason::ConnectionLost { 503 } else { error.reason.code() };
+        let retry_after = error.retry_after.map(|wait| wait.as_secs().max(1));
+        Failure { code, reason, message: error.message, details: error.details, retry_after }
+    }
+}
+
+/// An object with those of the fields that are not empty.
+pub fn texts(fields: &[(&str, &str)]) -> Value {
+    let mut object = Map::new();
+    for (name, text) in fields.iter().filter(|(_, text)| !text.is_empty()) {
+        object.insert((*name).to_owned(), (*text).into());
+    }
+    object.into()
+}

@@ -1,0 +1,186 @@
+//! Accepts connections on loopback, and passes their requests through the guards to a handler.
+
+use std::cell::Cell;
+use std::convert::Infallible;
+use std::io;
+use std::net::Ipv4Addr;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HeaderValue};
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+
+use super::credentials::Credentials;
+use super::failure::Failure;
+use super::request::Request;
+use super::response::Response;
+use super::socket::{Socket, Stream, drain};
+use super::{guard, race};
+
+/// The largest body of a request: 3 MiB, as upstream (`MaxRequestBodyBytes`).
+pub const MAX_BODY: usize = 3 << 20;
+/// The largest head of a request, and the size at which a connection stops reading a stream of
+/// events until the client has caught up.
+const MAX_BUFFER: usize = 256 << 10;
+/// So many connections above the limit get a refusal. Further ones are closed at once.
+const REFUSED_CONNECTIONS: usize = 32;
+/// The first byte of every TLS connection: the record type of a handshake.
+const TLS_HANDSHAKE: u8 = 22;
+const LINGER: Duration = Duration::from_secs(2);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// What a client may use. All times are wall time.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    pub connections: usize,
+    /// Open watches and followed logs.
+    pub watches: usize,
+    /// From the start of a connection to the first request with the token, including TLS.
+    pub greeting: Duration,
+    /// From the end of a response to the end of the next request's headers.
+    pub idle: Duration,
+    /// For the body of a request, and for a client that accepts no byte of a response.
+    pub transfer: Duration,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits {
+            // Many systems allow a process 1,024 open files.
+            connections: 900,
+            watches: 512,
+            greeting: Duration::from_secs(10),
+            // Go's client closes idle connections after 90 s. If the server closed them first, it
+            // could cut off a write.
+            idle: Duration::from_secs(120),
+            transfer: Duration::from_secs(60),
+        }
+    }
+}
+
+/// Answers the requests that have passed the guards.
+pub type Handler = Box<dyn Fn(Request) -> Pin<Box<dyn Future<Output = Response>>>>;
+
+/// A port on 127.0.0.1 that speaks HTTP/1.1 with and without TLS. Both need the token.
+pub struct Listener {
+    socket: std::net::TcpListener,
+    port: u16,
+    credentials: Credentials,
+    pub limits: Limits,
+}
+
+/// The state that all connections share.
+struct Server {
+    port: u16,
+    credentials: Credentials,
+    limits: Limits,
+    handler: Handler,
+}
+
+impl Listener {
+    /// With port 0, the system chooses a free port.
+    pub fn bind(port: u16) -> io::Result<Listener> {
+        let socket = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+        socket.set_nonblocking(true)?;
+        let port = socket.local_addr()?.port();
+        Ok(Listener { socket, port, credentials: Credentials::new()?, limits: Limits::default() })
+    }
+
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    pub fn token(&self) -> &str {
+        &self.credentials.token
+    }
+
+    pub fn url(&self) -> String {
+        format!("https://127.0.0.1:{}", self.port)
+    }
+
+    /// The text of a kubeconfig for this server. It contains the token.
+    pub fn kubeconfig(&self) -> String {
+        self.credentials.kubeconfig(&self.url())
+    }
+
+    /// Serves until the future is dropped. It must run in a `LocalSet`.
+    pub async fn serve(self, handler: Handler) {
+        let Listener { socket, port, credentials, limits } = self;
+        let socket = TcpListener::from_std(socket).expect("the runtime accepts a listening socket");
+        let server = Rc::new(Server { port, credentials, limits, handler });
+        loop {
+            let Ok((stream, _)) = socket.accept().await else {
+                // Usually the process has no file descriptors left, until a connection ends.
+                sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            // Each connection holds one reference.
+            let open = Rc::strong_count(&server) - 1;
+            if open < limits.connections + REFUSED_CONNECTIONS {
+                tokio::task::spawn_local(server.clone().connection(stream, open < limits.connections));
+            }
+        }
+    }
+}
+
+impl Server {
+    async fn connection(self: Rc<Server>, stream: TcpStream, has_room: bool) {
+        let is_known = Cell::new(false);
+        let expel_stranger = async {
+            sleep(self.limits.greeting).await;
+            if is_known.get() {
+                std::future::pending::<()>().await;
+            }
+        };
+        // The error of a connection concerns only its client.
+        race(async { _ = self.converse(stream, has_room, &is_known).await }, expel_stranger).await;
+    }
+
+    async fn converse(&self, stream: TcpStream, has_room: bool, is_known: &Cell<bool>) -> io::Result<()> {
+        let mut first = [0];
+        stream.peek(&mut first).await?;
+        let socket = Socket::new(stream, self.limits.transfer);
+        let mut stream: Box<dyn Stream> = if first == [TLS_HANDSHAKE] {
+            Box::new(TlsAcceptor::from(self.credentials.tls.clone()).accept(socket).await?)
+        } else {
+            Box::new(socket)
+        };
+        let service = hyper::service::service_fn(|request| async move {
+            Ok::<_, Infallible>(match self.accept(request, has_room, is_known).await {
+                Ok(request) => (self.handler)(request).await,
+                Err(failure) => {
+                    let mut response = failure.response();
+                    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                    response
+                }
+            })
+        });
+        let mut http = http1::Builder::new();
+        http.timer(TokioTimer::new()).header_read_timeout(self.limits.idle).max_buf_size(MAX_BUFFER).writev(false);
+        match http.serve_connection(TokioIo::new(&mut stream), service).await {
+            Err(error) if !error.is_parse() => Err(io::Error::other(error)),
+            _ => Ok(timeout(LINGER, drain(&mut stream)).await?),
+        }
+    }
+
+    async fn accept(
+        &self,
+        request: hyper::Request<Incoming>,
+        has_room: bool,
+        is_known: &Cell<bool>,
+    ) -> Result<Request, Failure> {
+        let (head, body) = request.into_parts();
+        guard::admit(&head, self.port, &self.credentials)?;
+        if !has_room {
+            return Err(Failure::too_many(format!("too many connections: the limit is {}", self.limits.connections)));
+        }
+        is_known.set(true);
+        guard::read(head, body, self.limits.transfer).await
+    }
+}

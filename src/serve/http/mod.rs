@@ -1,0 +1,31 @@
+//! HTTP on a loopback port: connections, TLS, the token and the limits, and a small client.
+//!
+//! Invariant: a handler only sees requests that have the token and a complete body.
+
+mod client;
+mod credentials;
+mod failure;
+mod guard;
+mod listener;
+mod request;
+mod response;
+mod socket;
+
+pub use client::{Answer, Client, Lines};
+pub use failure::{Failure, texts};
+pub use listener::{Handler, Limits, Listener, MAX_BODY};
+pub use request::{Query, Request};
+pub use response::{Chunks, Content, Response, json, respond, text, warn};
+
+use std::pin::pin;
+use std::task::Poll;
+
+/// Returns the result of the future that ends first. If both are ready, `first` wins.
+pub(crate) async fn race<T>(first: impl Future<Output = T>, second: impl Future<Output = T>) -> T {
+    let (mut first, mut second) = (pin!(first), pin!(second));
+    std::future::poll_fn(|context| match first.as_mut().poll(context) {
+        Poll::Pending => second.as_mut().poll(context),
+        ready => ready,
+    })
+    .await
+}
