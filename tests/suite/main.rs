@@ -49,6 +49,7 @@ mod running;
 mod scenarios;
 mod scheduling;
 mod secrets;
+mod serve;
 mod sizing;
 mod stories;
 mod summaries;

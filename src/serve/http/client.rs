@@ -56,6 +56,7 @@ pub struct Answer {
 /// A response that is read line by line, such as a watch. Dropping it closes its connection.
 pub struct Lines {
     pub code: u16,
+    pub headers: HeaderMap,
     body: Incoming,
     unread: Vec<u8>,
     timeout: Option<Duration>,
@@ -137,8 +138,9 @@ impl Client {
         let response = wait(&connection.runtime, self.timeout, async {
             connection.sender.send_request(request).await.map_err(io::Error::other)
         })?;
-        let (code, body) = (response.status().as_u16(), response.into_body());
-        Ok(Lines { code, body, unread: Vec::new(), timeout: self.timeout, connection })
+        let (head, body) = response.into_parts();
+        let (code, headers) = (head.status.as_u16(), head.headers);
+        Ok(Lines { code, headers, body, unread: Vec::new(), timeout: self.timeout, connection })
     }
 
     fn prepare(
