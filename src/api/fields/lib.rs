@@ -1,5 +1,9 @@
 //! The fields of the Kubernetes API, and the work on JSON documents that they decide.
 
+pub mod check;
+pub mod protobuf;
 mod schema;
+mod table;
 
 pub use schema::{Field, List, ListType, PatchStrategy, Schema, Struct, TypeId};
+pub use table::Type;

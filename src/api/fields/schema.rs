@@ -69,6 +69,8 @@ pub struct PatchStrategy {
     /// The field that identifies the elements of a merged list. Lists of scalars have none.
     pub merge_key: Option<String>,
     pub retains_keys: bool,
+    /// Whether a patch replaces the struct as a whole.
+    pub replaces: bool,
 }
 
 impl Struct {

@@ -3,7 +3,7 @@
 //!
 //! The tree contains the position of each value and key, so that all later errors can refer to a
 //! line and column ([`Node`]). Manifests are checked against the types of Kubernetes 1.34
-//! (`upstream.txt`). If a manifest sets a field that is not modelled, the user gets a [`Warning`]
+//! (`upstream.rs`). If a manifest sets a field that is not modelled, the user gets a [`Warning`]
 //! with the field's path.
 //!
 //! Defaults and admission are not applied here but in `apiserver`.

@@ -258,7 +258,7 @@ impl Reader<'_> {
         }
     }
 
-    fn check_upstream_type(&mut self, upstream: &'static Type, tree: &mut Pruned, path: &Path) -> bool {
+    fn check_upstream_type(&mut self, upstream: Type, tree: &mut Pruned, path: &Path) -> bool {
         tree.root = upstream.as_applied(&tree.root);
         let (errors, mut unknown) = check::read(&|value| upstream.check(value), self.file, tree, None, path);
         // Newer clusters report more, and a new object starts without a status anyway.

@@ -77,7 +77,7 @@ fn removed_in(api_version: &str, kind: &str) -> Option<u8> {
     REMOVED.iter().find(|(version, kinds, _)| *version == api_version && concerns(kinds)).map(|removal| removal.2)
 }
 
-fn wrong_field(file: &str, upstream: &'static Type, value: &Node, path: &Path) -> Option<InputError> {
+fn wrong_field(file: &str, upstream: Type, value: &Node, path: &Path) -> Option<InputError> {
     let mut tree = Pruned::new(upstream.as_applied(value));
     let (errors, unknown) = check::read(&|value| upstream.check(value), file, &mut tree, None, path);
     // The value may be a secret.

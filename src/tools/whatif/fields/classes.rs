@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     /// Visits the fields that a comparison of two objects of this type can reach.
-    fn visit(of: &'static Type, seen: &mut SortedSet<(&'static str, &'static str)>) {
+    fn visit(of: Type, seen: &mut SortedSet<(&'static str, &'static str)>) {
         for (field, inner) in of.fields() {
             let is_nested = matches!(of_field(of.name(), field), Some(FieldClass::Within | FieldClass::Optional));
             if seen.insert((of.name(), field)) && is_nested {

@@ -35,7 +35,7 @@ struct Walk {
 }
 
 impl Walk {
-    fn fields(&mut self, of: &'static Type, at: &str, old: &Value, new: &Value) {
+    fn fields(&mut self, of: Type, at: &str, old: &Value, new: &Value) {
         for (field, inner) in of.fields() {
             let (old, new) = (&old[field], &new[field]);
             if is_same(field, old, new) {
@@ -60,7 +60,7 @@ impl Walk {
     }
 
     /// Compares two structs, or the elements of two lists of them.
-    fn values(&mut self, of: &'static Type, at: &str, old: &Value, new: &Value) {
+    fn values(&mut self, of: Type, at: &str, old: &Value, new: &Value) {
         if !old.is_array() && !new.is_array() {
             return self.fields(of, at, old, new);
         }

@@ -1,0 +1,177 @@
+#!/usr/bin/env python3
+"""Prints src/api/fields/table.txt.
+
+    micromamba create -y -p DIR -c conda-forge kubernetes-server=1.34.3 etcd
+    python3 -B tests/upstream-types/generate.py DIR/bin > src/api/fields/table.txt
+
+It starts etcd and kube-apiserver on loopback and reads the server's OpenAPI documents. These lack
+the protobuf numbers and don't say which zero values Go omits, so that comes from the program's file.
+"""
+
+import json
+import secrets
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from contextlib import ExitStack
+from pathlib import Path
+
+from go_types import Program
+
+HEADER = "# The types of the Kubernetes 1.34 API. tests/upstream-types writes this file, and table.rs explains it."
+
+# Types that JSON does not show as a struct.
+LEAVES = {
+    "FieldsV1", "IntOrString", "JSON", "JSONSchemaPropsOrArray", "JSONSchemaPropsOrBool",
+    "JSONSchemaPropsOrStringArray", "MicroTime", "Quantity", "RawExtension", "Time",
+}
+# Kinds that clients only receive. The same holds for lists.
+ANSWERS = {"APIGroup", "APIVersions", "WatchEvent"}
+
+
+def free_port():
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        return listener.getsockname()[1]
+
+
+def served_schemas(programs):
+    """The schemas of all OpenAPI documents of a new API server."""
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+
+        def start(name, *arguments):
+            process = subprocess.Popen([programs / name, *arguments], cwd=folder, stdout=log, stderr=log)
+            stack.callback(process.wait)
+            stack.callback(process.kill)
+
+        log = stack.enter_context(open(folder / "log", "w"))
+        token, port = secrets.token_hex(), free_port()
+        etcd, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
+        (folder / "tokens").write_text(f"{token},admin,admin,system:masters\n")
+        subprocess.run(["openssl", "genrsa", "-out", folder / "key", "2048"], check=True, stderr=log)
+        start("etcd", f"--listen-client-urls={etcd}", f"--advertise-client-urls={etcd}", f"--listen-peer-urls={peer}")
+        start(
+            "kube-apiserver", f"--etcd-servers={etcd}", "--bind-address=127.0.0.1", f"--secure-port={port}",
+            "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--cert-dir=.",
+            "--token-auth-file=tokens", "--service-account-issuer=test", "--service-account-key-file=key",
+            "--service-account-signing-key-file=key", "--service-cluster-ip-range=10.96.0.0/16",
+        )
+
+        def get(path):
+            request = urllib.request.Request(f"https://127.0.0.1:{port}/{path}")
+            request.add_header("Authorization", f"Bearer {token}")
+            trust = ssl.create_default_context(cafile=folder / "apiserver.crt")
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust))
+            return opener.open(request, timeout=60).read()
+
+        for _ in range(180):
+            try:
+                get("readyz")
+                break
+            except OSError:
+                time.sleep(1)
+        else:
+            sys.exit("the API server did not start:\n" + (folder / "log").read_text()[-4000:])
+        schemas = {}
+        for path in json.loads(get("openapi/v3"))["paths"]:
+            schemas.update(json.loads(get(f"openapi/v3/{path}")).get("components", {}).get("schemas", {}))
+        return schemas
+
+
+def short(name):
+    """`io.k8s.api.apps.v1.Deployment` becomes `apps.v1.Deployment`."""
+    return ".".join(name.split(".")[-3:])
+
+
+def reference(schema):
+    return schema.get("allOf", [schema])[0].get("$ref", "").rsplit("/", 1)[-1]
+
+
+class Table:
+    def __init__(self, schemas, program):
+        self.schemas, self.program, self.lines = schemas, program, {}
+        for name, schema in schemas.items():
+            kind = name.rsplit(".", 1)[-1]
+            if "x-kubernetes-group-version-kind" in schema and kind not in ANSWERS and not kind.endswith("List"):
+                self.add(name)
+
+    def add(self, name):
+        if short(name) in self.lines:
+            return
+        self.lines[short(name)] = None
+        schema, (*package, kind) = self.schemas[name], name.split(".")
+        head = [short(name)]
+        versions = schema.get("x-kubernetes-group-version-kind", [])
+        if versions and ".meta." not in name:
+            (version,) = versions
+            head.append("of=" + f"{version['group']}/{version['version']}".lstrip("/"))
+        if schema.get("x-kubernetes-map-type") == "atomic":
+            head.append("atomic")
+        in_go = dict(self.go_fields(self.program.structs["/".join(["k8s.io", *package[2:]]), kind], []))
+        properties = schema.get("properties", {})
+        assert set(in_go) == set(properties), name
+        first = ["apiVersion", "kind"] if versions else []
+        fields = [
+            ";".join([f"{key}:{self.shape(properties[key])}", *in_go[key], *self.marks(schema, key)])
+            for key in first + sorted(set(properties) - set(first))
+        ]
+        self.lines[short(name)] = " ".join([";".join(head), *fields])
+
+    def go_fields(self, address, outer):
+        """The marks of each field that Go decides. `outer` has the numbers of embedded structs."""
+        for field in self.program.fields(address):
+            name, *options = field.tags["json"]
+            number = field.tags.get("protobuf", [])[1:2]
+            numbers = outer + number if number and outer is not None else None
+            if not name:
+                yield from self.go_fields(field.type, numbers)
+                continue
+            marks = ["n=" + ".".join(numbers)] if numbers else []
+            marks += ["pointer"] * field.is_pointer + ["kept"] * ("omitempty" not in options)
+            yield name, marks
+
+    def shape(self, schema):
+        if name := reference(schema):
+            if name.rsplit(".", 1)[-1] in LEAVES:
+                return name.rsplit(".", 1)[-1]
+            self.add(name)
+            return short(name)
+        if schema["type"] == "array":
+            return f"[{self.shape(schema['items'])}]"
+        if schema["type"] == "object":
+            return f"{{{self.shape(schema['additionalProperties'])}}}"
+        return schema.get("format") or {"boolean": "bool", "string": "string"}[schema["type"]]
+
+    @staticmethod
+    def marks(parent, key):
+        schema = parent["properties"][key]
+        if key in parent.get("required", []):
+            yield "required"
+        if "default" in schema:
+            yield "default=" + json.dumps(schema["default"])
+        if schema.get("x-kubernetes-list-type") == "set":
+            yield "set"
+        if "x-kubernetes-list-map-keys" in schema:
+            yield "keys=" + ",".join(schema["x-kubernetes-list-map-keys"])
+        elif "x-kubernetes-list-type" not in schema and "merge" in schema.get("x-kubernetes-patch-strategy", ""):
+            # Without a list type, server-side apply follows the patch strategy.
+            merge_key = schema.get("x-kubernetes-patch-merge-key")
+            yield f"keys={merge_key}" if merge_key else "set"
+        for mark, extension in [("map", "map-type"), ("patch", "patch-strategy"), ("by", "patch-merge-key")]:
+            if f"x-kubernetes-{extension}" in schema:
+                yield f"{mark}={schema[f'x-kubernetes-{extension}']}"
+        if values := schema.get("items", schema.get("additionalProperties", schema)).get("enum"):
+            yield "enum=" + ",".join(values).replace(" ", "+")
+
+    def __str__(self):
+        return "\n".join([HEADER, *(line for _, line in sorted(self.lines.items()))])
+
+
+if __name__ == "__main__":
+    programs = Path(sys.argv[1]).resolve()
+    print(Table(served_schemas(programs), Program(programs / "kube-apiserver")))
