@@ -1,6 +1,7 @@
 //! The fields of the Kubernetes API, and the work on JSON documents that they decide.
 
 pub mod check;
+pub mod custom;
 pub mod protobuf;
 mod schema;
 mod table;

@@ -47,8 +47,8 @@ pub use change::Change;
 pub use condition::{Condition, ConditionStatus, Conditions};
 pub use key::Key;
 pub use kinds::{
-    ControllerRevision, CronJob, CsiDriver, CsiNode, CsiStorageCapacity, DaemonSet, DataKind, DataObject, Deployment,
-    EndpointSlice, HorizontalPodAutoscaler, Job, Kind, Lease, LimitRange, Namespace, Node, Object, PerKind,
+    ControllerRevision, CronJob, CsiDriver, CsiNode, CsiStorageCapacity, DaemonSet, DataKind, DataObject, Definition,
+    Deployment, EndpointSlice, HorizontalPodAutoscaler, Job, Kind, Lease, LimitRange, Namespace, Node, Object, PerKind,
     PersistentVolume, PersistentVolumeClaim, Pod, PodDisruptionBudget, PriorityClass, ReplicaSet,
     ReplicationController, ResourceQuota, Service, StatefulSet, StorageClass, VolumeAttachment, cron_job,
     horizontal_pod_autoscaler as autoscaler, job, lease, limit_range, namespace, node, persistent_volume_claim, pod,

@@ -16,8 +16,14 @@ use super::resource::{Served, group_of};
 /// Some kinds are served in every cluster. Others are served only if a manifest has them, or has
 /// another kind that needs them. Otherwise components would list and watch kinds without objects,
 /// and each newly modelled kind would change all runs.
+///
+/// A cluster with outside clients is [open](ServedKinds::open): it serves all built-in kinds, and
+/// further kinds come and go with their CustomResourceDefinitions.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ServedKinds(Arc<[Kind]>);
+pub struct ServedKinds {
+    kinds: Arc<[Kind]>,
+    is_open: bool,
+}
 
 impl Default for ServedKinds {
     /// The kinds that every cluster serves.
@@ -47,7 +53,27 @@ impl ServedKinds {
                 new.extend(others);
             }
         }
-        ServedKinds(served.into_iter().collect())
+        ServedKinds { kinds: served.into_iter().collect(), is_open: false }
+    }
+
+    /// The kinds of a cluster with outside clients: all built-in ones and those of the manifests.
+    pub fn open<'a>(manifests: impl IntoIterator<Item = &'a Object>) -> ServedKinds {
+        let all = Kind::built_in().chain(manifests.into_iter().map(Object::kind));
+        ServedKinds { is_open: true, ..ServedKinds::with(all) }
+    }
+
+    /// Whether outside clients use the cluster. Its components then follow
+    /// CustomResourceDefinitions, and create the objects that clients expect in every cluster.
+    pub fn is_open(&self) -> bool {
+        self.is_open
+    }
+
+    /// Adds a custom kind. It replaces one with the same group and name.
+    pub fn define(&mut self, kind: Kind) {
+        if !self.contains(&kind) {
+            let stays = |old: &&Kind| !old.is_custom() || (old.group(), old.name()) != (kind.group(), kind.name());
+            self.kinds = self.iter().filter(stays).copied().chain([kind]).collect();
+        }
     }
 
     /// The key of an object's owner. `namespace` is the object's namespace. `None` if the cluster
@@ -63,6 +89,6 @@ impl Deref for ServedKinds {
     type Target = [Kind];
 
     fn deref(&self) -> &[Kind] {
-        &self.0
+        &self.kinds
     }
 }

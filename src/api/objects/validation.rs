@@ -189,7 +189,7 @@ fn too_long(text: &str, max: usize) -> Option<String> {
 }
 
 /// An RFC 1123 subdomain: labels joined by dots, at most 253 bytes.
-pub(super) fn dns_subdomain(name: &str) -> Option<String> {
+pub fn dns_subdomain(name: &str) -> Option<String> {
     let why = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with \
                an alphanumeric character (e.g. 'example.com', regex used for validation is \
                '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
@@ -198,7 +198,7 @@ pub(super) fn dns_subdomain(name: &str) -> Option<String> {
 }
 
 /// A name that can be a part of a URL's path (apimachinery `IsValidPathSegmentName`).
-pub(super) fn path_segment(name: &str) -> Option<String> {
+pub fn path_segment(name: &str) -> Option<String> {
     if matches!(name, "." | "..") {
         return Some(format!("may not be '{name}'"));
     }
@@ -213,7 +213,7 @@ pub(super) fn dns_label(name: &str) -> Option<String> {
 }
 
 /// An RFC 1035 label: like an RFC 1123 label, but it begins with a letter.
-pub(super) fn dns_1035_label(name: &str) -> Option<String> {
+pub fn dns_1035_label(name: &str) -> Option<String> {
     let why = "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with \
                an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')";
     let valid = name.starts_with(|c: char| c.is_ascii_lowercase()) && is_word(name, lower_alphanumeric, |c| c == '-');

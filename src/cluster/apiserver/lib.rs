@@ -27,8 +27,10 @@
 //!   that means that the write has failed.
 
 mod admission;
+pub mod catalog;
 mod compaction;
 mod creator;
+mod custom;
 mod event_ring;
 mod eviction;
 mod limit_ranger;
@@ -52,6 +54,7 @@ mod write;
 
 use std::sync::Arc;
 
+pub use catalog::{Catalog, Resource};
 use clustersim_base::Duration;
 use clustersim_base::planted::Planted;
 use clustersim_objects::ServedKinds;

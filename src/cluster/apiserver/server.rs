@@ -26,7 +26,7 @@ use super::transaction::Write;
 use super::watch_cache::{self, KindCache};
 use super::watchers::{WatcherId, Watchers};
 use super::webhooks::calls::Webhooks;
-use super::{CallFailure, Config};
+use super::{CallFailure, Catalog, Config};
 
 /// How long a consistent list waits for the cache to reach etcd's revision (upstream
 /// `storage/cacher`, `blockTimeout`, 3 s).
@@ -56,6 +56,8 @@ pub struct ApiServer {
     pub(super) stream: Stream,
     pub(super) etcd: EtcdClient<Token>,
     pub(super) kinds: PerKind<KindState>,
+    /// The resources that REST clients can use.
+    pub(super) catalog: Catalog,
     ready: bool,
     pub(super) clients: Set<Conn>,
     /// The clients that accept no messages.
@@ -161,6 +163,7 @@ impl ApiServer {
             stream,
             etcd: EtcdClient::new(members, etcd_stream),
             kinds,
+            catalog: Catalog::default(),
             ready: false,
             clients: Set::default(),
             blocked_since: Map::default(),

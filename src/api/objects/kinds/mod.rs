@@ -36,7 +36,7 @@ pub mod volume_attachment;
 use std::fmt;
 
 use clustersim_base::Time;
-pub use data::{CustomKinds, DataKind, DataObject};
+pub use data::{CustomKinds, DataKind, DataObject, Definition};
 pub use per_kind::PerKind;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;

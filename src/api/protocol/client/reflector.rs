@@ -97,6 +97,11 @@ impl Reflector {
         matches!(self.state, State::Watching { .. })
     }
 
+    /// The id of the request that started the current watch.
+    pub fn watch_id(&self) -> Option<u64> {
+        if let State::Watching { id, .. } = self.state { Some(id) } else { None }
+    }
+
     /// The last revision that the reflector has seen. Its part of the cache is complete up to this
     /// revision.
     pub fn revision(&self) -> Revision {

@@ -211,6 +211,29 @@ impl<T> Session<T> {
         self.send_reflector_requests(now, out);
     }
 
+    /// Starts a reflector for all objects of a kind, unless there is one. The session must have
+    /// started.
+    pub fn add_reflector(&mut self, now: Time, kind: Kind, out: &mut Outbox) {
+        if self.reflectors.iter().all(|reflector| reflector.kind != kind) {
+            self.reflectors.push(Reflector::new(kind, Scope::all()));
+            self.reflectors.last_mut().expect("the reflector was added").start(out.cause());
+            self.send_reflector_requests(now, out);
+        }
+    }
+
+    /// Ends the reflector of a kind and removes its objects from the cache.
+    pub fn remove_reflector(&mut self, kind: Kind, out: &mut Outbox, outputs: &mut Vec<SessionOutput<T>>) {
+        let Some(index) = self.reflectors.iter().position(|reflector| reflector.kind == kind) else { return };
+        let reflector = self.reflectors.remove(index);
+        if let (Some(watch), Some(conn)) = (reflector.watch_id(), self.connection()) {
+            let request = ApiRequest { id: self.new_id(), verb: Verb::CancelWatch { watch } };
+            out.write(conn, Message::ApiRequest(Box::new(request)));
+        }
+        let change = |change| outputs.push(SessionOutput::Change(change));
+        self.cache.replace(kind, &reflector.scope, Vec::new(), reflector.revision(), out.cause(), change);
+        self.report_if_synced(outputs);
+    }
+
     /// Whether every reflector has listed since `start`.
     pub fn is_synced(&self) -> bool {
         self.synced

@@ -6,6 +6,7 @@
 //! it.
 
 mod config;
+mod definition;
 mod event;
 mod network;
 mod network_policy;
@@ -18,6 +19,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::RwLock;
 
 use clustersim_base::{Name, SortedMap};
+pub use definition::Definition;
 use serde_json::{Map, Value};
 
 use super::Kind;
@@ -142,13 +144,34 @@ built_in! {
     "ResourceSlice" "resourceslices" "resource.k8s.io/v1" cluster [] Printer::PLAIN;
 }
 
+impl Kind {
+    /// CustomResourceDefinition
+    pub const DEFINITION: Kind = Kind::of_data("CustomResourceDefinition");
+    pub const SERVICE_ACCOUNT: Kind = Kind::of_data("ServiceAccount");
+
+    /// The built-in kind without behaviour that has this name. For constants: another name is an
+    /// error of compilation.
+    pub const fn of_data(name: &str) -> Kind {
+        let mut number = 0;
+        while !BUILT_IN[number].names.kind.as_bytes().eq_ignore_ascii_case(name.as_bytes()) {
+            number += 1;
+        }
+        Kind::Data(DataKind(number as u16))
+    }
+
+    /// Whether the kind is not built in.
+    pub fn is_custom(self) -> bool {
+        matches!(self, Kind::Data(DataKind(number)) if usize::from(number) >= BUILT_IN.len())
+    }
+}
+
 /// The custom kinds that this process has seen. Entries are never removed, because there are only a
 /// few dozen.
 static CUSTOM: RwLock<Vec<&'static Entry>> = RwLock::new(Vec::new());
 
 /// Maximum number of custom kinds. Objects of further kinds are not stored. A large cluster has
 /// some hundreds.
-const CUSTOM_MAX: usize = 10_000;
+pub const CUSTOM_MAX: usize = 10_000;
 
 impl DataKind {
     fn entry(self) -> &'static Entry {

@@ -1,0 +1,90 @@
+//! The resources of kube-apiserver 1.34 with its default settings, and those of metrics-server. The
+//! deprecated `componentstatuses` is left out.
+//!
+//! `built_in.txt` lists them in the order of discovery. A line is a group and version, or an
+//! indented kind with its `/subresources` and `@categories`. Plural, scope and short names come
+//! from the [`Kind`].
+
+use std::sync::{Arc, OnceLock};
+
+use clustersim_base::Name;
+use clustersim_objects::kinds::data::guess_plural;
+use clustersim_objects::resource::group_of;
+use clustersim_objects::{DataKind, Kind};
+
+use super::{Backing, Resource, Subresource};
+
+pub(super) const ALL_VERBS: &[&str] =
+    &["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
+const NAMESPACE_VERBS: &[&str] = &["create", "delete", "get", "list", "patch", "update", "watch"];
+const CREATE: &[&str] = &["create"];
+const EDIT: &[&str] = &["get", "patch", "update"];
+
+pub(super) fn resources() -> &'static Arc<[Resource]> {
+    static ALL: OnceLock<Arc<[Resource]>> = OnceLock::new();
+    ALL.get_or_init(|| {
+        let (mut all, mut api_version) = (Vec::new(), "");
+        for line in include_str!("built_in.txt").lines() {
+            match line.strip_prefix("  ") {
+                Some(words) => all.push(resource(api_version, words)),
+                None => api_version = line,
+            }
+        }
+        all.into()
+    })
+}
+
+fn resource(api_version: &str, line: &'static str) -> Resource {
+    let name = line.split(' ').next().unwrap_or_default();
+    let marked = |mark: char| line.split(' ').filter_map(move |word| word.strip_prefix(mark));
+    let (kind, backing, verbs): (_, _, &[&str]) = match (name, Kind::from_name(name)) {
+        ("Binding", _) => (Kind::Pod, Backing::Binding, CREATE),
+        ("NodeMetrics", _) => (Kind::Node, Backing::Metrics, &["get", "list"]),
+        ("PodMetrics", _) => (Kind::Pod, Backing::Metrics, &["get", "list"]),
+        ("Namespace", _) => (Kind::Namespace, Backing::Stored, NAMESPACE_VERBS),
+        (_, Some(kind)) => (kind, Backing::Stored, ALL_VERBS),
+        (review, None) => {
+            let namespaced = line.ends_with(" namespaced");
+            let kind = DataKind::custom(group_of(api_version), review, &guess_plural(review), namespaced);
+            (Kind::Data(kind.expect("the first API server starts before the kinds run out")), Backing::Review, CREATE)
+        }
+    };
+    let short_names = if backing == Backing::Stored { kind.names().short } else { &[] };
+    Resource {
+        kind,
+        backing,
+        api_version: Name::new(api_version),
+        plural: Name::new(if backing == Backing::Binding { "bindings" } else { kind.resource() }),
+        singular: if backing == Backing::Metrics { Name::default() } else { name.to_lowercase().into() },
+        kind_name: Name::new(name),
+        list_kind: format!("{name}List").into(),
+        short_names: short_names.iter().copied().map(Name::new).collect(),
+        categories: marked('@').map(Name::new).collect(),
+        namespaced: kind.namespaced(),
+        verbs,
+        subresources: marked('/').map(|part| subresource(name, part)).collect(),
+        custom: None,
+    }
+}
+
+/// The subresource with this name of the kind `of`.
+pub(super) fn subresource(of: &str, name: &'static str) -> Subresource {
+    const STREAM: &[&str] = &["create", "get"];
+    const PROXY: &[&str] = &["create", "delete", "get", "patch", "update"];
+    let (api_version, kind_name, verbs): (_, _, &[&str]) = match (name, of) {
+        ("scale", _) => (Some("autoscaling/v1"), Some("Scale"), EDIT),
+        ("eviction", _) => (Some("policy/v1"), Some("Eviction"), CREATE),
+        ("token", _) => (Some("authentication.k8s.io/v1"), Some("TokenRequest"), CREATE),
+        ("binding", _) => (None, Some("Binding"), CREATE),
+        ("attach", _) => (None, Some("PodAttachOptions"), STREAM),
+        ("exec", _) => (None, Some("PodExecOptions"), STREAM),
+        ("portforward", _) => (None, Some("PodPortForwardOptions"), STREAM),
+        ("proxy", "Node") => (None, Some("NodeProxyOptions"), PROXY),
+        ("proxy", "Pod") => (None, Some("PodProxyOptions"), PROXY),
+        ("proxy", _) => (None, Some("ServiceProxyOptions"), PROXY),
+        ("finalize", _) => (None, None, &["update"]),
+        ("log", _) => (None, None, &["get"]),
+        _ => (None, None, EDIT),
+    };
+    Subresource { name, api_version, kind_name, verbs }
+}
