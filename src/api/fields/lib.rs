@@ -1,7 +1,9 @@
 //! The fields of the Kubernetes API, and the work on JSON documents that they decide.
 
+pub mod apply;
 pub mod check;
 pub mod custom;
+pub mod patch;
 pub mod protobuf;
 mod schema;
 mod table;

@@ -1,0 +1,266 @@
+//! Server-side apply, and the record of who owns which field (`metadata.managedFields`).
+//!
+//! An apply owns the fields that it lists. It conflicts if it changes a field of another manager,
+//! and it removes the fields that it listed before, unless another manager owns them too. An update
+//! takes the fields that it changes, and never conflicts.
+//!
+//! Paths are not converted between API versions: an entry of another version counts for the fields
+//! that have the same path in both.
+
+mod document;
+mod managers;
+mod scale;
+mod set;
+mod shape;
+
+use clustersim_base::Order;
+pub use managers::differ_only_in_times;
+pub use scale::{lend_to_scale, take_from_scale};
+use serde_json::{Map, Value};
+
+use self::document::{Difference, compare};
+use self::managers::Entry;
+use self::set::Set;
+use self::shape::Shape;
+use crate::Schema;
+
+/// The annotation in which `kubectl apply` keeps the manifest.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// `TotalAnnotationSizeLimitB` (apimachinery `api/validation/objectmeta.go`).
+const MAX_ANNOTATION_BYTES: usize = 256 << 10;
+
+/// The fields of `metadata` that no manager owns.
+const UNOWNED: [&str; 8] =
+    ["name", "namespace", "creationTimestamp", "selfLink", "uid", "generation", "managedFields", "resourceVersion"];
+
+/// Who writes, and to which resource.
+#[derive(Clone, Copy)]
+pub struct Request<'a> {
+    pub schema: &'a Schema,
+    pub is_custom: bool,
+    pub api_version: &'a str,
+    /// Empty for the object itself.
+    pub subresource: &'a str,
+    /// The paths that this resource does not write, such as `status` for the object itself.
+    pub ignored: &'a [&'a [&'a str]],
+    pub manager: &'a str,
+    /// RFC 3339 in UTC, in whole seconds.
+    pub now: &'a str,
+}
+
+/// Why an apply has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Error {
+    /// The configuration does not fit the schema. Each text begins with a path.
+    Mismatch(Vec<String>),
+    /// Sorted by owner.
+    Conflicts(Vec<Conflict>),
+}
+
+/// The fields of one owner that an apply would change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Conflict {
+    /// For example `"kubectl-edit" using apps/v1`.
+    pub owner: String,
+    pub paths: Vec<String>,
+}
+
+/// Records a creation (`live` is `None`), an update or a patch in the `managedFields` of `new`.
+///
+/// Valid entries in `new` replace those of `live`, and `[]` or `[{}]` removes them. An existing
+/// object without entries gets none until its first apply.
+pub fn update(request: &Request, live: Option<&Value>, new: &mut Value) {
+    let mut entries = Vec::new();
+    let mut is_cleared = false;
+    if request.subresource.is_empty() {
+        is_cleared = new["metadata"]["managedFields"].as_array().is_some_and(|sent| match &sent[..] {
+            [only] => only.as_object().is_some_and(|entry| entry.values().all(|it| it.is_null() || it == "")),
+            all => all.is_empty(),
+        });
+        entries = managers::read(new);
+    }
+    if let Some(live) = live.filter(|_| entries.is_empty() && !is_cleared) {
+        entries = managers::read(live);
+    }
+    match live {
+        None => request.record_update(&mut entries, &request.empty(new), new),
+        Some(live) if !entries.is_empty() => request.record_update(&mut entries, live, new),
+        Some(_) => {}
+    }
+    managers::write(new, entries);
+}
+
+/// Returns the object after an apply of `config`, with its `managedFields` but without new
+/// defaults. `live` is `None` if the object does not exist.
+pub fn apply(request: &Request, live: Option<&Value>, config: &Value, force: bool) -> Result<Value, Error> {
+    let shape = Shape::root(request.schema);
+    let mut errors = Vec::new();
+    shape.check(config, "", &mut errors);
+    if !errors.is_empty() {
+        return Err(Error::Mismatch(errors));
+    }
+    let nothing = Value::Object(Map::new());
+    let mut entries = live.map(managers::read).unwrap_or_default();
+    if let Some(live) = live.filter(|_| entries.is_empty()) {
+        Request { manager: "before-first-apply", ..*request }.record_update(&mut entries, &request.empty(live), live);
+    }
+    let live = live.unwrap_or(&nothing);
+    request.follow_schema(&mut entries);
+
+    let mut own = request.entry(false, document::paths(shape, config));
+    request.drop_ignored(&mut own.fields);
+    let previous = managers::take(&mut entries, &own);
+    let mut new = live.clone();
+    document::merge(shape, &mut new, config);
+    if let Some(previous) = &previous {
+        let mut owned = own.fields.clone();
+        entries.iter().for_each(|entry| owned.add(&entry.fields));
+        remove_abandoned(shape, &mut new, previous.fields.clone(), owned);
+    }
+    let difference = request.difference(live, &new);
+    if !force {
+        request.refuse_conflicts(&mut entries, live, &difference.written)?;
+    }
+    dispossess(&mut entries, &difference);
+    if new == *live {
+        own.time = previous.and_then(|previous| previous.time);
+    }
+    drop_unowned(&mut own.fields);
+    entries.push(own);
+    managers::write(&mut new, entries);
+    if request.is_kubectl() {
+        renew_last_applied(&mut new, config);
+    }
+    Ok(new)
+}
+
+impl Request<'_> {
+    fn entry(&self, is_update: bool, fields: Set) -> Entry {
+        Entry {
+            manager: self.manager.to_owned(),
+            is_update,
+            api_version: self.api_version.to_owned(),
+            subresource: self.subresource.to_owned(),
+            time: Some(self.now.to_owned()),
+            fields,
+        }
+    }
+
+    /// Whether the manager is `kubectl apply --server-side`, which may follow a client-side apply.
+    fn is_kubectl(&self) -> bool {
+        self.manager == "kubectl"
+    }
+
+    /// The object with which a new one is compared.
+    fn empty(&self, new: &Value) -> Value {
+        if self.is_custom { Value::Object(Map::new()) } else { Shape::root(self.schema).zero(new) }
+    }
+
+    fn follow_schema(&self, entries: &mut [Entry]) {
+        entries.iter_mut().for_each(|entry| Shape::root(self.schema).shorten(&mut entry.fields));
+    }
+
+    fn drop_ignored(&self, set: &mut Set) {
+        self.ignored.iter().for_each(|path| set.cut(path));
+    }
+
+    fn difference(&self, old: &Value, new: &Value) -> Difference {
+        let mut difference = compare(Shape::root(self.schema), Some(old), Some(new));
+        for set in [&mut difference.written, &mut difference.removed] {
+            set.is_member = false;
+            self.drop_ignored(set);
+        }
+        difference
+    }
+
+    fn record_update(&self, entries: &mut Vec<Entry>, old: &Value, new: &Value) {
+        self.follow_schema(entries);
+        let difference = self.difference(old, new);
+        dispossess(entries, &difference);
+        let mut own = self.entry(true, difference.written);
+        drop_unowned(&mut own.fields);
+        if !own.fields.is_empty() {
+            if let Some(previous) = managers::take(entries, &own) {
+                own.fields.add(&previous.fields);
+            }
+            entries.push(own);
+        }
+        managers::limit_updates(entries);
+    }
+
+    fn refuse_conflicts(&self, others: &mut [Entry], live: &Value, written: &Set) -> Result<(), Error> {
+        let mut contested = written.clone();
+        if let Some(inherited) = self.last_applied_fields(live) {
+            contested.subtract(&inherited);
+        }
+        others.order_by(|one, other| one.identity().cmp(&other.identity()));
+        let conflict =
+            |entry: &Entry| Conflict { owner: entry.owner(), paths: contested.intersection(&entry.fields).paths() };
+        let conflicts: Vec<Conflict> = others.iter().map(conflict).filter(|it| !it.paths.is_empty()).collect();
+        if conflicts.is_empty() { Ok(()) } else { Err(Error::Conflicts(conflicts)) }
+    }
+
+    /// The fields that still have the values of the last client-side apply. kubectl may take them.
+    fn last_applied_fields(&self, live: &Value) -> Option<Set> {
+        let text = live["metadata"]["annotations"][LAST_APPLIED].as_str().filter(|_| self.is_kubectl())?;
+        let last = serde_json::from_str(text).ok().filter(|last: &Value| last["apiVersion"] == self.api_version)?;
+        let shape = Shape::root(self.schema);
+        let (mut fields, changed) = (document::paths(shape, &last), compare(shape, Some(&last), Some(live)));
+        fields.subtract(&changed.written);
+        fields.subtract(&changed.removed);
+        Some(fields)
+    }
+}
+
+/// Takes changed and removed fields from their owners.
+fn dispossess(entries: &mut [Entry], difference: &Difference) {
+    for entry in entries {
+        entry.fields.subtract(&difference.written);
+        entry.fields.subtract(&difference.removed);
+    }
+}
+
+fn drop_unowned(fields: &mut Set) {
+    ["apiVersion", "kind", "metadata"].iter().for_each(|name| fields.release(name));
+    UNOWNED.iter().for_each(|name| fields.cut(&["metadata", name]));
+}
+
+/// Removes the fields that the manager has applied `before`, and that are no longer `owned`. A
+/// struct or list goes as a whole, with its defaults, if no manager owns a part of it.
+fn remove_abandoned(shape: Shape, merged: &mut Value, before: Set, owned: Set) {
+    let present = |document: &Value| shape.with_parents(document::paths(shape, document));
+    let all = present(merged);
+    // The paths that vanish with those of `set`.
+    let lost_with = |set: &Set| {
+        let (mut rest, mut lost) = (merged.clone(), all.clone());
+        document::remove(shape, &mut rest, set);
+        lost.subtract(&present(&rest));
+        lost
+    };
+    let before = shape.with_parents(before);
+    let mut unowned = lost_with(&before);
+    unowned.subtract(&shape.with_parents(owned));
+    let abandoned = lost_with(&unowned).intersection(&before);
+    document::remove(shape, merged, &abandoned);
+}
+
+/// Keeps the annotation of client-side apply current, so that a user can return to it.
+fn renew_last_applied(new: &mut Value, config: &Value) {
+    let Some(Value::Object(annotations)) = new.pointer_mut("/metadata/annotations") else { return };
+    if annotations.get(LAST_APPLIED).is_none_or(|text| text == "") {
+        return;
+    }
+    let mut config = config.clone();
+    if let Some(Value::Object(own)) = config.pointer_mut("/metadata/annotations") {
+        own.remove(LAST_APPLIED);
+    }
+    annotations.insert(LAST_APPLIED.to_owned(), format!("{config}\n").into());
+    let bytes = annotations.iter().map(|(name, text)| name.len() + text.as_str().map_or(0, str::len));
+    if bytes.sum::<usize>() > MAX_ANNOTATION_BYTES {
+        annotations.remove(LAST_APPLIED);
+    }
+}
+
+#[cfg(test)]
+mod tests;

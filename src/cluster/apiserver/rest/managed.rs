@@ -1,0 +1,165 @@
+//! Applies the patches of REST clients, and records who owns which field (`managedFields`).
+
+use clustersim_base::Time;
+use clustersim_fields::apply::{self, Conflict, Request};
+use clustersim_fields::{Schema, patch};
+use clustersim_objects::Object;
+use clustersim_protocol::wire::ApiError;
+use clustersim_protocol::wire::api::{Part, Patch, Reason};
+use clustersim_protocol::wire::submission::{Details, StatusCause};
+use serde_json::Value;
+
+use crate::Resource;
+
+const MANAGED_FIELDS: &str = "managedFields";
+
+/// A client that writes to a resource. All documents have the form that this client sees.
+pub struct Writer<'a> {
+    pub resource: &'a Resource,
+    pub part: Part,
+    pub manager: &'a str,
+    pub now: Time,
+}
+
+impl Writer<'_> {
+    /// Applies a merge patch, a JSON patch or a strategic merge patch.
+    pub fn patch(&self, document: &mut Value, change: &Patch) -> Result<(), ApiError> {
+        patched(self.schema(), document, change).map_err(|error| match error {
+            patch::Error::Malformed(why) => ApiError::new(Reason::BadRequest, why),
+            patch::Error::TooLarge(why) => ApiError::new(Reason::BadRequest, format!("Request entity too large: {why}")),
+            patch::Error::Failed(_) => ApiError {
+                details: Some(Box::default()),
+                ..ApiError::new(Reason::Invalid, "the server rejected our request due to an error in our request")
+            },
+            patch::Error::Unmergeable(why) => ApiError::new(Reason::InternalError, why),
+        })
+    }
+
+    /// The document after a server-side apply, with its `managedFields`.
+    pub fn apply(&self, live: Option<&Value>, config: &Value, force: bool) -> Result<Value, ApiError> {
+        let (api_version, kind) = self.names();
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        if config["apiVersion"] != api_version || config["kind"] != kind {
+            let sent = type_text(&text(&config["apiVersion"]), &text(&config["kind"]));
+            return Err(ApiError::new(Reason::BadRequest, format!("invalid object type: {sent}")));
+        }
+        let meta = &config["metadata"];
+        if !meta[MANAGED_FIELDS].is_null() {
+            return Err(ApiError::new(Reason::BadRequest, "metadata.managedFields must be nil"));
+        }
+        apply::apply(&self.request(&seconds(self.now)), live, config, force).map_err(|error| match error {
+            apply::Error::Conflicts(conflicts) => conflict_error(&conflicts),
+            apply::Error::Mismatch(errors) => {
+                let object = format!("{}/{}; {}", text(&meta["namespace"]), text(&meta["name"]), type_text(api_version, kind));
+                let heading = if errors.len() > 1 { "errors:\n  " } else { "" };
+                let why = format!("failed to create typed patch object ({object}): {heading}{}", errors.join("\n  "));
+                ApiError::new(Reason::InternalError, why)
+            }
+        })
+    }
+
+    /// Records any other write in the `managedFields` of `new`. That document has its defaults, but
+    /// admission has not changed it yet.
+    pub fn update(&self, live: Option<&Value>, new: &mut Value) {
+        apply::update(&self.request(&seconds(self.now)), live, new);
+    }
+
+    /// Shows the owners of the replicas in the `Scale` that a write will change.
+    pub fn lend_to_scale(&self, parent: &Value, scale: &mut Value) {
+        apply::lend_to_scale(parent, &self.replicas_path(), scale);
+    }
+
+    /// Records the owners of the replicas after a write to the `Scale`.
+    pub fn take_from_scale(&self, parent: &mut Value, scale: &Value) {
+        apply::take_from_scale(parent, &self.replicas_path(), scale);
+    }
+
+    fn replicas_path(&self) -> Vec<&str> {
+        let custom = self.resource.custom.as_ref().and_then(|custom| custom.scale.as_ref());
+        custom.map_or(".spec.replicas", |paths| &paths.spec_replicas).split('.').skip(1).collect()
+    }
+
+    /// The `apiVersion` and `kind` of the documents.
+    fn names(&self) -> (&str, &str) {
+        match self.part {
+            Part::Scale => ("autoscaling/v1", "Scale"),
+            Part::Main | Part::Status | Part::Finalize => (&self.resource.api_version, &self.resource.kind_name),
+        }
+    }
+
+    fn schema(&self) -> &Schema {
+        let scale = || Schema::of_kind("autoscaling/v1", "Scale");
+        if self.part == Part::Scale { scale() } else { self.resource.schema() }.unwrap_or(&Schema::Any)
+    }
+
+    fn request<'a>(&'a self, now: &'a str) -> Request<'a> {
+        let is_custom = self.resource.custom.is_some() && self.part != Part::Scale;
+        let (subresource, ignored): (_, &[&[&str]]) = match self.part {
+            Part::Main if self.resource.subresource("status").is_some() => ("", &[&["status"]]),
+            Part::Main => ("", &[]),
+            Part::Status if is_custom => ("status", &[&["spec"], &["metadata"]]),
+            Part::Status if self.resource.kind_name == *"Deployment" => ("status", &[&["spec"], &["metadata", "labels"]]),
+            Part::Status => ("status", &[&["spec"]]),
+            Part::Scale => ("scale", &[]),
+            Part::Finalize => ("finalize", &[&["status"]]),
+        };
+        let (schema, (api_version, _)) = (self.schema(), self.names());
+        Request { schema, is_custom, api_version, subresource, ignored, manager: self.manager, now }
+    }
+}
+
+/// Applies a patch that is a JSON document.
+pub fn patched(schema: &Schema, document: &mut Value, change: &Patch) -> Result<(), patch::Error> {
+    match change {
+        Patch::Merge(change) if change.is_object() => {
+            patch::merge(document, change);
+            Ok(())
+        }
+        Patch::Json(operations) => patch::json(document, operations),
+        Patch::Strategic(change) => patch::strategic(schema, document, change),
+        Patch::Merge(_) | Patch::Status { .. } | Patch::Condition { .. } => {
+            Err(patch::Error::Malformed("the patch must be a JSON object".to_owned()))
+        }
+    }
+}
+
+/// Gives `new` the old `managedFields` if only their times make it differ from `old`.
+pub fn keep_times(old: &Object, new: &mut Object) {
+    let (Some(before), Some(after)) = (old.meta().rest.get(MANAGED_FIELDS), new.meta().rest.get(MANAGED_FIELDS)) else {
+        return;
+    };
+    if before != after && apply::differ_only_in_times(before, after) {
+        let written = new.meta().rest.clone();
+        new.meta_mut().rest.insert(MANAGED_FIELDS, before.clone());
+        if new != old {
+            new.meta_mut().rest = written;
+        }
+    }
+}
+
+fn seconds(now: Time) -> String {
+    now.truncate_to_second().to_rfc3339()
+}
+
+/// For example `apps/v1, Kind=Deployment`, or `/v1, Kind=Pod`.
+fn type_text(api_version: &str, kind: &str) -> String {
+    format!("{}{api_version}, Kind={kind}", if api_version.contains('/') { "" } else { "/" })
+}
+
+fn conflict_error(conflicts: &[Conflict]) -> ApiError {
+    let (mut causes, mut lines) = (Vec::new(), Vec::new());
+    for Conflict { owner, paths } in conflicts {
+        lines.push(format!("conflicts with {owner}:"));
+        for path in paths {
+            lines.push(format!("- {path}"));
+            let message = format!("conflict with {owner}");
+            causes.push(StatusCause { reason: "FieldManagerConflict".to_owned(), message, field: path.clone() });
+        }
+    }
+    let message = match &causes[..] {
+        [only] => format!("Apply failed with 1 conflict: {}: {}", only.message, only.field),
+        all => format!("Apply failed with {} conflicts: {}", all.len(), lines.join("\n")),
+    };
+    let details = Some(Box::new(Details { causes, ..Details::default() }));
+    ApiError { details, ..ApiError::new(Reason::Conflict, message) }
+}
