@@ -97,7 +97,7 @@ impl When {
         let now = plan.start + self.span(plan.duration)?;
         let nodes: Vec<Name> = plan.nodes.iter().map(|node| node.shape.name.clone()).collect();
         let mut run = sim::Run::new(plan, Options::default());
-        run.engine.run_until(now);
+        run.run_until(now);
         let mut objects = objects(&run);
         objects.extend(clustersim_report::events::served(run.engine.recorder.event_objects.all(), &nodes, now));
         Ok(World::new(objects, now.into()))

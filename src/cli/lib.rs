@@ -37,6 +37,7 @@ mod report;
 mod run;
 mod run_progress;
 mod schema;
+mod serve;
 mod sweep;
 mod whatif;
 
@@ -57,6 +58,8 @@ pub enum Outcome {
     Lacking,
     /// The answer depends on something that is not known.
     Unsure,
+    /// The command of `sim serve` has failed with this status.
+    OfCommand(u8),
 }
 
 impl From<Outcome> for ExitCode {
@@ -67,6 +70,7 @@ impl From<Outcome> for ExitCode {
             Outcome::BadInput => 2,
             Outcome::Lacking => 3,
             Outcome::Unsure => 4,
+            Outcome::OfCommand(status) => status,
         })
     }
 }
@@ -120,6 +124,9 @@ enum Verb {
     Whatif(whatif::Whatif),
     Plan(plan::Plan),
     Build(build::Build),
+
+    #[command(subcommand_help_heading = "Use real clients")]
+    Serve(serve::Serve),
 
     #[command(subcommand_help_heading = "Write scenarios")]
     List(list::List),
@@ -197,6 +204,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
     };
     match arguments.verb {
         Verb::Run(verb) => verb.run(),
+        Verb::Serve(verb) => verb.run(),
         Verb::Import(verb) => verb.run(),
         Verb::Whatif(verb) => verb.run(&matches, &words),
         Verb::Sweep(verb) => verb.run(),

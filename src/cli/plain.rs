@@ -64,6 +64,25 @@ impl PlainOptions {
         Plain { named, recursive: self.recursive, namespace: None, target, losses: &self.lose }.load(sets)
     }
 
+    /// Like [`PlainOptions::load`], but also reads a dump. Without a name, the cluster is empty.
+    pub fn load_cluster(&self, named: Option<&str>, sets: &[String]) -> Result<Loaded, Vec<InputError>> {
+        let Some(named) = named.or(self.cluster.as_deref()) else {
+            let size = self.node_size.clone().unwrap_or(json!({}));
+            return plain::load_losing(&plain::empty_cluster(self.nodes.unwrap_or(3), &size), sets, &self.lose);
+        };
+        let is_cluster = self.cluster.as_deref() == Some(named);
+        let may_be_dump = named != "-" && self.given().all(|option| option == "--lose");
+        let cluster = (is_cluster || may_be_dump).then(|| clustersim_import::cluster(named, &Default::default()));
+        match cluster {
+            Some(Ok(cluster)) => {
+                cluster.summary.iter().chain(&cluster.warnings).for_each(|line| eprintln!("note: {line}"));
+                plain::load_losing(&cluster.source, sets, &self.lose)
+            }
+            Some(Err(errors)) if is_cluster => Err(errors),
+            Some(Err(_)) | None => self.load(named, sets),
+        }
+    }
+
     /// The options that the command line has.
     pub fn given(&self) -> impl Iterator<Item = &'static str> {
         let options = [

@@ -156,14 +156,8 @@ impl Run {
                 }
             }
         }
-        let needed = engine::memory::estimate(&plan);
-        if let Some(available) = super::memory::available().filter(|available| needed > *available && !self.force) {
-            eprintln!(
-                "error: this run needs about {} of memory, but only {} are available (--force runs it anyway)",
-                mebibytes(needed),
-                mebibytes(available)
-            );
-            return Outcome::Lacking;
+        if let Err(outcome) = check_memory(&plan, self.force) {
+            return outcome;
         }
         let folder = self.folder(&plan.name, plan.seed);
         if let Some(folder) = folder.as_deref().filter(|_| !self.quiet)
@@ -288,7 +282,20 @@ impl Run {
     }
 }
 
-fn warn_of_credentials(resolved: &str) {
+/// Prints an error if the plan needs more memory than the machine has, unless `is_forced`.
+pub(super) fn check_memory(plan: &engine::plan::Plan, is_forced: bool) -> Result<(), Outcome> {
+    let needed = engine::memory::estimate(plan);
+    match super::memory::available().filter(|available| needed > *available && !is_forced) {
+        Some(available) => Err(super::lacking(format!(
+            "this run needs about {} of memory, but only {} are available (--force runs it anyway)",
+            mebibytes(needed),
+            mebibytes(available)
+        ))),
+        None => Ok(()),
+    }
+}
+
+pub(super) fn warn_of_credentials(resolved: &str) {
     let names = Vec::from_iter(clustersim_scenario::secrets::plain_credentials(resolved));
     if !names.is_empty() {
         eprintln!(

@@ -256,7 +256,7 @@ fn user(client: Address, nodes: &[Name]) -> (String, Option<&'static str>, &'sta
         Address::Scheduler(_) => component("kube-scheduler"),
         Address::Proxy => component("kube-proxy"),
         Address::Api(_) => component("apiserver"),
-        Address::Operator => ("kubernetes-admin".to_owned(), Some("system:masters"), "kubectl"),
+        Address::Operator | Address::Outside => ("kubernetes-admin".to_owned(), Some("system:masters"), "kubectl"),
         Address::Etcd(_)
         | Address::Traffic(_)
         | Address::ApiBalancer

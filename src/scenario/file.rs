@@ -19,6 +19,7 @@ pub use super::file_images::*;
 pub use super::file_maintenance::*;
 pub use super::file_play::*;
 use super::file_scheduler::SchedulerSettings;
+pub use super::file_served::*;
 pub use super::file_trace::*;
 pub use super::file_traffic::*;
 pub use super::file_webhooks::*;
@@ -114,6 +115,9 @@ pub struct Scenario {
     /// `--set` gives it. Default: the latencies under `cluster`.
     #[serde(default)]
     pub profile: Option<String>,
+    /// Opens the Kubernetes API to outside clients, and repeats what they did.
+    #[serde(default)]
+    pub served: Option<Served>,
 }
 
 /// The state of a real cluster.

@@ -32,6 +32,7 @@ pub mod file_maintenance;
 pub mod file_play;
 #[doc(hidden)]
 pub mod file_scheduler;
+mod file_served;
 #[doc(hidden)]
 pub mod file_trace;
 #[doc(hidden)]
@@ -50,6 +51,8 @@ pub mod plain;
 #[doc(hidden)]
 pub mod pools;
 pub mod secrets;
+#[doc(hidden)]
+pub mod served;
 mod settings;
 mod shipped;
 #[doc(hidden)]

@@ -149,8 +149,7 @@ impl Plain<'_> {
         let mut last = APPLY_AT;
         let mut scenario = json!({ "version": 1 });
         if let Target::Nodes { count, size } = &self.target {
-            let nodes = json!({ "name": "worker", "count": count, "zones": ["a", "b", "c"], "capacity": size });
-            scenario["cluster"] = json!({ "nodes": [nodes] });
+            scenario["cluster"] = workers(*count, size);
             scenario["workloadAt"] = format_duration(APPLY_AT).into();
             scenario["workload"] = entries.into();
         } else if let Some(cluster) = cluster {
@@ -177,6 +176,17 @@ impl Plain<'_> {
         scenario["name"] = super::name_from(self.named, "manifests").into();
         Ok(scenario)
     }
+}
+
+/// The field `cluster` of [`Target::Nodes`].
+fn workers(count: u64, size: &Value) -> Value {
+    json!({ "nodes": [{ "name": "worker", "count": count, "zones": ["a", "b", "c"], "capacity": size }] })
+}
+
+/// A scenario with the nodes of [`Target::Nodes`] and nothing else.
+pub fn empty_cluster(count: u64, size: &Value) -> Source {
+    let scenario = json!({ "version": 1, "name": "cluster", "duration": "1h", "cluster": workers(count, size) });
+    Source { file: "the empty cluster".to_owned(), text: scenario.to_string().into(), folder: None }
 }
 
 /// Loads a scenario with `losses` as further faults.

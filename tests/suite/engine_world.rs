@@ -338,6 +338,7 @@ impl Setting {
             study: None,
             scheduler_alone: None,
             docker: None,
+            served: None,
         };
         let mut places = vec![(CLIENT, CLIENT_MACHINE), (SERVER, SERVER_MACHINE)];
         if self.second_client {

@@ -1,6 +1,8 @@
 //! The actors around a control plane: kube-proxy ([`proxy`]), the person who types kubectl and
-//! etcdctl commands ([`operator`]), and the clients of Services and etcd ([`traffic`]).
+//! etcdctl commands ([`operator`]), the clients of Services and etcd ([`traffic`]), and the real
+//! clients of a served run ([`outside`]).
 
 pub mod operator;
+pub mod outside;
 pub mod proxy;
 pub mod traffic;

@@ -48,6 +48,9 @@ pub(super) trait ErasedController {
     /// Makes [recounts](super::Recounts) in every build, and reports differences as commands.
     fn report_recounts(&mut self);
 
+    /// See [`Controller::name`].
+    fn name(&self) -> &'static str;
+
     /// See [`Controller::client`].
     fn client(&self) -> &'static str;
 
@@ -225,6 +228,10 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
 
     fn report_recounts(&mut self) {
         self.reports_recounts = true;
+    }
+
+    fn name(&self) -> &'static str {
+        self.controller.name()
     }
 
     fn client(&self) -> &'static str {

@@ -98,6 +98,8 @@ pub struct Config {
     /// The kinds that the API server serves. A controller runs if it can watch all its kinds.
     /// kube-controller-manager has no such setting.
     pub kinds: ServedKinds,
+    /// The [`names`] of the controllers that don't run. Default: none.
+    pub without: Vec<Name>,
     pub version: KubernetesVersion,
     /// The time of the dump, if the cluster is imported. The tolerations of earlier taints have
     /// been running since these were added.
@@ -135,6 +137,7 @@ impl Default for Config {
             workers: 5,
             gc_workers: 20,
             kinds: ServedKinds::default(),
+            without: Vec::new(),
             version: KubernetesVersion::default(),
             imported_at: None,
             metrics: Arc::default(),
@@ -173,8 +176,14 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
     all.push(Adapter::boxed(namespace::NamespaceController::new(&config.kinds)));
     all.push(Adapter::boxed(resource_quota::ResourceQuotaController::new(config.workers, &config.kinds)));
     all.retain(|controller| controller.watches().iter().all(|kind| config.kinds.contains(kind)));
+    all.retain(|controller| config.without.iter().all(|name| name != controller.name()));
     all.iter_mut().for_each(|controller| controller.plant(config.planted));
     all
+}
+
+/// The names of the controllers that run.
+pub fn names(config: &Config) -> Vec<&'static str> {
+    registry(config, Seed(0)).iter().map(|controller| controller.name()).collect()
 }
 
 /// The steady states of all controllers that have one.

@@ -28,6 +28,7 @@ mod random_faults;
 mod references;
 mod registries;
 mod scheduler;
+mod served;
 mod steps;
 mod study;
 mod topology;
@@ -284,6 +285,7 @@ impl Lowering<'_> {
             scheduler_alone: self.scheduler_alone(scenario, cluster),
             study: None,
             docker: None,
+            served: None,
         };
         plan.timings.kubelet.has_image_disk = images::can_fill_a_disk(&plan);
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);
@@ -299,6 +301,9 @@ impl Lowering<'_> {
             plan.timings.kubelet.strict_references = true;
         }
         plan.timings.set_kinds(kinds);
+        if let Some(served) = &scenario.served {
+            self.served(served, &mut plan);
+        }
         plan
     }
 

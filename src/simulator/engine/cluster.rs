@@ -5,6 +5,7 @@
 //! compare members with each other.
 
 mod heartbeats;
+mod served;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Incarnation, Name, Order, Revision, SortedSet, Time};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
+use clustersim_clients::outside::Outside;
 use clustersim_clients::proxy::Watcher;
 use clustersim_clients::traffic;
 use clustersim_controllers::Manager;
@@ -75,6 +77,10 @@ pub struct Cluster {
     kubelet_config: Arc<clustersim_kubelet::Config>,
     proxy: Option<Watcher>,
     operator: Option<Operator>,
+    /// Runs only in a served run. No fault stops it.
+    pub(crate) outside: Outside,
+    /// The sum of all clock drifts, in ppm.
+    drift: u64,
     clients: Vec<Option<traffic::Client>>,
     client_plans: Vec<ClientPlan>,
     etcd_clients: Vec<Option<Box<traffic::etcd::Client>>>,
@@ -136,7 +142,8 @@ impl Cluster {
             .faults
             .iter()
             .map(|fault| if let Fault::ClockDrift(drift) = &fault.fault { drift.ppm.unsigned_abs() } else { 0 });
-        checks.clients.tolerate(drifts.sum());
+        let drift = drifts.sum();
+        checks.clients.tolerate(drift);
         checks.clients.allow_unreported_writes(plan.etcd_load.iter().any(|load| !load.records));
         let seconds = plan.duration.as_secs().max(1);
         let every = (plan.nodes.len() as u64 * seconds).div_ceil(NODE_SAMPLES_MAX).max(1);
@@ -156,6 +163,8 @@ impl Cluster {
             kubelets: (0..plan.nodes.len()).map(|_| None).collect(),
             proxy: None,
             operator: None,
+            outside: Outside::default(),
+            drift,
             clients: none(client_plans.len()),
             client_plans,
             etcd_clients: (0..etcd_client_plans.len()).map(|_| None).collect(),
@@ -187,6 +196,7 @@ impl Cluster {
         if !plan.is_etcd_only() {
             places.extend([(Address::Operator, outside), (Address::Proxy, outside)]);
         }
+        places.extend(plan.served.is_some().then_some((Address::Outside, outside)));
         let mut numbered = |machines: &[MachineId], address: &dyn Fn(u16) -> Address| {
             places.extend(machines.iter().enumerate().map(|(index, machine)| (address(index as u16 + 1), *machine)));
         };
@@ -432,6 +442,7 @@ impl Actors for Cluster {
                 let all = (1..=self.plan.etcd.len() as u16).map(Member).collect();
                 self.etcdctl = Some(Box::new(Etcdctl::new(all, first, steps, stream("etcdctl"))));
             }
+            Address::Outside => {}
             Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => unreachable!("{address} is not an actor"),
         }
     }
@@ -453,7 +464,7 @@ impl Actors for Cluster {
             Address::Traffic(client) => self.clients[client as usize] = None,
             Address::EtcdClient(client) => self.etcd_clients[client as usize] = None,
             Address::Etcdctl => self.etcdctl = None,
-            Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => {}
+            Address::Outside | Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => {}
         }
     }
 
@@ -480,6 +491,7 @@ impl Actors for Cluster {
             }
             Event::Proxy(input) => self.proxy.as_mut().expect(RUNNING).step(now, input, out),
             Event::Operator(input) => self.operator.as_mut().expect(RUNNING).step(now, input, out),
+            Event::Outside(input) => self.outside.step(now, input, out),
             Event::Traffic(client, input) => {
                 self.clients[client as usize].as_mut().expect(RUNNING).step(now, input, out)
             }
@@ -506,6 +518,7 @@ impl Actors for Cluster {
             Address::Kubelet(node) => of(self.kubelets[node.0 as usize].as_ref()),
             Address::Proxy => of(self.proxy.as_ref()),
             Address::Operator => of(self.operator.as_ref()),
+            Address::Outside => self.outside.deadline(),
             Address::Traffic(client) => of(self.clients[client as usize].as_ref()),
             Address::EtcdClient(client) => of(self.etcd_clients[client as usize].as_deref()),
             Address::Etcdctl => of(self.etcdctl.as_deref()),
@@ -582,6 +595,7 @@ impl Actors for Cluster {
             self.next_sample = now + self.sample_every;
             let sample = self.sample(now, up);
             recorder.samples.push(sample);
+            self.thin_samples(recorder);
         }
         let members = self.etcd_members();
         self.checks.members(&members, &mut recorder.violations);

@@ -127,6 +127,7 @@ impl Writer<'_> {
             Address::Pod(ip) => self.number(10u8).number(ip.0),
             Address::EtcdClient(number) => self.number(11u8).number(number),
             Address::Etcdctl => self.number(12u8),
+            Address::Outside => self.number(13u8),
         }
     }
 }

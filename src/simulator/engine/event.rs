@@ -20,6 +20,7 @@ pub enum Event {
     Kubelet(NodeId, Input<ClientMessage>),
     Proxy(Input<ClientMessage>),
     Operator(Input<ClientMessage>),
+    Outside(Input<ClientMessage>),
     Traffic(u32, Input<HttpResponse>),
     EtcdClient(u32, Input<ServerMessage>),
     Etcdctl(Input<ServerMessage>),
@@ -113,6 +114,7 @@ impl Event {
             Address::Kubelet(node) => Event::Kubelet(node, retype(input)),
             Address::Proxy => Event::Proxy(retype(input)),
             Address::Operator => Event::Operator(retype(input)),
+            Address::Outside => Event::Outside(retype(input)),
             Address::Traffic(client) => Event::Traffic(client, retype(input)),
             Address::EtcdClient(client) => Event::EtcdClient(client, retype(input)),
             Address::Etcdctl => Event::Etcdctl(retype(input)),
@@ -152,6 +154,7 @@ impl Event {
             }
             (Address::Proxy, Message::ApiResponse(response)) => Event::Proxy(Input::Data(conn, response)),
             (Address::Operator, Message::ApiResponse(response)) => Event::Operator(Input::Data(conn, response)),
+            (Address::Outside, Message::ApiResponse(response)) => Event::Outside(Input::Data(conn, response)),
             (Address::EtcdClient(client), Message::EtcdResponse(response)) => {
                 Event::EtcdClient(client, Input::Data(conn, ServerMessage::Etcd(response)))
             }
@@ -176,6 +179,7 @@ impl Event {
             Event::Kubelet(node, _) => Address::Kubelet(*node),
             Event::Proxy(_) => Address::Proxy,
             Event::Operator(_) => Address::Operator,
+            Event::Outside(_) => Address::Outside,
             Event::Traffic(client, _) => Address::Traffic(*client),
             Event::EtcdClient(client, _) => Address::EtcdClient(*client),
             Event::Etcdctl(_) => Address::Etcdctl,
@@ -192,7 +196,7 @@ impl Event {
             Event::Etcd(_, input) => Shape::of(input),
             Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => Shape::of(input),
             Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => Shape::of(input),
-            Event::Proxy(input) | Event::Operator(input) => Shape::of(input),
+            Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) => Shape::of(input),
             Event::Traffic(_, input) => Shape::of(input),
             Event::Life(_, life) => Shape { tag: 20 + *life as u8, number: 0 },
             Event::Host(_) => Shape { tag: 30, number: 0 },

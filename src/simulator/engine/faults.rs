@@ -563,6 +563,11 @@ impl FaultPlan {
         }
     }
 
+    /// Whether the fault was ended before it began.
+    pub fn is_cancelled(&self) -> bool {
+        self.until.is_some_and(|until| until < self.at)
+    }
+
     /// Whether the fault may affect an etcd member, an API server, a controller manager, or a link
     /// between two of them.
     pub fn may_hit_control_plane(&self, plan: &Plan) -> bool {

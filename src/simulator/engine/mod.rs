@@ -46,6 +46,7 @@ pub mod recorder;
 pub mod remedy;
 #[doc(hidden)]
 pub mod run;
+mod served;
 mod service_level;
 #[doc(hidden)]
 pub mod steps;

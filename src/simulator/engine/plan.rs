@@ -19,6 +19,7 @@ pub use clustersim_scheduler::study::Study;
 pub use super::docker::DockerPlan;
 pub use super::faults::*;
 use super::imported::Imported;
+pub use super::served::{OutsideInput, Served};
 pub use super::service_level::quantile_name;
 pub use crate::models::container_engine::RuntimeTimes as Runtime;
 use crate::models::disk::StallPattern;
@@ -84,6 +85,8 @@ pub struct Plan {
     pub scheduler_alone: Option<clustersim_scheduler::study::timed::FixedDelays>,
     /// A Docker host instead of a cluster. If set, the plan has no machines, workload or steps.
     pub docker: Option<Arc<DockerPlan>>,
+    /// If set, the API is open to outside clients.
+    pub served: Option<Served>,
 }
 
 /// A machine: cores, a disk, and a position in the network.
@@ -148,8 +151,10 @@ impl Plan {
     /// When a process starts for the first time. Clients start at the beginning of the run, and so
     /// do all processes of a cluster that is initially running.
     pub fn begins(&self, process: Address) -> Time {
-        let is_client =
-            matches!(process, Address::Operator | Address::Traffic(_) | Address::EtcdClient(_) | Address::Etcdctl);
+        let is_client = matches!(
+            process,
+            Address::Operator | Address::Traffic(_) | Address::EtcdClient(_) | Address::Etcdctl | Address::Outside
+        );
         let is_running = self.initial == Initial::Running || self.imported.is_some();
         if is_client || is_running || self.starts.within == Duration::ZERO {
             return self.start;
@@ -206,6 +211,7 @@ impl Plan {
             scheduler_alone: None,
             study: None,
             docker: None,
+            served: None,
         }
     }
 
@@ -239,6 +245,7 @@ impl Plan {
             | Address::Traffic(_)
             | Address::EtcdClient(_)
             | Address::Etcdctl
+            | Address::Outside
             | Address::ApiBalancer
             | Address::Service(_)
             | Address::Pod(_) => None,
@@ -247,7 +254,9 @@ impl Plan {
 
     /// The length of the run.
     pub fn length(&self) -> Duration {
-        self.stop_after.map_or(self.duration, |stop| stop.min(self.duration))
+        let end = self.served.as_ref().and_then(|served| served.end);
+        let whole = end.map_or(self.duration, |end| end.since(self.start));
+        self.stop_after.map_or(whole, |stop| stop.min(whole))
     }
 }
 

@@ -252,6 +252,14 @@ impl Recorder {
         self.faults.push(plan.info(plan.at, &self.machines));
     }
 
+    /// A fault that has begun ends now instead of at its planned time.
+    pub fn fault_ends_early(&mut self, plan: &FaultPlan, now: Time) {
+        let planned = plan.info(plan.at, &self.machines);
+        if let Some(info) = self.faults.iter_mut().find(|info| **info == planned) {
+            info.until = Some(now);
+        }
+    }
+
     pub fn fault_cause(&self, number: usize) -> Cause {
         self.fault_facts.get(number).copied().unwrap_or_default()
     }

@@ -9,6 +9,7 @@
 //! The functions that deliver an event or send a message are always inlined. The compiler doesn't
 //! do that by itself, and it saves about 4 % of a large run.
 
+mod added_faults;
 mod clock;
 mod counting;
 mod directory;
@@ -299,13 +300,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.actors.preload(self.now, stored, &mut self.recorder, &mut self.out);
     }
 
-    /// Lets a fault begin now that the plan does not have. It does not end. Returns its number.
-    pub fn add_fault(&mut self, fault: FaultPlan) -> u32 {
-        let number = self.faults.len() as u32;
-        self.faults.push(FaultPlan { at: self.now, until: None, ..fault });
-        self.played.push(None);
-        self.queue.push(self.now, Pending::any(Event::Fault { fault: number, begins: true }, Cause::NONE));
-        number
+    /// When the next event is due.
+    pub fn next_event(&mut self) -> Time {
+        self.queue.next_time().unwrap_or(Time::NEVER)
     }
 
     /// Reads the deadline of an actor again, after it was changed from outside.
@@ -624,6 +621,9 @@ impl<A: Actors, H: Host> Engine<A, H> {
     #[cold]
     fn fault(&mut self, number: usize, begins: bool) {
         if begins {
+            if self.faults[number].is_cancelled() {
+                return;
+            }
             let plan = self.actors.resolve(&self.faults[number]);
             let what = What::FaultInjected { fault: number as u32, description: plan.description.clone() };
             let cause = self.record_fact(Cause::NONE, Subject::Place(plan.description.clone()), what);

@@ -22,7 +22,7 @@ pub fn unfinished(plan: &Plan, end: Time, observer: &Observer, facts: &[Entry]) 
             _ => None,
         })
         .collect();
-    let is_cut_short = plan.length() < plan.duration;
+    let is_cut_short = plan.length() < plan.duration || (plan.served.is_some() && end < plan.start + plan.duration);
     let step = |at: Time, description: &Name, reason: String, may_fail: bool| UnfinishedStep {
         at,
         description: description.clone(),

@@ -151,7 +151,7 @@ fn first<'r>(count: usize, nodes: impl Iterator<Item = &'r str>) -> Vec<&'r str>
 fn suspects<'r>(plan: Plan, record: &Record, sets: SortedSet<Vec<&'r str>>) -> Vec<Vec<&'r str>> {
     let (config, duration) = (plan.timings.scheduler.clone(), record.scenario.end.since(plan.start));
     let mut run = Run::new(Plan { duration, ..plan }, Options::default());
-    run.engine.run_until(record.scenario.end);
+    run.run_until(record.scenario.end);
     let observer = run.engine.actors.observer();
     let room = Room::of(observer, &config);
     let owner = |pod: &Pod| observer.workload_of_pod(&Key::pod(&pod.meta.namespace, &pod.meta.name));

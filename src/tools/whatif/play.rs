@@ -402,7 +402,7 @@ impl<'e> Player<'e> {
             let (_, change) = self.timed.remove(due);
             self.begin_change(change);
         }
-        self.run.engine.run_until(now);
+        self.run.run_until(now);
         if let Some(violation) = self.recorder().violations.first() {
             return Err(Unplayable::Violation(format!("{violation} ({})", self.run.engine.whereabouts())));
         }

@@ -69,6 +69,8 @@ pub enum Address {
     EtcdClient(u32),
     /// The actor that applies the scenario's steps to etcd, as a user of etcdctl would.
     Etcdctl,
+    /// The actor that forwards the requests of programs outside of the simulation (`sim serve`).
+    Outside,
 }
 
 impl fmt::Display for Address {
@@ -87,6 +89,7 @@ impl fmt::Display for Address {
             Address::Pod(ip) => write!(f, "pod {ip}"),
             Address::EtcdClient(n) => write!(f, "etcd-client-{n}"),
             Address::Etcdctl => f.write_str("etcdctl"),
+            Address::Outside => f.write_str("outside"),
         }
     }
 }

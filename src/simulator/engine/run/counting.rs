@@ -84,7 +84,8 @@ impl Counting {
 
     /// Counts heartbeats as far as the plan allows it.
     pub fn of(plan: &Plan) -> Counting {
-        if plan.heartbeats == Heartbeats::Heavy || !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty() {
+        let uses_etcd = !plan.etcd_load.is_empty() || !plan.etcd_steps.is_empty();
+        if plan.heartbeats == Heartbeats::Heavy || uses_etcd || plan.served.is_some() {
             return Counting::none();
         }
         let is_patched =

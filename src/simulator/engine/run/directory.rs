@@ -11,7 +11,7 @@ pub struct Directory {
 
 /// The base of a role without processes. Its indexes are beyond the end of every list.
 const ABSENT: usize = usize::MAX / 2;
-const ROLES: usize = 11;
+const ROLES: usize = 12;
 
 /// The role of an address, and its number within that role.
 #[inline]
@@ -27,8 +27,9 @@ fn role_and_number(address: Address) -> (usize, usize) {
         Address::Traffic(number) => (7, number as usize),
         Address::EtcdClient(number) => (8, number as usize),
         Address::Etcdctl => (9, 0),
+        Address::Outside => (10, 0),
         // These are not processes.
-        Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => (10, 0),
+        Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => (11, 0),
     }
 }
 

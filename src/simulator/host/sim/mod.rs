@@ -20,6 +20,7 @@ mod processes;
 pub mod run;
 mod runtimes;
 mod scheduler_alone;
+mod served;
 mod serving;
 mod shared_runtime;
 mod shutdown;

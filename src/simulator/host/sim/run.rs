@@ -35,7 +35,12 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     if let Some(delays) = plan.scheduler_alone {
         return super::scheduler_alone::play(plan, delays, progress);
     }
-    if !(options.exact || options.check_full || options.shuffle_ties.is_some() || plan.nodes.is_empty()) {
+    if !(options.exact
+        || plan.served.is_some()
+        || options.check_full
+        || options.shuffle_ties.is_some()
+        || plan.nodes.is_empty())
+    {
         let mut run = Run::new(plan.clone(), options);
         run.count_heartbeats(0);
         run.play(progress);
@@ -53,6 +58,8 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
 pub struct Run {
     pub plan: Arc<Plan>,
     pub engine: Engine<Cluster, SimHost>,
+    /// How many recorded inputs of a served run have been repeated.
+    pub(super) replayed: usize,
 }
 
 impl Run {
@@ -79,7 +86,7 @@ impl Run {
         engine.preload(&preloaded);
         // Builds push their images without a request from any actor.
         engine.host.arm_registry(&mut engine.queue);
-        Run { plan, engine }
+        Run { plan, engine, replayed: 0 }
     }
 
     /// Simulates the whole run like [`run`], and collects the writes to the API.
@@ -119,7 +126,7 @@ impl Run {
         let (mut at, end) = (self.plan.start, self.end());
         while at < end && self.engine.recorder.violations.is_empty() && !self.engine.counting.is_void() {
             at = (at + Duration::from_secs(1)).min(end);
-            self.engine.run_until(at);
+            self.run_until(at);
             progress(Progress { elapsed: at.since(self.plan.start), events: self.engine.events() });
         }
     }
@@ -131,7 +138,7 @@ impl Run {
     }
 
     pub(super) fn finish_at(self, now: Time) -> Record {
-        let Run { plan, mut engine } = self;
+        let Run { plan, mut engine, .. } = self;
         engine.end_requests();
         let expectations = engine.actors.finish(now, &mut engine.recorder);
         let violations = std::mem::take(&mut engine.recorder.violations);

@@ -1,0 +1,157 @@
+//! `sim serve`: serves the Kubernetes API of a simulated cluster, and saves the run.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use clustersim_report::folder::Reserved;
+use clustersim_scenario::{InputError, Loaded, served};
+use clustersim_serve::{Ended, Notice, Options, Pace, Speed};
+use clustersim_simulator::engine;
+
+use super::files::FileOptions;
+use super::plain::PlainOptions;
+use super::{Outcome, lacking, print_errors, print_out};
+
+/// Serve the Kubernetes API of a simulated cluster to kubectl, Helm and your own programs.
+///
+/// Prints a line that sets KUBECONFIG, and serves on this machine only until Ctrl-C or `sim ctl
+/// stop`, also beyond the duration of the scenario. `sim ctl` controls the clock and injects
+/// faults. At the end, the folder gets the reports of `sim run`, and a scenario.json that repeats
+/// the run without its clients.
+#[derive(Args)]
+#[command(after_help = "\
+Exit status: 0 all expectations and invariants held; 1 some failed; 2 the scenario or the command line is wrong; \
+3 the folder can't be written, or the port is taken. If a COMMAND fails, its status is used instead.
+
+Examples:
+  sim serve
+  sim serve node-failure --paused
+  sim serve dump.tar.gz --speed 60
+  sim serve --without scheduler
+  sim serve --skip-waits -- helm install shop ./chart --wait")]
+pub struct Serve {
+    /// A scenario file, the name of a shipped scenario, the dump of a cluster, or Kubernetes
+    /// manifests. Default: an empty cluster of three nodes.
+    scenario: Option<String>,
+    /// Run this command with KUBECONFIG set, and stop when it ends. If the scenario has
+    /// expectations, the rest of its duration is then simulated to decide them.
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+    /// Virtual seconds per second, or `max`.
+    #[arg(long, value_name = "SPEED", default_value = "1", allow_negative_numbers = true, value_parser = Speed::parse)]
+    speed: Speed,
+    /// Start with the clock stopped. A request still advances it until its answer.
+    #[arg(long)]
+    paused: bool,
+    /// Jump ahead while no client is busy and the cluster has something to wait for.
+    #[arg(long)]
+    skip_waits: bool,
+    /// Leave the job of a component to an outside program: `scheduler`, or a controller such as
+    /// `deployment` or `horizontal-pod-autoscaler`. Can be repeated.
+    #[arg(long, value_name = "COMPONENT")]
+    without: Vec<String>,
+    /// The port on 127.0.0.1. Default: a free one.
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+    /// The seed of the run, a whole number. Default: the seed in the scenario, or else 1.
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = super::whole)]
+    seed: Option<u64>,
+    /// The folder to write to. Default: output/NAME-serve.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Change a field of the scenario, or of a manifest that it uses, as for `sim run`. Can be
+    /// repeated.
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<String>,
+    /// Print no warnings about the scenario, and no summary at the end.
+    #[arg(long, short)]
+    quiet: bool,
+    #[command(flatten)]
+    output: FileOptions,
+    /// Which invariants to check, as for `sim run`. `full` keeps every version of every object in
+    /// memory.
+    #[arg(long, value_name = "LEVEL", value_parser = ["full", "cheap"], default_value = "cheap")]
+    check: String,
+    /// Serve even if the scenario needs more memory than the machine has.
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    plain: PlainOptions,
+}
+
+impl Serve {
+    pub fn run(self) -> Outcome {
+        self.serve().unwrap_or_else(|outcome| outcome)
+    }
+
+    fn serve(&self) -> Result<Outcome, Outcome> {
+        self.output.check()?;
+        let loaded = self.load().map_err(|errors| print_errors(&errors))?;
+        super::run::check_memory(&loaded.plan, self.force)?;
+        let default = || Path::new("output").join(format!("{}-serve", loaded.plan.name));
+        let folder = self.out.clone().unwrap_or_else(default);
+        if !self.quiet {
+            if let Some(warning) = clustersim_report::folder::replaces_another(&folder, &loaded.resolved) {
+                eprintln!("warning: {warning}");
+            }
+            super::run::warn_of_credentials(&loaded.resolved);
+        }
+        let reserved = Reserved::new(&folder).map_err(lacking)?;
+        let scenario = loaded.resolved.clone();
+        let options = Options {
+            port: self.port.unwrap_or(0),
+            pace: Pace { speed: self.speed, is_paused: self.paused, skips_waits: self.skip_waits },
+            folder: folder.clone(),
+            command: self.command.clone(),
+            checks: engine::Options { check_full: self.check == "full", ..Default::default() },
+        };
+        let Ended { record, status } =
+            clustersim_serve::serve(loaded, &options, &mut |notice| self.show(notice)).map_err(lacking)?;
+        let report = clustersim_report::Report::new(&record);
+        clustersim_report::write_run(&report, &scenario, &folder, self.output.select(&report))
+            .and_then(|()| reserved.complete())
+            .map_err(lacking)?;
+        // Standard output belongs to the line with the kubeconfig, or to the command.
+        if !self.quiet || !record.held() {
+            eprint!("{}", clustersim_report::text::summary(&report, false));
+            eprint!("reports in {}\n{}", folder.display(), self.output.note(&report));
+        }
+        Ok(match status {
+            Some(status @ 1..) => Outcome::OfCommand(status),
+            _ if record.held() => Outcome::Held,
+            _ => Outcome::Failed,
+        })
+    }
+
+    fn load(&self) -> Result<Loaded, Vec<InputError>> {
+        let mut sets = self.set.clone();
+        sets.extend(self.seed.map(|seed| format!("seed={seed}")));
+        let loaded = self.plain.load_cluster(self.scenario.as_deref(), &sets)?;
+        let opened = served::open(&loaded, &self.without, clustersim_serve::time_of_day())?;
+        for warning in clustersim_scenario::warnings::lines(&loaded, false).iter().filter(|_| !self.quiet) {
+            eprintln!("warning: {warning}");
+        }
+        Ok(opened)
+    }
+
+    fn show(&self, notice: Notice) {
+        match notice {
+            Notice::Ready { kubeconfig, url } if self.command.is_empty() => {
+                if !self.quiet {
+                    eprintln!("serving at {url} until Ctrl-C or sim ctl stop");
+                }
+                print_out(&format!("export KUBECONFIG={}\n", for_shell(&kubeconfig.to_string_lossy())));
+            }
+            Notice::Ready { .. } => {}
+            Notice::Broken(violation) => eprintln!("error: a broken invariant has stopped the simulation: {violation}"),
+            Notice::Warning(text) => eprintln!("warning: {text}"),
+        }
+    }
+}
+
+/// The text as one word of a POSIX shell.
+fn for_shell(text: &str) -> String {
+    let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || "/._-+,@".contains(it));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}

@@ -1,0 +1,36 @@
+//! The state of a cluster that only a served run reads or changes.
+
+use super::Cluster;
+use crate::engine::recorder::Recorder;
+
+/// The most samples of a served run, whose length is not known in advance.
+const SAMPLES_MAX: usize = 8_192;
+
+impl Cluster {
+    /// Whether all API servers are ready, and a controller manager and a scheduler lead if the plan
+    /// has any.
+    pub fn is_serving(&self) -> bool {
+        self.servers.iter().all(|server| server.as_ref().is_some_and(|server| server.is_ready()))
+            && (self.managers.is_empty() || self.manager_leader().is_some())
+            && (self.schedulers.is_empty() || self.scheduler_leader().is_some())
+    }
+
+    /// Lets the checks of etcd's leases allow for one more drifting clock.
+    pub(crate) fn tolerate_drift(&mut self, ppm: u64) {
+        self.drift += ppm;
+        self.checks.clients.tolerate(self.drift);
+    }
+
+    /// Drops every second sample of a served run that has too many, and samples half as often.
+    pub(super) fn thin_samples(&mut self, recorder: &mut Recorder) {
+        if self.plan.served.is_some() && recorder.samples.len() > SAMPLES_MAX {
+            let mut keep = false;
+            recorder.samples.retain(|_| {
+                keep = !keep;
+                keep
+            });
+            self.next_sample += self.sample_every;
+            self.sample_every = self.sample_every * 2;
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The part of a plan that `sim serve` adds: the inputs that came from outside of the simulation.
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, Time};
+use clustersim_protocol::wire::api::Verb;
+
+use super::plan::{APPLY_WORKLOAD, FaultPlan, Plan};
+
+/// Marks a run whose API is open to outside clients. All heartbeats of such a run are simulated,
+/// and it may go on after the plan's duration.
+#[derive(Clone, Debug, Default)]
+pub struct Served {
+    /// The inputs of an earlier run that this one repeats, in order.
+    pub inputs: Arc<[(Time, OutsideInput)]>,
+    /// When that run ended.
+    pub end: Option<Time>,
+}
+
+/// An input from outside. It takes effect after all events up to and including its time.
+#[derive(Clone, Debug)]
+pub enum OutsideInput {
+    Request(Verb),
+    /// Faults with their own times, which must not be in the past.
+    Faults(Vec<FaultPlan>),
+    /// Ends the fault with this number, or cancels it if it has not begun.
+    EndFault(u32),
+}
+
+impl Plan {
+    /// The virtual time that a served run simulates before it accepts clients, if the cluster is
+    /// ready by then. It includes the application of the workload, unless something else is planned
+    /// before that.
+    pub fn warm_up(&self) -> Duration {
+        let is_first = |at: Time| self.faults.iter().all(|fault| fault.at > at);
+        let workload = self.steps.first().filter(|step| step.description == *APPLY_WORKLOAD && is_first(step.at));
+        let applied = workload.map_or(Duration::ZERO, |step| step.at.since(self.start) + Duration::from_secs(1));
+        applied.max(Duration::from_secs(5))
+    }
+}

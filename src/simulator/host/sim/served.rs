@@ -1,0 +1,55 @@
+//! Passes inputs from outside to a served run. A live run and its replay both use [`Run::feed`].
+
+use clustersim_base::Time;
+use clustersim_clients::outside::Outside;
+use clustersim_protocol::wire::Address;
+
+use super::Run;
+use crate::engine::plan::{Fault, OutsideInput};
+
+impl Run {
+    /// Runs up to and including `until`, with the recorded inputs of a served run.
+    pub fn run_until(&mut self, until: Time) {
+        let Some(served) = &self.plan.served else { return self.engine.run_until(until) };
+        let inputs = served.inputs.clone();
+        for (at, input) in inputs[self.replayed..].iter().take_while(|(at, _)| *at <= until) {
+            self.replayed += 1;
+            self.feed(*at, input.clone());
+            self.outside().take_answers();
+        }
+        self.engine.run_until(until);
+        self.outside().take_answers();
+    }
+
+    /// Runs up to and including `at`, and then passes an input. Returns the id of a request, the
+    /// number of the first fault, or else 0.
+    pub fn feed(&mut self, at: Time, input: OutsideInput) -> u64 {
+        self.engine.run_until(at);
+        match input {
+            OutsideInput::Request(verb) => {
+                let id = self.outside().send(verb);
+                self.engine.rearm(Address::Outside);
+                id
+            }
+            OutsideInput::Faults(faults) => {
+                let first = self.engine.faults().len() as u64;
+                for fault in faults {
+                    if let Fault::ClockDrift(drift) = &fault.fault {
+                        self.engine.actors.tolerate_drift(drift.ppm.unsigned_abs());
+                    }
+                    self.engine.plan_fault(fault);
+                }
+                first
+            }
+            OutsideInput::EndFault(number) => {
+                self.engine.end_fault(number);
+                0
+            }
+        }
+    }
+
+    /// The actor that has the answers for outside clients.
+    pub fn outside(&mut self) -> &mut Outside {
+        &mut self.engine.actors.outside
+    }
+}
