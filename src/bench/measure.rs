@@ -45,6 +45,12 @@ pub fn time(work: impl FnOnce()) -> f64 {
     std::time::Duration::from(now() - before).as_secs_f64().max(1e-9)
 }
 
+/// The CPU time of all child processes that have ended and were waited for, in seconds.
+pub fn time_of_children() -> f64 {
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("a process can read the usage of its children");
+    [usage.user_time(), usage.system_time()].iter().map(|time| time.tv_sec() as f64 + time.tv_usec() as f64 / 1e6).sum()
+}
+
 /// The speed of this machine, in millions per second of CPU time: dependent integer operations, and
 /// reads of uncached memory. The simulator does mostly these. The best of five runs.
 pub struct Calibration {

@@ -178,11 +178,13 @@ fn no_file_has_absolute_paths_or_marks_of_unfinished_work() {
 }
 
 #[test]
-fn only_base_cli_and_the_real_host_may_use_what_clippy_toml_bans() {
+fn only_base_cli_serve_and_the_real_host_may_use_what_clippy_toml_bans() {
     let exception = concat!("clippy::", "disallowed");
     for file in source_files() {
-        let may =
-            file.starts_with("src/base") || file.starts_with("src/cli") || file == Path::new("src/real/threads.rs");
+        let may = file.starts_with("src/serve")
+            || file.starts_with("src/base")
+            || file.starts_with("src/cli")
+            || file == Path::new("src/real/threads.rs");
         assert!(may || !read(&file).contains(exception), "{} allows a banned type or method", file.display());
     }
 }

@@ -5,6 +5,7 @@ mod cluster;
 mod etcd;
 mod growth;
 mod picture;
+mod serve;
 mod suite;
 mod work;
 
@@ -63,6 +64,9 @@ pub struct Bench {
     #[arg(long, value_name = "SIZE", num_args = 0.., value_delimiter = ',')]
     #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "quick", "shrink", "exact"])]
     growth: Option<Vec<growth::Size>>,
+    /// Measure `sim serve`: its start, a reset, and requests per CPU second, beside their goals.
+    #[arg(long, conflicts_with_all = ["cluster", "set", "picture", "scheduling", "suite", "growth"])]
+    serve: bool,
     /// Print JSON instead of tables.
     #[arg(long)]
     json: bool,
@@ -170,6 +174,9 @@ impl Bench {
         }
         if cfg!(debug_assertions) {
             eprintln!("warning: this is a debug build: its figures don't apply to a release build");
+        }
+        if self.serve {
+            return self.print(serve::Served::measure(self.quick), serve::Served::table, |_| true);
         }
         if let Some(rows) = &self.suite {
             let shrink = self.shrink.unwrap_or(if self.quick { 10 } else { 1 });

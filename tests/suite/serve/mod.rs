@@ -1,6 +1,7 @@
 //! `sim serve` from outside: each test starts the program, and is its client.
 
 mod conformance;
+mod programs;
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
