@@ -4,6 +4,7 @@ mod clock;
 pub mod discovery;
 pub mod http;
 mod link;
+pub mod openapi;
 mod server;
 mod session;
 

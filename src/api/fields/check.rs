@@ -40,9 +40,9 @@ pub fn prune(schema: &Schema, document: &mut Value) -> Result<Vec<String>, Wrong
 pub fn round_trip(of: &Type, document: &mut Value) {
     let Value::Object(entries) = document else { return };
     for column in of.columns() {
-        let (is_pointer, is_kept) = (column.marks.has("pointer"), column.marks.has("kept"));
+        let Column { is_pointer, is_kept, .. } = *column;
         if !is_pointer && !entries.contains_key(column.name) {
-            entries.extend(written_zero(column, is_kept).map(|zero| (column.name.to_owned(), zero)));
+            entries.extend(written_zero(column).map(|zero| (column.name.to_owned(), zero)));
         }
         let Some(value) = entries.get_mut(column.name) else { continue };
         round_trip_value(column.shape, value);
@@ -67,14 +67,14 @@ fn round_trip_value(shape: Shape, value: &mut Value) {
     }
 }
 
-fn written_zero(column: &Column, is_kept: bool) -> Option<Value> {
+fn written_zero(column: &Column) -> Option<Value> {
     match column.shape {
         Shape::Struct(_) => Some(Value::Object(Map::new())),
         Shape::Leaf("IntOrString") => Some(0.into()),
         Shape::Leaf("Quantity") => Some("0".into()),
-        Shape::Leaf("string") if is_kept => Some("".into()),
-        Shape::Leaf("bool") if is_kept => Some(false.into()),
-        Shape::Leaf("int32" | "int64" | "double") if is_kept => Some(0.into()),
+        Shape::Leaf("string") if column.is_kept => Some("".into()),
+        Shape::Leaf("bool") if column.is_kept => Some(false.into()),
+        Shape::Leaf("int32" | "int64" | "double") if column.is_kept => Some(0.into()),
         _ => None,
     }
 }

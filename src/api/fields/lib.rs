@@ -3,6 +3,9 @@
 pub mod apply;
 pub mod check;
 pub mod custom;
+#[cfg(test)]
+mod decode_tests;
+pub mod openapi;
 pub mod patch;
 pub mod protobuf;
 mod schema;

@@ -38,6 +38,8 @@ struct Parsed {
 pub(crate) struct Column {
     pub name: &'static str,
     pub shape: Shape,
+    pub is_pointer: bool,
+    pub is_kept: bool,
     pub marks: Marks,
 }
 
@@ -145,7 +147,7 @@ impl Column {
     fn parse(text: &'static str) -> Column {
         let (field, marks) = Marks::after(text);
         let (name, shape) = field.split_once(':').expect("a field has a shape");
-        Column { name, shape: Shape::parse(shape), marks }
+        Column { name, shape: Shape::parse(shape), is_pointer: marks.has("pointer"), is_kept: marks.has("kept"), marks }
     }
 
     fn field(&self) -> Field {
