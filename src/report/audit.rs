@@ -8,6 +8,7 @@ use clustersim_base::{Name, Time, stable_hash};
 use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::api::{ApiError, Body, DeleteOptions, Part, Patch, Reason, Verb};
+use clustersim_protocol::wire::submission::{Change, Effect};
 use clustersim_simulator::engine::audit::{Audit, Exchange};
 use clustersim_simulator::engine::record::Record;
 use serde_json::{Value, json};
@@ -76,7 +77,15 @@ impl Line {
         let (verb, subresource, request) = request(&key, &exchange.request);
         let mut code = success(verb);
         let done = json!({ "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": code });
-        let response = match &exchange.response {
+        let body = match &exchange.response {
+            Body::Submitted(submitted) if verb == "delete" && submitted.effect == Effect::Removed => &Body::Done,
+            Body::Submitted(submitted) => {
+                code = if submitted.effect == Effect::Created { 201 } else { code };
+                &Body::Object(submitted.stored.clone())
+            }
+            other => other,
+        };
+        let response = match body {
             Body::Error(error) => {
                 code = error.reason.code();
                 failure(error)
@@ -191,12 +200,18 @@ fn request(key: &Key, verb: &Verb) -> (&'static str, Option<&'static str>, Value
             body["deleteOptions"] = delete_options(options);
             ("create", Some("eviction"), body)
         }
-        Verb::Get { .. }
-        | Verb::List { .. }
-        | Verb::ListAt { .. }
-        | Verb::Submit(_)
-        | Verb::Watch { .. }
-        | Verb::CancelWatch { .. } => {
+        Verb::Submit(submission) => match &submission.change {
+            Change::Create(body) => ("create", None, body.clone()),
+            Change::Replace(body) => ("update", subresource(&submission.part), body.clone()),
+            Change::Patch(patch) => {
+                request(key, &Verb::Patch { key: key.clone(), patch: patch.clone(), part: submission.part })
+            }
+            Change::Apply { config, .. } => ("patch", subresource(&submission.part), config.clone()),
+            Change::Delete(options) => ("delete", None, options.clone()),
+            Change::Bind(body) => ("create", Some("binding"), body.clone()),
+            Change::Evict(body) => ("create", Some("eviction"), body.clone()),
+        },
+        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
             unreachable!("the audit collects no reads")
         }
     }

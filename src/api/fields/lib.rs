@@ -11,5 +11,5 @@ pub mod protobuf;
 mod schema;
 mod table;
 
-pub use schema::{Field, List, ListType, PatchStrategy, Schema, Struct, TypeId};
+pub use schema::{Field, GoField, List, ListType, PatchStrategy, Schema, Struct, TypeId};
 pub use table::Type;

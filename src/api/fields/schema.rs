@@ -60,6 +60,18 @@ pub struct Field {
     pub default: Option<Value>,
     pub is_required: bool,
     pub patch: PatchStrategy,
+    pub go: GoField,
+}
+
+/// How the Go struct of a built-in kind declares a field. Custom resources have the default.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GoField {
+    /// Whether an absent value differs from a zero.
+    pub is_pointer: bool,
+    /// Whether the field is written even if it is zero (no `omitempty`).
+    pub is_kept: bool,
+    /// The values of an enumeration, sorted.
+    pub choices: Vec<&'static str>,
 }
 
 /// How a strategic merge patch treats a field. The default replaces a list.

@@ -16,7 +16,7 @@
 
 use std::sync::{LazyLock, OnceLock};
 
-use crate::schema::{Field, List, ListType, PatchStrategy, Schema, Struct, TypeId};
+use crate::schema::{Field, GoField, List, ListType, PatchStrategy, Schema, Struct, TypeId};
 
 /// A struct of the API.
 pub struct Type {
@@ -177,6 +177,11 @@ impl Column {
                 merge_key: marks.value("by").map(str::to_owned),
                 retains_keys: has_strategy("retainKeys"),
                 replaces: has_strategy("replace"),
+            },
+            go: GoField {
+                is_pointer: marks.has("pointer"),
+                is_kept: marks.has("kept"),
+                choices: marks.value("enum").map_or_else(Vec::new, |all| all.split(',').collect()),
             },
         }
     }

@@ -78,6 +78,9 @@ impl Object {
     pub fn as_served(&self, revision: Revision) -> Value {
         let mut value = self.to_json();
         value["metadata"]["resourceVersion"] = revision.0.to_string().into();
+        if let Some(metadata) = value["metadata"].as_object_mut() {
+            metadata.remove(super::meta::CORRECTIONS);
+        }
         self.fill_in(&mut value);
         value
     }

@@ -15,29 +15,65 @@ use super::resource::Workload;
 /// An invalid field of an object, with the reason.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
+    pub flaw: Flaw,
     /// For example `spec.containers[0].name`.
     pub path: String,
     /// For example `Required value`.
     pub message: String,
 }
 
+/// The type of a violation (apimachinery `field.ErrorType`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Flaw {
+    Required,
+    Invalid,
+    NotSupported,
+    Forbidden,
+    Duplicate,
+    NotFound,
+    TooLong,
+    TooMany,
+}
+
+impl Flaw {
+    /// The `reason` of a cause in a `Status`, and the first words of its message.
+    pub const fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Flaw::Required => ("FieldValueRequired", "Required value"),
+            Flaw::Invalid => ("FieldValueInvalid", "Invalid value"),
+            Flaw::NotSupported => ("FieldValueNotSupported", "Unsupported value"),
+            Flaw::Forbidden => ("FieldValueForbidden", "Forbidden"),
+            Flaw::Duplicate => ("FieldValueDuplicate", "Duplicate value"),
+            Flaw::NotFound => ("FieldValueNotFound", "Not found"),
+            Flaw::TooLong => ("FieldValueTooLong", "Too long"),
+            Flaw::TooMany => ("FieldValueTooMany", "Too many"),
+        }
+    }
+}
+
 impl Violation {
-    pub(super) fn new(path: impl Into<String>, message: impl Into<String>) -> Violation {
-        Violation { path: path.into(), message: message.into() }
+    /// `detail` follows the first words of the message. It may be empty.
+    pub fn new(flaw: Flaw, path: impl Into<String>, detail: impl AsRef<str>) -> Violation {
+        Violation::of(flaw, path.into(), detail.as_ref())
     }
 
-    pub(super) fn required(path: impl Into<String>) -> Violation {
-        Violation::new(path, "Required value")
+    fn of(flaw: Flaw, path: String, detail: &str) -> Violation {
+        let separator = if detail.is_empty() { "" } else { ": " };
+        Violation { flaw, path, message: [flaw.names().1, separator, detail].concat() }
+    }
+
+    pub fn required(path: impl Into<String>) -> Violation {
+        Violation::new(Flaw::Required, path, "")
     }
 
     /// `value` is printed as JSON, so strings have quotes and numbers don't.
-    pub(super) fn invalid(path: impl Into<String>, value: impl Into<serde_json::Value>, why: &str) -> Violation {
-        Violation::new(path, format!("Invalid value: {}: {why}", value.into()))
+    pub fn invalid(path: impl Into<String>, value: impl Into<serde_json::Value>, why: &str) -> Violation {
+        Violation::new(Flaw::Invalid, path, format!("{}: {why}", value.into()))
     }
 
-    pub(super) fn unsupported(path: impl Into<String>, value: &str, supported: &[&str]) -> Violation {
+    pub fn unsupported(path: impl Into<String>, value: &str, supported: &[&str]) -> Violation {
         let supported: Vec<String> = supported.iter().map(|value| format!("\"{value}\"")).collect();
-        Violation::new(path, format!("Unsupported value: \"{value}\": supported values: {}", supported.join(", ")))
+        Violation::new(Flaw::NotSupported, path, format!("\"{value}\": supported values: {}", supported.join(", ")))
     }
 }
 
@@ -89,8 +125,12 @@ pub fn validate_update(old: &Object, new: &Object) -> Vec<Violation> {
         let added: Vec<&str> =
             new.meta().finalizers.iter().filter(is_new).map(|finalizer| finalizer.as_str()).collect();
         if !added.is_empty() {
-            let why = "Forbidden: no new finalizers can be added if the object is being deleted, found new finalizers []string";
-            found.push(Violation::new("metadata.finalizers", format!("{why}{{\"{}\"}}", added.join("\", \""))));
+            let why = "no new finalizers can be added if the object is being deleted, found new finalizers []string";
+            found.push(Violation::new(
+                Flaw::Forbidden,
+                "metadata.finalizers",
+                format!("{why}{{\"{}\"}}", added.join("\", \"")),
+            ));
         }
     }
     immutable_selector(old, new, &mut found);
@@ -101,7 +141,7 @@ pub fn validate_update(old: &Object, new: &Object) -> Vec<Violation> {
 fn metadata(kind: Kind, meta: &Meta, found: &mut Vec<Violation>) {
     let check = kind.name_rule();
     if meta.name.is_empty() && meta.generate_name.is_empty() {
-        found.push(Violation::new("metadata.name", "Required value: name or generateName is required"));
+        found.push(Violation::new(Flaw::Required, "metadata.name", "name or generateName is required"));
     }
     for (field, name) in
         [("metadata.generateName", meta.generate_name.trim_end_matches('-')), ("metadata.name", meta.name.as_str())]
@@ -124,17 +164,18 @@ fn metadata(kind: Kind, meta: &Meta, found: &mut Vec<Violation>) {
     }
     if size > ANNOTATIONS_MAX {
         found.push(Violation::new(
+            Flaw::TooLong,
             "metadata.annotations",
-            format!("Too long: may not be more than {ANNOTATIONS_MAX} bytes"),
+            format!("may not be more than {ANNOTATIONS_MAX} bytes"),
         ));
     }
 }
 
 /// Maximum total size of all keys and values: 256 KiB (apimachinery `TotalAnnotationSizeLimitB`).
 const ANNOTATIONS_MAX: usize = 262_144;
-pub(super) const PORT_RANGE: &str = "must be between 1 and 65535, inclusive";
+pub const PORT_RANGE: &str = "must be between 1 and 65535, inclusive";
 
-pub(super) fn labels(labels: &Labels, at: &str, found: &mut Vec<Violation>) {
+pub fn labels(labels: &Labels, at: &str, found: &mut Vec<Violation>) {
     for (key, value) in labels {
         if let Some(why) = qualified_name(key) {
             found.push(Violation::invalid(at, &**key, &why));
@@ -206,7 +247,7 @@ pub fn path_segment(name: &str) -> Option<String> {
 }
 
 /// An RFC 1123 label: at most 63 bytes.
-pub(super) fn dns_label(name: &str) -> Option<String> {
+pub fn dns_label(name: &str) -> Option<String> {
     let why = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an \
                alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
     too_long(name, 63).or_else(|| (!is_word(name, lower_alphanumeric, |c| c == '-')).then(|| why.to_owned()))
@@ -221,7 +262,7 @@ pub fn dns_1035_label(name: &str) -> Option<String> {
 }
 
 /// The name of a port (apimachinery `IsValidPortName`): at most 15 bytes.
-pub(super) fn port_name(name: &str) -> Option<String> {
+pub fn port_name(name: &str) -> Option<String> {
     let is_valid = |c: char| lower_alphanumeric(c) || c == '-';
     let why = match () {
         () if name.len() > 15 => return too_long(name, 15),

@@ -21,7 +21,7 @@ use super::print::World;
 use super::print::age::since;
 use super::print::look::{Look, plain};
 use super::quantity::Quantity;
-use super::validation::Violation;
+use super::validation::{Flaw, Violation};
 
 /// The kinds that volumes need. A cluster serves all of them if a manifest has one of them or a pod
 /// that uses a claim.
@@ -97,8 +97,8 @@ pub(super) fn protect(meta: &mut Meta, finalizer: &'static str) {
 pub(super) fn check_access_modes(modes: &[AccessMode], at: &str, found: &mut Vec<Violation>) {
     let is_alone = |mode: &AccessMode| *mode == AccessMode::ReadWriteOncePod;
     if modes.iter().any(is_alone) && !modes.iter().all(is_alone) {
-        let why = "Forbidden: may not use ReadWriteOncePod with other access modes";
-        found.push(Violation::new(format!("{at}.accessModes"), why));
+        let why = "may not use ReadWriteOncePod with other access modes";
+        found.push(Violation::new(Flaw::Forbidden, format!("{at}.accessModes"), why));
     }
 }
 

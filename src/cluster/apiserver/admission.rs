@@ -19,6 +19,7 @@ use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Reason;
 
 use super::Config;
+use super::rest::errors;
 
 /// Namespaces that every cluster has (k/k `pkg/controlplane/controller/systemnamespaces`).
 pub const INITIAL_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
@@ -191,11 +192,13 @@ pub fn priority<'a>(
 pub fn namespace_allows(key: &Key, namespace: Option<&Object>) -> Result<(), ApiError> {
     let name = key.namespace();
     let Some(namespace) = namespace.and_then(Object::as_namespace) else {
-        return Err(ApiError::not_found(&Key::new(Kind::Namespace, "", name)));
+        return Err(errors::about(ApiError::not_found(&Key::new(Kind::Namespace, "", name)), "", "namespaces", name));
     };
     if namespace.meta.is_deleting() || namespace.status.phase == "Terminating" {
         let why = format!("unable to create new content in namespace {name} because it is being terminated");
-        return Err(ApiError { reason: Reason::NamespaceTerminating, ..forbidden(key, why) });
+        let error = ApiError { reason: Reason::NamespaceTerminating, ..forbidden(key, why) };
+        let cause = format!("namespace {name} is being terminated");
+        return Err(errors::with_cause(error, "NamespaceTerminating", "metadata.namespace", cause));
     }
     Ok(())
 }

@@ -9,7 +9,8 @@ use clustersim_objects::{Key, Kind, LimitRange, Meta, Namespace, Object, Priorit
 use clustersim_protocol::wire::ApiError;
 
 use super::admission::{self, INITIAL_NAMESPACES, Specs};
-use super::transaction::{GENERATED_BASE_MAX, SERVICE_ADDRESSES_TAKEN, SERVICE_NETWORK, address_key};
+use super::allocation::{SERVICE_ADDRESSES_TAKEN, SERVICE_NETWORK, address_key};
+use super::transaction::GENERATED_BASE_MAX;
 use super::{Config, limit_ranger, new_pods, runtime_class_kind, runtime_class_of, write};
 
 /// Creates objects at one point in time, in the same way as [`super::ApiServer`]: with name, uid,

@@ -5,7 +5,7 @@
 //! disrupted, the pod gets the condition `DisruptionTarget`, and the pod is deleted. The functions
 //! here are pure; `transaction.rs` reads and writes the objects.
 //!
-//! Not modelled: dry runs. After a conflict, the write is retried at once; upstream waits 500 ms.
+//! After a conflict, the write is retried at once; upstream waits 500 ms.
 
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ use clustersim_objects::{Condition, Key, Object, Phase, Pod, PodDisruptionBudget
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{DeleteOptions, Reason};
 
+use super::rest::errors;
 use super::write::{self, Outcome};
 
 /// Maximum number of disrupted pods in a budget's status (`MaxDisruptedPodSize`).
@@ -88,11 +89,8 @@ pub(super) fn counted(now: Time, pod: &Key, current: &Stored, planted: Planted) 
     let name = budget.meta.name.clone();
     let status = &mut budget.status;
     if status.observed_generation < budget.meta.generation {
-        return Err(ApiError {
-            retry_after: Some(RETRY_AFTER),
-            details: None,
-            ..ApiError::new(Reason::TooManyRequests, FORBIDDEN_FOR_NOW)
-        });
+        let error = refusal(format!("The disruption budget {name} is still being processed by the server."));
+        return Err(ApiError { retry_after: Some(RETRY_AFTER), ..error });
     }
     if status.disrupted_pods.len() > MAX_DISRUPTED_PODS {
         let why = "DisruptedPods map too big - too many evictions not confirmed by PDB controller";
@@ -100,7 +98,9 @@ pub(super) fn counted(now: Time, pod: &Key, current: &Stored, planted: Planted) 
         return Err(ApiError::new(Reason::Forbidden, message));
     }
     if status.disruptions_allowed == 0 && !planted.has(Bug::BudgetIgnored) {
-        return Err(ApiError::new(Reason::TooManyRequests, FORBIDDEN_FOR_NOW));
+        let (needed, healthy) = (status.desired_healthy, status.current_healthy);
+        let why = format!("The disruption budget {name} needs {needed} healthy pods and has {healthy} currently");
+        return Err(refusal(why));
     }
     status.disruptions_allowed = status.disruptions_allowed.saturating_sub(1);
     if status.disruptions_allowed == 0 {
@@ -108,6 +108,10 @@ pub(super) fn counted(now: Time, pod: &Key, current: &Stored, planted: Planted) 
     }
     status.disrupted_pods.insert(pod.name().into(), now.truncate_to_second());
     Ok(Outcome::Put(Arc::new(Object::from(budget))))
+}
+
+fn refusal(cause: String) -> ApiError {
+    errors::with_cause(ApiError::new(Reason::TooManyRequests, FORBIDDEN_FOR_NOW), "DisruptionBudget", "", cause)
 }
 
 /// The pod with the condition that gives the reason for its end.

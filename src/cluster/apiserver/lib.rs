@@ -16,8 +16,10 @@
 //! watches that an event concerns. A consistent list waits until the cache has reached etcd's
 //! revision. Until every kind has been listed, the server is not ready and answers 503.
 //!
-//! Not modelled: authentication and authorization, priority and fairness, server-side apply and
-//! managed fields, dry runs, paged lists, admission policies, node ports.
+//! [`rest`] translates the JSON documents of REST clients for these steps, and `allocation` gives
+//! Services their addresses and ports.
+//!
+//! Not modelled: authentication and authorization, priority and fairness, admission policies.
 //!
 //! Invariants:
 //! - Each watcher gets the events of a kind once and in the order of their revisions
@@ -27,6 +29,7 @@
 //!   that means that the write has failed.
 
 mod admission;
+mod allocation;
 pub mod catalog;
 mod compaction;
 mod creator;
@@ -41,6 +44,7 @@ mod premises;
 mod quota;
 mod recent_conditions;
 mod refusal;
+pub mod rest;
 mod runtime_class;
 mod server;
 #[cfg(test)]

@@ -50,11 +50,21 @@ struct Charge {
 }
 
 impl ApiServer {
-    /// Charges a new object to the quotas of its namespace, and then stores it.
+    /// Charges a new object to the quotas of its namespace, and then stores it. A dry run is only
+    /// checked.
     pub(super) fn charge(&mut self, now: Time, number: u64, out: &mut Outbox) {
         let namespace = Name::new(self.writes[&number].key.namespace());
         if self.quotas_in(&namespace).is_empty() {
             return self.send_create(now, number, out);
+        }
+        if let Some(object) = self.writes[&number].object.clone().filter(|_| self.writes[&number].is_dry_run()) {
+            let quotas = self.quotas_in(&namespace);
+            let quotas: Vec<_> =
+                quotas.iter().filter_map(|stored| stored.object.as_resource_quota().cloned()).collect();
+            return match resource_quota::charge(&object, &quotas, now) {
+                Ok(_) => self.send_create(now, number, out),
+                Err(why) => self.refuse(number, forbidden(&object.key(), why), out),
+            };
         }
         if let Some(charge) = self.quotas.charges.get_mut(&namespace) {
             return charge.waiting.push(number);

@@ -5,21 +5,22 @@
 //! A cached version may be outdated. If it leads to an error or to no change, the server therefore
 //! checks again with the live version before it answers.
 
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use clustersim_base::{Cause, Duration, Name, Revision, Time, shrink_if_sparse};
 use clustersim_objects::{Key, Kind, LimitRange, Object, Stored};
-use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
+use clustersim_protocol::wire::api::{Body, Scope, Verb};
 use clustersim_protocol::wire::etcd::{
-    Answer, Compare, CompareResult, CompareTarget, EtcdError, KeyRange, LeaseId, Op, OpAnswer, Operation, Range,
-    Response, Txn, Value,
+    Answer, EtcdError, KeyRange, LeaseId, Op, OpAnswer, Operation, Range, Response, Txn, Value,
 };
+use clustersim_protocol::wire::submission::Effect;
 use clustersim_protocol::wire::{ApiError, Outbox};
 
-use super::admission;
+use super::admission::{self, Specs};
+use super::allocation;
 use super::eviction::{self, Permission, Stage};
 use super::limit_ranger;
+use super::rest::Pending;
 use super::server::{Asker, Token, etcd_error};
 use super::watch_cache;
 use super::webhooks::calls::access;
@@ -35,12 +36,6 @@ const PATCH_TRIES: u32 = 5;
 /// `generateName` is cut to this length, so that the name has at most 63 characters with its suffix
 /// (upstream `names/generate.go`).
 pub(super) const GENERATED_BASE_MAX: usize = 58;
-/// The network of cluster IPs: 10.96.0.0/16, the first part of kubeadm's default range
-/// 10.96.0.0/12.
-pub(super) const SERVICE_NETWORK: u32 = 0x0a60_0000;
-/// Host numbers that are already in use: 1 by the API's own service, 10 by the DNS service
-/// (kubeadm).
-pub(super) const SERVICE_ADDRESSES_TAKEN: [u32; 2] = [1, 10];
 
 /// A write that has not been answered yet.
 pub(super) struct Write {
@@ -67,10 +62,44 @@ pub(super) struct Write {
     standard: Option<Standard>,
     /// The objects that admission has read from etcd, because the cache lacks them.
     read: Vec<Stored>,
+    /// Only for the write of a REST client.
+    submitted: Option<Box<Pending>>,
+    /// The revision that the current transaction expects.
+    expected: Revision,
+    /// The etcd keys of the cluster IPs and node ports that other Services have turned out to have.
+    taken: Vec<String>,
+}
+
+impl Write {
+    pub fn is_dry_run(&self) -> bool {
+        self.submitted.as_ref().is_some_and(|pending| pending.is_dry_run)
+    }
+
+    /// The effect of an update, patch, deletion or binding.
+    fn outcome(&mut self, specs: &mut Specs, now: Time, current: &Stored) -> Result<Outcome, ApiError> {
+        match &mut self.submitted {
+            Some(pending) => pending.mutate(specs, now, &self.verb, current),
+            None => write::mutate(specs, now, &self.verb, current),
+        }
+    }
 }
 
 impl ApiServer {
     pub(super) fn begin_write(&mut self, now: Time, client: Option<Asker>, verb: Verb, out: &mut Outbox) {
+        match verb {
+            Verb::Submit(submission) => self.submit(now, client, submission, out),
+            typed => self.start_write(now, client, typed, None, out),
+        }
+    }
+
+    pub(super) fn start_write(
+        &mut self,
+        now: Time,
+        client: Option<Asker>,
+        verb: Verb,
+        submitted: Option<Box<Pending>>,
+        out: &mut Outbox,
+    ) {
         let cause = client.map_or(out.cause(), |client| client.cause);
         let key = write::key_of(&verb).expect("every write has an object");
         let deadline = now + self.config.request_timeout.min(WRITE_LIMIT);
@@ -92,20 +121,24 @@ impl ApiServer {
                 is_reviewed: false,
                 standard: None,
                 read: Vec::new(),
+                submitted,
+                expected: Revision::ZERO,
+                taken: Vec::new(),
             },
         );
-        if !is_create {
-            return self.mutate_cached(now, number, &key, out);
-        }
+        if is_create { self.begin_create(now, number, &key, out) } else { self.mutate_cached(now, number, &key, out) }
+    }
+
+    fn begin_create(&mut self, now: Time, number: u64, key: &Key, out: &mut Outbox) {
         if !key.kind().namespaced() || key.namespace().is_empty() {
             return self.create(now, number, out);
         }
-        match self.cached(&namespace_of(&key)) {
+        match self.cached(&namespace_of(key)) {
             // The namespace may be so new that the cache doesn't contain it yet.
             None => self.send(
                 now,
                 number,
-                Operation::Range(Range::one(namespace_of(&key).path().clone()).into()),
+                Operation::Range(Range::one(namespace_of(key).path().clone()).into()),
                 Token::Namespace(number),
                 out,
             ),
@@ -265,18 +298,18 @@ impl ApiServer {
             limit_ranger::set_defaults(Arc::make_mut(&mut object), &ranges);
         }
         let uid = self.new_uid();
-        let mut created = write::create(&self.config, &mut self.specs, now, &object, name, uid, priority.as_ref())?;
+        let created = write::create(&self.config, &mut self.specs, now, &object, name.clone(), uid, priority.as_ref());
+        let mut created = match &self.writes[&number].submitted {
+            Some(pending) => pending.created(&object, &name, created)?,
+            None => created?,
+        };
         limit_ranger::check(&created, &ranges)?;
         if let Some((pod, standard)) = created.as_pod().zip(self.writes[&number].standard) {
             self.check_security(pod, standard)?;
         }
         let mut chooses_ip = false;
-        if let Object::Service(service) = &mut created
-            && service.spec.cluster_ip.is_empty()
-            && service.spec.kind != "ExternalName"
-        {
-            service.spec.cluster_ip = self.choose_ip();
-            chooses_ip = true;
+        if let Object::Service(service) = &mut created {
+            chooses_ip = self.allocate(service, None, &self.writes[&number].taken.clone())?;
         }
         Ok((created, chooses_ip))
     }
@@ -291,35 +324,38 @@ impl ApiServer {
         ranges.iter().filter_map(|stored| stored.object.as_limit_range().cloned()).collect()
     }
 
-    /// Chooses an address that no service in the cache has. The transaction ensures that no service
-    /// in etcd has it either.
-    fn choose_ip(&mut self) -> Name {
-        let first = self.stream.below(0xfffe) as u32;
-        for step in 0..0xfffe {
-            let host = 1 + (first + step) % 0xfffe;
-            let ip = Ipv4Addr::from(SERVICE_NETWORK | host).to_string();
-            let taken = self
-                .cache(Kind::Service)
-                .objects()
-                .any(|it| it.object.as_service().is_some_and(|it| it.spec.cluster_ip == *ip));
-            if !SERVICE_ADDRESSES_TAKEN.contains(&host) && !taken {
-                return Name::from(ip);
-            }
-        }
-        Name::default()
-    }
-
     pub(super) fn send_create(&mut self, now: Time, number: u64, out: &mut Outbox) {
         let write = &self.writes[&number];
         let object = write.object.clone().expect("a create has an object");
         let mut txn = Txn::create(write.key.path().clone(), Value::object(object.clone()), LeaseId::default());
-        if let Some(address) = address_key(&object) {
-            let absent = CompareTarget::ModRevision(Revision::ZERO);
-            txn.compares.push(Compare::one(address.as_str().into(), absent, CompareResult::Equal));
-            let value = Value::bytes(write.key.path().as_bytes());
-            txn.then.push(Op::put(address.as_str().into(), value, LeaseId::default()));
+        self.reserve(&mut txn, write.key.path(), None, Some(&object));
+        self.commit(now, number, txn, out);
+    }
+
+    /// The transaction of a dry run only compares.
+    fn commit(&mut self, now: Time, number: u64, mut txn: Txn, out: &mut Outbox) {
+        if self.writes[&number].is_dry_run() {
+            txn.then.clear();
         }
         self.send(now, number, Operation::Txn(txn.into()), Token::Txn(number), out);
+    }
+
+    /// Refuses a write whose object doesn't exist, unless it is a submission that creates the object.
+    fn absent(&mut self, now: Time, number: u64, out: &mut Outbox) {
+        let write = self.writes.get_mut(&number).expect("the write is in progress");
+        let key = write.key.clone();
+        if let (Some(pending), Verb::Submit(submission)) = (&mut write.submitted, &write.verb) {
+            match pending.creation_by(now, submission) {
+                Ok(None) => {}
+                Ok(Some(create)) => {
+                    pending.replaced = Some(std::mem::replace(&mut write.verb, create));
+                    (write.tries, write.expected) = (0, Revision::ZERO);
+                    return self.begin_create(now, number, &key, out);
+                }
+                Err(error) => return self.refuse(number, error, out),
+            }
+        }
+        self.refuse(number, ApiError::not_found(&key), out);
     }
 
     fn read_live(&mut self, now: Time, number: u64, out: &mut Outbox) {
@@ -334,13 +370,12 @@ impl ApiServer {
         result: Result<Response, EtcdError>,
         out: &mut Outbox,
     ) {
-        let Some(write) = self.writes.get(&number) else { return };
+        if !self.writes.contains_key(&number) {
+            return;
+        }
         match live(result) {
             Err(error) => self.refuse(number, write_error(error), out),
-            Ok(None) => {
-                let error = ApiError::not_found(&write.key);
-                self.refuse(number, error, out);
-            }
+            Ok(None) => self.absent(now, number, out),
             Ok(Some(current)) => self.mutate(now, number, current, true, out),
         }
     }
@@ -354,7 +389,7 @@ impl ApiServer {
         }
         let new = match &write.verb {
             Verb::Update { object, .. } => object.clone(),
-            patch @ Verb::Patch { .. } => match write::mutate(&mut self.specs, now, patch, current) {
+            Verb::Patch { .. } | Verb::Submit(_) => match write.outcome(&mut self.specs, now, current) {
                 Ok(Outcome::Put(new) | Outcome::Delete(new)) => new,
                 Ok(Outcome::Unchanged) | Err(_) => current.object.clone(),
             },
@@ -377,8 +412,9 @@ impl ApiServer {
                 outcome => outcome,
             },
             (Verb::Evict { pod, options }, Stage::Delete) => eviction::deleted(now, pod, options, &current),
-            (verb, _) => write::mutate(&mut self.specs, now, verb, &current),
+            _ => write.outcome(&mut self.specs, now, &current),
         };
+        let outcome = self.allocated(number, outcome, &current.object);
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         if let (true, Ok(Outcome::Put(new))) = (write.cause.is_heartbeat(), &outcome)
             && !write::renews_only(&current.object, new)
@@ -391,7 +427,7 @@ impl ApiServer {
             Err(error) => return self.refuse(number, error, out),
             Ok(Outcome::Unchanged) => {
                 let cause = current.because();
-                return self.finish(number, cause, Body::Object(current), out);
+                return self.finish(number, cause, Ok((current, Effect::Kept)), out);
             }
             Ok(Outcome::Put(new)) => (self.conditions.share(now, new), false),
             Ok(Outcome::Delete(last)) => (last, true),
@@ -402,13 +438,28 @@ impl ApiServer {
         } else {
             Op::put(key.clone(), Value::object(new.clone()), LeaseId::default())
         };
+        (write.object, write.deletes, write.expected) = (Some(new.clone()), deletes, current.revision);
         let mut txn = Txn::if_unchanged(key, current.revision, op);
-        if let (true, Some(address)) = (deletes, address_key(&new)) {
-            txn.then.push(Op::delete(KeyRange::One(address.as_str().into())));
+        self.reserve(&mut txn, current.key.path(), Some(&current.object), Some(&*new).filter(|_| !deletes));
+        self.commit(now, number, txn, out);
+    }
+
+    /// Gives a changed Service of a served cluster the values that its new spec needs.
+    fn allocated(
+        &mut self,
+        number: u64,
+        outcome: Result<Outcome, ApiError>,
+        old: &Object,
+    ) -> Result<Outcome, ApiError> {
+        let Some(old) = old.as_service().filter(|_| self.config.kinds.is_open()) else { return outcome };
+        let mut outcome = outcome?;
+        if let Outcome::Put(new) = &mut outcome
+            && let Object::Service(service) = Arc::make_mut(new)
+            && service.spec != old.spec
+        {
+            self.allocate(service, Some(old), &self.writes[&number].taken.clone())?;
         }
-        write.object = Some(new);
-        write.deletes = deletes;
-        self.send(now, number, Operation::Txn(txn.into()), Token::Txn(number), out);
+        Ok(outcome)
     }
 
     /// Starts an eviction. If a budget has to allow it, the first write updates the budget.
@@ -472,31 +523,45 @@ impl ApiServer {
         };
         if succeeded {
             let object = write.object.take().expect("a successful transaction has written an object");
-            if matches!(write.verb, Verb::Evict { .. }) && write.stage != Stage::Delete {
-                let written = Stored { key: write.key.clone(), revision, cause: write.cause, object };
-                return self.continue_eviction(now, number, written, out);
-            }
-            let body = match write.verb {
-                Verb::Delete { .. } | Verb::Evict { .. } if write.deletes => Body::Done,
-                _ => Body::Object(Stored { key: write.key.clone(), revision, cause: write.cause, object }),
+            let revision = if write.is_dry_run() { write.expected } else { revision };
+            let written = Stored { key: write.key.clone(), revision, cause: write.cause, object };
+            let effect = match write.verb {
+                Verb::Evict { .. } if write.stage != Stage::Delete => {
+                    return self.continue_eviction(now, number, written, out);
+                }
+                Verb::Create { .. } => Effect::Created,
+                _ if write.deletes => Effect::Removed,
+                _ => Effect::Kept,
             };
-            return self.finish(number, Cause::revision(revision), body, out);
+            let cause = if write.is_dry_run() { write.cause } else { Cause::revision(revision) };
+            return self.finish(number, cause, Ok((written, effect)), out);
         }
         let current = match answers.first() {
             Some(OpAnswer::Range(range)) => range.kvs.first().and_then(watch_cache::stored),
             other => unreachable!("a failed transaction returns the current version, not {other:?}"),
         };
         write.tries += 1;
+        write.taken.extend(allocation::taken_keys(&answers));
+        // Another client was faster than this replace or apply, which now has an object to change.
+        if let Some(original) = write.submitted.as_mut().and_then(|it| it.replaced.take_if(|_| current.is_some())) {
+            write.verb = original;
+        }
         let error = match (&write.verb, &current) {
-            (Verb::Create { .. }, Some(_)) => Some(write::already_exists(&write.key)),
-            // The object's key is free, so another service must have the address.
-            (Verb::Create { .. }, None) => {
-                if write.chooses_ip {
-                    return self.create(now, number, out);
+            (Verb::Create { .. }, Some(existing)) => {
+                let mut error = write::already_exists(&write.key);
+                if write.submitted.is_some() && existing.object.meta().is_deleting() {
+                    error.message.insert_str(0, "object is being deleted: ");
                 }
-                Some(address_taken(write.object.as_deref().expect("a create has an object")))
+                Some(error)
             }
-            (_, None) => Some(ApiError::not_found(&write.key)),
+            // The object's key is free, so another service must have the address or a port.
+            (Verb::Create { .. }, None) => match write.object.as_deref().and_then(Object::as_service) {
+                Some(service) if !write.chooses_ip && write.taken.is_empty() => {
+                    Some(allocation::address_taken(service))
+                }
+                _ => return self.create(now, number, out),
+            },
+            (_, None) => return self.absent(now, number, out),
             (Verb::Patch { .. }, Some(_)) if write.tries >= PATCH_TRIES => Some(write::modified(&write.key)),
             (Verb::Evict { .. }, Some(_)) if write.tries >= eviction::BUDGET_TRIES => Some(write::modified(&write.key)),
             (_, Some(_)) if now >= write.deadline => Some(Refusal::write_timeout()),
@@ -516,14 +581,21 @@ impl ApiServer {
 
     pub(super) fn refuse(&mut self, number: u64, error: ApiError, out: &mut Outbox) {
         let cause = self.writes[&number].cause;
-        self.finish(number, cause, Body::Error(error), out);
+        self.finish(number, cause, Err(error), out);
     }
 
-    fn finish(&mut self, number: u64, cause: Cause, body: Body, out: &mut Outbox) {
+    fn finish(&mut self, number: u64, cause: Cause, result: Result<(Stored, Effect), ApiError>, out: &mut Outbox) {
         let write = self.writes.remove(&number).expect("the write is in progress");
         shrink_if_sparse(&mut self.writes);
         if let Some(client) = write.client {
             let cause = if write.cause.is_heartbeat() { write.cause } else { cause };
+            let is_deletion = matches!(write.verb, Verb::Delete { .. } | Verb::Evict { .. });
+            let body = match (write.submitted, result) {
+                (Some(pending), result) => pending.answer(&write.key, result),
+                (None, Ok((_, Effect::Removed))) if is_deletion => Body::Done,
+                (None, Ok((stored, _))) => Body::Object(stored),
+                (None, Err(error)) => Body::Error(error),
+            };
             self.reply(client, cause, body, out);
         }
     }
@@ -545,20 +617,4 @@ fn live(result: Result<Response, EtcdError>) -> Result<Option<Stored>, EtcdError
         Ok(other) => unreachable!("etcd answered a range request with {other:?}"),
         Err(error) => Err(error),
     }
-}
-
-/// The etcd key that reserves a service's cluster IP, so that no two services get the same one
-/// (upstream: IPAddress objects).
-pub(super) fn address_key(object: &Object) -> Option<String> {
-    let service = object.as_service()?;
-    let ip: Ipv4Addr = service.spec.cluster_ip.parse().ok()?;
-    Some(format!("/registry/service-ips/{ip}"))
-}
-
-fn address_taken(object: &Object) -> ApiError {
-    let ip = object.as_service().map(|service| service.spec.cluster_ip.clone()).unwrap_or_default();
-    let why = format!(
-        "spec.clusterIPs: Invalid value: [\"{ip}\"]: failed to allocate IP {ip}: provided IP is already allocated"
-    );
-    ApiError::new(Reason::Invalid, format!("Service \"{}\" is invalid: {why}", object.meta().name))
 }

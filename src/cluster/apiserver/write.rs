@@ -8,12 +8,14 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, Time};
+use clustersim_objects::meta::MANAGED_FIELDS;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Condition, Conditions, Key, Kind, Meta, Object, Pod, Stored, Uid};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Verb};
 
 use super::admission::{self, Priority, Specs};
+use super::rest::errors;
 use super::{Config, patch};
 
 /// The effect of a write on the stored object.
@@ -26,8 +28,8 @@ pub enum Outcome {
     Unchanged,
 }
 
-const FOREGROUND: &str = "foregroundDeletion";
-const ORPHAN: &str = "orphan";
+pub(super) const FOREGROUND: &str = "foregroundDeletion";
+pub(super) const ORPHAN: &str = "orphan";
 
 /// The key of the object that a request writes; `None` for reads. For a create with `generateName`,
 /// the name in the key is still empty.
@@ -36,12 +38,10 @@ pub fn key_of(verb: &Verb) -> Option<Key> {
         Verb::Create { object } | Verb::Update { object, .. } => Some(object.key()),
         Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
         Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),
-        Verb::Get { .. }
-        | Verb::List { .. }
-        | Verb::ListAt { .. }
-        | Verb::Submit(_)
-        | Verb::Watch { .. }
-        | Verb::CancelWatch { .. } => None,
+        Verb::Submit(submission) => Some(submission.key.clone()),
+        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
+            None
+        }
     }
 }
 
@@ -95,11 +95,11 @@ pub fn mutate(specs: &mut Specs, now: Time, verb: &Verb, current: &Stored) -> Re
         Verb::Delete { key, options } => delete(now, key, options, current),
         Verb::Bind { pod, uid, node } => bind(now, pod, uid, node, &current.object),
         Verb::Evict { .. } => unreachable!("the transaction handles evictions itself"),
+        Verb::Submit(_) => unreachable!("`rest` makes an update of a submission"),
         Verb::Create { .. }
         | Verb::Get { .. }
         | Verb::List { .. }
         | Verb::ListAt { .. }
-        | Verb::Submit(_)
         | Verb::Watch { .. }
         | Verb::CancelWatch { .. } => {
             unreachable!("{verb:?} does not change a stored object")
@@ -148,6 +148,22 @@ fn update_status(current: &Stored, object: &Object) -> Result<Outcome, ApiError>
     same_uid(key, old.meta(), &object.meta().uid)?;
     let mut new = old.clone();
     if new.update_status(object) { Ok(put_if_changed(old, new)) } else { Err(no_status(key)) }
+}
+
+/// A REST client's write of `/status`. `new` differs from the stored object in status and metadata.
+pub(super) fn replace_status(current: &Stored, mut new: Object) -> Result<Outcome, ApiError> {
+    let old = &*current.object;
+    keep_meta(new.meta_mut(), old.meta());
+    let mut merged = old.clone();
+    if merged.update_status(&new) {
+        *merged.meta_mut() = new.meta().clone();
+        new = merged;
+    }
+    if new == *old {
+        return Ok(Outcome::Unchanged);
+    }
+    valid(current.key.kind(), current.key.name(), &validation::validate_update(old, &new))?;
+    Ok(removed_or_put(old, Arc::new(new)))
 }
 
 /// An update of `/scale`. Only the number of pods counts.
@@ -202,7 +218,7 @@ fn apply_patch(
     if json["metadata"].get("resourceVersion").is_some_and(|wanted| *wanted != revision) {
         return Err(modified(key));
     }
-    let object = Object::from_json_as(key.kind(), json).map_err(|why| {
+    let mut object = Object::from_json_as(key.kind(), json).map_err(|why| {
         let name = key.kind().name();
         let version = key.kind().api_version().rsplit('/').next().unwrap_or_default();
         ApiError::new(
@@ -210,6 +226,9 @@ fn apply_patch(
             format!("{name} in version \"{version}\" cannot be handled as a {name}: {why}"),
         )
     })?;
+    if let Some(managers) = old.meta().rest.get(MANAGED_FIELDS) {
+        object.meta_mut().rest.insert(MANAGED_FIELDS, managers.clone());
+    }
     if object.key() != *key {
         let why = format!(
             "the name of the object ({}) does not match the name on the URL ({})",
@@ -315,26 +334,21 @@ pub fn delete(now: Time, key: &Key, options: &DeleteOptions, current: &Stored) -
 }
 
 fn preconditions(key: &Key, options: &DeleteOptions, current: &Stored) -> Result<(), ApiError> {
-    let subject =
-        || format!("Operation cannot be fulfilled on {} \"{}\": the", key.kind().qualified_name(), key.name());
+    let failed = |field: &str, wanted: &str, stored: &str, happened: &str| {
+        let (kind, name) = (key.kind(), key.name());
+        let message = format!(
+            "Operation cannot be fulfilled on {} \"{name}\": the {field} in the precondition ({wanted}) does not match \
+             the {field} in record ({stored}). The object might have been {happened}",
+            kind.qualified_name()
+        );
+        Err(errors::about(ApiError::new(Reason::Conflict, message), kind.group(), kind.name(), name))
+    };
     let uid = &current.object.meta().uid;
     if let Some(wanted) = options.uid.as_ref().filter(|wanted| *wanted != uid) {
-        let subject = subject();
-        let why = format!("{subject} UID in the precondition ({wanted}) does not match the UID in record ({uid}).");
-        return Err(ApiError::new(
-            Reason::Conflict,
-            format!("{why} The object might have been deleted and then recreated"),
-        ));
+        return failed("UID", wanted, uid, "deleted and then recreated");
     }
     if let Some(wanted) = options.revision.filter(|wanted| *wanted != current.revision) {
-        let subject = subject();
-        let why = format!(
-            "{subject} ResourceVersion in the precondition ({wanted}) does not match the ResourceVersion in record"
-        );
-        return Err(ApiError::new(
-            Reason::Conflict,
-            format!("{why} ({}). The object might have been modified", current.revision),
-        ));
+        return failed("ResourceVersion", &wanted.to_string(), &current.revision.to_string(), "modified");
     }
     Ok(())
 }
@@ -347,7 +361,8 @@ fn bind(now: Time, key: &Key, uid: &Uid, node: &Name, old: &Arc<Object>) -> Resu
     same_uid(key, &pod.meta, uid)?;
     let name = key.name();
     let conflict = |why: String| {
-        Err(ApiError::new(Reason::Conflict, format!("Operation cannot be fulfilled on pods/binding \"{name}\": {why}")))
+        let message = format!("Operation cannot be fulfilled on pods/binding \"{name}\": {why}");
+        Err(errors::about(ApiError::new(Reason::Conflict, message), "", "pods/binding", name))
     };
     if pod.meta.is_deleting() {
         return conflict(format!("pod {name} is being deleted, cannot be assigned to a host"));
@@ -391,7 +406,7 @@ fn keep_meta(new: &mut Meta, old: &Meta) {
 }
 
 /// Checks the precondition that the object has this uid. An empty uid is no precondition.
-fn same_uid(key: &Key, meta: &Meta, wanted: &Uid) -> Result<(), ApiError> {
+pub(super) fn same_uid(key: &Key, meta: &Meta, wanted: &Uid) -> Result<(), ApiError> {
     if wanted.is_empty() || *wanted == meta.uid {
         return Ok(());
     }
@@ -408,7 +423,10 @@ fn same_uid(key: &Key, meta: &Meta, wanted: &Uid) -> Result<(), ApiError> {
 
 /// The error for a write whose object has changed in the meantime.
 pub fn modified(key: &Key) -> ApiError {
-    let why = "the object has been modified; please apply your changes to the latest version and try again";
+    conflict(key, "the object has been modified; please apply your changes to the latest version and try again")
+}
+
+pub(super) fn conflict(key: &Key, why: &str) -> ApiError {
     let subject = format!("{} \"{}\"", key.kind().qualified_resource(), key.name());
     ApiError::new(Reason::Conflict, format!("Operation cannot be fulfilled on {subject}: {why}"))
 }
@@ -422,18 +440,18 @@ pub fn already_exists(key: &Key) -> ApiError {
 
 /// Returns the error 422 if there are violations.
 pub fn valid(kind: Kind, name: &str, violations: &[Violation]) -> Result<(), ApiError> {
-    if violations.is_empty() {
-        Ok(())
-    } else {
-        Err(ApiError::new(Reason::Invalid, validation::message(kind, name, violations)))
-    }
+    if violations.is_empty() { Ok(()) } else { Err(invalid(kind, name, violations)) }
+}
+
+pub(super) fn invalid(kind: Kind, name: &str, violations: &[Violation]) -> ApiError {
+    errors::invalid(kind.group(), kind.name(), name, errors::causes(violations))
 }
 
 fn no_status(key: &Key) -> ApiError {
     no_part(key, "status")
 }
 
-fn no_part(key: &Key, part: &str) -> ApiError {
+pub(super) fn no_part(key: &Key, part: &str) -> ApiError {
     ApiError::new(
         Reason::NotFound,
         format!("the server could not find the requested resource: {} have no {part}", key.kind().resource()),

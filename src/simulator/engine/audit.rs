@@ -57,17 +57,15 @@ impl Audit {
     }
 }
 
-/// The object that a request changes. `None` for reads.
+/// The object that a request changes. `None` for reads and dry runs.
 fn written(verb: &Verb) -> Option<Key> {
     match verb {
-        Verb::Get { .. }
-        | Verb::List { .. }
-        | Verb::ListAt { .. }
-        | Verb::Submit(_)
-        | Verb::Watch { .. }
-        | Verb::CancelWatch { .. } => None,
+        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
+            None
+        }
         Verb::Create { object } | Verb::Update { object, .. } => Some(object.key()),
         Verb::Patch { key, .. } | Verb::Delete { key, .. } => Some(key.clone()),
         Verb::Bind { pod, .. } | Verb::Evict { pod, .. } => Some(pod.clone()),
+        Verb::Submit(submission) => Some(submission.key.clone()).filter(|_| !submission.is_dry_run),
     }
 }

@@ -38,6 +38,7 @@ fn object(schema: &Value, is_resource: bool) -> Schema {
         schema: convert(field),
         default: field.get("default").cloned(),
         is_required: elements(&schema["required"]).iter().any(|required| required == name),
+        go: crate::GoField::default(),
         patch: PatchStrategy::default(),
     };
     let mut fields: Vec<Field> = own.map(field).collect();

@@ -10,7 +10,7 @@ use crate::pod::PodTemplate;
 use crate::print::look::Look;
 use crate::print::{Printer, World, age, generic, name};
 use crate::resource::{Names, Resource};
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -60,7 +60,7 @@ impl Resource for ControllerRevision {
 
     fn validate_update(&self, old: &ControllerRevision, found: &mut Vec<Violation>) {
         if self.data != old.data {
-            found.push(Violation::new("data", "Invalid value: field is immutable"));
+            found.push(Violation::new(Flaw::Invalid, "data", "field is immutable"));
         }
     }
 

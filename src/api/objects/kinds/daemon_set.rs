@@ -17,7 +17,7 @@ use crate::resource::{Names, Resource, Served, Transition, Workload, WorkloadPar
 use crate::rollout::Rollout;
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{NOT_A_PERCENTAGE, Violation};
+use crate::validation::{Flaw, NOT_A_PERCENTAGE, Violation};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -162,8 +162,8 @@ impl Resource for DaemonSet {
         let value = |amount: &Option<IntOrPercent>| serde_json::to_value(amount).unwrap_or_default();
         match nonzero {
             0 if found.is_empty() => {
-                let why = "Required value: cannot be 0 when maxSurge is 0";
-                found.push(Violation::new(format!("{at}.maxUnavailable"), why));
+                let why = "cannot be 0 when maxSurge is 0";
+                found.push(Violation::new(Flaw::Required, format!("{at}.maxUnavailable"), why));
             }
             2 => {
                 let why = "may not be set when maxUnavailable is non-zero";

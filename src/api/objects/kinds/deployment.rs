@@ -17,7 +17,7 @@ use crate::resource::{Names, Resource, ScaleParts, Served, Transition, Workload,
 use crate::rollout::{Rollout, RolloutState};
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{NOT_A_PERCENTAGE, Violation};
+use crate::validation::{Flaw, NOT_A_PERCENTAGE, Violation};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -204,7 +204,7 @@ impl DeploymentStrategy {
         let at = "spec.strategy.rollingUpdate";
         let Some(rolling) = &self.rolling_update else { return };
         if self.kind == StrategyKind::Recreate {
-            found.push(Violation::new(at, "Forbidden: may not be specified when strategy `type` is 'Recreate'"));
+            found.push(Violation::new(Flaw::Forbidden, at, "may not be specified when strategy `type` is 'Recreate'"));
             return;
         }
         let mut zeros = 0;

@@ -12,7 +12,7 @@ use crate::print::page::{Page, line};
 use crate::print::{Printer, World, age, name, three_and_more};
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::shared::Rest;
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -94,12 +94,12 @@ impl Resource for EndpointSlice {
         }
         let count = self.endpoints.len();
         if count > 1000 {
-            found.push(Violation::new("endpoints", format!("Too many: {count}: must have at most 1000 items")));
+            found.push(Violation::new(Flaw::TooMany, "endpoints", format!("{count}: must have at most 1000 items")));
         }
         for (number, endpoint) in self.endpoints.iter().enumerate() {
             if endpoint.addresses.is_empty() {
-                let why = "Required value: must contain at least 1 address";
-                found.push(Violation::new(format!("endpoints[{number}].addresses"), why));
+                let why = "must contain at least 1 address";
+                found.push(Violation::new(Flaw::Required, format!("endpoints[{number}].addresses"), why));
             }
         }
     }

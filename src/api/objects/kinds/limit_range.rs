@@ -11,7 +11,7 @@ use crate::print::page::{Page, line};
 use crate::print::{Printer, World};
 use crate::resource::{Names, Resource};
 use crate::shared::Rest;
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -87,20 +87,19 @@ impl Resource for LimitRange {
         for (number, item) in self.spec.limits.iter().enumerate() {
             let at = format!("spec.limits[{number}]");
             if self.spec.limits[..number].iter().any(|other| other.kind == item.kind) {
-                found.push(Violation::new(format!("{at}.type"), format!("Duplicate value: \"{}\"", item.kind)));
+                found.push(Violation::new(Flaw::Duplicate, format!("{at}.type"), format!("\"{}\"", item.kind)));
             }
             if item.kind == *POD {
                 for (field, list) in [("default", &item.default_limit), ("defaultRequest", &item.default_request)] {
                     if !list.is_empty() {
-                        let why = "Forbidden: may not be specified when `type` is 'Pod'";
-                        found.push(Violation::new(format!("{at}.{field}"), why));
+                        let why = "may not be specified when `type` is 'Pod'";
+                        found.push(Violation::new(Flaw::Forbidden, format!("{at}.{field}"), why));
                     }
                 }
             }
             if item.kind == *CLAIM && !item.min.contains_key("storage") && !item.max.contains_key("storage") {
-                let why =
-                    "Required value: either minimum or maximum storage value is required, but neither was provided";
-                found.push(Violation::new(at.clone(), why));
+                let why = "either minimum or maximum storage value is required, but neither was provided";
+                found.push(Violation::new(Flaw::Required, at.clone(), why));
             }
             // Each amount must not be greater than the one after it.
             let lists = [

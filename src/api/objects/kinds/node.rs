@@ -15,7 +15,7 @@ use crate::print::Printer;
 use crate::quantity::Quantity;
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{Violation, label_value, qualified_name};
+use crate::validation::{Flaw, Violation, label_value, qualified_name};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -157,7 +157,7 @@ impl Resource for Node {
                 found.push(Violation::invalid(format!("{at}.value"), &*taint.value, &why));
             }
             if self.spec.taints[..number].iter().any(|other| other.key == taint.key && other.effect == taint.effect) {
-                found.push(Violation::new(at, format!("Duplicate value: \"{}\"", taint.key)));
+                found.push(Violation::new(Flaw::Duplicate, at, format!("\"{}\"", taint.key)));
             }
         }
     }

@@ -21,7 +21,7 @@ use crate::resource::{Names, Resource, Served, Transition};
 use crate::scheduling::NodeSelector;
 use crate::selector::{Operator, Requirement};
 use crate::shared::Rest;
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 use crate::volume::{
     AccessMode, KINDS, ReclaimPolicy, VOLUME_PROTECTION, VolumeMode, annotations, check_access_modes, check_positive,
     protect,
@@ -176,9 +176,9 @@ impl Resource for PersistentVolume {
             check_positive(self.capacity(), "spec.capacity.storage", found);
         }
         match other_sources(self).count() + usize::from(spec.csi.is_some()) {
-            0 => found.push(Violation::new("spec", "Required value: must specify a volume type")),
+            0 => found.push(Violation::new(Flaw::Required, "spec", "must specify a volume type")),
             1 => {}
-            _ => found.push(Violation::new("spec", "Forbidden: may not specify more than 1 volume type")),
+            _ => found.push(Violation::new(Flaw::Forbidden, "spec", "may not specify more than 1 volume type")),
         }
         if let Some(csi) = &spec.csi {
             if csi.driver.is_empty() {
@@ -191,13 +191,14 @@ impl Resource for PersistentVolume {
         let affinity = spec.node_affinity.as_ref().and_then(|affinity| affinity.required.as_ref());
         if spec.node_affinity.is_some() && affinity.is_none() {
             found.push(Violation::new(
+                Flaw::Required,
                 "spec.nodeAffinity.required",
-                "Required value: must specify required node constraints",
+                "must specify required node constraints",
             ));
         }
         if affinity.is_some_and(|required| required.node_selector_terms.is_empty()) {
-            let why = "Required value: must have at least one node selector term";
-            found.push(Violation::new("spec.nodeAffinity.required.nodeSelectorTerms", why));
+            let why = "must have at least one node selector term";
+            found.push(Violation::new(Flaw::Required, "spec.nodeAffinity.required.nodeSelectorTerms", why));
         }
         for (number, term) in affinity.into_iter().flat_map(|required| &required.node_selector_terms).enumerate() {
             for (index, requirement) in term.match_expressions.iter().enumerate() {
@@ -206,7 +207,7 @@ impl Resource for PersistentVolume {
             }
         }
         if spec.rest.get("local").is_some() && spec.node_affinity.is_none() {
-            found.push(Violation::new("spec.nodeAffinity", "Required value: Local volume requires node affinity"));
+            found.push(Violation::new(Flaw::Required, "spec.nodeAffinity", "Local volume requires node affinity"));
         }
     }
 
@@ -215,16 +216,17 @@ impl Resource for PersistentVolume {
             other_sources(volume).filter_map(|source| volume.spec.rest.get(source).cloned()).collect()
         };
         if old.spec.csi != self.spec.csi || sources(old) != sources(self) {
-            let why = "Forbidden: spec.persistentvolumesource is immutable after creation";
-            found.push(Violation::new("spec.persistentvolumesource", why));
+            let why = "spec.persistentvolumesource is immutable after creation";
+            found.push(Violation::new(Flaw::Forbidden, "spec.persistentvolumesource", why));
         }
         if old.spec.volume_mode != self.spec.volume_mode {
-            found.push(Violation::new("spec.volumeMode", "Invalid value: field is immutable"));
+            found.push(Violation::new(Flaw::Invalid, "spec.volumeMode", "field is immutable"));
         }
         if old.spec.node_affinity.is_some() && old.spec.node_affinity != self.spec.node_affinity {
             found.push(Violation::new(
+                Flaw::Invalid,
                 "spec.nodeAffinity",
-                "Invalid value: field is immutable, except for updating from beta label to GA",
+                "field is immutable, except for updating from beta label to GA",
             ));
         }
     }
@@ -338,17 +340,17 @@ fn other_sources(volume: &PersistentVolume) -> impl Iterator<Item = &'static str
 
 /// Checks the number of values, which depends on the operator (ValidateNodeSelectorRequirement).
 fn values(requirement: &Requirement, at: &str, found: &mut Vec<Violation>) {
-    let why = match (requirement.operator, requirement.values.len()) {
-        (Operator::In | Operator::NotIn, 0) => "Required value: must be specified when `operator` is 'In' or 'NotIn'",
+    let (flaw, why) = match (requirement.operator, requirement.values.len()) {
+        (Operator::In | Operator::NotIn, 0) => (Flaw::Required, "must be specified when `operator` is 'In' or 'NotIn'"),
         (Operator::Exists | Operator::DoesNotExist, 1..) => {
-            "Forbidden: may not be specified when `operator` is 'Exists' or 'DoesNotExist'"
+            (Flaw::Forbidden, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")
         }
         (Operator::Gt | Operator::Lt, count) if count != 1 => {
-            "Required value: must be specified single value when `operator` is 'Lt' or 'Gt'"
+            (Flaw::Required, "must be specified single value when `operator` is 'Lt' or 'Gt'")
         }
         _ => return,
     };
-    found.push(Violation::new(at, why));
+    found.push(Violation::new(flaw, at, why));
 }
 
 fn cells(volume: &Value, world: &World) -> Vec<String> {

@@ -15,7 +15,7 @@ use crate::quantity::Quantity;
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::selector::LabelSelector;
 use crate::shared::Rest;
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 use crate::volume::{
     AccessMode, CLAIM_PROTECTION, KINDS, VolumeMode, annotations, check_access_modes, check_positive, protect,
 };
@@ -71,7 +71,8 @@ pub enum ClaimPhase {
     Lost,
 }
 
-const IMMUTABLE: &str = "Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";
+const IMMUTABLE: &str =
+    "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";
 
 impl Resource for PersistentVolumeClaim {
     const NAMES: Names = Names {
@@ -132,18 +133,19 @@ impl Resource for PersistentVolumeClaim {
             }
         }
         if after.resources.requests != before.resources.requests && !old.is_fully_bound() {
-            found.push(Violation::new("spec", IMMUTABLE));
+            found.push(Violation::new(Flaw::Forbidden, "spec", IMMUTABLE));
             return;
         }
         if self.request() < old.request() {
             found.push(Violation::new(
+                Flaw::Forbidden,
                 "spec.resources.requests.storage",
-                "Forbidden: field can not be less than status.capacity",
+                "field can not be less than status.capacity",
             ));
         }
         after.resources.clone_from(&before.resources);
         if after != *before {
-            found.push(Violation::new("spec", IMMUTABLE));
+            found.push(Violation::new(Flaw::Forbidden, "spec", IMMUTABLE));
         }
     }
 
@@ -203,7 +205,7 @@ impl PersistentVolumeClaim {
 /// Checks the spec of a claim, or of a claim template in a pod. `at` is the path of the spec.
 pub(crate) fn validate_spec(spec: &PersistentVolumeClaimSpec, at: &str, found: &mut Vec<Violation>) {
     if spec.access_modes.is_empty() {
-        found.push(Violation::new(format!("{at}.accessModes"), "Required value: at least 1 access mode is required"));
+        found.push(Violation::new(Flaw::Required, format!("{at}.accessModes"), "at least 1 access mode is required"));
     }
     check_access_modes(&spec.access_modes, at, found);
     let at = format!("{at}.resources.requests.storage");

@@ -10,7 +10,7 @@ use crate::print::{Printer, World, age, name};
 use crate::resource::{Names, Resource, Served};
 use crate::scheduling::PreemptionPolicy;
 use crate::shared::Rest;
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -69,18 +69,18 @@ impl Resource for PriorityClass {
             return;
         }
         if self.meta.name.starts_with("system-") {
-            let why = "Forbidden: priority class names with 'system-' prefix are reserved for system use only";
-            found.push(Violation::new("metadata.name", why));
+            let why = "priority class names with 'system-' prefix are reserved for system use only";
+            found.push(Violation::new(Flaw::Forbidden, "metadata.name", why));
         }
         if self.value > 1_000_000_000 {
-            let why = "Forbidden: maximum allowed value of a user defined priority is 1000000000";
-            found.push(Violation::new("value", why));
+            let why = "maximum allowed value of a user defined priority is 1000000000";
+            found.push(Violation::new(Flaw::Forbidden, "value", why));
         }
     }
 
     fn validate_update(&self, old: &PriorityClass, found: &mut Vec<Violation>) {
         if old.value != self.value {
-            found.push(Violation::new("value", "Forbidden: may not be changed in an update."));
+            found.push(Violation::new(Flaw::Forbidden, "value", "may not be changed in an update."));
         }
     }
 }

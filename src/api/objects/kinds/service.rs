@@ -12,7 +12,7 @@ use crate::object::fill;
 use crate::print::Printer;
 use crate::resource::{Names, Resource, Served};
 use crate::shared::Rest;
-use crate::validation::{self, NameRule, PORT_RANGE, Violation, dns_label, labels};
+use crate::validation::{self, Flaw, NameRule, PORT_RANGE, Violation, dns_label, labels};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -159,7 +159,7 @@ impl Service {
             found.push(Violation::invalid(format!("{at}.name"), &*port.name, &why));
         }
         if self.spec.ports[..number].iter().any(|other| other.name == port.name && !port.name.is_empty()) {
-            found.push(Violation::new(format!("{at}.name"), format!("Duplicate value: \"{}\"", port.name)));
+            found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", port.name)));
         }
         if port.port == 0 {
             found.push(Violation::invalid(format!("{at}.port"), 0, PORT_RANGE));

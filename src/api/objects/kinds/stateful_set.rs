@@ -17,7 +17,7 @@ use crate::resource::{Names, Resource, ScaleParts, Served, Transition, Workload,
 use crate::rollout::Rollout;
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{NOT_A_PERCENTAGE, Violation};
+use crate::validation::{Flaw, NOT_A_PERCENTAGE, Violation};
 use crate::volume::class_of;
 use crate::without_effect::WithoutEffect;
 
@@ -234,7 +234,7 @@ impl Resource for StatefulSet {
             && new.pod_management_policy == old.pod_management_policy
             && new.rest == old.rest;
         if !unchanged {
-            found.push(Violation::new("spec", FORBIDDEN));
+            found.push(Violation::new(Flaw::Forbidden, "spec", FORBIDDEN));
         }
     }
 
@@ -258,7 +258,7 @@ impl Resource for StatefulSet {
     }
 }
 
-const FORBIDDEN: &str = "Forbidden: updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', \
+const FORBIDDEN: &str = "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', \
                          'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and \
                          'minReadySeconds' are forbidden";
 

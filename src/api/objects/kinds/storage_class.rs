@@ -10,7 +10,7 @@ use crate::print::page::{Page, line, title_case};
 use crate::print::{Printer, World, age, name};
 use crate::resource::{Names, Resource, Served};
 use crate::shared::Rest;
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 use crate::volume::{KINDS, NO_PROVISIONER, ReclaimPolicy, annotations};
 use crate::without_effect::WithoutEffect;
 
@@ -95,13 +95,13 @@ impl Resource for StorageClass {
 
     fn validate_update(&self, old: &StorageClass, found: &mut Vec<Violation>) {
         if old.provisioner != self.provisioner {
-            found.push(Violation::new("provisioner", "Forbidden: updates to provisioner are forbidden."));
+            found.push(Violation::new(Flaw::Forbidden, "provisioner", "updates to provisioner are forbidden."));
         }
         if old.reclaim_policy != self.reclaim_policy {
-            found.push(Violation::new("reclaimPolicy", "Forbidden: updates to reclaimPolicy are forbidden."));
+            found.push(Violation::new(Flaw::Forbidden, "reclaimPolicy", "updates to reclaimPolicy are forbidden."));
         }
         if old.volume_binding_mode != self.volume_binding_mode {
-            found.push(Violation::new("volumeBindingMode", "Invalid value: field is immutable"));
+            found.push(Violation::new(Flaw::Invalid, "volumeBindingMode", "field is immutable"));
         }
     }
 }

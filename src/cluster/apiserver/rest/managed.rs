@@ -26,7 +26,9 @@ impl Writer<'_> {
     pub fn patch(&self, document: &mut Value, change: &Patch) -> Result<(), ApiError> {
         patched(self.schema(), document, change).map_err(|error| match error {
             patch::Error::Malformed(why) => ApiError::new(Reason::BadRequest, why),
-            patch::Error::TooLarge(why) => ApiError::new(Reason::BadRequest, format!("Request entity too large: {why}")),
+            patch::Error::TooLarge(why) => {
+                ApiError::new(Reason::BadRequest, format!("Request entity too large: {why}"))
+            }
             patch::Error::Failed(_) => ApiError {
                 details: Some(Box::default()),
                 ..ApiError::new(Reason::Invalid, "the server rejected our request due to an error in our request")
@@ -50,7 +52,8 @@ impl Writer<'_> {
         apply::apply(&self.request(&seconds(self.now)), live, config, force).map_err(|error| match error {
             apply::Error::Conflicts(conflicts) => conflict_error(&conflicts),
             apply::Error::Mismatch(errors) => {
-                let object = format!("{}/{}; {}", text(&meta["namespace"]), text(&meta["name"]), type_text(api_version, kind));
+                let object =
+                    format!("{}/{}; {}", text(&meta["namespace"]), text(&meta["name"]), type_text(api_version, kind));
                 let heading = if errors.len() > 1 { "errors:\n  " } else { "" };
                 let why = format!("failed to create typed patch object ({object}): {heading}{}", errors.join("\n  "));
                 ApiError::new(Reason::InternalError, why)
@@ -98,7 +101,9 @@ impl Writer<'_> {
             Part::Main if self.resource.subresource("status").is_some() => ("", &[&["status"]]),
             Part::Main => ("", &[]),
             Part::Status if is_custom => ("status", &[&["spec"], &["metadata"]]),
-            Part::Status if self.resource.kind_name == *"Deployment" => ("status", &[&["spec"], &["metadata", "labels"]]),
+            Part::Status if self.resource.kind_name == *"Deployment" => {
+                ("status", &[&["spec"], &["metadata", "labels"]])
+            }
             Part::Status => ("status", &[&["spec"]]),
             Part::Scale => ("scale", &[]),
             Part::Finalize => ("finalize", &[&["status"]]),

@@ -53,23 +53,21 @@ struct Call {
 
 /// What the rules of webhooks see of a write to an object of this kind.
 pub(crate) fn access(verb: &Verb, kind: Kind) -> Access {
+    let update = |part: Part| match part {
+        Part::Main => (Operation::Update, Subresource::None),
+        Part::Status => (Operation::Update, Subresource::Status),
+        Part::Scale => (Operation::Update, Subresource::Scale),
+        Part::Finalize => (Operation::Update, Subresource::Finalize),
+    };
     let (operation, subresource) = match verb {
         Verb::Create { .. } => (Operation::Create, Subresource::None),
-        Verb::Update { part, .. } | Verb::Patch { part, .. } => match part {
-            Part::Main => (Operation::Update, Subresource::None),
-            Part::Status => (Operation::Update, Subresource::Status),
-            Part::Scale => (Operation::Update, Subresource::Scale),
-            Part::Finalize => (Operation::Update, Subresource::Finalize),
-        },
+        Verb::Update { part, .. } | Verb::Patch { part, .. } => update(*part),
+        // All other submissions have become typed verbs.
+        Verb::Submit(submission) => update(submission.part),
         Verb::Delete { .. } => (Operation::Delete, Subresource::None),
         Verb::Bind { .. } => (Operation::Create, Subresource::Binding),
         Verb::Evict { .. } => (Operation::Create, Subresource::Eviction),
-        Verb::Get { .. }
-        | Verb::List { .. }
-        | Verb::ListAt { .. }
-        | Verb::Submit(_)
-        | Verb::Watch { .. }
-        | Verb::CancelWatch { .. } => {
+        Verb::Get { .. } | Verb::List { .. } | Verb::ListAt { .. } | Verb::Watch { .. } | Verb::CancelWatch { .. } => {
             unreachable!("{verb:?} is not a write")
         }
     };

@@ -1,7 +1,7 @@
 //! The rules for autoscalers (k/k `pkg/apis/autoscaling/validation/validation.go`).
 
 use super::{AutoscalerSpec, Metric, MetricKind, MetricValue, ScalingRules};
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 
 /// The longest stabilization window, in seconds.
 const WINDOW_MAX: u64 = 3600;
@@ -39,8 +39,8 @@ pub fn spec(spec: &AutoscalerSpec, found: &mut Vec<Violation>) {
 fn metric(metric: &Metric, at: &str, found: &mut Vec<Violation>) {
     let (field, name, value) = match metric.kind {
         MetricKind::Unknown => {
-            let why = "Required value: must specify a metric source type";
-            return found.push(Violation::new(format!("{at}.type"), why));
+            let why = "must specify a metric source type";
+            return found.push(Violation::new(Flaw::Required, format!("{at}.type"), why));
         }
         MetricKind::Resource | MetricKind::ContainerResource => {
             let (field, source) = match metric.kind {
@@ -63,8 +63,8 @@ fn metric(metric: &Metric, at: &str, found: &mut Vec<Violation>) {
         }
     };
     let (Some((name_field, name)), Some(target)) = (name, value) else {
-        let why = "Required value: must populate information for the given metric source";
-        return found.push(Violation::new(format!("{at}.{field}"), why));
+        let why = "must populate information for the given metric source";
+        return found.push(Violation::new(Flaw::Required, format!("{at}.{field}"), why));
     };
     if name.is_empty() {
         found.push(Violation::required(format!("{at}.{field}.{name_field}")));
@@ -90,7 +90,7 @@ fn amounts(kind: MetricKind, target: &MetricValue, at: &str, found: &mut Vec<Vio
             MetricKind::Object | MetricKind::External => "either value or averageValue",
             MetricKind::Pods | MetricKind::Unknown => "averageValue",
         };
-        found.push(Violation::new(at, format!("Required value: must set {expected}")));
+        found.push(Violation::new(Flaw::Required, at, format!("must set {expected}")));
     }
     if target.average_utilization == Some(0) {
         found.push(Violation::invalid(format!("{at}.averageUtilization"), 0, "must be greater than 0"));
@@ -113,7 +113,7 @@ fn rules(rules: &ScalingRules, at: &str, found: &mut Vec<Violation>) {
     }
     let Some(policies) = &rules.policies else { return };
     if policies.is_empty() {
-        found.push(Violation::new(format!("{at}.policies"), "Required value: must specify at least one Policy"));
+        found.push(Violation::new(Flaw::Required, format!("{at}.policies"), "must specify at least one Policy"));
     }
     for (index, policy) in policies.iter().enumerate() {
         let at = format!("{at}.policies[{index}]");

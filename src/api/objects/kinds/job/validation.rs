@@ -6,7 +6,7 @@ use super::{
     CompletionMode, ExitCodeOperator, FailureAction, Job, JobSpec, PodFailurePolicyRule, PodReplacementPolicy,
 };
 use crate::pod::{PodTemplate, RestartPolicy};
-use crate::validation::{Violation, dns_label};
+use crate::validation::{Flaw, Violation, dns_label};
 
 /// Maximum parallelism of an Indexed Job (`maxParallelismForIndexedJob`).
 const INDEXED_PARALLELISM_MAX: u64 = 100_000;
@@ -24,8 +24,8 @@ impl JobSpec {
             ));
         }
         if self.max_failed_indexes.is_some() && self.backoff_limit_per_index.is_none() {
-            let message = "Required value: when maxFailedIndexes is specified";
-            found.push(Violation::new(format!("{at}.backoffLimitPerIndex"), message));
+            let message = "when maxFailedIndexes is specified";
+            found.push(Violation::new(Flaw::Required, format!("{at}.backoffLimitPerIndex"), message));
         }
         match self.completion_mode.unwrap_or_default() {
             CompletionMode::Indexed => self.validate_indexed(at, found),
@@ -54,7 +54,7 @@ impl JobSpec {
         let path = format!("{at}.template.spec.restartPolicy");
         match self.template.spec.restart_policy() {
             RestartPolicy::Always => {
-                found.push(Violation::new(path, "Required value: valid values: \"OnFailure\", \"Never\""));
+                found.push(Violation::new(Flaw::Required, path, "valid values: \"OnFailure\", \"Never\""));
             }
             RestartPolicy::OnFailure if self.pod_failure_policy.is_some() => {
                 let why = "only \"Never\" is supported when podFailurePolicy is specified";
@@ -66,8 +66,8 @@ impl JobSpec {
 
     fn validate_indexed(&self, at: &str, found: &mut Vec<Violation>) {
         let Some(completions) = self.completions else {
-            let message = "Required value: when completion mode is Indexed";
-            return found.push(Violation::new(format!("{at}.completions"), message));
+            let message = "when completion mode is Indexed";
+            return found.push(Violation::new(Flaw::Required, format!("{at}.completions"), message));
         };
         if let Some(parallelism) = self.parallelism.filter(|parallelism| *parallelism > INDEXED_PARALLELISM_MAX) {
             let why =
@@ -81,13 +81,13 @@ impl JobSpec {
         let Some(policy) = &self.success_policy else { return };
         let at = format!("{at}.successPolicy.rules");
         if policy.rules.is_empty() {
-            let message = "Required value: at least one rules must be specified when the successPolicy is specified";
-            found.push(Violation::new(&at, message));
+            let message = "at least one rules must be specified when the successPolicy is specified";
+            found.push(Violation::new(Flaw::Required, &at, message));
         }
         for (number, rule) in policy.rules.iter().enumerate() {
             if rule.succeeded_count.is_none() && rule.succeeded_indexes.is_none() {
-                let message = "Required value: at least one of succeededCount or succeededIndexes must be specified";
-                found.push(Violation::new(format!("{at}[{number}]"), message));
+                let message = "at least one of succeededCount or succeededIndexes must be specified";
+                found.push(Violation::new(Flaw::Required, format!("{at}[{number}]"), message));
             }
             if let Some(count) = rule.succeeded_count.filter(|count| *count > completions) {
                 let why = format!("must be less than or equal to {completions} (the number of specified completions)");
@@ -106,7 +106,7 @@ impl JobSpec {
             (false, false) => Some("specifying one of OnExitCodes and OnPodConditions is required"),
             _ => None,
         };
-        found.extend(why.map(|why| Violation::new(at, format!("Invalid value: {why}"))));
+        found.extend(why.map(|why| Violation::new(Flaw::Invalid, at, format!("{why}"))));
         let Some(codes) = &rule.on_exit_codes else { return };
         let spec = &self.template.spec;
         let mut containers = spec.containers.iter().chain(&spec.init_containers);

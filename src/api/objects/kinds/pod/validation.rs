@@ -6,7 +6,7 @@ use super::{Kind, Pod, PodSpec, RestartPolicy};
 use crate::node::TaintEffect;
 use crate::persistent_volume_claim::validate_spec as validate_claim;
 use crate::scheduling::{Affinity, PodAffinityTerm, Toleration, TolerationOperator};
-use crate::validation::{Violation, dns_label, labels, qualified_name};
+use crate::validation::{Flaw, Violation, dns_label, labels, qualified_name};
 
 impl PodSpec {
     /// All violations of a spec that already has its defaults. `at` is the path of the spec in the
@@ -24,8 +24,8 @@ impl PodSpec {
         if kind.always_restarts() && self.active_deadline_seconds.is_some() {
             // Deployments are checked like ReplicaSets.
             let kind = if kind == Kind::Deployment { Kind::ReplicaSet } else { kind };
-            let why = format!("Forbidden: activeDeadlineSeconds in {kind} is not Supported");
-            found.push(Violation::new(format!("{at}.activeDeadlineSeconds"), why));
+            let why = format!("activeDeadlineSeconds in {kind} is not Supported");
+            found.push(Violation::new(Flaw::Forbidden, format!("{at}.activeDeadlineSeconds"), why));
         }
         if self.active_deadline_seconds == Some(0) {
             found.push(Violation::invalid(
@@ -51,7 +51,7 @@ impl PodSpec {
                 ));
             }
             if constraint.topology_key.is_empty() {
-                found.push(Violation::new(format!("{at}.topologyKey"), "Required value: can not be empty"));
+                found.push(Violation::new(Flaw::Required, format!("{at}.topologyKey"), "can not be empty"));
             }
         }
         if let Some(affinity) = &self.affinity {
@@ -73,7 +73,7 @@ fn check_affinity(affinity: &Affinity, at: &str, found: &mut Vec<Violation>) {
     };
     let check_term = |term: &PodAffinityTerm, at: &str, found: &mut Vec<Violation>| {
         if term.topology_key.is_empty() {
-            found.push(Violation::new(format!("{at}.topologyKey"), "Required value: can not be empty"));
+            found.push(Violation::new(Flaw::Required, format!("{at}.topologyKey"), "can not be empty"));
         }
     };
     if let Some(nodes) = &affinity.node_affinity {
@@ -81,8 +81,8 @@ fn check_affinity(affinity: &Affinity, at: &str, found: &mut Vec<Violation>) {
             check_weight(term.weight, &format!("{at}.nodeAffinity.{PREFERRED}[{number}]"), found);
         }
         if nodes.required.as_ref().is_some_and(|selector| selector.node_selector_terms.is_empty()) {
-            let why = "Required value: must have at least one node selector term";
-            found.push(Violation::new(format!("{at}.nodeAffinity.{REQUIRED}.nodeSelectorTerms"), why));
+            let why = "must have at least one node selector term";
+            found.push(Violation::new(Flaw::Required, format!("{at}.nodeAffinity.{REQUIRED}.nodeSelectorTerms"), why));
         }
     }
     for (name, pods) in [("podAffinity", &affinity.pod_affinity), ("podAntiAffinity", &affinity.pod_anti_affinity)] {
@@ -130,15 +130,15 @@ fn check_volumes(spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
         } else if let Some(why) = dns_label(&volume.name) {
             found.push(Violation::invalid(format!("{at}.name"), &*volume.name, &why));
         } else if spec.volumes[..number].iter().any(|other| other.name == volume.name) {
-            found.push(Violation::new(format!("{at}.name"), format!("Duplicate value: \"{}\"", volume.name)));
+            found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", volume.name)));
         }
         let kinds = usize::from(volume.persistent_volume_claim.is_some())
             + usize::from(volume.ephemeral.is_some())
             + volume.rest.keys().count();
         match kinds {
-            0 => found.push(Violation::new(at.clone(), "Required value: must specify a volume type")),
+            0 => found.push(Violation::new(Flaw::Required, at.clone(), "must specify a volume type")),
             1 => {}
-            _ => found.push(Violation::new(at.clone(), "Forbidden: may not specify more than 1 volume type")),
+            _ => found.push(Violation::new(Flaw::Forbidden, at.clone(), "may not specify more than 1 volume type")),
         }
         if volume.persistent_volume_claim.as_ref().is_some_and(|claim| claim.claim_name.is_empty()) {
             found.push(Violation::required(format!("{at}.persistentVolumeClaim.claimName")));
@@ -161,29 +161,57 @@ pub(super) fn update(old: &Pod, new: &Pod, found: &mut Vec<Violation>) {
         [(&mut allowed.containers, &new.spec.containers), (&mut allowed.init_containers, &new.spec.init_containers)]
     {
         if before.len() != after.len() {
-            found.push(Violation::new("spec.containers", "Forbidden: pod updates may not add or remove containers"));
+            found.push(Violation::new(
+                Flaw::Forbidden,
+                "spec.containers",
+                "pod updates may not add or remove containers",
+            ));
             return;
         }
         for (before, after) in before.iter_mut().zip(after) {
             before.image.clone_from(&after.image);
         }
     }
+    let path = "spec.activeDeadlineSeconds";
     match (old.spec.active_deadline_seconds, new.spec.active_deadline_seconds) {
-        (None, after) => allowed.active_deadline_seconds = after,
-        (Some(before), Some(after)) if after <= before => allowed.active_deadline_seconds = Some(after),
+        (Some(before), Some(after)) if after > before => {
+            return found.push(Violation::invalid(path, after, "must be less than or equal to previous value"));
+        }
+        (Some(_), None) => {
+            let why = "must not update from a positive integer to nil value";
+            found.push(Violation::invalid(path, serde_json::Value::Null, why));
+        }
         _ => {}
     }
-    if old.spec.tolerations.iter().all(|toleration| new.spec.tolerations.contains(toleration)) {
-        allowed.tolerations.clone_from(&new.spec.tolerations);
+    allowed.active_deadline_seconds = new.spec.active_deadline_seconds;
+    let timeless = |toleration: &Toleration| Toleration { toleration_seconds: None, ..toleration.clone() };
+    if !old.spec.tolerations.iter().all(|old| new.spec.tolerations.iter().any(|new| timeless(new) == timeless(old))) {
+        let why = "existing toleration can not be modified except its tolerationSeconds";
+        found.push(Violation::new(Flaw::Forbidden, "spec.tolerations", why));
     }
-    if new.spec.scheduling_gates.iter().all(|gate| old.spec.scheduling_gates.contains(gate)) {
-        allowed.scheduling_gates.clone_from(&new.spec.scheduling_gates);
+    allowed.tolerations.clone_from(&new.spec.tolerations);
+    for (number, gate) in new.spec.scheduling_gates.iter().enumerate() {
+        if !old.spec.scheduling_gates.contains(gate) {
+            let why = format!("only deletion is allowed, but found new scheduling gate '{}'", gate.name);
+            found.push(Violation::new(Flaw::Forbidden, format!("spec.schedulingGates[{number}].name"), why));
+        }
+    }
+    allowed.scheduling_gates.clone_from(&new.spec.scheduling_gates);
+    // The nodes of a pod with gates may still be narrowed.
+    if !old.spec.scheduling_gates.is_empty() {
+        if old.spec.node_selector.iter().all(|(key, value)| new.spec.node_selector.get(key) == Some(value)) {
+            allowed.node_selector.clone_from(&new.spec.node_selector);
+        }
+        let of_nodes = |spec: &PodSpec| spec.affinity.as_ref().and_then(|affinity| affinity.node_affinity.clone());
+        if of_nodes(&old.spec).is_none() && of_nodes(&new.spec).is_some() {
+            allowed.affinity.get_or_insert_default().node_affinity = of_nodes(&new.spec);
+        }
     }
     if allowed != *new.spec || old.node != new.node {
-        found.push(Violation::new("spec", POD_UPDATE));
+        found.push(Violation::new(Flaw::Forbidden, "spec", POD_UPDATE));
     }
 }
 
-const POD_UPDATE: &str = "Forbidden: pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,\
+const POD_UPDATE: &str = "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,\
 `spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to \
 be set to 1 if it was previously negative)";

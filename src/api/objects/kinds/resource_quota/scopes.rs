@@ -5,7 +5,7 @@ use crate::meta::Labels;
 use crate::pod::Pod;
 use crate::scheduling::{PodAffinity, PodAffinityTerm};
 use crate::selector::{Operator, Requirement};
-use crate::validation::Violation;
+use crate::validation::{Flaw, Violation};
 
 const TERMINATING: &str = "Terminating";
 const NOT_TERMINATING: &str = "NotTerminating";
@@ -70,9 +70,8 @@ pub fn validate(spec: &ResourceQuotaSpec, found: &mut Vec<Violation>) {
             found.push(Violation::invalid(format!("{at}.operator"), format!("{:?}", expression.operator), why));
         }
         if needs_values && expression.values.is_empty() {
-            let why =
-                "Required value: must be at least one value when `operator` is 'In' or 'NotIn' for scope selector";
-            found.push(Violation::new(format!("{at}.values"), why));
+            let why = "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector";
+            found.push(Violation::new(Flaw::Required, format!("{at}.values"), why));
         } else if !needs_values && !expression.values.is_empty() {
             let why = "must be no value when `operator` is 'Exists' or 'DoesNotExist' for scope selector";
             found.push(Violation::invalid(format!("{at}.values"), serde_json::json!(expression.values), why));

@@ -4,10 +4,10 @@ use clustersim_base::SortedSet;
 use serde_json::Value;
 
 use super::super::{Container, Lifecycle, PodSpec, Probe, Resources};
-use crate::validation::{PORT_RANGE, Violation, dns_label, port_name, qualified_name};
+use crate::validation::{Flaw, PORT_RANGE, Violation, dns_label, port_name, qualified_name};
 
 /// Why an init container may not have a field.
-const ONLY_SIDECARS: &str = "Forbidden: may not be set for init containers without restartPolicy=Always";
+const ONLY_SIDECARS: &str = "may not be set for init containers without restartPolicy=Always";
 
 /// Checks all containers of a spec. `at` is the path of the spec. If `has_all_volumes`, containers
 /// may only mount volumes of the spec.
@@ -22,7 +22,7 @@ pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut
                 only_sidecars(container, &at, found);
             }
             if names.contains(&container.name.as_str()) {
-                found.push(Violation::new(format!("{at}.name"), format!("Duplicate value: \"{}\"", container.name)));
+                found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", container.name)));
             }
             names.push(&container.name);
             for (number, port) in container.ports.iter().enumerate() {
@@ -30,8 +30,8 @@ pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut
                 let protocol = if port.protocol.is_empty() { "TCP" } else { &port.protocol };
                 let id = format!("{protocol}/{}/{host_port}", port.host_ip);
                 if !host_ports.insert(id.clone()) {
-                    let message = format!("Duplicate value: \"{id}\"");
-                    found.push(Violation::new(format!("{at}.ports[{number}].hostPort"), message));
+                    let message = format!("\"{id}\"");
+                    found.push(Violation::new(Flaw::Duplicate, format!("{at}.ports[{number}].hostPort"), message));
                 }
             }
             check_mounts(spec, container, &at, has_all_volumes, found);
@@ -61,7 +61,7 @@ fn check_container(container: &Container, spec: &PodSpec, at: &str, found: &mut 
             if let Some(why) = port_name(&port.name) {
                 found.push(Violation::invalid(format!("{at}.name"), &*port.name, &why));
             } else if names.contains(&port.name.as_str()) {
-                found.push(Violation::new(format!("{at}.name"), format!("Duplicate value: \"{}\"", port.name)));
+                found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", port.name)));
             }
             names.push(&port.name);
         }
@@ -91,19 +91,19 @@ fn probes(container: &Container) -> [(&'static str, &Option<Probe>); 3] {
 
 fn only_sidecars(container: &Container, at: &str, found: &mut Vec<Violation>) {
     if container.lifecycle.is_some() {
-        found.push(Violation::new(format!("{at}.lifecycle"), ONLY_SIDECARS));
+        found.push(Violation::new(Flaw::Forbidden, format!("{at}.lifecycle"), ONLY_SIDECARS));
     }
     for (name, _) in probes(container).iter().filter(|(_, probe)| probe.is_some()) {
-        found.push(Violation::new(format!("{at}.{name}"), ONLY_SIDECARS));
+        found.push(Violation::new(Flaw::Forbidden, format!("{at}.{name}"), ONLY_SIDECARS));
     }
 }
 
 fn check_probe(name: &str, probe: &Probe, at: &str, found: &mut Vec<Violation>) {
     let handlers = [&probe.exec, &probe.http_get, &probe.tcp_socket, &probe.grpc].into_iter().flatten().count();
     if handlers == 0 {
-        found.push(Violation::new(at, "Required value: must specify a handler type"));
+        found.push(Violation::new(Flaw::Required, at, "must specify a handler type"));
     } else if handlers > 1 {
-        found.push(Violation::new(at, "Forbidden: may not specify more than 1 handler type"));
+        found.push(Violation::new(Flaw::Forbidden, at, "may not specify more than 1 handler type"));
     }
     for (handler, fields) in [("httpGet", &probe.http_get), ("tcpSocket", &probe.tcp_socket), ("grpc", &probe.grpc)] {
         let Some(port) = fields.as_ref().and_then(|fields| fields.get("port")) else { continue };
@@ -200,8 +200,8 @@ pub(super) fn check_resources(resources: &Resources, at: &str, found: &mut Vec<V
                 found.push(Violation::invalid(format!("{at}.requests"), request.to_string(), &why));
             }
             None if is_exact => {
-                let why = "Required value: Limit must be set for non overcommitable resources";
-                found.push(Violation::new(format!("{at}.limits"), why));
+                let why = "Limit must be set for non overcommitable resources";
+                found.push(Violation::new(Flaw::Required, format!("{at}.limits"), why));
             }
             _ => {}
         }
@@ -218,7 +218,7 @@ fn check_mounts(spec: &PodSpec, container: &Container, at: &str, has_all_volumes
             if name.is_empty() {
                 found.push(Violation::required(format!("{at}.name")));
             } else if has_all_volumes && !spec.volumes.iter().any(|volume| volume.name == *name) {
-                found.push(Violation::new(format!("{at}.name"), format!("Not found: \"{name}\"")));
+                found.push(Violation::new(Flaw::NotFound, format!("{at}.name"), format!("\"{name}\"")));
             }
             let path = mount[target].as_str().unwrap_or("");
             if path.is_empty() {

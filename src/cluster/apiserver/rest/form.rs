@@ -1,0 +1,90 @@
+//! Gives a document the form in which a real server writes it. That server reads it into Go structs,
+//! so most zero values disappear, some absent fields appear, and quantities and times are canonical.
+
+use clustersim_base::time::{civil_from_days, unix_nanos};
+use clustersim_fields::{Field, Schema};
+use clustersim_objects::Quantity;
+use serde_json::{Map, Value};
+
+/// Values of a wrong type and unknown fields stay as they are.
+pub(super) fn normalize(schema: &Schema, value: &mut Value) {
+    match (schema.resolved(), &mut *value) {
+        (Schema::Object(shape), Value::Object(fields)) => {
+            fields.retain(|name, value| match shape.field(name) {
+                Some(_) if value.is_null() => false,
+                Some(field) => {
+                    // The entries of `managedFields` are large, and only the server writes them.
+                    if name != "managedFields" {
+                        normalize(&field.schema, value);
+                    }
+                    !is_omitted(field, value)
+                }
+                None => {
+                    shape.others.iter().for_each(|schema| normalize(schema, value));
+                    true
+                }
+            });
+            for field in shape.fields.iter().filter(|field| field.go.is_kept || !field.go.is_pointer) {
+                if is_always_written(field) && !fields.contains_key(&field.name) {
+                    let mut zero = Value::Null;
+                    if !field.go.is_pointer {
+                        normalize(&field.schema, &mut zero);
+                    }
+                    fields.insert(field.name.clone(), zero);
+                }
+            }
+        }
+        (Schema::Object(shape), Value::Null) if shape.others.is_none() => {
+            *value = Value::Object(Map::new());
+            normalize(schema, value);
+        }
+        (Schema::List(list), Value::Array(items)) => items.iter_mut().for_each(|item| normalize(&list.items, item)),
+        (Schema::Quantity, Value::String(text)) => *value = quantity(text),
+        (Schema::Quantity, Value::Number(number)) => *value = quantity(&number.to_string()),
+        (Schema::Quantity, Value::Null) => *value = "0".into(),
+        (Schema::Time, Value::String(text)) if text.len() != 20 => *value = time(text, false),
+        (Schema::MicroTime, Value::String(text)) => *value = time(text, true),
+        (Schema::String | Schema::Base64, Value::Null) => *value = "".into(),
+        (Schema::Int32 | Schema::Int64 | Schema::IntOrString, Value::Null) => *value = 0.into(),
+        (Schema::Bool, Value::Null) => *value = false.into(),
+        _ => {}
+    }
+}
+
+/// Go's `omitempty`. An empty list that is not omitted comes back from etcd as null.
+fn is_omitted(field: &Field, value: &Value) -> bool {
+    let may_omit = !field.go.is_pointer && !field.go.is_kept;
+    match (field.schema.resolved(), value) {
+        (Schema::List(_), Value::Array(items)) => items.is_empty(),
+        (Schema::Object(shape), Value::Object(fields)) => shape.others.is_some() && fields.is_empty(),
+        (Schema::String | Schema::Base64, Value::String(text)) => may_omit && text.is_empty(),
+        (Schema::Int32 | Schema::Int64, number) => may_omit && *number == 0,
+        (Schema::Bool, flag) => may_omit && *flag == false,
+        _ => false,
+    }
+}
+
+/// `omitempty` has no effect on a struct, and times and quantities are structs.
+fn is_always_written(field: &Field) -> bool {
+    match field.schema.resolved() {
+        Schema::Object(shape) => field.go.is_kept || shape.others.is_none(),
+        Schema::Time => field.name != "creationTimestamp",
+        Schema::MicroTime | Schema::Quantity | Schema::IntOrString => true,
+        _ => field.go.is_kept,
+    }
+}
+
+fn quantity(text: &str) -> Value {
+    Quantity::parse(text).map_or_else(|| text.into(), |amount| amount.to_string().into())
+}
+
+/// The time in UTC, in seconds or microseconds.
+fn time(text: &str, has_micros: bool) -> Value {
+    let Some(nanos) = unix_nanos(text) else { return text.into() };
+    let seconds = nanos.div_euclid(1_000_000_000) as i64;
+    let (year, month, day) = civil_from_days(seconds.div_euclid(86_400));
+    let rest = seconds.rem_euclid(86_400);
+    let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
+    let fraction = if has_micros { format!(".{:06}", nanos.rem_euclid(1_000_000_000) / 1000) } else { String::new() };
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z").into()
+}

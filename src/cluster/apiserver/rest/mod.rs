@@ -1,0 +1,136 @@
+//! Writes of REST clients ([`Verb::Submit`]), and objects as these clients see them.
+//!
+//! A submission goes through the same transaction as the write of a simulated client. This module
+//! only translates. A create, delete, binding or eviction becomes the typed verb at once. A replace,
+//! patch or apply is translated anew for each version of the object that the transaction reads.
+//!
+//! A document takes these steps: `decode` checks its fields and identity, `form` and `defaults`
+//! complete it, `versions` converts it, `kinds` restores what a client cannot change, `values` and
+//! `rules` check what the simulator's types don't, and `exact` makes an object of it.
+
+mod change;
+mod decode;
+mod defaults;
+pub(crate) mod errors;
+mod exact;
+mod form;
+mod kinds;
+mod managed;
+mod options;
+mod paths;
+mod rules;
+mod values;
+mod versions;
+mod view;
+
+use std::sync::Arc;
+
+use clustersim_base::{Name, Time};
+use clustersim_objects::validation::Violation;
+use clustersim_objects::{Key, Object, Stored};
+use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
+use clustersim_protocol::wire::submission::{Change, Effect, FieldValidation, Submission, Submitted};
+use clustersim_protocol::wire::{ApiError, Outbox};
+pub use options::check_delete_options;
+pub use view::{scale_view, view};
+
+use super::server::Asker;
+use super::write::{self, Outcome};
+use super::{ApiServer, Resource};
+
+/// What a write knows about its submission.
+pub(crate) struct Pending {
+    resource: Resource,
+    part: Part,
+    manager: Name,
+    validation: FieldValidation,
+    pub is_dry_run: bool,
+    warnings: Vec<String>,
+    /// The violations in the document of a new object. They are reported with those of the object.
+    violations: Vec<Violation>,
+    /// The propagation policy of a deletion, if the client has named one.
+    policy: Option<Propagation>,
+    /// The replace or apply that has become a create, because its object was absent.
+    pub replaced: Option<Verb>,
+}
+
+impl ApiServer {
+    pub(super) fn submit(&mut self, now: Time, client: Option<Asker>, submission: Box<Submission>, out: &mut Outbox) {
+        let lowered = self.resource_of(&submission).and_then(|resource| {
+            let mut pending = Box::new(Pending {
+                resource,
+                part: submission.part,
+                manager: submission.manager.clone(),
+                validation: submission.validation,
+                is_dry_run: submission.is_dry_run,
+                warnings: Vec::new(),
+                violations: Vec::new(),
+                policy: None,
+                replaced: None,
+            });
+            Ok((pending.lower(now, submission)?, pending))
+        });
+        match (lowered, client) {
+            (Ok((verb, pending)), _) => self.start_write(now, client, verb, Some(pending), out),
+            (Err(error), Some(client)) => self.reply(client, client.cause, Body::Error(error), out),
+            (Err(_), None) => {}
+        }
+    }
+}
+
+impl Pending {
+    /// The verb for the transaction.
+    fn lower(&mut self, now: Time, mut submission: Box<Submission>) -> Result<Verb, ApiError> {
+        let key = submission.key.clone();
+        match &mut submission.change {
+            Change::Create(document) => {
+                self.read_object(&key, document)?;
+                self.creation(now, document.take(), false)
+            }
+            Change::Replace(document) => {
+                self.read_object(&key, document)?;
+                Ok(Verb::Submit(submission))
+            }
+            Change::Patch(_) | Change::Apply { .. } => Ok(Verb::Submit(submission)),
+            Change::Delete(options) => self.deletion(key, options),
+            Change::Bind(binding) => self.binding(key, binding.take()),
+            Change::Evict(eviction) => self.eviction(key, eviction.take()),
+        }
+    }
+
+    /// Like [`write::mutate`].
+    pub fn mutate(
+        &mut self,
+        specs: &mut super::admission::Specs,
+        now: Time,
+        verb: &Verb,
+        current: &Stored,
+    ) -> Result<Outcome, ApiError> {
+        if let Verb::Submit(submission) = verb {
+            return self.change(specs, now, submission, current);
+        }
+        if let Verb::Delete { key, options } = verb {
+            return kinds::delete(now, key, options, self.policy, current);
+        }
+        write::mutate(specs, now, verb, current)
+    }
+
+    /// Completes the result of [`write::create`] for the object `sent`.
+    pub fn created(&self, sent: &Object, name: &str, created: Result<Object, ApiError>) -> Result<Object, ApiError> {
+        let mut created = self.with_violations(name, created, &self.violations)?;
+        kinds::finish_creation(&self.resource, sent, &mut created);
+        Ok(created)
+    }
+
+    /// The answer to the client. `stored` is the object after the write.
+    pub fn answer(self, key: &Key, result: Result<(Stored, Effect), ApiError>) -> Body {
+        match result {
+            Ok((stored, effect)) => Body::Submitted(Box::new(Submitted { stored, effect, warnings: self.warnings })),
+            Err(error) => Body::Error(errors::completed(error, &self.resource, key.name())),
+        }
+    }
+}
+
+fn create(object: Object) -> Verb {
+    Verb::Create { object: Arc::new(object) }
+}

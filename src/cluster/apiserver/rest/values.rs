@@ -1,0 +1,130 @@
+//! Checks enumerations and the ranges of numbers in a document. The simulator's types exclude invalid
+//! values, so each one is also replaced by a valid one.
+
+use clustersim_base::Order;
+use clustersim_fields::{Field, Schema};
+use clustersim_objects::validation::{PORT_RANGE, Violation};
+use clustersim_protocol::wire::submission::StatusCause;
+use serde_json::Value;
+
+use super::kinds::is_among;
+use super::view::stored_schema;
+use crate::Resource;
+
+pub(super) const NOT_NEGATIVE: &str = "must be greater than or equal to 0";
+
+/// The integer fields that may be negative, or whose range is checked elsewhere.
+const SIGNED: [&str; 10] =
+    ["priority", "value", "tolerationSeconds", "exitCode", "signal", "weight", "maxSkew", "port", "nodePort", "count"];
+
+/// The values of some enumerations in the order of upstream's messages. Other messages sort them.
+const CHOICES: [(&str, &[&str]); 5] = [
+    ("restartPolicy", &["Always", "OnFailure", "Never"]),
+    ("dnsPolicy", &["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"]),
+    ("terminationMessagePolicy", &["File", "FallbackToLogsOnError"]),
+    ("concurrencyPolicy", &["Allow", "Forbid", "Replace"]),
+    ("effect", &["NoSchedule", "PreferNoSchedule", "NoExecute"]),
+];
+
+/// Adds the invalid values in a normalized document of the stored version to `found`, and replaces
+/// them.
+pub(super) fn repair(resource: &Resource, document: &mut Value, found: &mut Vec<Violation>) {
+    let is_exempt = resource.custom.is_some() || is_among(resource, "CustomResourceDefinition Event");
+    if let Some(schema) = stored_schema(resource.kind).filter(|_| !is_exempt) {
+        Walk { path: String::new(), found }.value(schema, None, document);
+    }
+}
+
+struct Walk<'a> {
+    path: String,
+    found: &'a mut Vec<Violation>,
+}
+
+impl Walk<'_> {
+    /// `field` is the innermost field on the way to the value.
+    fn value(&mut self, schema: &Schema, field: Option<&Field>, value: &mut Value) {
+        let length = self.path.len();
+        match (schema.resolved(), &mut *value, field) {
+            (Schema::Object(shape), Value::Object(fields), _) => {
+                for (name, value) in fields.iter_mut().filter(|(name, _)| *name != "metadata") {
+                    let Some(field) = shape.field(name) else { continue };
+                    self.path.extend([if length == 0 { "" } else { "." }, name]);
+                    self.value(&field.schema, Some(field), value);
+                    self.path.truncate(length);
+                }
+            }
+            (Schema::List(list), Value::Array(items), _) => {
+                for (number, item) in items.iter_mut().enumerate() {
+                    if item.is_object() {
+                        self.path.push_str(&format!("[{number}]"));
+                    }
+                    self.value(&list.items, field, item);
+                    self.path.truncate(length);
+                }
+            }
+            (Schema::String, Value::String(text), Some(field)) => self.text(field, text),
+            (Schema::Int32 | Schema::Int64, Value::Number(number), Some(field)) => {
+                if let Some(valid) = number.as_i64().and_then(|number| self.number(&field.name, number)) {
+                    *value = valid.into();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn text(&mut self, field: &Field, text: &mut String) {
+        let is_of_selector =
+            field.name == "operator" && field.go.choices.is_empty() && self.path.contains("matchExpressions");
+        if is_of_selector && !["In", "NotIn", "Exists", "DoesNotExist"].contains(&text.as_str()) {
+            self.found.push(Violation::invalid(&self.path, text.as_str(), "not a valid selector operator"));
+            "Exists".clone_into(text);
+        }
+        if field.go.choices.is_empty() || field.go.choices.contains(&text.as_str()) {
+            return;
+        }
+        let ordered = CHOICES.iter().find(|(name, all)| *name == field.name && all.len() == field.go.choices.len());
+        let choices = ordered.map_or(&field.go.choices[..], |(_, choices)| choices);
+        // A real server accepts any text in most fields of a status.
+        if !self.path.starts_with("status.") {
+            self.found.push(match text.is_empty() {
+                true => Violation::required(&self.path),
+                false => Violation::unsupported(&self.path, text, choices),
+            });
+        }
+        let harmless = ["RollingUpdate", "TCP", "NoExecute"].into_iter().find(|choice| choices.contains(choice));
+        harmless.unwrap_or(choices[0]).clone_into(text);
+    }
+
+    /// The replacement for an invalid number.
+    fn number(&mut self, name: &str, number: i64) -> Option<i64> {
+        let is_port =
+            matches!(name, "containerPort" | "hostPort") || (name == "port" && self.path.starts_with("spec.ports["));
+        let why = match () {
+            () if is_port && !(0..=65_535).contains(&number) => PORT_RANGE,
+            // The server takes a negative grace period for one second.
+            () if number < 0 && self.path == "spec.terminationGracePeriodSeconds" => return Some(1),
+            () if number < 0 && !SIGNED.contains(&name) && !self.path.ends_with("onExitCodes.values") => NOT_NEGATIVE,
+            () => return None,
+        };
+        self.found.push(Violation::invalid(&self.path, number, why));
+        Some(1)
+    }
+}
+
+/// Sorts the causes from the document among those from the object, roughly as upstream finds them:
+/// metadata, volumes, containers one by one, and then the rest.
+pub(super) fn order(causes: &mut [StatusCause]) {
+    causes.order_by_key(|cause| {
+        let lists = ["volumes[", "containers[", "initContainers["].into_iter().enumerate();
+        let mut places = lists.filter_map(|(rank, list)| {
+            let (number, _) = cause.field.split_once(list)?.1.split_once(']')?;
+            Some((rank + 2, number.parse().unwrap_or(0usize)))
+        });
+        match () {
+            () if cause.field.starts_with("metadata.") => (0, 0),
+            () if cause.field.starts_with("spec.replicas") || cause.field.starts_with("spec.selector") => (1, 0),
+            () if cause.field.contains("template.metadata") => (1, 0),
+            () => places.next().unwrap_or((5, 0)),
+        }
+    });
+}

@@ -1,0 +1,91 @@
+//! Objects as REST clients see them.
+
+use clustersim_base::Revision;
+use clustersim_fields::Schema;
+use clustersim_objects::meta::CORRECTIONS;
+use clustersim_objects::print::look;
+use clustersim_objects::{Kind, Object, Stored};
+use serde_json::{Value, json};
+
+use super::paths::{fill, part, put, take};
+use super::{defaults, exact, form, kinds, versions};
+use crate::Resource;
+
+/// The object in the version of the resource, with all defaults of a real server. An object of
+/// revision 0 has not been stored and has no `resourceVersion`.
+pub fn view(resource: &Resource, stored: &Stored) -> Value {
+    in_version(resource, whole(resource, &stored.object, stored.revision))
+}
+
+/// The view in the stored version.
+pub(super) fn whole(resource: &Resource, object: &Object, revision: Revision) -> Value {
+    let mut document = completed(resource, object.as_served(revision));
+    let metadata = part(&mut document, "metadata");
+    if revision == Revision::ZERO {
+        take(metadata, "resourceVersion");
+    }
+    if kinds::counts_generations(resource) {
+        fill(metadata, "generation", 1.into());
+    }
+    if let Some(Value::Array(corrections)) = object.meta().rest.get(CORRECTIONS) {
+        exact::correct(&mut document, corrections);
+    }
+    document
+}
+
+/// A document of the stored version in its normal form, with the defaults that objects lack.
+pub(super) fn completed(resource: &Resource, mut document: Value) -> Value {
+    if resource.custom.is_some() {
+        form::normalize(&Schema::object_meta(), part(&mut document, "metadata"));
+        return document;
+    }
+    let schema = if versions::differs(resource) { stored_schema(resource.kind) } else { resource.schema() };
+    schema.inspect(|schema| form::normalize(schema, &mut document));
+    defaults::complete(resource.kind, &mut document);
+    document
+}
+
+pub(super) fn stored_schema(kind: Kind) -> Option<&'static Schema> {
+    Schema::of_kind(kind.api_version(), kind.name())
+}
+
+/// Converts a document of the stored version.
+pub(super) fn in_version(resource: &Resource, mut document: Value) -> Value {
+    if let Some(custom) = &resource.custom {
+        custom.view(&mut document);
+    } else if versions::differs(resource) {
+        versions::from_stored(resource, &mut document);
+        resource.schema().inspect(|schema| form::normalize(schema, &mut document));
+    }
+    document
+}
+
+/// The subresource `scale` of an object.
+pub fn scale_view(resource: &Resource, stored: &Stored) -> Value {
+    let object = &stored.object;
+    let workload = object.workload();
+    let selector = workload.and_then(|workload| serde_json::to_value(workload.selector?).ok());
+    let selector = selector.map(|selector| look::selector(&selector));
+    let _ = resource;
+    scale(stored, workload.map_or(0, |it| it.replicas), object.observed_replicas().unwrap_or(0), selector.as_deref())
+}
+
+pub(super) fn scale(stored: &Stored, wanted: u64, observed: u64, selector: Option<&str>) -> Value {
+    let meta = stored.object.meta();
+    let mut scale = json!({
+        "apiVersion": "autoscaling/v1",
+        "kind": "Scale",
+        "metadata": {
+            "name": meta.name,
+            "uid": meta.uid,
+            "resourceVersion": stored.revision.to_string(),
+            "creationTimestamp": meta.creation_timestamp,
+        },
+        "spec": {},
+        "status": { "replicas": observed },
+    });
+    put(&mut scale["metadata"], "namespace", Some(meta.namespace.as_str()).filter(|it| !it.is_empty()).into());
+    put(&mut scale["spec"], "replicas", Some(wanted).filter(|wanted| *wanted > 0).into());
+    put(&mut scale["status"], "selector", selector.filter(|selector| !selector.is_empty()).into());
+    scale
+}
