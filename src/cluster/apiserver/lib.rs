@@ -38,6 +38,7 @@ mod event_ring;
 mod eviction;
 mod limit_ranger;
 mod new_pods;
+mod past_lists;
 mod patch;
 mod pod_security;
 mod premises;

@@ -20,6 +20,7 @@ use clustersim_protocol::wire::{
 use super::admission::{INITIAL_NAMESPACES, Specs};
 use super::compaction::Compaction;
 use super::new_pods::KnownViolations;
+use super::past_lists::PastList;
 use super::quota::Quotas;
 use super::recent_conditions::RecentConditions;
 use super::transaction::Write;
@@ -65,6 +66,7 @@ pub struct ApiServer {
     pub(super) watchers: Watchers,
     /// Reads that wait for an answer from etcd.
     reads: Map<u64, Read>,
+    pub(super) past_lists: Map<u64, PastList>,
     /// Lists that wait until the cache has reached a revision.
     waiting: Vec<(Revision, Read)>,
     /// Whether the timer that checks `waiting` is armed.
@@ -117,6 +119,8 @@ pub enum Token {
     Fill(Kind),
     /// A consistent get, or a read that returns the revision that a consistent list must reach.
     Read(u64),
+    /// A list at an earlier revision.
+    PastList(u64),
     /// The namespace of a new object, read because the cache doesn't contain it.
     Namespace(u64),
     /// The ServiceAccount or RuntimeClass of a new pod, read for the same reason.
@@ -169,6 +173,7 @@ impl ApiServer {
             blocked_since: Map::default(),
             watchers: Watchers::default(),
             reads: Map::default(),
+            past_lists: Map::default(),
             waiting: Vec::new(),
             freshness_timer_armed: false,
             heavy: Map::default(),
@@ -460,6 +465,7 @@ impl ApiServer {
                 match token {
                     Token::Fill(kind) => self.filled(now, kind, result, out),
                     Token::Read(number) => self.read_answered(now, number, result, out),
+                    Token::PastList(number) => self.past_list_answered(number, result, out),
                     Token::Namespace(number) => self.namespace_answered(now, number, result, out),
                     Token::Reference(number) => self.reference_answered(now, number, result, out),
                     Token::Live(number) => self.live_answered(now, number, result, out),
@@ -505,6 +511,7 @@ impl ApiServer {
                 let range = Range { count_only: true, ..Range::one(kind.prefix().into()) };
                 self.read(now, client, range, request.verb, out);
             }
+            Verb::ListAt { kind, scope, revision } => self.list_at(now, client, kind, scope, revision, out),
             Verb::Watch { kind, scope, from, timeout } => self.watch(now, client, kind, scope, from, timeout, out),
             Verb::CancelWatch { watch } => {
                 if let Some(id) = self.watchers.find(conn, watch) {
@@ -602,9 +609,12 @@ impl ApiServer {
         if !cache.is_filled() {
             return self.reply(client, client.cause, Body::Error(unavailable()), out);
         }
-        let items = cache.list(kind, scope);
+        self.send_list(client, cache.revision(), cache.list(kind, scope), out);
+    }
+
+    pub(super) fn send_list(&mut self, client: Asker, revision: Revision, items: Vec<Stored>, out: &mut Outbox) {
         let objects = items.len();
-        let body = Body::List { revision: cache.revision(), items };
+        let body = Body::List { revision, items };
         if objects > HEAVY_LIST {
             out.because(client.cause);
             let work = out.compute(Work::List { objects: objects as u32 });

@@ -45,6 +45,8 @@ struct Interest {
     by_node: Map<Name, Ids>,
     by_name: Map<Name, Ids>,
     others: Ids,
+    /// Whether any watcher has ever selected a node or a name.
+    was_indexed: bool,
 }
 
 /// All watchers of a server.
@@ -59,10 +61,22 @@ pub struct Watchers {
 
 impl Interest {
     fn list(&mut self, scope: &Scope) -> &mut Ids {
+        self.was_indexed |= scope.node.is_some() || scope.name.is_some();
         match (&scope.node, &scope.name) {
             (Some(node), _) => self.by_node.entry(node.clone()).or_default(),
             (None, Some(name)) => self.by_name.entry(name.clone()).or_default(),
             (None, None) => &mut self.others,
+        }
+    }
+
+    /// Also drops a name that no watcher selects any more: clients can ask for any number of names.
+    fn remove(&mut self, id: WatcherId, scope: &Scope) {
+        let ids = self.list(scope);
+        ids.retain(|other| *other != id);
+        match (ids.is_empty(), &scope.node, &scope.name) {
+            (true, Some(node), _) => _ = self.by_node.remove(node),
+            (true, None, Some(name)) => _ = self.by_name.remove(name),
+            _ => {}
         }
     }
 }
@@ -101,7 +115,7 @@ impl Watchers {
             ids.retain(|other| *other != id);
         }
         if let Some(interest) = self.interests.get_mut(&watcher.kind) {
-            interest.list(&watcher.scope).retain(|other| *other != id);
+            interest.remove(id, &watcher.scope);
         }
         Some(watcher)
     }
@@ -116,7 +130,7 @@ impl Watchers {
     /// The number of watchers of a kind. `None` if any has ever selected a name or a node.
     pub fn count_unindexed(&self, kind: Kind) -> Option<usize> {
         let Some(interest) = self.interests.get(&kind) else { return Some(0) };
-        (interest.by_name.is_empty() && interest.by_node.is_empty()).then_some(interest.others.len())
+        (!interest.was_indexed).then_some(interest.others.len())
     }
 
     /// Notes that the watchers which select neither a name nor a node have received a revision.

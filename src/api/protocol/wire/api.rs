@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, Revision};
-use clustersim_objects::{Key, Kind, LabelSelector, Object, Stored, Uid};
+use clustersim_objects::{Key, Kind, LabelSelector, List, Object, Stored, Uid};
 use serde::{Deserialize, Serialize};
 
+use super::field_selector::FieldTerm;
 use super::submission::{Details, Submission, Submitted};
 
 /// A client's request on its connection. Every response carries the request's id. A watch gets many
@@ -109,6 +110,8 @@ pub struct Scope {
     pub node: Option<Name>,
     #[serde(with = "super::codec::as_json")]
     pub labels: Option<LabelSelector>,
+    /// The other terms of a field selector.
+    pub fields: List<FieldTerm>,
 }
 
 impl Scope {
@@ -130,6 +133,7 @@ impl Scope {
             && self.name.as_ref().is_none_or(|name| *name == object.meta().name)
             && self.node.as_ref().is_none_or(|node| object.as_pod().is_some_and(|pod| pod.node.as_ref() == Some(node)))
             && self.labels.as_ref().is_none_or(|labels| labels.matches(&object.meta().labels))
+            && self.fields.iter().all(|term| term.matches(object))
     }
 }
 

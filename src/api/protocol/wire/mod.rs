@@ -14,6 +14,7 @@ pub mod codec;
 pub mod container;
 pub mod etcd;
 pub mod fact;
+pub mod field_selector;
 pub mod hindrance;
 pub mod history;
 pub mod object_event;

@@ -5,6 +5,7 @@
 //! To give a kind behaviour, move its line from here to the list in [`super`] and add a file for
 //! it.
 
+mod columns;
 mod config;
 mod definition;
 mod event;
@@ -116,32 +117,32 @@ built_in! {
     "PodTemplate" "podtemplates" "v1" namespaced [] workloads::POD_TEMPLATE;
     "Secret" "secrets" "v1" namespaced [] config::SECRET;
     "ServiceAccount" "serviceaccounts" "v1" namespaced ["sa"] config::SERVICE_ACCOUNT;
-    "MutatingAdmissionPolicy" "mutatingadmissionpolicies" "admissionregistration.k8s.io/v1beta1" cluster [] Printer::PLAIN;
-    "MutatingAdmissionPolicyBinding" "mutatingadmissionpolicybindings" "admissionregistration.k8s.io/v1beta1" cluster [] Printer::PLAIN;
-    "MutatingWebhookConfiguration" "mutatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
-    "ValidatingAdmissionPolicy" "validatingadmissionpolicies" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
-    "ValidatingAdmissionPolicyBinding" "validatingadmissionpolicybindings" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
-    "ValidatingWebhookConfiguration" "validatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] Printer::PLAIN;
+    "MutatingAdmissionPolicy" "mutatingadmissionpolicies" "admissionregistration.k8s.io/v1beta1" cluster [] columns::MUTATING_POLICY;
+    "MutatingAdmissionPolicyBinding" "mutatingadmissionpolicybindings" "admissionregistration.k8s.io/v1beta1" cluster [] columns::POLICY_BINDING;
+    "MutatingWebhookConfiguration" "mutatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] columns::WEBHOOKS;
+    "ValidatingAdmissionPolicy" "validatingadmissionpolicies" "admissionregistration.k8s.io/v1" cluster [] columns::VALIDATING_POLICY;
+    "ValidatingAdmissionPolicyBinding" "validatingadmissionpolicybindings" "admissionregistration.k8s.io/v1" cluster [] columns::POLICY_BINDING;
+    "ValidatingWebhookConfiguration" "validatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] columns::WEBHOOKS;
     "CustomResourceDefinition" "customresourcedefinitions" "apiextensions.k8s.io/v1" cluster ["crd", "crds"] Printer::CREATED;
-    "APIService" "apiservices" "apiregistration.k8s.io/v1" cluster [] Printer::PLAIN;
-    "CertificateSigningRequest" "certificatesigningrequests" "certificates.k8s.io/v1" cluster ["csr"] Printer::PLAIN;
-    "FlowSchema" "flowschemas" "flowcontrol.apiserver.k8s.io/v1" cluster [] Printer::PLAIN;
-    "PriorityLevelConfiguration" "prioritylevelconfigurations" "flowcontrol.apiserver.k8s.io/v1" cluster [] Printer::PLAIN;
-    "IPAddress" "ipaddresses" "networking.k8s.io/v1" cluster ["ip"] Printer::PLAIN;
+    "APIService" "apiservices" "apiregistration.k8s.io/v1" cluster [] columns::API_SERVICE;
+    "CertificateSigningRequest" "certificatesigningrequests" "certificates.k8s.io/v1" cluster ["csr"] columns::SIGNING_REQUEST;
+    "FlowSchema" "flowschemas" "flowcontrol.apiserver.k8s.io/v1" cluster [] columns::FLOW_SCHEMA;
+    "PriorityLevelConfiguration" "prioritylevelconfigurations" "flowcontrol.apiserver.k8s.io/v1" cluster [] columns::PRIORITY_LEVEL;
+    "IPAddress" "ipaddresses" "networking.k8s.io/v1" cluster ["ip"] columns::IP_ADDRESS;
     "Ingress" "ingresses" "networking.k8s.io/v1" namespaced ["ing"] network::INGRESS;
     "IngressClass" "ingressclasses" "networking.k8s.io/v1" cluster [] network::INGRESS_CLASS;
     "NetworkPolicy" "networkpolicies" "networking.k8s.io/v1" namespaced ["netpol"] network_policy::NETWORK_POLICY;
-    "ServiceCIDR" "servicecidrs" "networking.k8s.io/v1" cluster [] Printer::PLAIN;
-    "RuntimeClass" "runtimeclasses" "node.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ServiceCIDR" "servicecidrs" "networking.k8s.io/v1" cluster [] columns::SERVICE_CIDR;
+    "RuntimeClass" "runtimeclasses" "node.k8s.io/v1" cluster [] columns::RUNTIME_CLASS;
     "ClusterRole" "clusterroles" "rbac.authorization.k8s.io/v1" cluster [] rbac::ROLE;
     "ClusterRoleBinding" "clusterrolebindings" "rbac.authorization.k8s.io/v1" cluster [] rbac::BINDING;
     "Role" "roles" "rbac.authorization.k8s.io/v1" namespaced [] rbac::ROLE;
     "RoleBinding" "rolebindings" "rbac.authorization.k8s.io/v1" namespaced [] rbac::BINDING;
-    "VolumeAttributesClass" "volumeattributesclasses" "storage.k8s.io/v1" cluster ["vac"] Printer::PLAIN;
+    "VolumeAttributesClass" "volumeattributesclasses" "storage.k8s.io/v1" cluster ["vac"] columns::ATTRIBUTES_CLASS;
     "DeviceClass" "deviceclasses" "resource.k8s.io/v1" cluster [] Printer::PLAIN;
-    "ResourceClaim" "resourceclaims" "resource.k8s.io/v1" namespaced [] Printer::PLAIN;
+    "ResourceClaim" "resourceclaims" "resource.k8s.io/v1" namespaced [] columns::RESOURCE_CLAIM;
     "ResourceClaimTemplate" "resourceclaimtemplates" "resource.k8s.io/v1" namespaced [] Printer::PLAIN;
-    "ResourceSlice" "resourceslices" "resource.k8s.io/v1" cluster [] Printer::PLAIN;
+    "ResourceSlice" "resourceslices" "resource.k8s.io/v1" cluster [] columns::RESOURCE_SLICE;
 }
 
 impl Kind {
