@@ -11,3 +11,5 @@ mod session;
 pub use clock::{Pace, Speed, time_of_day};
 pub use link::{Link, Versions, Watch};
 pub use server::{Ended, Notice, Options, serve};
+pub mod selectors;
+pub mod table;
