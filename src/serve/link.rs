@@ -35,11 +35,17 @@ pub(crate) struct Shared {
     /// Wakes the clock.
     pub bell: Notify,
     pub stop: Notify,
+    pub logs: RefCell<crate::logs::Index>,
 }
 
 impl Link {
     pub(crate) fn new(session: Session) -> Link {
-        Link(Rc::new(Shared { session: RefCell::new(session), bell: Notify::new(), stop: Notify::new() }))
+        Link(Rc::new(Shared {
+            session: RefCell::new(session),
+            bell: Notify::new(),
+            stop: Notify::new(),
+            logs: RefCell::default(),
+        }))
     }
 
     /// Sends a request that is not a watch to the simulated API server. The result is never

@@ -292,6 +292,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.processes[self.directory.index(address)].state != State::Down
     }
 
+    /// Whether the process is paused, or its machine is frozen.
+    pub fn is_frozen(&self, address: Address) -> bool {
+        self.processes[self.directory.index(address)].state == State::Frozen
+    }
+
     /// Passes the store's initial contents for a run that begins with a running cluster.
     pub fn preload(&mut self, stored: &[clustersim_objects::Stored]) {
         if let Some(history) = &mut self.history {

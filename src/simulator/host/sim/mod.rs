@@ -12,6 +12,7 @@ pub(super) mod holds;
 mod imbalance;
 mod imported;
 mod initial;
+mod inspection;
 mod lifecycle;
 mod machines;
 mod network;
@@ -38,10 +39,11 @@ use clustersim_protocol::wire::{
 };
 use connections::{Connections, EndState};
 use holds::{Hold, Holds};
+#[doc(hidden)]
+pub use inspection::Reach;
 use machines::Machine;
 pub(super) use machines::Slowdown;
 use processes::Processes;
-#[doc(hidden)]
 pub use run::Run;
 pub use run::{Progress, run};
 use storage::Storage;

@@ -1,0 +1,52 @@
+//! Reads the state of nodes and pods that is in no object, for logs and metrics.
+
+use clustersim_base::{Name, SortedMap};
+use clustersim_objects::kinds::service::selects;
+use clustersim_objects::pod::PodIp;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::{Address, NodeId};
+
+use super::Run;
+
+/// What happens to a connection from the control plane to a kubelet.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Reach {
+    Answers,
+    /// The machine runs, but the kubelet doesn't.
+    Refuses,
+    /// The machine is off, frozen or cut off, or the node has no machine, or the kubelet is paused.
+    Silent,
+}
+
+impl Run {
+    pub fn reach_kubelet(&self, node: &Name) -> Reach {
+        let Some(number) = self.plan.nodes.iter().position(|it| it.shape.name == *node) else { return Reach::Silent };
+        let machine = &self.engine.host.machines[self.plan.nodes[number].machine.0 as usize];
+        let kubelet = Address::Kubelet(NodeId(number as u32));
+        if !machine.runs() || machine.lost_api_at.is_some() || self.engine.is_frozen(kubelet) {
+            Reach::Silent
+        } else if self.engine.is_up(kubelet) {
+            Reach::Answers
+        } else {
+            Reach::Refuses
+        }
+    }
+
+    /// The requests per second, in thousandths, that pods receive from the clients of the scenario:
+    /// the ready pods of a Service have equal shares.
+    pub fn requests_milli(&self) -> SortedMap<PodIp, u64> {
+        let (now, observer, mut all) = (self.engine.now(), self.engine.actors.observer(), SortedMap::new());
+        for source in self.plan.traffic.iter().filter(|source| (source.start..source.end).contains(&now)) {
+            let Some(service) = observer.get(&source.service).and_then(|it| it.object.as_service()) else { continue };
+            let is_near = |key: &Key| key.kind() == Kind::Pod && key.namespace() == source.service.namespace();
+            let pods = observer.objects().values().filter(|it| is_near(&it.key)).filter_map(|it| it.object.as_pod());
+            let ready = pods
+                .filter(|pod| pod.is_active() && pod.is_ready() && selects(&service.spec.selector, &pod.meta.labels));
+            let addresses: Vec<PodIp> = ready.filter_map(|pod| pod.status.pod_ip).collect();
+            for address in &addresses {
+                *all.entry(*address).or_default() += source.rate_milli / addresses.len() as u64;
+            }
+        }
+        all
+    }
+}
