@@ -30,6 +30,7 @@
 
 mod admission;
 mod allocation;
+mod bootstrap;
 pub mod catalog;
 mod compaction;
 mod creator;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Revision, Set, Stream, Time, stable_hash};
-use clustersim_objects::{Key, Kind, Meta, Namespace, PerKind, Stored, Uid};
+use clustersim_objects::{Key, Kind, PerKind, Stored, Uid};
 use clustersim_protocol::client::{EtcdClient, EtcdOutput};
 use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
 use clustersim_protocol::wire::etcd::{
@@ -19,6 +19,7 @@ use clustersim_protocol::wire::{
 
 use super::admission::{INITIAL_NAMESPACES, Specs};
 use super::compaction::Compaction;
+use super::custom::{Definitions, not_served};
 use super::new_pods::KnownViolations;
 use super::past_lists::PastList;
 use super::quota::Quotas;
@@ -59,6 +60,7 @@ pub struct ApiServer {
     pub(super) kinds: PerKind<KindState>,
     /// The resources that REST clients can use.
     pub(super) catalog: Catalog,
+    pub(super) definitions: Definitions,
     ready: bool,
     pub(super) clients: Set<Conn>,
     /// The clients that accept no messages.
@@ -96,6 +98,8 @@ pub(super) struct KindState {
     pub cache: KindCache,
     /// The id of the etcd watch that updates the cache.
     watch: Option<u64>,
+    /// False for a kind that the cluster lacks, or whose definition is gone.
+    is_served: bool,
 }
 
 /// The recipient of an answer: connection and id of the request, and the request's cause.
@@ -111,6 +115,13 @@ struct Read {
     client: Asker,
     verb: Verb,
     since: Time,
+}
+
+impl Read {
+    /// The kind of a consistent list.
+    fn listed(&self) -> Option<Kind> {
+        if let Verb::List { kind, .. } = self.verb { Some(kind) } else { None }
+    }
 }
 
 /// The purpose of a request to etcd, which identifies its answer.
@@ -140,7 +151,7 @@ pub enum Token {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Timer {
     Fill(Kind),
-    Namespaces,
+    InitialObjects,
     Bookmark(WatcherId),
     WatchEnds(WatcherId),
     Blocked(Conn),
@@ -149,6 +160,7 @@ pub(super) enum Timer {
     /// The timeout of the call of a webhook, and the answer of a slow one.
     CallEnds(u64),
     CallAnswered(u64),
+    Definitions,
 }
 
 impl ApiServer {
@@ -156,9 +168,9 @@ impl ApiServer {
     /// and the random choices of the etcd client.
     pub fn new(config: Config, me: Server, members: Vec<Member>, mut stream: Stream) -> ApiServer {
         let etcd_stream = Seed(stream.next_u64()).stream("etcd client");
-        let mut kinds = PerKind::default();
+        let mut kinds = PerKind::<KindState>::default();
         for kind in config.kinds.iter() {
-            kinds.get_mut(*kind);
+            kinds.get_mut(*kind).is_served = true;
         }
         ApiServer {
             config,
@@ -168,6 +180,7 @@ impl ApiServer {
             etcd: EtcdClient::new(members, etcd_stream),
             kinds,
             catalog: Catalog::default(),
+            definitions: Definitions::default(),
             ready: false,
             clients: Set::default(),
             blocked_since: Map::default(),
@@ -348,7 +361,7 @@ impl ApiServer {
             out.because(Cause::NONE);
             match timer {
                 Timer::Fill(kind) => self.fill(now, kind, out),
-                Timer::Namespaces => self.create_namespaces(now, out),
+                Timer::InitialObjects => self.create_initial_objects(now, out),
                 Timer::Bookmark(id) => self.bookmark(now, id, out),
                 Timer::WatchEnds(id) => self.end_watch(id, out),
                 Timer::Blocked(conn) => self.check_blocked(now, conn, out),
@@ -356,6 +369,7 @@ impl ApiServer {
                     self.freshness_timer_armed = false;
                     self.serve_waiting(now, None, out);
                 }
+                Timer::Definitions => self.keep_up_definitions(now, out),
                 Timer::Compaction => self.compaction_turn(now, out),
                 Timer::CallEnds(call) => self.call_due(now, call, Err(CallFailure::NoAnswer), out),
                 Timer::CallAnswered(call) => self.call_due(now, call, Ok(()), out),
@@ -365,12 +379,44 @@ impl ApiServer {
 
     // Watch cache.
 
+    pub(super) fn serves(&self, kind: Kind) -> bool {
+        self.kinds.get(kind).is_some_and(|state| state.is_served)
+    }
+
+    /// Begins to serve a kind, unless it is served already.
+    pub(super) fn start_cache(&mut self, now: Time, kind: Kind, out: &mut Outbox) {
+        if !std::mem::replace(&mut self.kinds.get_mut(kind).is_served, true) {
+            self.fill(now, kind, out);
+        }
+    }
+
+    /// Stops serving a kind. The lists that wait for its cache get a 404.
+    pub(super) fn stop_cache(&mut self, kind: Kind, out: &mut Outbox) {
+        if let Some(watch) = std::mem::take(self.kinds.get_mut(kind)).watch {
+            self.etcd.cancel_watch(watch, out);
+        }
+        let waits = |(_, read): &mut (Revision, Read)| read.listed() == Some(kind);
+        for (_, read) in self.waiting.extract_if(.., waits).collect::<Vec<_>>() {
+            self.reply(read.client, read.client.cause, Body::Error(not_served()), out);
+        }
+    }
+
+    pub(super) fn end_watches(&mut self, kind: Kind, out: &mut Outbox) {
+        for id in self.watchers.of_kind(kind) {
+            self.end_watch(id, out);
+        }
+    }
+
     fn fill(&mut self, now: Time, kind: Kind, out: &mut Outbox) {
         let range = Range::of(KeyRange::Prefix(kind.prefix().into()));
         self.etcd.send(now, Operation::Range(range.into()), now + self.config.request_timeout, Token::Fill(kind), out);
     }
 
     fn filled(&mut self, now: Time, kind: Kind, result: Result<Response, EtcdError>, out: &mut Outbox) {
+        // The definition of the kind has been deleted, and perhaps created again, in the meantime.
+        if !self.serves(kind) || self.cache(kind).is_filled() {
+            return;
+        }
         let Ok(Response { revision, result: Ok(Answer::Range(range)), .. }) = result else {
             return self.arm(now + RETRY_PERIOD, Timer::Fill(kind));
         };
@@ -381,8 +427,9 @@ impl ApiServer {
         state.cache.fill(&range.kvs, revision);
         state.watch = Some(watch);
         self.configure_webhooks(kind);
+        self.follow_definitions(now, kind, out);
         if !self.ready && self.all_filled() {
-            self.create_namespaces(now, out);
+            self.create_initial_objects(now, out);
             self.check_ready(out);
         }
         self.serve_waiting(now, Some(kind), out);
@@ -395,9 +442,7 @@ impl ApiServer {
         let state = self.kinds.get_mut(kind);
         state.watch = None;
         state.cache.invalidate();
-        for id in self.watchers.of_kind(kind) {
-            self.end_watch(id, out);
-        }
+        self.end_watches(kind, out);
         self.fill(now, kind, out);
     }
 
@@ -406,7 +451,7 @@ impl ApiServer {
     }
 
     fn all_filled(&self) -> bool {
-        self.config.kinds.iter().all(|kind| self.cache(*kind).is_filled())
+        self.config.kinds.iter().copied().chain(self.definitions.kinds()).all(|kind| self.cache(kind).is_filled())
     }
 
     /// Reports the server as ready when every kind is listed and the initial namespaces exist.
@@ -419,28 +464,16 @@ impl ApiServer {
         }
     }
 
-    fn create_namespaces(&mut self, now: Time, out: &mut Outbox) {
-        let mut missing = false;
-        for name in INITIAL_NAMESPACES {
-            if self.cached(&Key::new(Kind::Namespace, "", name)).is_none() {
-                let object = Arc::new(Namespace { meta: Meta::named("", name), ..Namespace::default() }.into());
-                self.begin_write(now, None, Verb::Create { object }, out);
-                missing = true;
-            }
-        }
-        if missing {
-            // The creation may fail because etcd is slow or another server was faster. Check again
-            // later.
-            self.arm(now + self.config.request_timeout.min(Duration::from_secs(10)), Timer::Namespaces);
-        }
-    }
-
     fn store_events(&mut self, now: Time, watch: u64, events: &[StoreEvent], out: &mut Outbox) {
         let Some(kind) = self.kind_of(watch) else { return };
         self.dispatch(now, kind, events, out);
         self.configure_webhooks(kind);
-        if kind == Kind::Namespace && !self.ready {
+        self.follow_definitions(now, kind, out);
+        if matches!(kind, Kind::Namespace | Kind::DEFINITION) && !self.ready {
             self.check_ready(out);
+            if self.ready && self.config.kinds.is_open() {
+                self.create_initial_objects(now, out);
+            }
         }
         self.serve_waiting(now, Some(kind), out);
     }
@@ -491,6 +524,9 @@ impl ApiServer {
         let client = Asker { conn, id: request.id, cause: out.cause() };
         if !self.ready {
             return self.reply(client, client.cause, Body::Error(unavailable()), out);
+        }
+        if self.config.kinds.is_open() && !self.can_answer(&request.verb) {
+            return self.reply(client, client.cause, Body::Error(not_served()), out);
         }
         match request.verb {
             Verb::Get { ref key, fresh: false } if self.cache(key.kind()).is_filled() => {
@@ -547,6 +583,9 @@ impl ApiServer {
             return self.reply(read.client, read.client.cause, body, out);
         }
         let &Verb::List { kind, .. } = &read.verb else { unreachable!("a read that is not a get must be a list") };
+        if kind.is_custom() && !self.serves(kind) {
+            return self.reply(read.client, read.client.cause, Body::Error(not_served()), out);
+        }
         if self.cache(kind).revision() < revision {
             self.request_progress(now, kind, out);
         }
@@ -593,8 +632,9 @@ impl ApiServer {
             true
         });
         if expired {
-            for &kind in self.config.kinds.clone().iter() {
-                let waits = |(_, read): &&(Revision, Read)| matches!(read.verb, Verb::List { kind: wanted, .. } if wanted == kind);
+            let defined = self.definitions.kinds().filter(|kind| !self.config.kinds.contains(kind));
+            for kind in self.config.kinds.iter().copied().chain(defined).collect::<Vec<_>>() {
+                let waits = |(_, read): &&(Revision, Read)| read.listed() == Some(kind);
                 if let Some((_, read)) = waiting.iter().find(waits) {
                     out.because(read.client.cause);
                     self.request_progress(now, kind, out);

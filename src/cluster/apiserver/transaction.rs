@@ -18,6 +18,7 @@ use clustersim_protocol::wire::{ApiError, Outbox};
 
 use super::admission::{self, Specs};
 use super::allocation;
+use super::custom::held_for_cleanup;
 use super::eviction::{self, Permission, Stage};
 use super::limit_ranger;
 use super::rest::Pending;
@@ -412,6 +413,9 @@ impl ApiServer {
                 outcome => outcome,
             },
             (Verb::Evict { pod, options }, Stage::Delete) => eviction::deleted(now, pod, options, &current),
+            (Verb::Delete { key, .. }, _) if key.kind() == Kind::DEFINITION && self.config.kinds.is_open() => {
+                write.outcome(&mut self.specs, now, &current).map(|outcome| held_for_cleanup(now, &current, outcome))
+            }
             _ => write.outcome(&mut self.specs, now, &current),
         };
         let outcome = self.allocated(number, outcome, &current.object);

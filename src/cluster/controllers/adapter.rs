@@ -63,6 +63,9 @@ pub(super) trait ErasedController {
     /// See [`Controller::JUDGES_HEARTBEATS`].
     fn judges_heartbeats(&self) -> bool;
 
+    /// See [`Controller::WATCHES_DEFINED_KINDS`].
+    fn watches_defined_kinds(&self) -> bool;
+
     /// See [`Controller::STEADY_STATE`].
     fn steady_state(&self) -> Option<SteadyState>;
 
@@ -244,6 +247,10 @@ impl<C: Controller + 'static> ErasedController for Adapter<C> {
 
     fn watches(&self) -> &[Kind] {
         self.controller.watches()
+    }
+
+    fn watches_defined_kinds(&self) -> bool {
+        C::WATCHES_DEFINED_KINDS
     }
 
     fn judges_heartbeats(&self) -> bool {

@@ -4,7 +4,8 @@
 //! - If an owner is deleted with `orphan`, its dependents lose their reference to it.
 //!
 //! Upstream changes references and finalizers with patches. This controller uses updates with the
-//! revision that it has read. It watches all kinds that the API server serves.
+//! revision that it has read. It watches all kinds that the API server serves, including those
+//! that definitions add at run time.
 //!
 //! Invariant: an object is never deleted based on the cache alone. The object and its owners are
 //! read live first.
@@ -12,7 +13,7 @@
 use clustersim_base::Order;
 use clustersim_base::planted::Bug;
 use clustersim_base::{Map, SortedMap, SortedSet, Time};
-use clustersim_objects::{Key, Kind, Meta, Object, OwnerReference, ServedKinds, Stored, Uid};
+use clustersim_objects::{Definition, Key, Kind, Meta, Object, OwnerReference, ServedKinds, Stored, Uid};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{DeleteOptions, Propagation, Reason, Verb};
 
@@ -25,7 +26,8 @@ pub const ORPHAN: &str = "orphan";
 /// Deletes dependents after their owners.
 pub struct GarbageCollector {
     workers: usize,
-    /// The kinds that the API server serves.
+    /// The kinds that the API server serves. A kind stays when its definition is deleted, because
+    /// its objects may have left dependents.
     kinds: ServedKinds,
     /// The dependents of each owner, by the owner's UID.
     dependents: Map<Uid, SortedSet<Key>>,
@@ -40,8 +42,8 @@ pub struct GarbageCollector {
 pub enum Progress {
     /// The live read of the object itself.
     Object,
-    /// The live reads of the object's owners.
-    Owners(Stored),
+    /// The live reads of the object's owners, and the kinds that were known then.
+    Owners(Stored, ServedKinds),
     /// The removal of references from the dependents of an owner that is deleted with `orphan`.
     Releasing,
     /// The change of the object's references to ones that don't block its owners.
@@ -133,11 +135,22 @@ impl GarbageCollector {
     /// Whether the owner of a dependent exists and is not waiting for its dependents. If the
     /// cluster doesn't serve the owner's kind, the owner can't be read and is assumed to exist.
     fn is_solid(&self, cache: &Cache, owner: &OwnerReference, dependent: &Meta) -> bool {
-        let Some(key) = self.kinds.owner(owner, &dependent.namespace) else { return true };
+        let Some(key) = owner_key(&self.kinds, owner, &dependent.namespace) else { return true };
         cache.get(&key).is_some_and(|stored| {
             let meta = stored.object.meta();
             meta.uid == owner.uid && !waits_in_foreground(meta)
         })
+    }
+
+    /// Learns the kind of an established definition, and checks the objects that name such an owner.
+    fn learn_kind(&mut self, definition: Definition, cache: &Cache, items: &mut Items<Key>) {
+        let Some(kind) = definition.established_kind().filter(|kind| !self.kinds.contains(kind)) else { return };
+        self.kinds.define(kind);
+        let names_it = |key: &&Key| {
+            cache.get(key).is_some_and(|it| it.object.meta().owner_references.iter().any(|it| it.kind == *kind.name()))
+        };
+        let waiting: SortedSet<&Key> = self.dependents.values().flatten().filter(names_it).collect();
+        waiting.into_iter().for_each(|key| items.add(key.clone()));
     }
 
     fn dependents_of<'a>(&'a self, owner: &Uid) -> impl Iterator<Item = &'a Key> {
@@ -178,6 +191,12 @@ impl GarbageCollector {
     }
 }
 
+/// The key of the owner of an object in `namespace`. `None` if the owner can't be looked up: its
+/// kind is not served, or a client has given an object without a namespace an owner that has one.
+fn owner_key(kinds: &ServedKinds, owner: &OwnerReference, namespace: &str) -> Option<Key> {
+    kinds.owner(owner, namespace).filter(|key| !(kinds.is_open() && namespace.is_empty() && key.kind().namespaced()))
+}
+
 pub fn has_finalizer(meta: &Meta, finalizer: &str) -> bool {
     meta.finalizers.iter().any(|present| *present == *finalizer)
 }
@@ -204,6 +223,8 @@ impl Controller for GarbageCollector {
     /// A deletion takes two requests (k/k `cmd/kube-controller-manager/app/core.go`,
     /// `startGarbageCollectorController`).
     const RATE_FACTORS: (u64, u64) = (2, 1);
+
+    const WATCHES_DEFINED_KINDS: bool = true;
 
     fn name(&self) -> &'static str {
         "garbage-collector-controller"
@@ -259,13 +280,16 @@ impl Controller for GarbageCollector {
             }
         }
         self.count_remaining(change);
+        if let Some(definition) = new.filter(|_| self.kinds.is_open()).and_then(Definition::of) {
+            self.learn_kind(definition, cache, items);
+        }
         if !self.started {
             return;
         }
         // An owner that waits for its dependents must be checked again when there is one less, or
         // one that no longer blocks it (`addUnblockedOwnersToDeleteQueue`).
         if let Some(old) = old.map(Object::meta).filter(|_| !same) {
-            for owner in old.owner_references.iter().filter_map(|owner| self.kinds.owner(owner, &old.namespace)) {
+            for owner in old.owner_references.iter().filter_map(|owner| owner_key(&self.kinds, owner, &old.namespace)) {
                 if cache.get(&owner).is_some_and(|stored| waits_for_this_controller(&stored.object)) {
                     items.add(owner);
                 }
@@ -317,7 +341,7 @@ impl Controller for GarbageCollector {
                     let owners: Vec<Key> = meta
                         .owner_references
                         .iter()
-                        .filter_map(|owner| self.kinds.owner(owner, &meta.namespace))
+                        .filter_map(|owner| owner_key(&self.kinds, owner, &meta.namespace))
                         .collect();
                     if meta.is_deleting() || owners.is_empty() {
                         return SyncResult::Done;
@@ -325,16 +349,16 @@ impl Controller for GarbageCollector {
                     for owner in owners {
                         out.send(Verb::Get { key: owner, fresh: true });
                     }
-                    SyncResult::Await(Progress::Owners(live.clone()))
+                    SyncResult::Await(Progress::Owners(live.clone(), self.kinds.clone()))
                 }
                 None if answers.failed_with(0, Reason::NotFound) => SyncResult::Done,
                 None => SyncResult::Retry,
             },
-            Progress::Owners(live) => {
+            Progress::Owners(live, kinds) => {
                 let meta = live.object.meta();
                 let (mut owners, mut number) = (SortedMap::new(), 0);
                 for reference in &meta.owner_references {
-                    let found = match self.kinds.owner(reference, &meta.namespace) {
+                    let found = match owner_key(&kinds, reference, &meta.namespace) {
                         None => Owner::Solid,
                         Some(_) => {
                             number += 1;

@@ -24,6 +24,7 @@ pub mod expectations;
 pub mod garbage_collector;
 pub mod history;
 pub mod job;
+mod load_balancer;
 pub mod manager;
 pub mod namespace;
 pub mod node_lifecycle;
@@ -33,6 +34,7 @@ pub mod pod_gc;
 mod recount;
 pub mod replicaset;
 pub mod resource_quota;
+mod service_account;
 pub mod statefulset;
 pub mod taint_eviction;
 pub mod ttl_after_finished;
@@ -175,6 +177,10 @@ fn registry(config: &Config, seed: Seed) -> Vec<Box<dyn ErasedController>> {
     all.push(Adapter::boxed(autoscaler::AutoscalerController::new(config.metrics.clone(), config.version)));
     all.push(Adapter::boxed(namespace::NamespaceController::new(&config.kinds)));
     all.push(Adapter::boxed(resource_quota::ResourceQuotaController::new(config.workers, &config.kinds)));
+    if config.kinds.is_open() {
+        all.push(Adapter::boxed(service_account::ServiceAccountController));
+        all.push(Adapter::boxed(load_balancer::LoadBalancerController));
+    }
     all.retain(|controller| controller.watches().iter().all(|kind| config.kinds.contains(kind)));
     all.retain(|controller| config.without.iter().all(|name| name != controller.name()));
     all.iter_mut().for_each(|controller| controller.plant(config.planted));
@@ -224,6 +230,10 @@ pub trait Controller {
     /// Whether the controller gets the heartbeats of nodes: changes of Leases and Nodes in which
     /// only the times are new. It must then implement `leases_renewed`.
     const JUDGES_HEARTBEATS: bool = false;
+
+    /// Whether the controller also gets the changes of the kinds that definitions add at run time.
+    /// It must then watch the definitions.
+    const WATCHES_DEFINED_KINDS: bool = false;
 
     /// Factors for the manager's rate limit and burst, which give those of this controller's
     /// client.

@@ -17,9 +17,9 @@
 use clustersim_base::planted::Bug;
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Revision, Stream, Time};
-use clustersim_objects::{Key, Kind, PerKind, Stored};
+use clustersim_objects::{Definition, Key, Kind, PerKind, ServedKinds, Stored};
 use clustersim_protocol::client::{
-    Cache, Informers, LeaderConfig, LeaderElector, Leadership, Reply, Session, SessionConfig, SessionOutput,
+    Cache, Change, Informers, LeaderConfig, LeaderElector, Leadership, Reply, Session, SessionConfig, SessionOutput,
 };
 use clustersim_protocol::wire::api::{Body, Scope};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
@@ -81,6 +81,8 @@ struct Leading {
     controllers: Vec<Running>,
     /// Indexes of the controllers that watch a kind.
     watchers: PerKind<Vec<usize>>,
+    /// The kinds that need no definition.
+    kinds: ServedKinds,
     /// Indexes of the controllers with [`Controller::JUDGES_HEARTBEATS`](super::Controller).
     judges_heartbeats: Vec<usize>,
     /// The controller and the worker that wait for a piece of work.
@@ -387,6 +389,7 @@ impl Leading {
             session,
             controllers,
             watchers,
+            kinds: config.kinds.clone(),
             judges_heartbeats,
             work: Map::default(),
             synced: false,
@@ -398,9 +401,13 @@ impl Leading {
 
     /// `is_heartbeat`: the changes are heartbeats of nodes, which most controllers don't need.
     fn step(&mut self, now: Time, outputs: Vec<SessionOutput<Token>>, is_heartbeat: bool, out: &mut Outbox) {
+        let mut further = Vec::new();
         for output in outputs {
             match output {
                 SessionOutput::Change(change) => {
+                    if self.kinds.is_open() && change.kind() == Kind::DEFINITION {
+                        self.follow_definition(now, &change, out, &mut further);
+                    }
                     let watchers = self.watchers.get(change.kind()).into_iter().flatten();
                     for at in watchers.filter(|at| !is_heartbeat || self.judges_heartbeats.contains(at)) {
                         let running = &mut self.controllers[*at];
@@ -419,12 +426,41 @@ impl Leading {
                 }
             }
         }
+        if !further.is_empty() {
+            return self.step(now, further, false, out);
+        }
         if self.synced {
             for at in 0..self.controllers.len() {
                 if self.controllers[at].due <= now {
                     self.run(now, at, out);
                 }
             }
+        }
+    }
+
+    /// Starts the informer of a kind when its definition is established, and ends it when the
+    /// definition is gone.
+    fn follow_definition(
+        &mut self,
+        now: Time,
+        change: &Change,
+        out: &mut Outbox,
+        outputs: &mut Vec<SessionOutput<Token>>,
+    ) {
+        let defined = |stored: &Stored| {
+            Definition::of(&stored.object)?.established_kind().filter(|kind| !self.kinds.contains(kind))
+        };
+        let (old, new) = (change.old.as_ref().and_then(defined), change.new.as_ref().and_then(defined));
+        if old == new {
+            return;
+        }
+        if let Some(kind) = old {
+            self.session.remove_reflector(kind, out, outputs);
+        }
+        if let Some(kind) = new {
+            let follows = |at: &usize| self.controllers[*at].controller.watches_defined_kinds();
+            *self.watchers.get_mut(kind) = (0..self.controllers.len()).filter(follows).collect();
+            self.session.add_reflector(now, kind, out);
         }
     }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::namespace::KUBERNETES;
-use clustersim_objects::{Condition, Conditions, Key, Kind, Namespace, ServedKinds, Stored};
+use clustersim_objects::{Condition, Conditions, Definition, Key, Kind, Namespace, ServedKinds, Stored};
 use clustersim_protocol::client::{Cache, Change, Reply};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Reason, Scope, Verb};
 use clustersim_protocol::wire::fact::Subject;
@@ -30,6 +30,8 @@ const WORKERS: usize = 10;
 pub struct NamespaceController {
     /// The namespaced kinds that the API server serves, pods first.
     kinds: Vec<Kind>,
+    /// Whether definitions add further kinds at run time.
+    follows_definitions: bool,
 }
 
 /// One pass over the content of a namespace.
@@ -37,6 +39,8 @@ pub struct NamespaceController {
 pub struct Pass {
     /// The live version.
     namespace: Stored,
+    /// The kinds that were served when the pass began.
+    kinds: Vec<Kind>,
     /// The index of the kind whose objects are being deleted.
     nth: usize,
     /// How long the objects of this kind may still take, in seconds.
@@ -80,14 +84,21 @@ pub enum Progress {
 impl NamespaceController {
     /// `kinds` are the kinds that the API server serves.
     pub fn new(kinds: &ServedKinds) -> NamespaceController {
+        let follows_definitions = kinds.is_open();
         let mut kinds: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.namespaced()).collect();
         kinds.order_by_key(|kind| *kind != Kind::Pod);
-        NamespaceController { kinds }
+        NamespaceController { kinds, follows_definitions }
+    }
+
+    fn current_kinds(&self, cache: &Cache) -> Vec<Kind> {
+        let definitions = cache.list(Kind::DEFINITION).filter(|_| self.follows_definitions);
+        let defined = definitions.filter_map(|(_, stored)| Definition::of(&stored.object)?.established_kind());
+        self.kinds.iter().copied().chain(defined.filter(|it| it.namespaced() && !self.kinds.contains(it))).collect()
     }
 
     /// Lists the objects of the pass's kind, or ends the pass after the last kind.
     fn next_kind(&self, now: Time, mut pass: Box<Pass>, out: &mut Requests<Key>) -> SyncResult<Progress> {
-        if pass.nth < self.kinds.len() && !pass.result.has_pods {
+        if pass.nth < pass.kinds.len() && !pass.result.has_pods {
             out.send(self.list(&pass));
             return SyncResult::Await(Progress::Listing(pass));
         }
@@ -103,7 +114,7 @@ impl NamespaceController {
 
     fn list(&self, pass: &Pass) -> Verb {
         let scope = Scope::namespace(&pass.namespace.object.meta().name);
-        Verb::List { kind: self.kinds[pass.nth], scope, fresh: true }
+        Verb::List { kind: pass.kinds[pass.nth], scope, fresh: true }
     }
 
     /// Deletes the next object of the kind. After the last one, lists those that are left.
@@ -260,11 +271,13 @@ impl Controller for NamespaceController {
     }
 
     fn watches(&self) -> &[Kind] {
-        &[Kind::Namespace]
+        if self.follows_definitions { &[Kind::Namespace, Kind::DEFINITION] } else { &[Kind::Namespace] }
     }
 
     fn items_for(&mut self, _now: Time, change: &Change, _cache: &Cache, items: &mut Items<Key>) {
-        if change.new.as_ref().is_some_and(|stored| stored.object.meta().is_deleting()) {
+        if change.kind() == Kind::Namespace
+            && change.new.as_ref().is_some_and(|stored| stored.object.meta().is_deleting())
+        {
             items.add_after(change.key.clone(), DELAY);
         }
     }
@@ -283,7 +296,7 @@ impl Controller for NamespaceController {
         key: &Key,
         progress: Progress,
         answers: &Answers,
-        _cache: &Cache,
+        cache: &Cache,
         out: &mut Requests<Key>,
     ) -> SyncResult<Progress> {
         match progress {
@@ -296,7 +309,14 @@ impl Controller for NamespaceController {
                 let (namespace, result) = (live.clone(), Content::default());
                 self.next_kind(
                     now,
-                    Box::new(Pass { namespace, nth: 0, estimate: 0, to_delete: Vec::new(), result }),
+                    Box::new(Pass {
+                        namespace,
+                        kinds: self.current_kinds(cache),
+                        nth: 0,
+                        estimate: 0,
+                        to_delete: Vec::new(),
+                        result,
+                    }),
                     out,
                 )
             }
@@ -312,7 +332,7 @@ impl Controller for NamespaceController {
                 let new = items.iter().rev().filter(|stored| !stored.object.meta().is_deleting());
                 pass.to_delete = new.map(|stored| stored.key.clone()).collect();
                 if !pass.to_delete.is_empty() {
-                    let kind = self.kinds[pass.nth];
+                    let kind = pass.kinds[pass.nth];
                     let text = match pass.to_delete.len() {
                         1 => format!("delete its {kind}"),
                         count => format!("delete its {count} {}", kind.resource()),
@@ -325,7 +345,7 @@ impl Controller for NamespaceController {
             Progress::Deleting(_) => SyncResult::Retry,
             Progress::Verifying(mut pass) => {
                 let Ok(Reply::List { items, .. }) = answers.get(0) else { return SyncResult::Retry };
-                pass.result.add(self.kinds[pass.nth], key.name(), items, pass.estimate);
+                pass.result.add(pass.kinds[pass.nth], key.name(), items, pass.estimate);
                 pass.nth += 1;
                 self.next_kind(now, pass, out)
             }

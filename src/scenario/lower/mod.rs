@@ -18,6 +18,7 @@ mod expectations;
 pub(super) mod faults;
 mod gates;
 mod images;
+mod implied;
 mod imported;
 mod kubelet;
 mod maintenance;

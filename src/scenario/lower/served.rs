@@ -1,15 +1,19 @@
 //! Lowers the field `served`.
 
+use std::sync::Arc;
+
 use clustersim_base::Name;
 use clustersim_objects::ServedKinds;
 use clustersim_simulator::engine::plan::{Plan, Served};
 
-use super::Lowering;
+use super::{Lowering, implied};
 use crate::file;
 
 impl Lowering<'_> {
     /// Opens the cluster of a finished plan to outside clients.
     pub(super) fn served(&mut self, written: &file::Served, plan: &mut Plan) {
+        let implied = implied::definitions(plan).into_iter().chain(implied::storage_class(plan));
+        plan.workload.extend(implied.map(Arc::new));
         let kinds = ServedKinds::open(plan.manifests());
         plan.timings.set_kinds(kinds);
         let mut known = vec!["scheduler"];

@@ -5,11 +5,21 @@
 //! schema, and ignore a keyword whose value has the wrong type.
 
 mod coerce;
+mod embedded;
+mod formats;
+mod pattern;
+mod problem;
+mod structural;
 mod structure;
+mod validate;
 
 pub use coerce::{prune, set_defaults};
+pub use embedded::{decode, for_each_embedded};
+pub use problem::Problem;
 use serde_json::Value;
+pub use structural::{Review, has_rules, review};
 pub use structure::structure;
+pub use validate::validate;
 
 const PRESERVE: &str = "x-kubernetes-preserve-unknown-fields";
 const EMBEDDED: &str = "x-kubernetes-embedded-resource";
@@ -22,7 +32,7 @@ const MAP_TYPE: &str = "x-kubernetes-map-type";
 const META_FIELDS: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// The schema of the value with this key in an object. `None` if the key is unknown.
-fn of_key<'a>(schema: &'a Value, key: &str) -> Option<&'a Value> {
+pub fn of_key<'a>(schema: &'a Value, key: &str) -> Option<&'a Value> {
     schema["properties"].get(key).or_else(|| schema.get("additionalProperties").filter(|others| !others.is_null()))
 }
 

@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 
 use super::built_in::{ALL_VERBS, subresource};
 use super::{Backing, Resource};
+use crate::custom::elements;
 
-/// The verbs that remain while a definition is being deleted.
+/// The verbs that discovery lists while a definition is being deleted.
 const TERMINATING_VERBS: &[&str] = &["delete", "deletecollection", "get", "list", "watch"];
 
 /// What a definition says about one of its versions.
@@ -61,6 +62,17 @@ impl Custom {
         open_api(&self.definition().versions()[self.nth])
     }
 
+    /// The `apiVersion` in which writes of this version are stored. An object that a webhook would
+    /// convert stays in its version, so that the schema of another one doesn't prune it.
+    pub(crate) fn storage_version(&self) -> Name {
+        let definition = self.definition();
+        let storage = definition.versions().iter().find(|version| version["storage"] == true);
+        match storage.filter(|_| definition.spec["conversion"]["strategy"] != "Webhook") {
+            Some(version) => format!("{}/{}", definition.group(), text(&version["name"])).into(),
+            None => self.api_version.clone(),
+        }
+    }
+
     pub(super) fn schema(&self) -> &Schema {
         self.schema.get_or_init(|| custom::structure(self.open_api()))
     }
@@ -84,7 +96,7 @@ impl Custom {
 
 /// The schema of an element of `spec.versions`. The definitions of a scenario may have none, and
 /// then all fields are kept.
-pub(crate) fn open_api(version: &Value) -> &Value {
+fn open_api(version: &Value) -> &Value {
     static ANYTHING: LazyLock<Value> =
         LazyLock::new(|| json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true}));
     Some(&version["schema"]["openAPIV3Schema"]).filter(|schema| schema.is_object()).unwrap_or(&ANYTHING)
@@ -169,10 +181,6 @@ fn deprecation(definition: Definition, version: &Value) -> Option<String> {
     let better = current.filter(|other| rank(other) < rank(version)).min_by_key(|other| rank(other));
     let advice = better.map(|better| format!("; use {}", title(better))).unwrap_or_default();
     Some(format!("{} is deprecated{advice}", title(version)))
-}
-
-fn elements(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }
 
 fn text(value: &Value) -> String {

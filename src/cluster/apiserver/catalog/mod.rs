@@ -127,9 +127,10 @@ impl Resource {
         self.api_version.split_once('/').map_or(&self.api_version, |(_, version)| version)
     }
 
-    /// `verb` is spelled as in discovery, for example `deletecollection`.
+    /// `verb` is spelled as in discovery, for example `deletecollection`. A custom resource has
+    /// all verbs, even when discovery hides some because its definition is being deleted.
     pub fn allows(&self, verb: &str) -> bool {
-        self.verbs.contains(&verb)
+        if self.custom.is_some() { built_in::ALL_VERBS } else { self.verbs }.contains(&verb)
     }
 
     pub fn subresource(&self, name: &str) -> Option<&Subresource> {

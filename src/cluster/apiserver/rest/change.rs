@@ -61,6 +61,7 @@ impl Pending {
         let managers = take(metadata, MANAGED_FIELDS);
         OF_SERVER.iter().for_each(|field| drop(take(metadata, field)));
         kinds::prepare_creation(&self.resource, &mut document);
+        self.admit_custom(&mut document, None)?;
         let mut found = Vec::new();
         let mut object = self.object(document.clone(), None, &mut found)?;
         rules::check(&self.resource, &document, None, &mut found);
@@ -68,6 +69,7 @@ impl Pending {
         let held = view::completed(&self.resource, object.to_json());
         let held = self.keep_exact(&mut object, &document, held);
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((None, held)));
+        self.set_storage_version(&mut object);
         Ok(super::create(object))
     }
 
@@ -79,9 +81,9 @@ impl Pending {
         submission: &Submission,
         current: &Stored,
     ) -> Result<Outcome, ApiError> {
-        let shown = view::whole(&self.resource, &current.object, current.revision);
-        let converted = (versions::differs(&self.resource) || self.resource.custom.is_some())
-            .then(|| view::in_version(&self.resource, shown.clone()));
+        let mut shown = view::whole(&self.resource, &current.object, current.revision);
+        self.resource.custom.iter().for_each(|custom| custom.view(&mut shown));
+        let converted = versions::differs(&self.resource).then(|| view::in_version(&self.resource, shown.clone()));
         let live = converted.as_ref().unwrap_or(&shown);
         if self.part == Part::Scale {
             return self.change_scale(specs, now, submission, current, live);
@@ -91,12 +93,15 @@ impl Pending {
         let managers = take(part(&mut document, "metadata"), MANAGED_FIELDS);
         let mut found = keep_server_fields(&mut document, &shown);
         kinds::prepare_update(&self.resource, self.part, &mut document, &shown);
+        self.admit_custom(&mut document, Some(&shown))?;
         let mut object = self.updated(&document, &shown, current, &mut found)?;
         let held = view::completed(&self.resource, object.as_served(current.revision));
         let held = self.keep_exact(&mut object, &document, held);
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((Some(live), held)));
+        self.set_storage_version(&mut object);
         let outcome = store(specs, now, self.part, object, current);
-        let outcome = self.with_violations(current.key.name(), outcome, &found).map_err(repeat_metadata_causes)?;
+        let outcome = self.with_violations(current.key.name(), outcome, &found).map_err(repeat_metadata_causes);
+        let outcome = self.with_problems(current.key.name(), outcome)?;
         Ok(match outcome {
             Outcome::Put(mut new) => {
                 let changed = Arc::make_mut(&mut new);
@@ -177,14 +182,20 @@ impl Pending {
             put(part(&mut scale, "spec"), "replicas", Some(replicas).filter(|count| *count > 0).into());
             self.writer(now).update(Some(&live), &mut scale);
         }
+        let custom = self.scaled_custom(parent, current, replicas).transpose()?;
         let mut parent = parent.clone();
         self.writer(now).take_from_scale(&mut parent, &scale);
-        let mut object = Object::clone(&current.object);
-        if !object.scale(replicas) {
+        let is_custom = custom.is_some();
+        let mut object = custom.unwrap_or_else(|| Object::clone(&current.object));
+        if !is_custom && !object.scale(replicas) {
             return Err(write::no_part(&current.key, "scale"));
         }
         set(&mut object, MANAGED_FIELDS, take(part(&mut parent, "metadata"), MANAGED_FIELDS));
         managed::keep_times(&current.object, &mut object);
+        // `store` would undo the new generation of a custom object.
+        if is_custom {
+            return Ok(if object == *current.object { Outcome::Unchanged } else { Outcome::Put(Arc::new(object)) });
+        }
         store(specs, now, Part::Main, object, current)
     }
 

@@ -1,7 +1,7 @@
 //! Checks that a document has the fields, the kind and the name that its request promises
 //! (apiserver `endpoints/handlers`).
 
-use clustersim_fields::{Schema, check};
+use clustersim_fields::{Schema, check, custom};
 use clustersim_objects::Key;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::Violation;
@@ -17,19 +17,33 @@ use super::paths::{part, put, take};
 /// A server sends warnings until they have this length in all (`endpoints/filters/warning.go`).
 const WARNINGS_MAX: usize = 4096;
 
+/// What says which fields a document can have.
+#[derive(Clone, Copy)]
+enum Fields<'a> {
+    BuiltIn(Option<&'a Schema>),
+    /// An `openAPIV3Schema`.
+    Custom(&'a Value),
+}
+
 impl Pending {
     /// The schema, `apiVersion` and `kind` of the request's documents.
-    fn format(&self) -> (Option<&Schema>, &str, &str) {
+    fn format(&self) -> (Fields<'_>, &str, &str) {
         match self.part {
-            Part::Scale => (Schema::of_kind("autoscaling/v1", "Scale"), "autoscaling/v1", "Scale"),
+            Part::Scale => (Fields::BuiltIn(Schema::of_kind("autoscaling/v1", "Scale")), "autoscaling/v1", "Scale"),
             Part::Main | Part::Status | Part::Finalize => {
-                (self.resource.schema(), &self.resource.api_version, &self.resource.kind_name)
+                let custom = self.resource.custom.as_ref().map(|custom| Fields::Custom(custom.open_api()));
+                (
+                    custom.unwrap_or_else(|| Fields::BuiltIn(self.resource.schema())),
+                    &self.resource.api_version,
+                    &self.resource.kind_name,
+                )
             }
         }
     }
 
     /// Reads the body of a create or replace.
     pub(super) fn read_object(&mut self, key: &Key, document: &mut Value) -> Result<(), ApiError> {
+        self.check_custom_kind(document)?;
         let (schema, api_version, kind) = self.format();
         self.warnings = read(schema, api_version, kind, self.validation, document)?;
         check_identity(key, document)
@@ -49,14 +63,15 @@ impl Pending {
 
     /// Reads a document of another kind than the resource.
     pub(super) fn read(&mut self, api_version: &str, kind: &str, document: &mut Value) -> Result<(), ApiError> {
-        self.warnings = read(Schema::of_kind(api_version, kind), api_version, kind, self.validation, document)?;
+        self.warnings =
+            read(Fields::BuiltIn(Schema::of_kind(api_version, kind)), api_version, kind, self.validation, document)?;
         Ok(())
     }
 }
 
 /// Returns the warnings.
 fn read(
-    schema: Option<&Schema>,
+    schema: Fields,
     api_version: &str,
     kind: &str,
     validation: FieldValidation,
@@ -94,9 +109,12 @@ fn check_kind(api_version: &str, kind: &str, document: &mut Value) -> Result<(),
 }
 
 /// Removes unknown fields, and returns the warnings about them.
-fn prune(schema: Option<&Schema>, validation: FieldValidation, document: &mut Value) -> Result<Vec<String>, String> {
-    let unknown = schema.map_or(Ok(Vec::new()), |schema| check::prune(schema, document));
-    let unknown = unknown.map_err(|wrong| wrong.to_string())?;
+fn prune(schema: Fields, validation: FieldValidation, document: &mut Value) -> Result<Vec<String>, String> {
+    let unknown = match schema {
+        Fields::BuiltIn(None) => Vec::new(),
+        Fields::BuiltIn(Some(schema)) => check::prune(schema, document).map_err(|wrong| wrong.to_string())?,
+        Fields::Custom(schema) => custom::decode(schema, document)?,
+    };
     let mut room = WARNINGS_MAX;
     let fits = |text: &String| room.checked_sub(text.len()).inspect(|left| room = *left).is_some();
     let texts = unknown.iter().map(|path| format!("unknown field {}", Value::from(path.as_str())));

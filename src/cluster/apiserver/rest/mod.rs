@@ -6,9 +6,11 @@
 //!
 //! A document takes these steps: `decode` checks its fields and identity, `form` and `defaults`
 //! complete it, `versions` converts it, `kinds` restores what a client cannot change, `values` and
-//! `rules` check what the simulator's types don't, and `exact` makes an object of it.
+//! `rules` check what the simulator's types don't, and `exact` makes an object of it. `custom` has
+//! the steps of definitions and custom objects.
 
 mod change;
+mod custom;
 mod decode;
 mod defaults;
 pub(crate) mod errors;
@@ -26,6 +28,7 @@ mod view;
 use std::sync::Arc;
 
 use clustersim_base::{Name, Time};
+use clustersim_fields::custom::Problem;
 use clustersim_objects::validation::Violation;
 use clustersim_objects::{Key, Object, Stored};
 use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
@@ -48,6 +51,8 @@ pub(crate) struct Pending {
     warnings: Vec<String>,
     /// The violations in the document of a new object. They are reported with those of the object.
     violations: Vec<Violation>,
+    /// The same for a definition or a custom object, new or changed.
+    problems: Vec<Problem>,
     /// The propagation policy of a deletion, if the client has named one.
     policy: Option<Propagation>,
     /// The replace or apply that has become a create, because its object was absent.
@@ -65,6 +70,7 @@ impl ApiServer {
                 is_dry_run: submission.is_dry_run,
                 warnings: Vec::new(),
                 violations: Vec::new(),
+                problems: Vec::new(),
                 policy: None,
                 replaced: None,
             });
@@ -117,7 +123,8 @@ impl Pending {
 
     /// Completes the result of [`write::create`] for the object `sent`.
     pub fn created(&self, sent: &Object, name: &str, created: Result<Object, ApiError>) -> Result<Object, ApiError> {
-        let mut created = self.with_violations(name, created, &self.violations)?;
+        let mut created = self.with_problems(name, self.with_violations(name, created, &self.violations))?;
+        self.reserve_kind(&created)?;
         kinds::finish_creation(&self.resource, sent, &mut created);
         Ok(created)
     }

@@ -8,7 +8,7 @@ use clustersim_objects::{Kind, Object, Stored};
 use serde_json::{Value, json};
 
 use super::paths::{fill, part, put, take};
-use super::{defaults, exact, form, kinds, versions};
+use super::{custom, defaults, exact, form, kinds, versions};
 use crate::Resource;
 
 /// The object in the version of the resource, with all defaults of a real server. An object of
@@ -62,11 +62,13 @@ pub(super) fn in_version(resource: &Resource, mut document: Value) -> Value {
 
 /// The subresource `scale` of an object.
 pub fn scale_view(resource: &Resource, stored: &Stored) -> Value {
+    if let Some(scale) = custom::scale_view(resource, stored) {
+        return scale;
+    }
     let object = &stored.object;
     let workload = object.workload();
     let selector = workload.and_then(|workload| serde_json::to_value(workload.selector?).ok());
     let selector = selector.map(|selector| look::selector(&selector));
-    let _ = resource;
     scale(stored, workload.map_or(0, |it| it.replicas), object.observed_replicas().unwrap_or(0), selector.as_deref())
 }
 

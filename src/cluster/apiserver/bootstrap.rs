@@ -1,0 +1,44 @@
+//! The objects that an API server creates when it starts: the initial namespaces, and for outside
+//! clients the Service `kubernetes` and the system's PriorityClasses.
+
+use std::sync::Arc;
+
+use clustersim_base::{Duration, Time};
+use clustersim_objects::{Kind, Meta, Object, PriorityClass};
+use clustersim_protocol::wire::Outbox;
+use clustersim_protocol::wire::api::Verb;
+use serde_json::json;
+
+use super::server::Timer;
+use super::{ApiServer, Creator};
+
+impl ApiServer {
+    /// Creates the objects that are missing. The others wait until the namespaces exist.
+    pub(super) fn create_initial_objects(&mut self, now: Time, out: &mut Outbox) {
+        let is_missing = |object: &Object| self.cached(&object.key()).is_none();
+        let mut missing: Vec<Object> = Creator::initial_namespaces().filter(is_missing).collect();
+        if missing.is_empty() && self.config.kinds.is_open() {
+            missing.extend(for_clients().filter(is_missing));
+        }
+        let has_missing = !missing.is_empty();
+        for object in missing {
+            self.begin_write(now, None, Verb::Create { object: Arc::new(object) }, out);
+        }
+        if has_missing {
+            // The creation may fail because etcd is slow or another server was faster. Check again
+            // later.
+            self.arm(now + self.config.request_timeout.min(Duration::from_secs(10)), Timer::InitialObjects);
+        }
+    }
+}
+
+fn for_clients() -> impl Iterator<Item = Object> {
+    let labels = json!({"component": "apiserver", "provider": "kubernetes"});
+    let service = json!({
+        "metadata": {"name": "kubernetes", "namespace": "default", "labels": labels},
+        "spec": {"clusterIP": "10.96.0.1", "ports": [{"name": "https", "port": 443, "targetPort": 6443}]},
+    });
+    let class = |(name, value)| PriorityClass { meta: Meta::named("", name), value, ..PriorityClass::default() }.into();
+    let service = Object::from_json_as(Kind::Service, service).expect("the Service of the API is valid");
+    PriorityClass::SYSTEM.into_iter().map(class).chain([service])
+}
