@@ -1,5 +1,6 @@
 //! Serves a simulated cluster to real clients of the Kubernetes API.
 
+mod api;
 mod clock;
 pub mod discovery;
 pub mod http;

@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::{LocalSet, spawn_local};
 
 use crate::clock::Pace;
-use crate::http::{Failure, Listener};
+use crate::http::Listener;
 use crate::link::Link;
 use crate::session::Session;
 
@@ -66,7 +66,7 @@ pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) 
         }
         let kubeconfig = Kubeconfig::write(options.folder.join("kubeconfig"), &listener.kubeconfig())?;
         notify(Notice::Ready { kubeconfig: &kubeconfig.0, url: &listener.url() });
-        spawn_local(listener.serve(Box::new(|_| Box::pin(async { Failure::no_route().response() }))));
+        spawn_local(listener.run(link.clone()));
         while !link.0.session.borrow().is_stopped {
             let idle = link.0.session.borrow_mut().turn();
             _ = tokio::time::timeout(idle, link.0.bell.notified()).await;

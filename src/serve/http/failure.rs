@@ -6,7 +6,7 @@ use clustersim_protocol::wire::submission::{Details, StatusCause};
 use hyper::header::RETRY_AFTER;
 use serde_json::{Map, Value};
 
-use super::response::{Response, json};
+use super::response::{Content, Response, respond};
 
 /// A `Status` with `status: Failure`. Unlike an [`ApiError`], it can have any HTTP status.
 #[derive(Clone, Debug)]
@@ -79,8 +79,16 @@ impl Failure {
         status
     }
 
+    /// The keys are in the order of a real server, because some clients compare the bytes.
     pub fn response(&self) -> Response {
-        self.with_headers(json(self.code, &self.to_json()))
+        let status = self.to_json();
+        let details = in_order(&status["details"], &["name", "group", "kind", "causes", "retryAfterSeconds"]);
+        let mut text = in_order(&status, &["kind", "apiVersion", "metadata", "status", "message", "reason"]);
+        if self.details.is_some() || self.retry_after.is_some() {
+            text += &format!(",\"details\":{{{details}}}");
+        }
+        let text = format!("{{{text},\"code\":{}}}\n", self.code);
+        self.with_headers(respond(self.code, "application/json", Content::Whole(text.into())))
     }
 
     /// Adds the headers of the failure to a response that has its `Status`.
@@ -122,4 +130,10 @@ pub fn texts(fields: &[(&str, &str)]) -> Value {
         object.insert((*name).to_owned(), (*text).into());
     }
     object.into()
+}
+
+/// Those of the fields that an object has, as JSON without the braces.
+fn in_order(object: &Value, names: &[&str]) -> String {
+    let fields = names.iter().filter_map(|name| Some(format!("\"{name}\":{}", object.get(name)?)));
+    fields.collect::<Vec<_>>().join(",")
 }

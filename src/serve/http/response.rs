@@ -19,7 +19,7 @@ pub type Response = hyper::Response<Content>;
 
 /// The body of a response.
 pub enum Content {
-    Whole(String),
+    Whole(Bytes),
     Stream(Chunks),
     Ended,
 }
@@ -45,13 +45,13 @@ impl Body for Content {
         let (chunk, rest) = match &mut *self {
             Content::Whole(text) => (Some(std::mem::take(text)), Content::Ended),
             Content::Stream(chunks) => match ready!(chunks.0.as_mut().poll(context)) {
-                Some((chunk, rest)) => (Some(chunk), Content::Stream(rest)),
+                Some((chunk, rest)) => (Some(chunk.into()), Content::Stream(rest)),
                 None => (None, Content::Ended),
             },
             Content::Ended => (None, Content::Ended),
         };
         *self = rest;
-        Poll::Ready(chunk.map(|chunk| Ok(Frame::data(chunk.into()))))
+        Poll::Ready(chunk.map(|chunk| Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -76,11 +76,11 @@ pub fn respond(code: u16, content_type: &'static str, content: Content) -> Respo
 }
 
 pub fn json(code: u16, value: &Value) -> Response {
-    respond(code, "application/json", Content::Whole(format!("{value}\n")))
+    respond(code, "application/json", Content::Whole(format!("{value}\n").into()))
 }
 
 pub fn text(code: u16, text: impl Into<String>) -> Response {
-    respond(code, "text/plain; charset=utf-8", Content::Whole(text.into()))
+    respond(code, "text/plain; charset=utf-8", Content::Whole(Bytes::from(text.into())))
 }
 
 /// Adds `Warning` headers. The texts may quote the user, so they are escaped and limited.

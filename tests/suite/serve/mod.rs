@@ -1,7 +1,9 @@
 //! `sim serve` from outside: each test starts the program, and is its client.
 
 mod conformance;
+mod guards;
 mod programs;
+mod rest;
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};

@@ -1,0 +1,152 @@
+//! Gets and lists, with the meanings of `resourceVersion` and with pages.
+
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use clustersim_base::{Order, Revision};
+use clustersim_objects::Stored;
+use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
+use clustersim_protocol::wire::submission::{Details, StatusCause};
+use serde_json::Value;
+
+use super::Call;
+use super::options::{self, ListOptions};
+use super::present::Presenter;
+use crate::http::{Failure, Response};
+use crate::selectors;
+
+const TOKEN_VERSION: &str = "meta.k8s.io/v1";
+
+/// A part of a list.
+pub struct Page {
+    pub items: Vec<Stored>,
+    pub metadata: Value,
+}
+
+impl Call<'_> {
+    pub async fn get(&self) -> Result<Response, Failure> {
+        let presenter = self.presenter(false)?;
+        let version = options::version(&self.request.query)?;
+        self.check_reached(version)?;
+        Ok(presenter.object(200, &self.stored(version != Some(0)).await?))
+    }
+
+    /// The object in the path.
+    pub async fn stored(&self, fresh: bool) -> Result<Stored, Failure> {
+        match self.api.link.ask(Verb::Get { key: self.target.key(self.resource), fresh }).await {
+            Ok(Body::Object(stored)) => Ok(stored),
+            Ok(_) => Err(unexpected()),
+            Err(error) if error.reason == Reason::NotFound => {
+                let (name, group) = (self.target.name.unwrap_or_default(), self.resource.group());
+                let (plural, dot) = (&self.resource.plural, if group.is_empty() { "" } else { "." });
+                let details =
+                    Details { name: name.into(), group: group.into(), kind: plural.to_string(), causes: Vec::new() };
+                Err(Failure::new(404, "NotFound", format!("{plural}{dot}{group} {name:?} not found")).with(details))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    pub async fn list(&self) -> Result<Response, Failure> {
+        let presenter = self.presenter(true)?;
+        let page = self.page(&presenter).await?;
+        Ok(presenter.list(&page.items, page.metadata))
+    }
+
+    pub fn scope(&self) -> Result<Scope, Failure> {
+        let (labels, fields) = (self.request.query.text("labelSelector"), self.request.query.text("fieldSelector"));
+        Ok(selectors::scope(self.resource, self.target.namespace, labels, fields)?)
+    }
+
+    /// All pages of a list are cut from the list at the revision of the first one.
+    pub async fn page(&self, presenter: &Presenter) -> Result<Page, Failure> {
+        let query = &self.request.query;
+        let (options, scope) = (ListOptions::of(query, false)?, self.scope()?);
+        let (mut start, mut limit) = (String::new(), options.limit);
+        let (revision, mut items) = if !options.token.is_empty() {
+            let version;
+            (version, start) = read_token(options.token)?;
+            if options.version.is_some_and(|version| version != 0) {
+                return Err(Failure::bad_request("specifying resource version is not allowed when using continue"));
+            }
+            let expired = "the continue token has expired: start a new list without it";
+            self.list_at(scope, version, expired).await?
+        } else if let Some(version) = options.version.filter(|_| options.is_exact) {
+            self.list_at(scope, version, "The resourceVersion for the provided list is too old.").await?
+        } else {
+            // A real server answers version 0 from its cache, without pages.
+            limit = limit.filter(|_| options.version != Some(0));
+            self.list_not_older(scope, options.version).await?
+        };
+
+        // A token has the end of a key: the name, after the namespace if the path has none.
+        let skipped = self.resource.kind.prefix().len() + self.target.namespace.map_or(0, |name| name.len() + 1);
+        items.drain(..items.partition_point(|stored| stored.key.path()[skipped..] < *start));
+        let mut metadata = presenter.metadata(revision);
+        if let Some(limit) = limit.filter(|limit| *limit < items.len()) {
+            let start = format!("{}\0", &items[limit - 1].key.path()[skipped..]);
+            let version = presenter.versions.outward(revision);
+            let token = serde_json::json!({ "v": TOKEN_VERSION, "rv": version, "start": start });
+            metadata["continue"] = BASE64_URL_SAFE_NO_PAD.encode(token.to_string()).into();
+            if query.text("labelSelector").is_empty() && query.text("fieldSelector").is_empty() {
+                metadata["remainingItemCount"] = (items.len() - limit).into();
+            }
+            items.truncate(limit);
+        }
+        Ok(Page { items, metadata })
+    }
+
+    /// Without a version, the newest list. Otherwise the cache answers if it is recent enough.
+    pub async fn list_not_older(&self, scope: Scope, version: Option<u64>) -> Result<(Revision, Vec<Stored>), Failure> {
+        self.check_reached(version)?;
+        let kind = self.resource.kind;
+        if let Some(version) = version {
+            let cached = self.ask_list(Verb::List { kind, scope: scope.clone(), fresh: false }).await?;
+            if self.api.link.versions().outward(cached.0) >= version {
+                return Ok(cached);
+            }
+        }
+        self.ask_list(Verb::List { kind, scope, fresh: true }).await
+    }
+
+    async fn list_at(&self, scope: Scope, version: u64, expired: &str) -> Result<(Revision, Vec<Stored>), Failure> {
+        self.check_reached(Some(version))?;
+        let expired = Failure::new(410, "Expired", expired);
+        let Some(revision) = self.api.link.versions().inward(version) else { return Err(expired) };
+        let list = self.ask_list(Verb::ListAt { kind: self.resource.kind, scope, revision }).await;
+        list.map_err(|failure| if failure.code == expired.code { expired } else { failure })
+    }
+
+    /// The items are in the order of their keys.
+    async fn ask_list(&self, verb: Verb) -> Result<(Revision, Vec<Stored>), Failure> {
+        let Body::List { revision, mut items } = self.api.link.ask(verb).await? else { return Err(unexpected()) };
+        items.order_by(|left, right| left.key.cmp(&right.key));
+        Ok((revision, items))
+    }
+
+    /// Refuses a version that etcd has not reached.
+    fn check_reached(&self, version: Option<u64>) -> Result<(), Failure> {
+        let (Some(version), link) = (version, &self.api.link) else { return Ok(()) };
+        let current = link.versions().outward(link.inspect(|run| run.engine.actors.observer().revision()));
+        if version <= current {
+            return Ok(());
+        }
+        let (reason, message) = ("ResourceVersionTooLarge".to_owned(), "Too large resource version".to_owned());
+        let failure = Failure::new(504, "Timeout", format!("Timeout: {message}: {version}, current: {current}"));
+        let causes = vec![StatusCause { reason, message, field: String::new() }];
+        Err(Failure { retry_after: Some(1), ..failure.with(Details { causes, ..Details::default() }) })
+    }
+}
+
+/// The version of the list, and the end of the first key of the next page.
+fn read_token(token: &str) -> Result<(u64, String), Failure> {
+    let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
+    let token: Value = String::from_utf8_lossy(&bytes).parse().unwrap_or_default();
+    match (token["rv"].as_u64(), token["start"].as_str()) {
+        (Some(version @ 1..), Some(start)) if token["v"] == TOKEN_VERSION => Ok((version, start.to_owned())),
+        _ => Err(Failure::bad_request("invalid continue token: continue key is not valid")),
+    }
+}
+
+pub fn unexpected() -> Failure {
+    Failure::new(500, "InternalError", "the answer of the simulated API server doesn't fit the request")
+}

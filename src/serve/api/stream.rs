@@ -1,0 +1,278 @@
+//! Answers that go on: watches and logs.
+//!
+//! A stream encodes events only when its connection has room for them. If the client is slow, the
+//! events wait in the [`Watch`], which is bounded.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::fmt::Write;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use clustersim_apiserver::catalog::Resource;
+use clustersim_base::{Duration, Name, Revision};
+use clustersim_objects::{Object, Stored};
+use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb, WatchEvent};
+use tokio::time::{Instant, timeout_at};
+
+use super::accept::{Shape, not_acceptable};
+use super::options::ListOptions;
+use super::present::Presenter;
+use super::{Api, Call};
+use crate::http::{Chunks, Content, Failure, Response, respond, texts};
+use crate::{Watch, logs};
+
+/// The life of a watch without `timeoutSeconds`. Upstream chooses between 30 and 60 minutes.
+const DEFAULT_SECONDS: u64 = 3600;
+const MAX_SECONDS: u64 = 365 * 86_400;
+/// A chunk takes no further event once it has so many bytes.
+const CHUNK: usize = 32 << 10;
+/// A watch gets its last bookmark so long before its end, as upstream (`nextBookmarkTime`).
+const LAST_BOOKMARK: std::time::Duration = std::time::Duration::from_secs(2);
+/// The number of events that [`Encoded`] keeps.
+const RECENT: usize = 256;
+
+/// Counts as one open stream until it is dropped.
+struct Slot(Rc<Cell<usize>>);
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.0.set(self.0.get() - 1);
+    }
+}
+
+impl Api {
+    fn slot(&self) -> Result<Slot, Failure> {
+        if self.streams.get() >= self.max_streams {
+            return Err(Failure::too_many(format!("too many watches: the limit is {}", self.max_streams)));
+        }
+        self.streams.set(self.streams.get() + 1);
+        Ok(Slot(self.streams.clone()))
+    }
+}
+
+/// The JSON of the objects in recent events, so that many watchers need only one encoding.
+pub struct Encoded(RefCell<Vec<Option<Encoding>>>);
+
+struct Encoding {
+    object: Arc<Object>,
+    version: u64,
+    resource: Resource,
+    json: String,
+}
+
+impl Default for Encoded {
+    fn default() -> Encoded {
+        Encoded(RefCell::new(std::iter::repeat_with(|| None).take(RECENT).collect()))
+    }
+}
+
+impl Encoded {
+    fn append(&self, presenter: &Presenter, stored: &Stored, out: &mut String) {
+        let (version, resource) = (presenter.versions.outward(stored.revision), &presenter.resource);
+        let place = &mut self.0.borrow_mut()[version as usize % RECENT];
+        let definition = |resource: &Resource| resource.custom.as_ref().map(Arc::as_ptr);
+        if let Some(known) = place
+            && Arc::ptr_eq(&known.object, &stored.object)
+            && known.version == version
+            && known.resource.api_version == resource.api_version
+            && definition(&known.resource) == definition(resource)
+        {
+            return out.push_str(&known.json);
+        }
+        let json = presenter.view(stored).to_string();
+        out.push_str(&json);
+        if json.len() <= CHUNK {
+            *place = Some(Encoding { object: stored.object.clone(), version, resource: resource.clone(), json });
+        }
+    }
+}
+
+/// The state of a watch between two chunks.
+struct Events {
+    presenter: Presenter,
+    encoded: Rc<Encoded>,
+    /// Events that are sent before those of `watch`.
+    backlog: VecDeque<WatchEvent>,
+    /// `None` if nothing follows the backlog.
+    watch: Option<Watch>,
+    /// Whether the next bookmark marks the end of the initial events.
+    is_initial: bool,
+    allows_bookmarks: bool,
+    has_sent_columns: bool,
+    /// The revision after which the watch began.
+    from: Revision,
+    /// In wall time, so that a jump of the virtual clock doesn't end the watch.
+    until: Instant,
+    /// The time of the last bookmark, and after it `until`.
+    alarm: Instant,
+    _slot: Slot,
+}
+
+impl Call<'_> {
+    pub async fn watch(&self) -> Result<Response, Failure> {
+        let (link, query) = (&self.api.link, &self.request.query);
+        let (options, mut scope) = (ListOptions::of(query, true)?, self.scope()?);
+        if self.form.is_yaml {
+            return Err(not_acceptable("application/json;stream=watch"));
+        }
+        if let Some(name) = self.target.name {
+            if scope.name.as_ref().is_some_and(|selected| selected != name) {
+                return Err(Failure::bad_request("fieldSelector metadata.name doesn't match requested name"));
+            }
+            scope.name = Some(name.into());
+        }
+        let (presenter, slot) = (self.presenter(false)?, self.api.slot()?);
+        let seconds = options.timeout_seconds.unwrap_or(DEFAULT_SECONDS).min(MAX_SECONDS);
+        let (life, allows_bookmarks) = (std::time::Duration::from_secs(seconds), query.flag("allowWatchBookmarks"));
+        let until = Instant::now() + life;
+
+        let mut backlog = VecDeque::new();
+        let from = if options.sends_initial_events {
+            let (revision, items) = self.list_not_older(scope.clone(), options.version).await?;
+            for stored in items {
+                backlog.push_back(WatchEvent::Added(stored));
+            }
+            backlog.push_back(WatchEvent::Bookmark(revision));
+            revision
+        } else {
+            // This also fails the request, and not only the stream, if the server is down.
+            let (current, _) = self.list_not_older(nothing(), options.version.map(|_| 0)).await?;
+            match options.version.filter(|version| *version != 0) {
+                None => current,
+                Some(version) => match presenter.versions.inward(version) {
+                    Some(revision) => revision,
+                    None => return Ok(expired(version, presenter.versions.outward(current))),
+                },
+            }
+        };
+        let events = Events {
+            watch: Some(link.watch(self.resource.kind, scope, from, Duration::ZERO)?),
+            presenter,
+            encoded: self.api.encoded.clone(),
+            backlog,
+            is_initial: options.sends_initial_events,
+            allows_bookmarks,
+            has_sent_columns: false,
+            from,
+            until,
+            alarm: if allows_bookmarks && life > LAST_BOOKMARK { until - LAST_BOOKMARK } else { until },
+            _slot: slot,
+        };
+        Ok(respond(200, "application/json", Content::Stream(Box::new(events).chunks())))
+    }
+
+    pub async fn log(&self) -> Result<Response, Failure> {
+        let (namespace, pod) = (self.target.namespace.unwrap_or_default(), self.target.name.unwrap_or_default());
+        let slot = self.request.query.flag("follow").then(|| self.api.slot()).transpose()?;
+        let log = logs::open(&self.api.link, namespace, pod, &self.request.query).await?;
+        Ok(match log {
+            Some(log) => respond(200, "text/plain", Content::Stream(lines(log, slot))),
+            None => respond(204, "text/plain", Content::Ended),
+        })
+    }
+}
+
+fn lines(mut log: logs::Log, slot: Option<Slot>) -> Chunks {
+    Chunks::new(async move { log.next().await.map(|chunk| (chunk, lines(log, slot))) })
+}
+
+/// A scope without objects, for a list of which only the revision matters.
+fn nothing() -> Scope {
+    Scope { name: Some(Name::new("/")), ..Scope::all() }
+}
+
+fn expired(version: u64, oldest: u64) -> Response {
+    let failure = Failure::new(410, "Expired", format!("too old resource version: {version} ({oldest})"));
+    respond(200, "application/json", Content::Whole(error_event(&failure).into()))
+}
+
+fn error_event(failure: &Failure) -> String {
+    format!("{{\"type\":\"ERROR\",\"object\":{}}}\n", failure.to_json())
+}
+
+impl Events {
+    fn chunks(mut self: Box<Events>) -> Chunks {
+        Chunks::new(async move {
+            let mut chunk = String::new();
+            while chunk.len() < CHUNK {
+                let ready = self.backlog.pop_front().or_else(|| self.watch.as_mut()?.try_next());
+                match (ready, &mut self.watch) {
+                    (Some(event), _) => self.write(event, &mut chunk),
+                    (None, Some(watch)) if chunk.is_empty() => match timeout_at(self.alarm, watch.next()).await {
+                        Ok(event) => self.write(event, &mut chunk),
+                        Err(_) => self.ring().await,
+                    },
+                    (None, _) => break,
+                }
+            }
+            // A busy watch never waits, so it must look at the clock.
+            if Instant::now() >= self.alarm {
+                self.ring().await;
+            }
+            (!chunk.is_empty()).then(|| (chunk, self.chunks()))
+        })
+    }
+
+    /// Ends the watch, or adds its last bookmark, from which the client can continue.
+    async fn ring(&mut self) {
+        if std::mem::replace(&mut self.alarm, self.until) == self.until {
+            self.watch = None;
+        }
+        let Some(watch) = &mut self.watch else { return };
+        let list = Verb::List { kind: self.presenter.resource.kind, scope: nothing(), fresh: false };
+        let Ok(Ok(Body::List { revision, .. })) = timeout_at(self.until, self.presenter.link.ask(list)).await else {
+            return;
+        };
+        // The list has come over the connection of the watch, after all events up to its revision.
+        let mut newest = revision.max(self.from);
+        while let Some(event) = watch.try_next() {
+            newest = newest.max(match &event {
+                WatchEvent::Added(it) | WatchEvent::Modified(it) | WatchEvent::Deleted(it) => it.revision,
+                WatchEvent::Bookmark(revision) => *revision,
+                WatchEvent::End(_) => return self.backlog.push_back(event),
+            });
+            self.backlog.push_back(event);
+        }
+        self.backlog.push_back(WatchEvent::Bookmark(newest));
+    }
+
+    fn write(&mut self, event: WatchEvent, out: &mut String) {
+        let (name, stored) = match event {
+            WatchEvent::Added(stored) => ("ADDED", stored),
+            WatchEvent::Modified(stored) => ("MODIFIED", stored),
+            WatchEvent::Deleted(stored) => ("DELETED", stored),
+            WatchEvent::Bookmark(revision) => return self.write_bookmark(revision, out),
+            WatchEvent::End(error) => {
+                self.watch = None;
+                // After a lost connection a client continues where it was. An error makes it list.
+                let error = error.filter(|error| error.reason != Reason::ConnectionLost);
+                return out.extend(error.map(|error| error_event(&error.into())));
+            }
+        };
+        if self.presenter.form.shape != Shape::Object {
+            return self.write_shaped(name, self.presenter.view(&stored), out);
+        }
+        out.extend(["{\"type\":\"", name, "\",\"object\":"]);
+        self.encoded.append(&self.presenter, &stored, out);
+        out.push_str("}\n");
+    }
+
+    fn write_bookmark(&mut self, revision: Revision, out: &mut String) {
+        let ends_initial_events = std::mem::take(&mut self.is_initial);
+        if self.allows_bookmarks {
+            let resource = &self.presenter.resource;
+            let mut object = texts(&[("apiVersion", &resource.api_version), ("kind", &resource.kind_name)]);
+            object["metadata"] = self.presenter.metadata(revision);
+            if ends_initial_events {
+                object["metadata"]["annotations"] = texts(&[("k8s.io/initial-events-end", "true")]);
+            }
+            self.write_shaped("BOOKMARK", object, out);
+        }
+    }
+
+    fn write_shaped(&mut self, name: &str, view: serde_json::Value, out: &mut String) {
+        let object = self.presenter.shaped(view, !std::mem::replace(&mut self.has_sent_columns, true));
+        _ = writeln!(out, "{{\"type\":\"{name}\",\"object\":{object}}}");
+    }
+}

@@ -1,0 +1,72 @@
+//! Behaviour of the REST API that has no counterpart in the recorded cases of a real server.
+
+use serde_json::{Value, json};
+
+use super::Server;
+
+const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
+fn version(object: &Value) -> u64 {
+    object["metadata"]["resourceVersion"].as_str().unwrap().parse().unwrap()
+}
+
+#[test]
+fn versions_from_before_a_reset_expire_or_conflict() {
+    let server = Server::start(&["--paused"]);
+    let create = |name: &str| server.send(&format!("POST {MAPS}"), &json!({ "metadata": { "name": name } }));
+    let (old, newest) = (create("a"), version(&create("b")));
+    let token = server.get(&format!("{MAPS}?limit=1"))["metadata"]["continue"].as_str().unwrap().to_owned();
+    let mut watch = server.watch(&format!("{MAPS}?watch=true&resourceVersion={newest}"));
+    server.ctl(&["reset"]);
+    assert_eq!(watch.next().unwrap()["object"]["code"], 410);
+
+    let new = create("a");
+    assert!(version(&new) > newest);
+    let event = server.watch(&format!("{MAPS}?watch=true&resourceVersion={newest}")).next().unwrap();
+    assert_eq!((&event["type"], &event["object"]["code"]), (&json!("ERROR"), &json!(410)));
+    let code = |request: String, body: &Value| server.request(&request, &[], body).code;
+    for (query, expected) in [
+        (format!("limit=1&continue={token}"), 410),
+        (format!("resourceVersion={newest}&resourceVersionMatch=Exact"), 410),
+        (format!("resourceVersion={newest}"), 200),
+        (format!("resourceVersion={}&resourceVersionMatch=Exact", version(&new)), 200),
+    ] {
+        assert_eq!(code(format!("GET {MAPS}?{query}"), &Value::Null), expected, "{query}");
+    }
+
+    for (version, succeeds) in [(version(&old).to_string(), false), (version(&new).to_string(), true)] {
+        let object = json!({ "metadata": { "name": "a", "resourceVersion": version } });
+        let patch = |kind: &str, body: &Value| {
+            let headers = [("content-type", &*format!("application/{kind}-patch+json"))];
+            server.request(&format!("PATCH {MAPS}/a?dryRun=All"), &headers, body).code
+        };
+        let options = json!({ "dryRun": ["All"], "preconditions": { "resourceVersion": version } });
+        let codes = [
+            code(format!("PUT {MAPS}/a?dryRun=All"), &object),
+            patch("merge", &object),
+            patch("json", &json!([{ "op": "replace", "path": "/metadata/resourceVersion", "value": version }])),
+            code(format!("DELETE {MAPS}/a"), &options),
+        ];
+        assert_eq!(codes, [if succeeds { 200 } else { 409 }; 4]);
+    }
+}
+
+#[test]
+fn what_is_not_simulated_says_so() {
+    let server = Server::start(&["--paused"]);
+    let pod = json!({ "metadata": { "name": "p" }, "spec": { "containers": [{ "name": "c", "image": "i" }] } });
+    server.send("POST /api/v1/namespaces/default/pods", &pod);
+    for part in ["exec", "attach", "portforward", "proxy/metrics"] {
+        let status =
+            server.request(&format!("POST /api/v1/namespaces/default/pods/p/{part}"), &[], &Value::Null).json();
+        assert!(status["code"] == 501 && status["message"].as_str().unwrap().contains("is simulated"), "{status}");
+    }
+    let review = json!({ "spec": { "user": "anybody", "resourceAttributes": { "verb": "delete" } } });
+    let status = &server.send("POST /apis/authorization.k8s.io/v1/subjectaccessreviews", &review)["status"];
+    assert!(status["allowed"] == true && status["reason"].as_str().unwrap().contains("no authorization"));
+
+    let answer = server.request("POST /api/v1/namespaces/default/serviceaccounts/default/token", &[], &json!({}));
+    assert!(answer.header("warning").contains("does not accept this token"));
+    let bearer = format!("Bearer {}", answer.json()["status"]["token"].as_str().unwrap());
+    assert_eq!(server.request("GET /version", &[("authorization", &bearer)], &Value::Null).code, 401);
+}
