@@ -16,6 +16,7 @@ mod cluster;
 mod compare;
 mod completions;
 mod compose;
+mod ctl;
 mod describe;
 mod explain;
 mod files;
@@ -127,6 +128,7 @@ enum Verb {
 
     #[command(subcommand_help_heading = "Use real clients")]
     Serve(serve::Serve),
+    Ctl(ctl::Ctl),
 
     #[command(subcommand_help_heading = "Write scenarios")]
     List(list::List),
@@ -205,6 +207,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
     match arguments.verb {
         Verb::Run(verb) => verb.run(),
         Verb::Serve(verb) => verb.run(),
+        Verb::Ctl(verb) => verb.run(),
         Verb::Import(verb) => verb.run(),
         Verb::Whatif(verb) => verb.run(&matches, &words),
         Verb::Sweep(verb) => verb.run(),

@@ -98,7 +98,6 @@ impl Serve {
             super::run::warn_of_credentials(&loaded.resolved);
         }
         let reserved = Reserved::new(&folder).map_err(lacking)?;
-        let scenario = loaded.resolved.clone();
         let options = Options {
             port: self.port.unwrap_or(0),
             pace: Pace { speed: self.speed, is_paused: self.paused, skips_waits: self.skip_waits },
@@ -106,11 +105,11 @@ impl Serve {
             command: self.command.clone(),
             checks: engine::Options { check_full: self.check == "full", ..Default::default() },
         };
-        let Ended { record, status } =
+        let Ended { record, scenario, status, unsaved } =
             clustersim_serve::serve(loaded, &options, &mut |notice| self.show(notice)).map_err(lacking)?;
         let report = clustersim_report::Report::new(&record);
         clustersim_report::write_run(&report, &scenario, &folder, self.output.select(&report))
-            .and_then(|()| reserved.complete())
+            .and_then(|()| if unsaved.is_none() { reserved.complete() } else { Ok(()) })
             .map_err(lacking)?;
         // Standard output belongs to the line with the kubeconfig, or to the command.
         if !self.quiet || !record.held() {
@@ -119,8 +118,12 @@ impl Serve {
         }
         Ok(match status {
             Some(status @ 1..) => Outcome::OfCommand(status),
-            _ if record.held() => Outcome::Held,
-            _ => Outcome::Failed,
+            _ if !record.held() => Outcome::Failed,
+            Some(0) if record.expectations.iter().any(|verdict| !verdict.reached) => {
+                eprintln!("error: the run was stopped before all expectations were due");
+                Outcome::Failed
+            }
+            _ => unsaved.map_or(Outcome::Held, lacking),
         })
     }
 
@@ -141,17 +144,19 @@ impl Serve {
                 if !self.quiet {
                     eprintln!("serving at {url} until Ctrl-C or sim ctl stop");
                 }
-                print_out(&format!("export KUBECONFIG={}\n", for_shell(&kubeconfig.to_string_lossy())));
+                print_out(&format!("{}\n", export(kubeconfig)));
             }
+            Notice::Ready { kubeconfig, .. } if !self.quiet => eprintln!("{}", export(kubeconfig)),
             Notice::Ready { .. } => {}
-            Notice::Broken(violation) => eprintln!("error: a broken invariant has stopped the simulation: {violation}"),
-            Notice::Warning(text) => eprintln!("warning: {text}"),
+            Notice::Error(text) => eprintln!("error: {text}"),
         }
     }
 }
 
-/// The text as one word of a POSIX shell.
-fn for_shell(text: &str) -> String {
+/// The line for a POSIX shell that sets the variable.
+fn export(kubeconfig: &Path) -> String {
+    let text = kubeconfig.to_string_lossy();
     let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || "/._-+,@".contains(it));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    let word = if is_plain { text.into_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) };
+    format!("export KUBECONFIG={word}")
 }

@@ -40,6 +40,8 @@ pub mod file_traffic;
 mod file_webhooks;
 mod gzip;
 #[doc(hidden)]
+pub mod journal;
+#[doc(hidden)]
 pub mod loss;
 mod lower;
 #[doc(hidden)]

@@ -4,12 +4,17 @@
 //! pull secret. A stand-in keeps these three, so the saved scenario gives the same run. It is made
 //! of a counter and padding, and has nothing else from the value that could confirm a guess.
 
+mod journal;
+
 use std::borrow::Cow;
 
+use clustersim_base::digest::Digester;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{Entry, Node, Syntax, Value};
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
 use clustersim_objects::print::look::from_base64;
+#[doc(hidden)]
+pub use journal::Masks;
 
 /// The annotations whose values a component or `sim whatif` reads. A `/` at the end stands for all
 /// names in the domain.
@@ -55,13 +60,17 @@ pub fn is_read_annotation(key: &str) -> bool {
 /// A resolved scenario ([`Loaded::resolved`](super::Loaded::resolved)) with stand-ins for the
 /// values of its Secrets. It is borrowed if it has no such values.
 pub fn without_values(resolved: &str) -> Cow<'_, str> {
+    with_stand_ins(resolved, &mut StandIns::default())
+}
+
+fn with_stand_ins<'r>(resolved: &'r str, stand_ins: &mut StandIns) -> Cow<'r, str> {
     if !resolved.contains("\"Secret") {
         return resolved.into();
     }
     // With the contents of its files, a scenario can exceed the limits of the first parser.
     let ordered = clustersim_manifest::parse("", resolved.as_bytes(), Syntax::Json).ok().and_then(|mut all| all.pop());
     let mut root = ordered.or_else(|| parsed(resolved)).expect("a resolved scenario is JSON");
-    let mut stand_ins = StandIns::default();
+    stand_ins.is_served = root.get("served").is_some_and(|served| served.value != Value::Null);
     stand_ins.search(&mut root);
     for object in field(&mut root, "imported").and_then(|it| field(it, "objects")).into_iter().flat_map(children) {
         stand_ins.imported(object);
@@ -116,10 +125,13 @@ fn children(node: &mut Node) -> Vec<&mut Node> {
 
 #[derive(Default)]
 struct StandIns {
-    /// For each key and size, the values in the order in which they first occurred.
-    numbers: SortedMap<(String, usize), SortedMap<String, usize>>,
+    /// For each key and size, the digests of the values, numbered as they first occurred.
+    numbers: SortedMap<(String, usize), SortedMap<u128, usize>>,
     /// How many values differ from their stand-ins.
     replaced: usize,
+    /// Clients read back as `data` what they have written as `stringData`. So in a served run, the
+    /// stand-in of an encoded value is the encoded stand-in of its bytes.
+    is_served: bool,
 }
 
 impl StandIns {
@@ -158,7 +170,7 @@ impl StandIns {
     fn secret(&mut self, secret: &mut Node) {
         for Entry { key, node, .. } in entries(secret) {
             match key.as_str() {
-                "apiVersion" | "kind" | "type" | "immutable" => {}
+                "apiVersion" | "kind" | "type" | "immutable" | "$patch" | "$retainKeys" => {}
                 "metadata" => {
                     field(node, "annotations").into_iter().flat_map(entries).for_each(|it| self.annotation(it));
                 }
@@ -175,7 +187,9 @@ impl StandIns {
             self.secret(&mut manifest);
             let manifest = manifest.to_json().to_string();
             if let Some(room) = text.len().checked_sub(manifest.len()) {
-                return self.set(node, Value::String(manifest + &" ".repeat(room)));
+                // The API server writes this annotation, too, and ends it with a line break.
+                let end = if self.is_served && room > 0 && text.ends_with('\n') { "\n" } else { "" };
+                return self.set(node, Value::String(manifest + &" ".repeat(room - end.len()) + end));
             }
         }
         if !is_read_annotation(key) {
@@ -187,17 +201,21 @@ impl StandIns {
     fn values(&mut self, key: &str, is_encoded: bool, node: &mut Node) {
         let stand_in = match &mut node.value {
             Value::Null => return,
+            Value::String(text) if key == "$patch" && ["delete", "replace", "merge"].contains(&text.as_str()) => return,
             Value::List(items) => return items.iter_mut().for_each(|item| self.values(key, is_encoded, item)),
             Value::Map(all) => return all.iter_mut().for_each(|it| self.values(&it.key, is_encoded, &mut it.node)),
             Value::String(text) if text == REDACTED => return,
+            Value::String(text) if self.is_served && is_encoded && !text.contains(COPY) => {
+                Value::String(self.of_encoded(key, text))
+            }
             Value::String(text) => {
-                let number = self.number(key, text);
+                let number = self.number(key, text.as_bytes());
                 Value::String(logins(key, text, is_encoded, number).unwrap_or_else(|| plain(text, is_encoded, number)))
             }
-            Value::Bool(value) => Value::Bool(self.number(key, &format!("{value:5}")) % 2 == 1),
+            Value::Bool(value) => Value::Bool(self.number(key, format!("{value:5}").as_bytes()) % 2 == 1),
             Value::Number(value) => {
                 let text = value.to_string();
-                let number = self.number(key, &text);
+                let number = self.number(key, text.as_bytes());
                 match 10u64.checked_pow(text.len() as u32 - 1) {
                     Some(least) => Value::Number((least + number as u64).into()),
                     // A text counts with its quotes.
@@ -213,10 +231,12 @@ impl StandIns {
         node.value = value;
     }
 
-    fn number(&mut self, key: &str, value: &str) -> usize {
+    fn number(&mut self, key: &str, value: &[u8]) -> usize {
         let known = self.numbers.entry((key.to_owned(), value.len())).or_default();
         let next = known.len();
-        *known.entry(value.to_owned()).or_insert(next)
+        let mut digester = Digester::default();
+        digester.bytes(value);
+        *known.entry(digester.digest().0).or_insert(next)
     }
 }
 

@@ -1,13 +1,12 @@
 //! Turns a scenario into one that `sim serve` can serve.
 
-use clustersim_base::Time;
+use clustersim_base::{Duration, Time};
 use clustersim_manifest::InputError;
+use clustersim_simulator::engine::plan::{FaultPlan, OutsideInput};
 use serde_json::{Value, json};
 
+use super::journal::{self, Entry};
 use super::{Loaded, Source};
-
-/// The name of the journal in the folder of a served run.
-pub const JOURNAL: &str = "journal.jsonl";
 
 /// The scenario with the field `served`. `without` names further components that don't run. `now`
 /// is the time of day; it is reached when the cluster has warmed up, unless the scenario has a
@@ -18,6 +17,10 @@ pub fn open(loaded: &Loaded, without: &[String], now: Time) -> Result<Loaded, Ve
     if plan.is_etcd_only() {
         let message = format!("\"{}\" has no API server: there is nothing to serve", plan.name);
         return Err(vec![InputError::new("scenario", None, "", message).expecting("a cluster with Kubernetes")]);
+    }
+    if plan.served.as_ref().is_some_and(|served| served.end.is_some()) {
+        let message = "this is a recorded run, which sim run repeats".to_owned();
+        return Err(vec![InputError::new("scenario", None, "", message).expecting("--set served.journal=null")]);
     }
     let mut scenario = parsed(&loaded.resolved);
     if scenario["startTime"].is_null() {
@@ -30,6 +33,24 @@ pub fn open(loaded: &Loaded, without: &[String], now: Time) -> Result<Loaded, Ve
     load(&scenario, "--without")
 }
 
+/// The scenario of [`open`], as it is saved beside its journal. It still has the values of Secrets.
+pub fn with_journal(resolved: &str) -> String {
+    let mut scenario = parsed(resolved);
+    scenario["served"]["journal"] = journal::FILE.into();
+    clustersim_manifest::Node::from_json(&scenario).to_json_text()
+}
+
+/// Checks and lowers an [`Entry::Fault`] that enters the run of a scenario of [`open`] after `at`.
+pub fn faults(resolved: &str, at: Duration, fault: &Entry) -> Result<Vec<FaultPlan>, Vec<InputError>> {
+    let mut scenario = parsed(resolved);
+    scenario["served"]["lines"] = json!([journal::HEADER, fault.line(at)]);
+    let served = load(&scenario, "fault")?.plan.served.unwrap_or_default();
+    Ok(match served.inputs.first() {
+        Some((_, OutsideInput::Faults(faults))) => faults.clone(),
+        _ => Vec::new(),
+    })
+}
+
 fn parsed(resolved: &str) -> Value {
     serde_json::from_str(resolved).expect("a resolved scenario is JSON")
 }
@@ -37,6 +58,9 @@ fn parsed(resolved: &str) -> Value {
 /// Loads a valid scenario after a change. Errors are attributed to `changed_by`.
 fn load(scenario: &Value, changed_by: &str) -> Result<Loaded, Vec<InputError>> {
     let source = Source { file: "served.json".to_owned(), text: scenario.to_string().into(), folder: None };
-    let of_change = |error| InputError { file: changed_by.to_owned(), place: None, path: String::new(), ..error };
+    let of_change = |error: InputError| {
+        let path = if error.path.starts_with("served") { String::new() } else { error.path };
+        InputError { file: changed_by.to_owned(), place: None, path, ..error }
+    };
     super::load(&source, &[]).map_err(|errors| errors.into_iter().map(of_change).collect())
 }

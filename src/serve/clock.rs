@@ -63,16 +63,59 @@ impl Default for Pace {
     }
 }
 
+/// A sign that a client is busy.
+#[derive(Clone, Copy)]
+pub(crate) enum Activity {
+    Read,
+    /// A client has changed an object, or has learned of a change.
+    Change,
+}
+
 /// The virtual time that corresponds to the wall clock.
 pub(crate) struct Clock {
     pub pace: Pace,
+    /// Whether the simulation has left the wall clock behind.
+    pub has_jumped: bool,
+    /// When a client last asked for something.
+    pub last_request: Time,
+    busy_until: WallTime,
     due: Time,
     read_at: WallTime,
 }
 
 impl Clock {
     pub fn new(pace: Pace, now: Time) -> Clock {
-        Clock { pace, due: now, read_at: wall_now() }
+        // The first client needs a moment to start.
+        let busy_until = wall_now() + std::time::Duration::from_millis(500);
+        Clock { pace, has_jumped: false, last_request: now, busy_until, due: now, read_at: wall_now() }
+    }
+
+    pub fn change(&mut self, pace: Pace, now: Time) {
+        (self.pace, self.last_request) = (pace, now);
+        self.set(now);
+    }
+
+    pub fn note_request(&mut self, now: Time, activity: Option<Activity>) {
+        if activity.is_some() {
+            self.last_request = now;
+        }
+        self.note_answer(activity);
+    }
+
+    /// Gives the client time for its next request. That time is short after a read, so that a
+    /// client that polls does not hold up the clock.
+    pub fn note_answer(&mut self, activity: Option<Activity>) {
+        let millis = match activity {
+            Some(Activity::Read) if self.pace.skips_waits => 50,
+            Some(Activity::Change) if self.pace.skips_waits => 200,
+            Some(_) | None => return,
+        };
+        self.busy_until = self.busy_until.max(wall_now() + std::time::Duration::from_millis(millis));
+    }
+
+    /// How much longer a client counts as busy.
+    pub fn busy_for(&self) -> std::time::Duration {
+        self.busy_until.saturating_duration_since(wall_now())
     }
 
     /// Continues from `now`, after a jump or a pause.

@@ -2,8 +2,11 @@
 
 mod api;
 mod clock;
+mod command;
+mod control;
 pub mod discovery;
 pub mod http;
+mod journal;
 mod link;
 pub mod logs;
 pub mod metrics;
@@ -11,8 +14,9 @@ pub mod openapi;
 pub mod selectors;
 mod server;
 mod session;
+mod steady;
 pub mod table;
 
 pub use clock::{Pace, Speed, time_of_day};
 pub use link::{Link, Versions, Watch};
-pub use server::{Ended, Notice, Options, serve};
+pub use server::{Ended, Notice, Options, serve, wait_until_saved};

@@ -34,18 +34,16 @@ pub(crate) struct Shared {
     pub session: RefCell<Session>,
     /// Wakes the clock.
     pub bell: Notify,
-    pub stop: Notify,
+    /// A client has asked the server to end.
+    pub end_request: Notify,
+    stop: Notify,
     pub logs: RefCell<crate::logs::Index>,
 }
 
 impl Link {
     pub(crate) fn new(session: Session) -> Link {
-        Link(Rc::new(Shared {
-            session: RefCell::new(session),
-            bell: Notify::new(),
-            stop: Notify::new(),
-            logs: RefCell::default(),
-        }))
+        let [bell, end_request, stop] = [(); 3].map(|()| Notify::new());
+        Link(Rc::new(Shared { session: RefCell::new(session), bell, end_request, stop, logs: RefCell::default() }))
     }
 
     /// Sends a request that is not a watch to the simulated API server. The result is never
@@ -56,15 +54,14 @@ impl Link {
         match answer.await {
             Ok(Body::Error(error)) => Err(error),
             Ok(body) => Ok(body),
-            Err(_) => Err(ApiError::new(Reason::ServiceUnavailable, "the server is shutting down")),
+            Err(_) => Err(ApiError::new(Reason::ServiceUnavailable, "the server does not take this request")),
         }
     }
 
     /// Starts a watch. `timeout` is virtual time, and zero means none.
     pub fn watch(&self, kind: Kind, scope: Scope, from: Revision, timeout: Duration) -> Result<Watch, ApiError> {
         let timeout = if timeout == Duration::ZERO { LASTING } else { timeout.min(LASTING) };
-        let is_quiet = kind == Kind::Lease;
-        let inbox = Rc::new(RefCell::new(Inbox { is_quiet, ..Inbox::default() }));
+        let inbox = Rc::new(RefCell::new(Inbox::default()));
         self.change(|session| {
             if session.watch_count() >= WATCHES_MAX {
                 let error = ApiError::new(Reason::TooManyRequests, format!("{WATCHES_MAX} watches are open already"));
@@ -120,8 +117,6 @@ impl Link {
 pub(crate) struct Inbox {
     /// The id of the request, from its start to its end.
     pub id: Option<u64>,
-    /// Whether its events are no sign that a client is busy.
-    pub is_quiet: bool,
     /// The newest revision when the watch began, and the number of objects up to it that were sent.
     begun_at: Revision,
     initial: usize,

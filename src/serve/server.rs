@@ -1,20 +1,29 @@
 //! Runs the server from its start to its end: the runtime, the kubeconfig, signals, and the user's
 //! command.
 
+use std::cell::Cell;
 use std::ffi::OsString;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::Duration;
 
-use clustersim_scenario::Loaded;
+use clustersim_report::folder;
+use clustersim_scenario::secrets::Masks;
+use clustersim_scenario::{Loaded, served};
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim::Run;
+use nix::sys::signal::Signal;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::task::{LocalSet, spawn_local};
+use tokio::task::{LocalSet, spawn_local, yield_now};
+use tokio::time::{sleep, timeout};
 
 use crate::clock::Pace;
+use crate::command::{self, Command, Remote};
+use crate::control;
 use crate::http::Listener;
+use crate::journal::Journal;
 use crate::link::Link;
 use crate::session::Session;
 
@@ -33,13 +42,9 @@ pub struct Options {
 /// Something that the user should learn while the server runs.
 pub enum Notice<'a> {
     /// The server accepts requests.
-    Ready {
-        kubeconfig: &'a Path,
-        url: &'a str,
-    },
-    /// An invariant is broken, and the simulation has stopped.
-    Broken(&'a str),
-    Warning(&'a str),
+    Ready { kubeconfig: &'a Path, url: &'a str },
+    /// A broken invariant, a command that can't start, or a journal that can't be written.
+    Error(&'a str),
 }
 
 /// The result of a served run.
@@ -47,38 +52,128 @@ pub struct Ended {
     pub record: Record,
     /// The exit status of the command, as a shell reports it.
     pub status: Option<u8>,
+    /// The text of `scenario.json`.
+    pub scenario: String,
+    /// Why the journal is incomplete.
+    pub unsaved: Option<io::Error>,
 }
 
-/// Serves a scenario from [`clustersim_scenario::served::open`] until a signal, a request or the
-/// end of the command stops it.
+/// Serves a scenario from [`served::open`] until a signal, a request or the end of the command
+/// stops it.
 pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) -> io::Result<Ended> {
-    let port = options.port;
-    let listener = Listener::bind(port).map_err(|error| about(&format!("cannot listen on port {port}"), error))?;
+    let Options { port, folder, .. } = options;
+    let listener = Listener::bind(*port).map_err(|error| about(&format!("cannot listen on port {port}"), error))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let link = Link::new(Session::new(Run::new(loaded.plan, options.checks), options.pace));
+    let cannot_write = |error| about(&format!("cannot write to {}", folder.display()), error);
+    let (masks, scenario) = Masks::of_scenario(&served::with_journal(&loaded.resolved));
+    let journal = Journal::create(folder, masks).map_err(cannot_write)?;
+    // With this file, even the run of a killed server can be repeated.
+    fs::write(folder.join("scenario.json"), &scenario).map_err(cannot_write)?;
+    let mut session = Session::new(loaded, options.checks, options.pace, journal);
+    session.has_command = !options.command.is_empty();
+    let (link, status) = (Link::new(session), Rc::new(Cell::new(None)));
     LocalSet::new().block_on(&runtime, async {
-        for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
-            let (mut signals, link) = (signal(kind)?, link.clone());
-            spawn_local(async move {
-                signals.recv().await;
-                link.stop();
-            });
-        }
-        let kubeconfig = Kubeconfig::write(options.folder.join("kubeconfig"), &listener.kubeconfig())?;
+        let remote = Remote::default();
+        end_on_request(&link, &remote)?;
+        let kubeconfig = Kubeconfig::write(folder.join("kubeconfig"), &listener.kubeconfig())?;
         notify(Notice::Ready { kubeconfig: &kubeconfig.0, url: &listener.url() });
         spawn_local(listener.run(link.clone()));
-        while !link.0.session.borrow().is_stopped {
-            let idle = link.0.session.borrow_mut().turn();
-            _ = tokio::time::timeout(idle, link.0.bell.notified()).await;
+        if let Some(program) = options.command.first() {
+            match Command::start(&options.command, &kubeconfig.0, &remote) {
+                Ok(command) => _ = spawn_local(end_with(command, link.clone(), status.clone())),
+                Err(error) => {
+                    notify(Notice::Error(&format!("cannot run {}: {error}", program.display())));
+                    status.set(Some(command::status_of(&error)));
+                    link.stop();
+                }
+            }
         }
+        drive(&link, notify).await;
         io::Result::Ok(())
     })?;
-    let shared = std::rc::Rc::into_inner(link.0).expect("all tasks have ended");
-    Ok(Ended { record: shared.session.into_inner().run.finish(), status: None })
+    let mut session = Rc::into_inner(link.0).expect("all tasks have ended").session.into_inner();
+    session.end();
+    let unsaved = session.journal.error.map(cannot_write);
+    Ok(Ended { record: session.run.finish(), scenario, status: status.get(), unsaved })
+}
+
+/// Runs the simulation until the server stops. This is the main task, so a panic of the simulation
+/// ends the process.
+async fn drive(link: &Link, notify: &mut dyn FnMut(Notice)) {
+    let (mut was_broken, mut had_error) = (false, false);
+    loop {
+        let rest = {
+            let mut session = link.0.session.borrow_mut();
+            if session.is_stopped {
+                return;
+            }
+            let rest = session.turn();
+            if let (false, Err(error)) =
+                (std::mem::replace(&mut was_broken, session.violation().is_some()), session.check())
+            {
+                notify(Notice::Error(&error.message));
+            }
+            if let Some(error) = session.journal.error.as_ref().filter(|_| !had_error) {
+                had_error = true;
+                notify(Notice::Error(&format!("the journal ends here, so no rewind or replay will work: {error}")));
+            }
+            rest
+        };
+        if rest.is_zero() {
+            yield_now().await;
+        } else {
+            _ = timeout(rest, link.0.bell.notified()).await;
+        }
+    }
+}
+
+/// Lets signals and `POST /sim/v1/stop` end the command, or else the server.
+fn end_on_request(link: &Link, remote: &Remote) -> io::Result<()> {
+    for received in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
+        let (mut signals, link, remote) =
+            (signal(SignalKind::from_raw(received as i32))?, link.clone(), remote.clone());
+        spawn_local(async move {
+            while signals.recv().await.is_some() && remote.is_running() {
+                remote.forward(received).await;
+            }
+            link.stop();
+        });
+    }
+    let (link, remote) = (link.clone(), remote.clone());
+    spawn_local(async move {
+        link.0.end_request.notified().await;
+        if remote.is_running() {
+            // The command itself may have asked, as its last act.
+            sleep(Duration::from_secs(1)).await;
+            remote.forward(Signal::SIGTERM).await;
+        } else {
+            // The answer has to leave first.
+            sleep(Duration::from_millis(20)).await;
+            link.stop();
+        }
+    });
+    Ok(())
+}
+
+/// Waits for the command. After its success, simulates until all expectations are due.
+async fn end_with(command: Command, link: Link, status: Rc<Cell<Option<u8>>>) {
+    status.set(Some(command.wait().await.unwrap_or_else(|error| command::status_of(&error))));
+    let end = link.inspect(|run| (!run.plan.expectations.is_empty()).then(|| run.end()));
+    link.change(|session| session.clock.pace.is_paused = true);
+    if let (Some(0), Some(end)) = (status.get(), end) {
+        // The record reports a broken invariant, or expectations that were not reached.
+        _ = control::reach(&link, end, false).await;
+    }
+    link.stop();
+}
+
+/// Waits until the server with this kubeconfig has written its reports and ended.
+pub fn wait_until_saved(kubeconfig: &Path) {
+    _ = fs::File::open(kubeconfig.with_file_name(folder::MARKER)).and_then(|marker| marker.lock_shared());
 }
 
 /// Adds what was tried to an error.
-pub(crate) fn about(what: &str, error: io::Error) -> io::Error {
+fn about(what: &str, error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{what}: {error}"))
 }
 

@@ -216,7 +216,7 @@ fn intent(Submission { key, part, change, manager, is_dry_run, .. }: &Submission
         Part::Scale => "the scale of ",
         Part::Finalize => "the finalizers of ",
     };
-    let client = if manager.is_empty() { "a client" } else { manager };
+    let client = if manager.is_empty() { "unknown" } else { manager };
     let slash = if key.namespace().is_empty() { "" } else { "/" };
     // The server has not checked the lengths yet.
     Some(format!("{client:.128} asked to {verb} {part}{kind} {:.63}{slash}{name:.253}", key.namespace()))

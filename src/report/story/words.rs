@@ -197,6 +197,7 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
         What::Hindered { container, by } if container.is_empty() => once(format!("was held up: {by}")),
         What::Hindered { container, by } => once(format!("had its container {container} held up: {by}")),
 
+        What::Decided { text } if *subject == Subject::Actor(Address::Outside) => once(text.to_string()),
         What::Decided { text } => once(format!("reported: {text}")),
         What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             let current = if current.is_empty() { "unknown" } else { current };
@@ -291,6 +292,8 @@ pub fn who(record: &Record, subject: &Subject) -> String {
             Some(info) => format!("the kubelet of {}", info.name),
             None => Address::Kubelet(*node).to_string(),
         },
+        // Its facts begin with the name of the client.
+        Subject::Actor(Address::Outside) => "the client".to_owned(),
         Subject::Actor(address) => address.to_string(),
         Subject::Place(name) => name.to_string(),
         Subject::Run => "the run".to_owned(),

@@ -96,6 +96,8 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         etcd_clients_recorded: Vec::new(),
         written_out: None,
         has_other_nodes: false,
+        is_served: scenario.served.is_some(),
+        workloads_of_clients: None,
     };
     let plan = match (&scenario.docker, &scenario.cluster, &scenario.trace) {
         (Some(host), ..) => {
@@ -172,6 +174,9 @@ pub struct Lowering<'a> {
     written_out: Option<Node>,
     /// Whether a trace or an imported cluster has nodes.
     has_other_nodes: bool,
+    is_served: bool,
+    /// While a fault of a journal is lowered: the workloads that it may name besides `objects`.
+    workloads_of_clients: Option<Vec<Key>>,
 }
 
 impl Lowering<'_> {
@@ -181,6 +186,9 @@ impl Lowering<'_> {
         self.has_other_nodes =
             scenario.trace.as_ref().is_some_and(|trace| trace.nodes.is_some()) || scenario.imported.is_some();
         let mut parts = self.cluster(cluster);
+        if scenario.served.as_ref().is_some_and(|served| served.without.iter().any(|name| name == "scheduler")) {
+            self.topology.schedulers.clear();
+        }
         let mut timings = cluster.timings.lower();
         let release = cluster.kubernetes_version.0;
         (timings.controllers.version, timings.kubelet.version) = (release, release);
@@ -249,6 +257,7 @@ impl Lowering<'_> {
         steps.order_by_key(|step| step.at);
         let mut etcd_steps = std::mem::take(&mut self.etcd_steps);
         etcd_steps.order_by_key(|step| step.at);
+        let served = scenario.served.as_ref().map(|served| self.journal(served));
         let mut plan = Plan {
             name: Name::new(&scenario.name),
             description: Name::new(&scenario.description),
@@ -286,7 +295,7 @@ impl Lowering<'_> {
             scheduler_alone: self.scheduler_alone(scenario, cluster),
             study: None,
             docker: None,
-            served: None,
+            served,
         };
         plan.timings.kubelet.has_image_disk = images::can_fill_a_disk(&plan);
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);
@@ -303,7 +312,7 @@ impl Lowering<'_> {
         }
         plan.timings.set_kinds(kinds);
         if let Some(served) = &scenario.served {
-            self.served(served, &mut plan);
+            self.open_to_clients(served, &mut plan);
         }
         plan
     }

@@ -37,6 +37,10 @@ impl Lowering<'_> {
         let found = self.named(reference.name, namespace, &kinds);
         match found.as_slice() {
             [only] => return Some(only.clone()),
+            // Outside clients may create it. Only its kind tells such a name from a typo.
+            [] if self.is_served && self.workloads_of_clients.is_none() && reference.kind.is_some() => {
+                return Some(Key::new(kinds[0], namespace.unwrap_or("default"), reference.name));
+            }
             [] => self.no_such_object(text, reference.name, namespace, path, &kinds),
             several => {
                 let candidates = several.iter().map(Reference::to).collect::<Vec<_>>().join(", ");
@@ -49,15 +53,17 @@ impl Lowering<'_> {
 
     /// The objects of this name. Without a namespace: those in "default", or else all.
     pub fn named(&self, name: &str, namespace: Option<&str>, kinds: &[Kind]) -> Vec<Key> {
+        let of_clients = self.workloads_of_clients.as_deref().unwrap_or_default();
         let in_namespace = |namespace: &str| -> Vec<Key> {
             let keys = kinds.iter().map(|kind| Key::new(*kind, namespace, name));
-            keys.filter(|key| self.objects.contains_key(key)).collect()
+            keys.filter(|key| self.objects.contains_key(key) || of_clients.contains(key)).collect()
         };
         let found = in_namespace(namespace.unwrap_or("default"));
         if !found.is_empty() || namespace.is_some() {
             return found;
         }
-        self.objects.keys().filter(|key| key.name() == name && kinds.contains(&key.kind())).cloned().collect()
+        let all = self.objects.keys().chain(of_clients.iter().filter(|key| !self.objects.contains_key(*key)));
+        all.filter(|key| key.name() == name && kinds.contains(&key.kind())).cloned().collect()
     }
 
     fn no_such_object(&mut self, text: &str, name: &str, namespace: Option<&str>, path: &str, kinds: &[Kind]) {

@@ -1,17 +1,22 @@
 //! Lowers the field `served`.
 
+use std::io;
 use std::sync::Arc;
 
-use clustersim_base::Name;
-use clustersim_objects::ServedKinds;
-use clustersim_simulator::engine::plan::{Plan, Served};
+use clustersim_base::digest::stable_hash;
+use clustersim_base::{Duration, Name};
+use clustersim_manifest::{Concern, Errors, InputError, Node, Place};
+use clustersim_objects::{Key, ServedKinds};
+use clustersim_simulator::engine::plan::{FaultPlan, OutsideInput, Plan, Served};
+use serde_json::{Value, json};
 
-use super::{Lowering, implied};
+use super::{Lowering, MAX_DURATION, implied};
 use crate::file;
+use crate::journal::{self, Entry};
 
 impl Lowering<'_> {
     /// Opens the cluster of a finished plan to outside clients.
-    pub(super) fn served(&mut self, written: &file::Served, plan: &mut Plan) {
+    pub(super) fn open_to_clients(&mut self, written: &file::Served, plan: &mut Plan) {
         let implied = implied::definitions(plan).into_iter().chain(implied::storage_class(plan));
         plan.workload.extend(implied.map(Arc::new));
         let kinds = ServedKinds::open(plan.manifests());
@@ -21,7 +26,7 @@ impl Lowering<'_> {
         for (index, name) in written.without.iter().enumerate() {
             let is_meant = |known: &&&str| **known == name || known.strip_suffix("-controller") == Some(name);
             match known.iter().find(is_meant) {
-                Some(&"scheduler") => plan.schedulers.clear(),
+                Some(&"scheduler") => {}
                 Some(controller) => plan.timings.controllers.without.push(Name::new(controller)),
                 None => {
                     let short = known.iter().filter_map(|known| known.strip_suffix("-controller"));
@@ -34,6 +39,106 @@ impl Lowering<'_> {
                 }
             }
         }
-        plan.served = Some(Served::default());
+    }
+
+    /// The inputs of the recorded run. The lines of a file are copied into the resolved scenario.
+    pub(super) fn journal(&mut self, written: &file::Served) -> Served {
+        let Some(name) = &written.journal else {
+            let lines: Vec<&str> = written.lines.iter().map(String::as_str).collect();
+            return if lines.is_empty() { Served::default() } else { self.inputs("served.lines", &lines) };
+        };
+        if !written.lines.is_empty() {
+            let message = "both \"journal\" and \"lines\" are given".to_owned();
+            self.error("served", message, |error| error.expecting("one of them"));
+        }
+        let Some((shown, path)) = self.path_beside(name, "served.journal") else { return Served::default() };
+        // A journal may be larger than other input files.
+        let is_file = std::fs::metadata(&path).map(|found| found.is_file());
+        let bytes =
+            is_file.and_then(|is| if is { std::fs::read(path) } else { Err(io::Error::other("it is no file")) });
+        let bytes =
+            bytes.map_err(|error| self.error("served.journal", format!("{shown} cannot be read: {error}"), |it| it));
+        let Ok(bytes) = bytes else { return Served::default() };
+        // A server that was killed may have written only a part of its last line.
+        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        let text = String::from_utf8_lossy(&bytes[..whole]);
+        let lines: Vec<&str> = text.lines().collect();
+        self.resolve_field("served", &json!({ "without": written.without, "lines": lines }));
+        self.inputs(&shown, &lines)
+    }
+
+    fn inputs(&mut self, shown: &str, lines: &[&str]) -> Served {
+        let (mut inputs, mut last, mut has_end) = (Vec::new(), Duration::ZERO, false);
+        let place = |index: usize| Some(Place { line: index as u32 + 1, column: 1 });
+        if lines.first().and_then(|line| line.parse::<Value>().ok()).is_none_or(|header| header["format"] != 1) {
+            let error = InputError::new(shown, place(0), "", "this is no journal of a known format".to_owned());
+            self.errors.push(error.expecting(journal::HEADER));
+            return Served::default();
+        }
+        for (index, line) in lines.iter().enumerate().skip(1) {
+            let (at, entry) = match Entry::parse(line).and_then(|(at, entry)| match at {
+                _ if has_end => Err("the run has ended before this line".to_owned()),
+                at if at < last => Err("the time is earlier than that of the line before".to_owned()),
+                at if at > MAX_DURATION => Err("the time is more than 100 years after the start".to_owned()),
+                at => Ok((at, entry)),
+            }) {
+                Ok(parsed) => parsed,
+                Err(message) => {
+                    self.errors.push(InputError::new(shown, place(index), "", message));
+                    break;
+                }
+            };
+            last = at;
+            let input = match entry {
+                Entry::Request(verb) => OutsideInput::Request(verb),
+                Entry::EndFault(number) => OutsideInput::EndFault(number),
+                Entry::Fault { written, workloads } => {
+                    let (faults, errors) = self.injected(at, written, workloads);
+                    for error in errors.into_vec() {
+                        let path = error.path.trim_start_matches("faults[0]").trim_start_matches('.').to_owned();
+                        self.errors.push(InputError { file: shown.to_owned(), place: place(index), path, ..error });
+                    }
+                    OutsideInput::Faults(faults)
+                }
+                Entry::End => {
+                    has_end = true;
+                    continue;
+                }
+            };
+            inputs.push((self.start + at, input));
+        }
+        if !has_end {
+            let message = "the journal has no end, because its server was killed or still runs".to_owned();
+            self.warn(Concern::Other, "served", message);
+            last = last.max(self.duration);
+        }
+        Served { inputs: inputs.into(), end: Some(self.start + last) }
+    }
+
+    /// Lowers a fault as if the run began after `at`. The result does not depend on other faults,
+    /// so the server and a replay get the same one.
+    fn injected(&mut self, at: Duration, written: Value, workloads: Vec<Key>) -> (Vec<FaultPlan>, Errors) {
+        let mut errors = Errors::default();
+        let alone = json!({ "version": 1, "name": "fault", "faults": [written] });
+        crate::validator::validate("", &Node::from_json(&alone), &crate::SCHEMA, &mut errors);
+        let fault: file::Fault = match serde_json::from_value(written) {
+            Ok(fault) if errors.is_empty() => fault,
+            Err(error) if errors.is_empty() => {
+                errors.push(InputError::new("", None, "", format!("is not valid: {error}")));
+                return (Vec::new(), errors);
+            }
+            Ok(_) | Err(_) => return (Vec::new(), errors),
+        };
+        let before = (self.start, self.duration, self.seed, std::mem::take(&mut self.errors));
+        let days = if fault.every.is_some() && fault.until.is_none() { 1 } else { 366 };
+        (self.start, self.duration) = (self.start + at, Duration::from_secs(days * 24 * 3600));
+        self.seed = stable_hash(&(self.seed, at.nanos()));
+        self.random_streams.clear();
+        self.workloads_of_clients = Some(workloads);
+        let (faults, _) = self.faults(&[fault]);
+        self.workloads_of_clients = None;
+        errors = std::mem::take(&mut self.errors);
+        (self.start, self.duration, self.seed, self.errors) = before;
+        (faults, errors)
     }
 }

@@ -107,6 +107,9 @@ impl Api {
     }
 
     async fn route(&self, request: &Request) -> Result<Response, Failure> {
+        if request.path.starts_with("/sim/v1/") {
+            return crate::control::handle(&self.link, request).await;
+        }
         let segments: Vec<&str> = request.path.trim_matches('/').split('/').collect();
         let (group, version, rest) = match segments[..] {
             ["api", version, ref rest @ ..] if !rest.is_empty() => ("", version, rest),

@@ -646,6 +646,8 @@ impl Actors for Cluster {
                 truth: self.observer.truth(),
             };
             self.checks.controllers.requested(&sent, &mut recorder.violations);
+        } else if let (Address::Outside, Message::ApiRequest(request)) = (from, message) {
+            self.checks.controllers.requested_from_outside(&request.verb);
         }
     }
 

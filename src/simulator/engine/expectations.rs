@@ -41,12 +41,16 @@ pub struct Expectations {
     /// The numbers of the clients of each traffic source in the plan.
     clients: Vec<std::ops::Range<u32>>,
     start: Time,
+    planned_end: Time,
 }
 
 impl Expectations {
     pub fn new(plan: &Plan, clients: Vec<std::ops::Range<u32>>) -> Expectations {
         let end = plan.start + plan.duration;
         let tracker = |expectation: &Expectation| {
+            // A served run may go on for longer. `finish` sets its end.
+            let is_open = plan.served.is_some() && matches!(expectation.when, When::Eventually | When::AtEnd);
+            let end = if is_open { Time::NEVER } else { end };
             let (from, until) = match expectation.when {
                 When::By(at) => (at, at),
                 When::Within { fault, limit } => {
@@ -69,6 +73,7 @@ impl Expectations {
             nodes: plan.nodes.iter().map(|node| Key::node(&node.shape.name)).collect(),
             clients,
             start: plan.start,
+            planned_end: end,
         }
     }
 
@@ -93,6 +98,10 @@ impl Expectations {
     /// Evaluates the remaining expectations and returns all results. If the run ends before the
     /// time of an expectation, its result is marked as not reached.
     pub fn finish(mut self, end: Time, observer: &Observer, recorder: &Recorder) -> Vec<Verdict> {
+        for tracker in self.trackers.iter_mut().filter(|tracker| tracker.until == Time::NEVER) {
+            tracker.until = end.max(self.planned_end);
+            tracker.from = tracker.from.min(tracker.until);
+        }
         let due = |tracker: &Tracker| {
             // If the run ends within the interval of `Always` or `Never`, only the part before the
             // end counts.

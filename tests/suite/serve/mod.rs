@@ -1,5 +1,6 @@
 //! `sim serve` from outside: each test starts the program, and is its client.
 
+mod clock;
 mod conformance;
 mod guards;
 mod programs;

@@ -48,6 +48,18 @@ impl Run {
         }
     }
 
+    /// Runs towards `until`, but stops after an instant with answers for outside clients, or after
+    /// about `instants` instants.
+    pub fn run_some(&mut self, until: Time, instants: u32) {
+        for _ in 0..instants {
+            let next = self.engine.next_event().min(until);
+            self.engine.run_until(next);
+            if next == until || self.outside().has_answers() || !self.engine.recorder.violations.is_empty() {
+                return;
+            }
+        }
+    }
+
     /// The actor that has the answers for outside clients.
     pub fn outside(&mut self) -> &mut Outside {
         &mut self.engine.actors.outside

@@ -18,13 +18,13 @@ mod tests;
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Duration, Map, Time};
+use clustersim_base::{Duration, Map, Set, Time};
 use clustersim_objects::{
     EndpointSlice, Job, Key, Kind, Meta, Object, ObjectsByKey, OwnerReference, Phase, Pod, PodDisruptionBudget, Stored,
     Uid,
 };
 use clustersim_protocol::client::Cache;
-use clustersim_protocol::wire::api::{ApiRequest, ApiResponse, DeleteOptions, Verb};
+use clustersim_protocol::wire::api::{ApiRequest, ApiResponse, DeleteOptions, Part, Verb};
 use clustersim_protocol::wire::{Address, Conn};
 use pods::KnownPods;
 use rollouts::Rollouts;
@@ -50,6 +50,8 @@ pub struct Controllers {
     /// The store was restored from a snapshot. The controllers know of changes that it has lost, so
     /// nothing is checked from then on.
     is_restored: bool,
+    /// The Jobs and budgets whose status an outside client has written. It may say anything.
+    foreign: Set<Key>,
 }
 
 /// The number of pods that a Job has ever had, and how many of them have succeeded.
@@ -94,6 +96,9 @@ impl Controllers {
         }
         self.pods.workload_changed(old, new);
         self.rollouts.changed(now, old, new);
+        if !self.foreign.is_empty() && new.is_some_and(|new| self.foreign.contains(&new.key())) {
+            return;
+        }
         if let Some(job) = new.and_then(Object::as_job) {
             violations.extend(self.miscounted(job));
         }
@@ -201,6 +206,16 @@ impl Controllers {
             | Verb::ListAt { .. }
             | Verb::Submit(_)
             | Verb::CancelWatch { .. } => {}
+        }
+    }
+
+    /// An outside client sends a request.
+    pub fn requested_from_outside(&mut self, verb: &Verb) {
+        if let Verb::Submit(submission) = verb
+            && submission.part == Part::Status
+            && matches!(submission.key.kind(), Kind::Job | Kind::PodDisruptionBudget)
+        {
+            self.foreign.insert(submission.key.clone());
         }
     }
 

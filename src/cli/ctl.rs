@@ -1,0 +1,211 @@
+//! `sim ctl`: controls the clock and the faults of a running `sim serve`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use clustersim_scenario::units::{format_duration, parse_duration};
+use clustersim_serve::http::Client;
+use serde_json::{Value, json};
+
+use super::{Outcome, lacking, print_out};
+
+/// Control the clock and the faults of a running `sim serve`.
+///
+/// Each action prints the state of the run when it is done. It is also a route of the server, under
+/// /sim/v1/.
+#[derive(Args)]
+#[command(after_help = "\
+Exit status: 0 done; 1 the cluster did not get steady, or an invariant is broken; 2 the command line is wrong; \
+3 no server answers.
+
+Examples:
+  sim ctl lose node/worker-3 && sim ctl advance 6m
+  sim ctl inject '{ kill: [etcd-leader], for: 30s }'
+  sim ctl steady --limit 20m
+  sim ctl rewind 5m")]
+pub struct Ctl {
+    #[command(subcommand)]
+    action: Action,
+    /// The kubeconfig that `sim serve` has written. Default: the variable KUBECONFIG.
+    #[arg(long, global = true, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// Print the answer of the server as JSON.
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Show the time and the state of the clock.
+    Status,
+    /// Stop the clock. A request still advances it until its answer.
+    Pause,
+    /// Start the clock again.
+    Resume,
+    /// Set the speed of the clock.
+    Speed {
+        /// Virtual seconds per second, or `max`.
+        #[arg(allow_negative_numbers = true)]
+        speed: String,
+        /// Whether to jump ahead while no client is busy. Default: as before.
+        #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+        skip_waits: Option<bool>,
+    },
+    /// Simulate some time at once.
+    Advance {
+        /// For example 90s or 6m.
+        #[arg(allow_hyphen_values = true)]
+        time: String,
+    },
+    /// Simulate at once until the cluster is steady.
+    ///
+    /// It is steady if nothing has changed for 5 s and all pods are ready, or else if nothing has
+    /// changed for 6 minutes and no Job runs. Planned steps and faults are not awaited.
+    Steady {
+        /// The most time to simulate.
+        #[arg(long, value_name = "T", default_value = "1h")]
+        limit: String,
+    },
+    /// Let machines lose power until the fault is ended.
+    Lose {
+        /// node/NAME, zone/NAME or rack/NAME. With @TIME, the loss begins that much later.
+        what: String,
+    },
+    /// Add any fault of a scenario. `sim new --help` lists them.
+    Inject {
+        /// An entry of `faults` in YAML or JSON. Its `at` and `until` count from now. Default of
+        /// `at`: 0s.
+        fault: String,
+    },
+    /// List the faults with their ids.
+    Faults,
+    /// End a fault now, or cancel one that has not begun.
+    End {
+        /// The id of the fault, or `all`.
+        #[arg(value_parser = fault_id)]
+        fault: String,
+    },
+    /// Go back in time. All watches end, and later requests and faults are forgotten.
+    Rewind {
+        /// How far to go back.
+        #[arg(required_unless_present = "to")]
+        time: Option<String>,
+        /// The time to go back to, counted from the start.
+        #[arg(long, value_name = "T", conflicts_with = "time")]
+        to: Option<String>,
+    },
+    /// Go back to the moment at which the server became ready.
+    Reset,
+    /// End the server, and wait until it has saved the run.
+    Stop,
+}
+
+impl Ctl {
+    pub fn run(self) -> Outcome {
+        self.send().unwrap_or_else(|outcome| outcome)
+    }
+
+    fn send(&self) -> Result<Outcome, Outcome> {
+        let path = self.find_kubeconfig()?;
+        let failed = |error| lacking(format!("{}: {error} (does sim serve still run?)", path.display()));
+        let client = std::fs::read_to_string(&path).and_then(|text| Client::from_kubeconfig(&text)).map_err(failed)?;
+        let (method, route, body) = self.action.request();
+        let answer = client.with_timeout(None).request(method, &format!("/sim/v1/{route}"), &[], body.as_bytes());
+        let (code, status) = answer.map(|answer| (answer.code, answer.json())).map_err(failed)?;
+        if code != 200 {
+            let message = status["message"].as_str().unwrap_or("the server is no sim serve");
+            message.lines().for_each(|line| eprintln!("error: {line}"));
+            return Err(match code {
+                400 | 404 | 409 | 422 => Outcome::BadInput,
+                500 => Outcome::Failed,
+                _ => Outcome::Lacking,
+            });
+        }
+        // This process may be a part of the command, for whose end the server waits.
+        if matches!(self.action, Action::Stop) && status["hasCommand"] == false {
+            clustersim_serve::wait_until_saved(&path);
+        }
+        print_out(&if self.json { format!("{status:#}\n") } else { self.action.text(&status) });
+        Ok(match &self.action {
+            _ if !status["brokenInvariant"].is_null() => Outcome::Failed,
+            Action::Steady { limit } if status["steady"] != true => {
+                eprintln!("error: the cluster is not steady after {limit}");
+                Outcome::Failed
+            }
+            _ => Outcome::Held,
+        })
+    }
+
+    /// Never the kubeconfig in the home folder, which may be that of a real cluster.
+    #[expect(clippy::disallowed_methods, reason = "the variable names the server, as for kubectl")]
+    fn find_kubeconfig(&self) -> Result<PathBuf, Outcome> {
+        let first = |list| std::env::split_paths(&list).find(|path| !path.as_os_str().is_empty());
+        self.kubeconfig.clone().or_else(|| first(std::env::var_os("KUBECONFIG")?)).ok_or_else(|| {
+            eprintln!("error: no server is named (expected --kubeconfig, or KUBECONFIG as sim serve prints it)");
+            Outcome::BadInput
+        })
+    }
+}
+
+impl Action {
+    /// The method, the route and the body.
+    fn request(&self) -> (&'static str, String, String) {
+        let (route, body) = match self {
+            Action::Status => return ("GET", "status".to_owned(), String::new()),
+            Action::Faults => return ("GET", "faults".to_owned(), String::new()),
+            Action::End { fault } => return ("DELETE", format!("faults/{fault}"), String::new()),
+            Action::Inject { fault } => return ("POST", "faults".to_owned(), fault.clone()),
+            Action::Pause => ("pause", json!({})),
+            Action::Resume => ("resume", json!({})),
+            Action::Reset => ("reset", json!({})),
+            Action::Stop => ("stop", json!({})),
+            Action::Speed { speed, skip_waits } => ("speed", json!({ "speed": speed, "skipWaits": skip_waits })),
+            Action::Advance { time } => ("advance", json!({ "by": time })),
+            Action::Steady { limit } => ("steady", json!({ "limit": limit })),
+            Action::Lose { what } => ("lose", json!({ "what": what })),
+            Action::Rewind { time: Some(time), .. } => ("rewind", json!({ "by": time })),
+            Action::Rewind { time: None, to } => ("rewind", json!({ "to": to })),
+        };
+        ("POST", route.to_owned(), body.to_string())
+    }
+
+    /// One line per fault, or else one line about the clock.
+    fn text(&self, status: &Value) -> String {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let time = |value: &Value| {
+            let span = value.as_str().and_then(parse_duration).unwrap_or_default();
+            format_duration(clustersim_base::Duration::from_millis(span.as_millis()))
+        };
+        if let Some(faults) = status["faults"].as_array() {
+            let line = |fault: &Value| {
+                let until =
+                    if fault["until"].is_null() { String::new() } else { format!(" to {}", time(&fault["until"])) };
+                let (state, description) = (text(&fault["state"]), text(&fault["description"]));
+                format!("fault {} ({state}, from {}{until}): {description}\n", fault["id"], time(&fault["at"]))
+            };
+            return if faults.is_empty() { "no faults\n".to_owned() } else { faults.iter().map(line).collect() };
+        }
+        let speed = status["speed"].as_f64().map_or("max".to_owned(), |speed| speed.to_string());
+        let faults = status["activeFaults"].as_u64().unwrap_or(0) as usize;
+        let states = [
+            (matches!(self, Action::Stop), "stopped".to_owned()),
+            (status["paused"] == true, "paused".to_owned()),
+            (true, format!("speed {speed}")),
+            (status["slowed"] == true, "slowed to speed 1".to_owned()),
+            (status["skipWaits"] == true, "skips waits".to_owned()),
+            (status["steady"] == true, "steady".to_owned()),
+            (faults > 0, clustersim_base::words::count(faults, "active fault")),
+            (
+                status["brokenInvariant"].is_string(),
+                format!("a broken invariant: {}", text(&status["brokenInvariant"])),
+            ),
+        ];
+        let states: Vec<String> = states.into_iter().filter_map(|(holds, words)| holds.then_some(words)).collect();
+        format!("at {} ({}): {}\n", time(&status["elapsed"]), text(&status["time"]), states.join(", "))
+    }
+}
+
+fn fault_id(text: &str) -> Result<String, &'static str> {
+    let is_valid = text == "all" || text.parse::<u32>().is_ok();
+    if is_valid { Ok(text.to_owned()) } else { Err("expected `all`, or an id that sim ctl faults shows") }
+}

@@ -1,0 +1,84 @@
+//! Runs the command of `sim serve -- COMMAND` as a child process.
+
+use std::cell::Cell;
+use std::ffi::OsString;
+use std::io::{self, IsTerminal};
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::Child;
+use std::rc::Rc;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::sleep;
+
+/// How long a command may take to end after SIGTERM.
+const GRACE: Duration = Duration::from_secs(10);
+
+/// A running command. It is killed if this value is dropped before it has ended.
+pub(crate) struct Command {
+    child: Child,
+    remote: Remote,
+}
+
+/// Sends signals to a command, as long as its process id is not free for reuse.
+#[derive(Clone, Default)]
+pub(crate) struct Remote(Rc<Cell<Option<Pid>>>);
+
+impl Command {
+    pub fn start(words: &[OsString], kubeconfig: &Path, remote: &Remote) -> io::Result<Command> {
+        let mut command = std::process::Command::new(&words[0]);
+        let child = command.args(&words[1..]).env("KUBECONFIG", std::path::absolute(kubeconfig)?).spawn()?;
+        remote.0.set(Some(Pid::from_raw(child.id() as i32)));
+        Ok(Command { child, remote: remote.clone() })
+    }
+
+    /// Returns the exit status, or 128 plus the signal that has ended the command.
+    pub async fn wait(mut self) -> io::Result<u8> {
+        let mut changes = signal(SignalKind::child())?;
+        loop {
+            if let Some(status) = self.child.try_wait()? {
+                return Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)) as u8);
+            }
+            changes.recv().await;
+        }
+    }
+}
+
+impl Drop for Command {
+    fn drop(&mut self) {
+        self.remote.0.set(None);
+        // Both do nothing if the process has ended.
+        _ = self.child.kill();
+        _ = self.child.wait();
+    }
+}
+
+impl Remote {
+    pub fn is_running(&self) -> bool {
+        self.0.get().is_some()
+    }
+
+    /// Passes on a signal. The command decides what an interrupt means, but must end after others.
+    pub async fn forward(&self, signal: Signal) {
+        // A terminal has sent its interrupt to the command, too.
+        if signal != Signal::SIGINT || !io::stdin().is_terminal() {
+            self.send(signal);
+        }
+        if signal != Signal::SIGINT {
+            sleep(GRACE).await;
+            self.send(Signal::SIGKILL);
+        }
+    }
+
+    fn send(&self, signal: Signal) {
+        self.0.get().into_iter().for_each(|pid| _ = kill(pid, signal));
+    }
+}
+
+/// The status with which a shell reports a command that it could not start.
+pub(crate) fn status_of(error: &io::Error) -> u8 {
+    if error.kind() == io::ErrorKind::NotFound { 127 } else { 126 }
+}

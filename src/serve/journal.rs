@@ -1,0 +1,143 @@
+//! Writes the journal of a served run, and reads it again for a rewind.
+//!
+//! The journal has stand-ins for the values of Secrets. A rewind needs the real ones, so the
+//! original lines go to a second file, which has no name and ends with the process.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::Path;
+use std::time::Duration as WallDuration;
+
+use clustersim_base::Duration;
+use clustersim_protocol::wire::api::Verb;
+use clustersim_scenario::journal::{self, Entry, HEADER, MASKED};
+use clustersim_scenario::secrets::Masks;
+
+use crate::clock::{WallTime, wall_now};
+
+/// A server that is killed loses the lines of about this time.
+const FLUSH_PERIOD: WallDuration = WallDuration::from_millis(100);
+
+pub(crate) struct Journal {
+    /// The journal, and the originals of its masked lines.
+    files: [BufWriter<File>; 2],
+    masks: Masks,
+    next_flush: WallTime,
+    /// The first write that failed. Nothing is written after it.
+    pub error: Option<io::Error>,
+}
+
+impl Journal {
+    pub fn create(folder: &Path, masks: Masks) -> io::Result<Journal> {
+        let create = |path: &Path, mode| {
+            _ = fs::remove_file(path);
+            OpenOptions::new().read(true).append(true).create_new(true).mode(mode).open(path).map(BufWriter::new)
+        };
+        let hidden = folder.join(".originals");
+        let mut files = [create(&folder.join(journal::FILE), 0o666)?, create(&hidden, 0o600)?];
+        fs::remove_file(hidden)?;
+        writeln!(files[0], "{HEADER}")?;
+        files[0].flush()?;
+        Ok(Journal { files, masks, next_flush: wall_now(), error: None })
+    }
+
+    /// Adds a line. Returns false if journals have no line for this entry.
+    pub fn add(&mut self, at: Duration, entry: &Entry) -> bool {
+        let Some(line) = entry.line(at) else { return false };
+        let masked = match entry {
+            Entry::Request(Verb::Submit(submission)) => self.masks.of_request(submission, &line),
+            _ => None,
+        };
+        let masked = masked.and_then(|masked| Entry::Request(Verb::Submit(Box::new(masked))).line(at));
+        self.attempt(&|[shared, originals]| match &masked {
+            Some(masked) => writeln!(shared, "{MASKED}{}", &masked[1..]).and_then(|()| writeln!(originals, "{line}")),
+            None => writeln!(shared, "{line}"),
+        });
+        true
+    }
+
+    /// Writes the buffered lines, unless that was done a moment ago. Returns when to call this again.
+    pub fn flush_if_due(&mut self) -> WallDuration {
+        let left = self.next_flush.saturating_duration_since(wall_now());
+        if self.error.is_some() || self.files[0].buffer().is_empty() {
+            return WallDuration::from_secs(3600);
+        } else if left.is_zero() {
+            self.flush();
+            self.next_flush = wall_now() + FLUSH_PERIOD;
+        }
+        left.max(WallDuration::from_millis(1))
+    }
+
+    pub fn flush(&mut self) {
+        self.attempt(&|files| files.iter_mut().try_for_each(Write::flush));
+    }
+
+    /// Reads the lines so far, with the real values of Secrets.
+    pub fn reader(&mut self) -> io::Result<Reader> {
+        self.flush();
+        if let Some(error) = &self.error {
+            return Err(io::Error::new(error.kind(), error.to_string()));
+        }
+        let lengths = [HEADER.len() as u64 + 1, 0];
+        let open = |which: usize| {
+            let file = self.files[which].get_ref().try_clone()?;
+            io::Result::Ok(BufReader::new(Cursor { end: file.metadata()?.len(), file, position: lengths[which] }))
+        };
+        Ok(Reader { files: [open(0)?, open(1)?], lengths })
+    }
+
+    /// Removes all lines that the reader has not returned.
+    pub fn cut(&mut self, reader: &Reader) {
+        self.flush();
+        self.attempt(&|files| files.iter().zip(reader.lengths).try_for_each(|(file, at)| file.get_ref().set_len(at)));
+    }
+
+    fn attempt(&mut self, write: &dyn Fn(&mut [BufWriter<File>; 2]) -> io::Result<()>) {
+        if self.error.is_none() {
+            self.error = write(&mut self.files).err();
+        }
+    }
+}
+
+pub(crate) struct Reader {
+    files: [BufReader<Cursor>; 2],
+    /// The bytes of both files up to the last line that was returned.
+    lengths: [u64; 2],
+}
+
+impl Reader {
+    /// The next line, if its time is before `end`. Don't call this again after `None`.
+    pub fn next_before(&mut self, end: Duration) -> io::Result<Option<(Duration, Entry)>> {
+        let (mut line, mut read) = (String::new(), [0; 2]);
+        read[0] = self.files[0].read_line(&mut line)?;
+        if read[0] == 0 {
+            return Ok(None);
+        } else if line.starts_with(MASKED) {
+            line.clear();
+            read[1] = self.files[1].read_line(&mut line)?;
+        }
+        let (at, entry) = Entry::parse(line.trim_end()).map_err(io::Error::other)?;
+        if at >= end {
+            return Ok(None);
+        }
+        self.lengths = [0, 1].map(|which| self.lengths[which] + read[which] as u64);
+        Ok(Some((at, entry)))
+    }
+}
+
+/// Reads a part of a file without moving the position that it shares with the writer.
+struct Cursor {
+    file: File,
+    position: u64,
+    end: u64,
+}
+
+impl Read for Cursor {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let most = self.end.saturating_sub(self.position).min(buffer.len() as u64) as usize;
+        let read = self.file.read_at(&mut buffer[..most], self.position)?;
+        self.position += read as u64;
+        Ok(read)
+    }
+}
