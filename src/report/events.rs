@@ -1,11 +1,9 @@
 //! The Event objects of a run, as the API server serves them.
 
 use clustersim_apiserver::uid;
-use clustersim_base::time::EPOCH_UNIX_SECONDS;
 use clustersim_base::{Name, Order, Time, stable_hash};
-use clustersim_protocol::wire::{Address, Replica};
 use clustersim_simulator::engine::event_objects::{EventObject, EventVersion};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// The Event objects that exist at `at`. `nodes`: the names of the nodes in the order of the plan.
 pub fn served(events: &[EventObject], nodes: &[Name], at: Time) -> Vec<Value> {
@@ -28,69 +26,12 @@ pub fn writes<'e>(
 }
 
 fn object(event: &EventObject, version: &EventVersion, revision: usize, nodes: &[Name]) -> Value {
-    let about = &event.about;
-    let unix_nanos = EPOCH_UNIX_SECONDS as u64 * 1_000_000_000 + event.first.nanos();
-    let namespace = if about.key.namespace().is_empty() { "default" } else { about.key.namespace() };
-    let mut involved = json!({"kind": about.key.kind().name(), "name": about.key.name()});
-    let revision_seen = if about.revision.0 == 0 { String::new() } else { about.revision.0.to_string() };
-    for (field, text) in [
-        ("namespace", about.key.namespace()),
-        ("uid", &about.uid),
-        ("apiVersion", about.key.kind().api_version()),
-        ("resourceVersion", &revision_seen),
-        ("fieldPath", &about.field_path),
-    ] {
-        if !text.is_empty() {
-            involved[field] = text.into();
-        }
-    }
-    let mut served = json!({
-        "apiVersion": "v1",
-        "kind": "Event",
-        "metadata": {
-            "name": format!("{}.{unix_nanos:x}", about.key.name()),
-            "namespace": namespace,
-            "uid": uid(stable_hash(&("Event object", event.first, 0)), stable_hash(&("Event object", event.first, 1))),
-            "resourceVersion": revision.to_string(),
-            "creationTimestamp": event.created.at.truncate_to_second().to_rfc3339(),
-        },
-        "involvedObject": involved,
-        "reason": event.reason,
-        "message": version.message,
-        "type": if event.warning { "Warning" } else { "Normal" },
-        "reportingComponent": event.component,
-        "reportingInstance": instance(event, nodes),
-    });
-    if event.action.is_empty() {
-        served["source"] = json!({"component": event.component});
-        if !served["reportingInstance"].as_str().is_some_and(str::is_empty) {
-            served["source"]["host"] = served["reportingInstance"].clone();
-        }
-        served["firstTimestamp"] = event.first.truncate_to_second().to_rfc3339().into();
-        served["lastTimestamp"] = version.last.truncate_to_second().to_rfc3339().into();
-        served["count"] = version.count.into();
-        served["eventTime"] = Value::Null;
-    } else {
-        served["source"] = json!({});
-        served["firstTimestamp"] = Value::Null;
-        served["lastTimestamp"] = Value::Null;
-        served["eventTime"] = event.first.truncate_to_micro().to_rfc3339().into();
-        served["action"] = event.action.as_str().into();
-        if version.count > 1 {
-            let last = version.last.truncate_to_micro().to_rfc3339();
-            served["series"] = json!({"count": version.count, "lastObservedTime": last});
-        }
-    }
+    let mut served = event.to_json(version, &|node| nodes.get(node.0 as usize).cloned());
+    let half = |part: i32| stable_hash(&("Event object", event.first, part));
+    served["metadata"]["uid"] = uid(half(0), half(1)).as_str().into();
+    served["metadata"]["resourceVersion"] = revision.to_string().into();
+    served["metadata"]["creationTimestamp"] = event.created.at.truncate_to_second().to_rfc3339().into();
     served
-}
-
-/// The process that reported the event: a kubelet has the name of its node.
-fn instance(event: &EventObject, nodes: &[Name]) -> String {
-    match event.reporter {
-        Address::Kubelet(node) => nodes.get(node.0 as usize).map(ToString::to_string).unwrap_or_default(),
-        Address::Scheduler(Replica(number)) => format!("{}-{number}", event.component),
-        _ => String::new(),
-    }
 }
 
 #[cfg(test)]

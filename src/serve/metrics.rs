@@ -1,6 +1,6 @@
 //! The group `metrics.k8s.io`, for `kubectl top`: the CPU and memory that containers use now.
 //!
-//! The values are those of the scenario's `usage`. A container without one uses nothing in the
+//! The values are those of the scenario's `behaviours`. A container without one uses nothing in the
 //! simulation, so it has zeros, and the answer has a warning. A node uses the sum of its pods. Pods
 //! without a running container have no metrics, and neither have unreachable nodes and their pods.
 

@@ -2,6 +2,7 @@
 //! etcdctl commands ([`operator`]), the clients of Services and etcd ([`traffic`]), and the real
 //! clients of a served run ([`outside`]).
 
+pub mod event_writer;
 pub mod operator;
 pub mod outside;
 pub mod proxy;

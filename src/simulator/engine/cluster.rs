@@ -13,6 +13,7 @@ use std::sync::Arc;
 use clustersim_apiserver::ApiServer;
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Incarnation, Name, Order, Revision, SortedSet, Time};
+use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
 use clustersim_clients::outside::Outside;
@@ -79,6 +80,8 @@ pub struct Cluster {
     operator: Option<Operator>,
     /// Runs only in a served run. No fault stops it.
     pub(crate) outside: Outside,
+    /// Shares the process of `outside`.
+    event_writer: Option<Box<EventWriter>>,
     /// The sum of all clock drifts, in ppm.
     drift: u64,
     clients: Vec<Option<traffic::Client>>,
@@ -164,13 +167,14 @@ impl Cluster {
             proxy: None,
             operator: None,
             outside: Outside::default(),
+            event_writer: None,
             drift,
             clients: none(client_plans.len()),
             client_plans,
             etcd_clients: (0..etcd_client_plans.len()).map(|_| None).collect(),
             etcd_client_plans,
             etcdctl: None,
-            observer: Observer::default(),
+            observer: Observer::new(plan.served.is_some().then_some(EVENT)),
             requested: Arc::default(),
             expectations: Expectations::new(&plan, ranges),
             checks,
@@ -220,6 +224,9 @@ impl Cluster {
     /// Registers the names of processes and machines with the recorder, which uses them to resolve
     /// names in facts.
     pub fn introduce(&self, recorder: &mut Recorder) {
+        if self.plan.served.is_some() {
+            recorder.event_objects.collect_changed();
+        }
         for (number, node) in self.plan.nodes.iter().enumerate() {
             recorder.set_process_of_name(node.shape.name.clone(), Address::Kubelet(NodeId(number as u32)));
         }
@@ -442,7 +449,7 @@ impl Actors for Cluster {
                 let all = (1..=self.plan.etcd.len() as u16).map(Member).collect();
                 self.etcdctl = Some(Box::new(Etcdctl::new(all, first, steps, stream("etcdctl"))));
             }
-            Address::Outside => {}
+            Address::Outside => self.event_writer = Some(Box::new(EventWriter::new(stream("event writer")))),
             Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => unreachable!("{address} is not an actor"),
         }
     }
@@ -491,7 +498,11 @@ impl Actors for Cluster {
             }
             Event::Proxy(input) => self.proxy.as_mut().expect(RUNNING).step(now, input, out),
             Event::Operator(input) => self.operator.as_mut().expect(RUNNING).step(now, input, out),
-            Event::Outside(input) => self.outside.step(now, input, out),
+            Event::Outside(input) => {
+                if let Some(input) = self.event_writer.as_mut().expect(RUNNING).handle(now, input, out) {
+                    self.outside.step(now, input, out);
+                }
+            }
             Event::Traffic(client, input) => {
                 self.clients[client as usize].as_mut().expect(RUNNING).step(now, input, out)
             }
@@ -518,7 +529,9 @@ impl Actors for Cluster {
             Address::Kubelet(node) => of(self.kubelets[node.0 as usize].as_ref()),
             Address::Proxy => of(self.proxy.as_ref()),
             Address::Operator => of(self.operator.as_ref()),
-            Address::Outside => self.outside.deadline(),
+            Address::Outside => {
+                self.outside.deadline().min(self.event_writer.as_ref().map_or(Time::NEVER, |it| it.deadline()))
+            }
             Address::Traffic(client) => of(self.clients[client as usize].as_ref()),
             Address::EtcdClient(client) => of(self.etcd_clients[client as usize].as_deref()),
             Address::Etcdctl => of(self.etcdctl.as_deref()),

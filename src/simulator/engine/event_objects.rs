@@ -7,19 +7,22 @@
 //! Components report events with [`Outbox::event`](clustersim_protocol::wire::Outbox::event). They pass through
 //! what client-go does in the component's process ([`event_correlator`]) and arrive here at once.
 //!
+//! A served run also writes them through the API, so that clients can list and watch them
+//! ([`EventWriter`](clustersim_clients::event_writer::EventWriter)).
+//!
 //! [`event_correlator`]: clustersim_protocol::client::event_correlator
+
+mod json;
 
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Map, Name, Set, SortedMap, Time};
+pub use clustersim_clients::event_writer::TIME_TO_LIVE;
 use clustersim_objects::List;
 use clustersim_protocol::client::event_correlator::{Correlator, EventWrite, SeriesCounter};
 use clustersim_protocol::wire::{Address, InvolvedObject, ObjectEvent};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
-
-/// The API server deletes an Event object after this time without a write (`--event-ttl`).
-pub const TIME_TO_LIVE: Duration = Duration::from_secs(3600);
 
 /// The most places that [`EventObjects::search`] remembers.
 const FOUND_MAX: usize = 100;
@@ -95,12 +98,30 @@ pub struct EventObjects {
     texts: Set<Name>,
     /// The components, reasons and actions of all Event objects.
     words: Set<Arc<Name>>,
+    /// The objects that have changed since [`EventObjects::take_changed`], if they are collected.
+    changed: Option<Vec<Time>>,
 }
 
 impl EventObjects {
     /// Makes room for more Event objects, if the memory is available.
     pub fn reserve(&mut self, objects: usize) {
         _ = self.objects.try_reserve(objects);
+    }
+
+    /// Collects the changed objects from now on.
+    pub fn collect_changed(&mut self) {
+        self.changed.get_or_insert_default();
+    }
+
+    pub fn has_changed(&self) -> bool {
+        self.changed.as_ref().is_some_and(|changed| !changed.is_empty())
+    }
+
+    /// The objects that have changed since the last call.
+    pub fn take_changed(&mut self) -> impl Iterator<Item = &EventObject> {
+        let changed = self.changed.as_mut().map(std::mem::take).unwrap_or_default();
+        let objects = &self.objects;
+        changed.into_iter().flat_map(|id| objects.binary_search_by_key(&id, |it| it.first)).map(|place| &objects[place])
     }
 
     /// A process has started. It knows nothing of its earlier events.
@@ -145,6 +166,7 @@ impl EventObjects {
         // Messages about containers are the same for all pods of a workload.
         let message = if event.about.field_path.is_empty() { message } else { self.shared(message) };
         let version = EventVersion { at, last, count, message };
+        self.changed.iter_mut().for_each(|changed| changed.push(id));
         match self.search(id) {
             Ok(place) => self.objects[place].updates.push(version),
             Err(place) => {
@@ -190,6 +212,7 @@ impl EventObjects {
                 let written = self.objects.binary_search_by_key(&id, |object| object.first);
                 let place = written.expect("the first event of a series is always written");
                 self.objects[place].updates.push(EventVersion { at, last, count, message });
+                self.changed.iter_mut().for_each(|changed| changed.push(id));
             }
         }
     }

@@ -128,15 +128,22 @@ pub struct Observer {
     touched: Vec<u32>,
     /// `None` unless they are collected.
     changes: Option<Changes>,
+    /// A kind whose objects are ignored, as Leases are: the Event objects of a served run.
+    ignored: Option<Kind>,
 }
 
 impl Observer {
+    pub fn new(ignored: Option<Kind>) -> Observer {
+        Observer { ignored, ..Observer::default() }
+    }
+
     /// Sets the store's contents at the start of an `"initial": "running"` run. `objects` has
     /// owners before the objects that they own. All of them are recorded as created at the start,
     /// except for Leases, which produce no facts.
     pub fn preload(&mut self, at: Time, objects: &[Stored], recorder: &mut Recorder, out: &mut Outbox) {
         self.truth.reserve(objects.len());
-        for stored in objects.iter().filter(|stored| stored.key.kind() != Kind::Lease) {
+        let ignored = self.ignored;
+        for stored in objects.iter().filter(|it| it.key.kind() != Kind::Lease && Some(it.key.kind()) != ignored) {
             self.revision = self.revision.max(stored.revision);
             let commit = Commit { at, revision: stored.revision, cause: Cause::NONE };
             self.change(commit, &stored.key, Some(stored.clone()), recorder, out);
@@ -167,7 +174,7 @@ impl Observer {
         touched.clear();
         for event in &applied.events {
             let Some(key) = Key::from_path(&event.kv.key) else { continue };
-            if key.kind() == Kind::Lease {
+            if key.kind() == Kind::Lease || Some(key.kind()) == self.ignored {
                 continue;
             }
             let commit = Commit { at, revision: applied.revision, cause: applied.cause };

@@ -468,6 +468,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 self.counting.event_reported(&event.about);
                 self.recorder.event_objects.report(self.now, address, component, event);
             }
+            self.pass_event_objects();
         }
         if has_applied {
             for what in self.applied.drain(..) {
@@ -659,6 +660,16 @@ impl<A: Actors, H: Host> Engine<A, H> {
         }
     }
 
+    /// Passes changed Event objects to their writer. Only a served run has any to pass.
+    fn pass_event_objects(&mut self) {
+        if self.recorder.event_objects.has_changed()
+            && let Some(cluster) = self.actors.cluster()
+        {
+            cluster.write_event_objects(&mut self.recorder.event_objects);
+            self.rearm(Address::Outside);
+        }
+    }
+
     #[inline(never)]
     fn second(&mut self) {
         let Engine { actors, recorder, processes, directory, history, .. } = self;
@@ -668,6 +679,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
         if let Some(history) = history {
             actors.check_full(history, recorder);
         }
+        self.pass_event_objects();
         self.trace.number(std::mem::take(&mut self.recent_trace).finish());
         self.recorder.checkpoint(self.now, self.trace.digest());
         self.queue.push(self.now + Duration::from_secs(1), Pending::any(Event::Second, Cause::NONE));

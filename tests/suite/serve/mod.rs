@@ -5,6 +5,7 @@ mod conformance;
 mod guards;
 mod programs;
 mod rest;
+mod views;
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};

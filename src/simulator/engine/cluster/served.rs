@@ -1,12 +1,28 @@
 //! The state of a cluster that only a served run reads or changes.
 
+use std::sync::Arc;
+
+use clustersim_clients::event_writer::EVENT;
+use clustersim_objects::Object;
+
 use super::Cluster;
+use crate::engine::event_objects::EventObjects;
 use crate::engine::recorder::Recorder;
 
 /// The most samples of a served run, whose length is not known in advance.
 const SAMPLES_MAX: usize = 8_192;
 
 impl Cluster {
+    /// Passes the Event objects that have changed to their writer.
+    pub(crate) fn write_event_objects(&mut self, objects: &mut EventObjects) {
+        let Some(writer) = &mut self.event_writer else { return };
+        for event in objects.take_changed() {
+            let version = event.updates.last().unwrap_or(&event.created);
+            let json = event.to_json(version, &|node| Some(self.plan.nodes.get(node.0 as usize)?.shape.name.clone()));
+            writer.write(Arc::new(Object::from_json_as(EVENT, json).expect("an Event object has valid metadata")));
+        }
+    }
+
     /// Whether all API servers are ready, and a controller manager and a scheduler lead if the plan
     /// has any.
     pub fn is_serving(&self) -> bool {
