@@ -88,16 +88,17 @@ run kubectl -n batch create job import --image import:1
 run kubectl -n batch wait job/import --for condition=Complete --timeout 60s
 run kubectl delete namespace batch --timeout 60s
 refused kubectl -n batch get job import
-run kubectl delete -f shop.yaml --cascade foreground --timeout 60s
+run kubectl delete -f shop.yaml --cascade=foreground --timeout 60s
 run kubectl get replicasets,pods
 has '^No resources found'
 
 # A write needs etcd. The server gives up after some virtual seconds, and recovers with etcd.
-run sim ctl fault '{"kill": {"components": ["etcd-1", "etcd-2"]}, "for": "3m"}'
+run sim ctl inject '{kill: [etcd-1, etcd-2]}'
 refused kubectl create configmap late
 has '[Tt]ime(d )?out'
 refused kubectl apply -f shop.yaml --request-timeout 20s
 has '[Tt]ime(d )?out'
-run sim ctl advance 5m
+run sim ctl end all
+run sim ctl advance 2m
 run kubectl apply -f shop.yaml
 run kubectl rollout status deployment/shop --timeout 60s
