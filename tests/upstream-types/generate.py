@@ -66,8 +66,8 @@ def served_schemas(programs):
             request = urllib.request.Request(f"https://127.0.0.1:{port}/{path}")
             request.add_header("Authorization", f"Bearer {token}")
             trust = ssl.create_default_context(cafile=folder / "apiserver.crt")
-            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust))
-            return opener.open(request, timeout=60).read()
+            handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
+            return urllib.request.build_opener(*handlers).open(request, timeout=60).read()
 
         for _ in range(180):
             try:
@@ -120,7 +120,7 @@ class Table:
             ";".join([f"{key}:{self.shape(properties[key])}", *in_go[key], *self.marks(schema, key)])
             for key in first + sorted(set(properties) - set(first))
         ]
-        self.lines[short(name)] = " ".join([";".join(head), *fields])
+        self.lines[short(name)] = "  ".join([";".join(head), *fields])
 
     def go_fields(self, address, outer):
         """The marks of each field that Go decides. `outer` has the numbers of embedded structs."""
@@ -166,7 +166,7 @@ class Table:
             if f"x-kubernetes-{extension}" in schema:
                 yield f"{mark}={schema[f'x-kubernetes-{extension}']}"
         if values := schema.get("items", schema.get("additionalProperties", schema)).get("enum"):
-            yield "enum=" + ",".join(values).replace(" ", "+")
+            yield "enum=" + ",".join(values)
 
     def __str__(self):
         return "\n".join([HEADER, *(line for _, line in sorted(self.lines.items()))])

@@ -8,7 +8,7 @@ use clustersim_base::time::unix_nanos;
 use serde_json::{Map, Value};
 
 use crate::schema::{Schema, Struct};
-use crate::table::{self, Column, Shape, Type};
+use crate::table::{self, Type};
 
 /// A value that its field cannot hold. It prints as the end of the API server's message, after
 /// `Deployment in version "v1" cannot be handled as a Deployment: `.
@@ -32,63 +32,6 @@ pub fn prune(schema: &Schema, document: &mut Value) -> Result<Vec<String>, Wrong
     let mut walk = Walk { root: schema, steps: Vec::new(), unknown: Vec::new() };
     walk.value(schema, None, document)?;
     Ok(walk.unknown)
-}
-
-/// Makes a pruned document what Go writes after it has read it: without the zeros and empty lists
-/// of optional fields, and with every required scalar and every struct that is not a pointer.
-/// Unlike Go, it writes no nulls.
-pub fn round_trip(of: &Type, document: &mut Value) {
-    let Value::Object(entries) = document else { return };
-    for column in of.columns() {
-        let Column { is_pointer, is_kept, .. } = *column;
-        if !is_pointer && !entries.contains_key(column.name) {
-            entries.extend(written_zero(column).map(|zero| (column.name.to_owned(), zero)));
-        }
-        let Some(value) = entries.get_mut(column.name) else { continue };
-        round_trip_value(column.shape, value);
-        if value.is_null() || !(is_pointer || is_kept) && is_omitted(column.shape, value) {
-            entries.remove(column.name);
-        }
-    }
-}
-
-fn round_trip_value(shape: Shape, value: &mut Value) {
-    match (shape, value) {
-        (Shape::Struct(id), value) => round_trip(id.get(), value),
-        (Shape::List(inner), Value::Array(items)) => {
-            let inner = Shape::parse(inner);
-            items.iter_mut().for_each(|item| round_trip_value(inner, item));
-        }
-        (Shape::Map(inner), Value::Object(entries)) => {
-            let inner = Shape::parse(inner);
-            entries.values_mut().for_each(|item| round_trip_value(inner, item));
-        }
-        _ => {}
-    }
-}
-
-fn written_zero(column: &Column) -> Option<Value> {
-    match column.shape {
-        Shape::Struct(_) => Some(Value::Object(Map::new())),
-        Shape::Leaf("IntOrString") => Some(0.into()),
-        Shape::Leaf("Quantity") => Some("0".into()),
-        Shape::Leaf("string") if column.is_kept => Some("".into()),
-        Shape::Leaf("bool") if column.is_kept => Some(false.into()),
-        Shape::Leaf("int32" | "int64" | "double") if column.is_kept => Some(0.into()),
-        _ => None,
-    }
-}
-
-/// Whether `omitempty` leaves this value out.
-fn is_omitted(shape: Shape, value: &Value) -> bool {
-    match (shape, value) {
-        (Shape::List(_), Value::Array(items)) => items.is_empty(),
-        (Shape::Map(_), Value::Object(entries)) => entries.is_empty(),
-        (Shape::Leaf("string" | "byte"), Value::String(text)) => text.is_empty(),
-        (Shape::Leaf("bool"), Value::Bool(is_set)) => !is_set,
-        (Shape::Leaf("int32" | "int64" | "double"), Value::Number(number)) => number.as_f64() == Some(0.0),
-        _ => false,
-    }
 }
 
 enum Step<'a> {

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use clustersim_base::random::{Seed, Stream};
 use serde_json::{Value, json};
 
-use crate::check::{prune, round_trip};
+use crate::check::prune;
 use crate::protobuf::{decode, decode_as};
 use crate::{Schema, Type, table};
 
@@ -102,7 +102,7 @@ fn random_value(schema: &Schema, depth: u32, random: &mut Stream) -> Value {
 }
 
 #[test]
-fn pruning_and_the_round_trip_change_nothing_the_second_time() {
+fn pruning_changes_nothing_the_second_time() {
     let mut random = Seed(1).stream("prune");
     let (mut accepted, mut refused) = (0, 0);
     for of in table::all().iter().filter(|of| of.api_version().is_some()).flat_map(|of| [of; 10]) {
@@ -112,23 +112,17 @@ fn pruning_and_the_round_trip_change_nothing_the_second_time() {
             continue;
         }
         accepted += 1;
-        round_trip(of, &mut document);
         let mut again = document.clone();
         assert_eq!(prune(of.schema(), &mut again), Ok(Vec::new()));
-        round_trip(of, &mut again);
         assert_eq!(again, document);
     }
     assert!(accepted > 100 && refused > 100, "{accepted} {refused}");
 }
 
 #[test]
-fn nulls_and_zeros_are_read_as_go_reads_them() {
-    let container = json!({"args": [null], "env": [], "image": null, "tty": false, "imagee": null});
-    let spec = json!({"containers": [container], "priority": 0, "nodeSelector": {"a": null}});
-    let (of, mut pod) = (Type::of_kind("v1", "Pod").unwrap(), json!({"spec": spec}));
-    assert_eq!(prune(of.schema(), &mut pod).unwrap(), ["spec.containers[0].imagee"]);
-    round_trip(of, &mut pod);
-    let container = json!({"args": [""], "name": "", "resources": {}});
-    let spec = json!({"containers": [container], "priority": 0, "nodeSelector": {"a": ""}});
-    assert_eq!(pod, json!({"metadata": {}, "spec": spec, "status": {}}));
+fn nulls_are_read_as_go_reads_them() {
+    let container = json!({"args": [null], "image": null, "imagee": null});
+    let mut pod = json!({"spec": {"containers": [container, null], "nodeSelector": {"a": null}}});
+    assert_eq!(prune(Schema::of_kind("v1", "Pod").unwrap(), &mut pod).unwrap(), ["spec.containers[0].imagee"]);
+    assert_eq!(pod, json!({"spec": {"containers": [{"args": [""]}, {}], "nodeSelector": {"a": ""}}}));
 }

@@ -7,7 +7,6 @@ use base64::engine::general_purpose::STANDARD;
 use clustersim_base::time::civil_from_days;
 use serde_json::{Map, Value};
 
-use crate::check;
 use crate::table::{Shape, Type};
 
 const MAGIC: &[u8] = b"k8s\0";
@@ -15,8 +14,8 @@ const MAGIC: &[u8] = b"k8s\0";
 /// Of lists, maps and structs. Only the schema of a custom resource can nest without end.
 const MAX_DEPTH: usize = 64;
 
-/// An empty struct takes two bytes in a body, but up to a kilobyte as JSON values.
-const MAX_STRUCTS: usize = 100_000;
+/// A struct of four bytes in a body can take hundreds of bytes as a JSON value.
+const MAX_STRUCTS: usize = 200_000;
 
 /// Why a body cannot be read. The answer is always 400.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +50,7 @@ pub fn decode_as(body: &[u8], api_version: &str, kind: &str) -> Result<Value, Ma
     let Some(of) = Type::of_kind(&api_version, &kind) else {
         return malformed(format!("no kind {kind:?} is registered for version {api_version:?}"));
     };
-    let mut document = Reader { depth: 0, structs: 0 }.document(of, &Message::parse(envelope.bytes(2)?)?)?;
+    let mut document = Reader { depth: 0, structs: 0 }.fields(of, &Message::parse(envelope.bytes(2)?)?)?;
     document["apiVersion"] = api_version.into();
     document["kind"] = kind.into();
     Ok(document)
@@ -170,24 +169,26 @@ struct Reader {
 }
 
 impl Reader {
-    /// A struct without the zero values that Go writes for fields that are not set.
-    fn document(&mut self, of: &Type, message: &Message<'_>) -> Result<Value, Malformed> {
-        let mut document = self.fields(of, message)?;
-        check::round_trip(of, &mut document);
-        Ok(document)
-    }
-
+    /// Go sends a zero for each field that is not a pointer. Its JSON omits most of them.
     fn fields(&mut self, of: &Type, message: &Message<'_>) -> Result<Value, Malformed> {
         self.structs += 1;
         if self.structs > MAX_STRUCTS {
             return malformed(format!("the body has more than {MAX_STRUCTS} messages"));
         }
         let mut entries = Map::new();
-        for column in of.columns() {
+        for (column, field) in of.columns().iter().zip(of.fields()) {
             let Some(numbers) = column.marks.value("n") else { continue };
             let wires = message.at(numbers)?;
-            if !wires.is_empty() {
-                entries.insert(column.name.to_owned(), self.value(column.shape, &wires)?);
+            if wires.is_empty() {
+                continue;
+            }
+            let value = self.value(column.shape, &wires)?;
+            let is_zero =
+                matches!(column.shape, Shape::Leaf("bool" | "byte" | "double" | "int32" | "int64" | "string"))
+                    && (value == false || value == 0 || value == "");
+            let is_omitted = value.is_null() || is_zero && !field.go.is_pointer && !field.go.is_kept;
+            if !is_omitted {
+                entries.insert(column.name.to_owned(), value);
             }
         }
         Ok(Value::Object(entries))
@@ -282,7 +283,7 @@ impl Reader {
             return Ok(Value::Null);
         }
         let of = Type::find("apiextensions/v1", "JSONSchemaProps").expect("the table has JSONSchemaProps");
-        self.document(of, &Message::merged(wires)?)
+        self.fields(of, &Message::merged(wires)?)
     }
 }
 

@@ -10,13 +10,16 @@
 //! | `n=3`, `n=1.3` | the protobuf number, after those of embedded structs |
 //! | `pointer` | Go tells an absent value from a zero |
 //! | `kept` | Go writes the field even if it is zero (no `omitempty`) |
-//! | `required`, `default=JSON`, `enum=A,B` | as in OpenAPI; `+` is a space |
+//! | `required`, `default=JSON`, `enum=A,B` | as in OpenAPI |
 //! | `set`, `keys=A,B` | `x-kubernetes-list-type`; other lists are atomic |
 //! | `patch=merge,retainKeys`, `by=KEY` | the strategy and the key of a strategic merge patch |
 
 use std::sync::{LazyLock, OnceLock};
 
 use crate::schema::{Field, GoField, List, ListType, PatchStrategy, Schema, Struct, TypeId};
+
+/// Between the fields of a line. The value of an enumeration may contain one space.
+const SEPARATOR: &str = "  ";
 
 /// A struct of the API.
 pub struct Type {
@@ -38,8 +41,6 @@ struct Parsed {
 pub(crate) struct Column {
     pub name: &'static str,
     pub shape: Shape,
-    pub is_pointer: bool,
-    pub is_kept: bool,
     pub marks: Marks,
 }
 
@@ -60,7 +61,7 @@ pub(crate) struct Marks(&'static str);
 static TYPES: LazyLock<Vec<Type>> = LazyLock::new(|| {
     let lines = include_str!("table.txt").lines().filter(|line| !line.starts_with('#'));
     let of_line = |line: &'static str| {
-        let (head, line) = line.split_once(' ').unwrap_or((line, ""));
+        let (head, line) = line.split_once(SEPARATOR).unwrap_or((line, ""));
         let (full_name, marks) = Marks::after(head);
         Type { full_name, marks, line, parsed: OnceLock::new() }
     };
@@ -135,7 +136,7 @@ impl Type {
 
     fn parsed(&self) -> &Parsed {
         self.parsed.get_or_init(|| {
-            let columns: Vec<Column> = self.line.split_terminator(' ').map(Column::parse).collect();
+            let columns: Vec<Column> = self.line.split_terminator(SEPARATOR).map(Column::parse).collect();
             let fields = columns.iter().map(Column::field).collect();
             let schema = Schema::Object(Box::new(Struct { fields, others: None, is_atomic: self.is_atomic() }));
             Parsed { names: columns.iter().map(|column| column.name).collect(), columns, schema }
@@ -147,7 +148,7 @@ impl Column {
     fn parse(text: &'static str) -> Column {
         let (field, marks) = Marks::after(text);
         let (name, shape) = field.split_once(':').expect("a field has a shape");
-        Column { name, shape: Shape::parse(shape), is_pointer: marks.has("pointer"), is_kept: marks.has("kept"), marks }
+        Column { name, shape: Shape::parse(shape), marks }
     }
 
     fn field(&self) -> Field {

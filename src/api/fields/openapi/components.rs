@@ -113,7 +113,7 @@ impl Components {
             }
             (Shape::Leaf(name), None) => self.leaf(name),
             (Shape::Leaf(_), Some(allowed)) => {
-                json!({"type": "string", "enum": allowed.split(',').map(|it| it.replace('+', " ")).collect::<Value>()})
+                json!({"type": "string", "enum": allowed.split(',').collect::<Value>()})
             }
         }
     }
