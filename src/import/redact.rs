@@ -1,8 +1,9 @@
 //! Replaces the values that may be confidential, so that a scenario can be shared. In the fields in
 //! which users put free text, a value stays only if the simulation needs it.
 
+use clustersim_fields::Schema;
+use clustersim_fields::patch::Rule;
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
-use clustersim_objects::merge_key::merge_key;
 use clustersim_objects::pod::Hook;
 use clustersim_scenario::secrets::is_read_annotation;
 use serde_json::Value;
@@ -33,7 +34,7 @@ const FREE_TEXTS: [&str; 14] = [
 /// Replaces the values of a ConfigMap or Secret.
 pub fn data(object: &mut Value) {
     for data in ["/data", "/binaryData", "/stringData"] {
-        object.pointer_mut(data).into_iter().for_each(|data| field_paths("", data));
+        object.pointer_mut(data).into_iter().for_each(all_values);
     }
 }
 
@@ -67,7 +68,7 @@ fn within(value: &mut Value) {
 fn field(name: &str, value: &mut Value) {
     match (name, value) {
         ("annotations", Value::Object(all)) => all.iter_mut().for_each(|(key, value)| annotation(key, value)),
-        ("annotations", value) => field_paths("", value),
+        ("annotations", value) => all_values(value),
         ("env" | "httpHeaders", value) => variables(value),
         // The options of `dnsConfig`.
         ("options", value) if value.is_array() => variables(value),
@@ -83,28 +84,28 @@ fn field(name: &str, value: &mut Value) {
         }
         ("image" | "names", _) => {}
         (name, _) if LABELS.contains(&name) => {}
-        (name, value) if FREE_TEXTS.contains(&name) => field_paths("", value),
+        (name, value) if FREE_TEXTS.contains(&name) => all_values(value),
         (_, value) => within(value),
     }
 }
 
 /// Keeps only the names and references in a list of variables. Any other shape is replaced whole.
 fn variables(all: &mut Value) {
-    let Value::Array(variables) = all else { return field_paths("", all) };
+    let Value::Array(variables) = all else { return all_values(all) };
     for variable in variables {
         let Some(fields) = variable.as_object_mut() else {
-            field_paths("", variable);
+            all_values(variable);
             continue;
         };
         let others = fields.iter_mut().filter(|(name, _)| !["name", "valueFrom"].contains(&name.as_str()));
-        others.for_each(|(_, value)| field_paths("", value));
+        others.for_each(|(_, value)| all_values(value));
     }
 }
 
 /// Keeps a command up to the end of its `sleep N`, which the kubelet simulates.
 fn hook(hook: &mut Value) {
     let kept = until_sleep(hook).unwrap_or_default();
-    hook.pointer_mut("/httpGet/path").into_iter().for_each(|path| field_paths("", path));
+    hook.pointer_mut("/httpGet/path").into_iter().for_each(all_values);
     within(hook);
     items(hook, "/exec/command").zip(kept).for_each(|(word, kept)| *word = kept.into());
 }
@@ -141,7 +142,7 @@ fn annotation(key: &str, value: &mut Value) {
     if key == LAST_APPLIED
         && let Some(mut manifest) = text.and_then(|text| serde_json::from_str(text).ok())
     {
-        field_paths("", &mut manifest);
+        last_applied(&mut manifest);
         *value = manifest.to_string().into();
     // `whatif` needs to see when a manifest turns a switch such as `sidecar.istio.io/inject`.
     } else if !is_read_annotation(key) && !text.is_some_and(|text| ["", "true", "false"].contains(&text)) {
@@ -149,22 +150,36 @@ fn annotation(key: &str, value: &mut Value) {
     }
 }
 
-/// Replaces all values below the field `name`, except those that identify the elements of lists. A
-/// toleration has no key, so all its values identify it.
-fn field_paths(name: &str, value: &mut Value) {
+fn all_values(value: &mut Value) {
+    field_paths(Rule::of(&Schema::Any, ""), value);
+}
+
+fn last_applied(manifest: &mut Value) {
+    let names = manifest["apiVersion"].as_str().zip(manifest["kind"].as_str());
+    let schema = names.and_then(|(api_version, kind)| Schema::of_kind(api_version, kind)).unwrap_or(&Schema::Any);
+    let Value::Object(fields) = manifest else { return all_values(manifest) };
+    fields.iter_mut().for_each(|(name, value)| field_paths(Rule::of(schema, name), value));
+}
+
+/// Replaces all values of a field, except those that identify the elements of lists. A toleration
+/// has no key, so all its values identify it.
+fn field_paths(rule: Rule, value: &mut Value) {
     match value {
         Value::Null => {}
-        Value::Array(_) if name == "tolerations" => {}
         Value::Array(items) => {
             for item in items {
-                let id = merge_key(name, item).and_then(|key| Some((key, item.get(key)?.clone())));
-                field_paths("", item);
+                let id = rule.key.and_then(|key| Some((key, item.get(key)?.clone())));
+                field_paths(rule, item);
                 if let Some((key, id)) = id {
                     item[key] = id;
                 }
             }
         }
-        Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| field_paths(name, value)),
+        Value::Object(fields) => {
+            for (name, value) in fields.iter_mut().filter(|(name, value)| *name != "tolerations" || !value.is_array()) {
+                field_paths(Rule::of(rule.schema, name), value);
+            }
+        }
         _ => *value = REDACTED.into(),
     }
 }

@@ -21,7 +21,6 @@ pub mod int_or_string;
 pub mod key;
 pub mod kinds;
 mod label_index;
-pub mod merge_key;
 pub mod meta;
 pub mod object;
 pub mod print;

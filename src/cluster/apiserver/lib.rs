@@ -40,7 +40,6 @@ mod eviction;
 mod limit_ranger;
 mod new_pods;
 mod past_lists;
-mod patch;
 mod pod_security;
 mod premises;
 mod quota;

@@ -21,7 +21,7 @@ use super::allocation;
 use super::custom::held_for_cleanup;
 use super::eviction::{self, Permission, Stage};
 use super::limit_ranger;
-use super::rest::Pending;
+use super::rest::{Pending, managed};
 use super::server::{Asker, Token, etcd_error};
 use super::watch_cache;
 use super::webhooks::calls::access;
@@ -80,7 +80,8 @@ impl Write {
     fn outcome(&mut self, specs: &mut Specs, now: Time, current: &Stored) -> Result<Outcome, ApiError> {
         match &mut self.submitted {
             Some(pending) => pending.mutate(specs, now, &self.verb, current),
-            None => write::mutate(specs, now, &self.verb, current),
+            None => write::mutate(specs, now, &self.verb, current)
+                .map(|outcome| managed::attributed(now, &self.verb, &current.object, outcome)),
         }
     }
 }

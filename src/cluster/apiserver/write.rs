@@ -14,9 +14,10 @@ use clustersim_objects::{Condition, Conditions, Key, Kind, Meta, Object, Pod, St
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Verb};
 
+use super::Config;
 use super::admission::{self, Priority, Specs};
 use super::rest::errors;
-use super::{Config, patch};
+use super::rest::managed;
 
 /// The effect of a write on the stored object.
 #[derive(Clone, PartialEq, Debug)]
@@ -196,25 +197,20 @@ fn apply_patch(
     current: &Stored,
 ) -> Result<Outcome, ApiError> {
     let old = &current.object;
-    let apply: fn(&mut serde_json::Value, &serde_json::Value) -> Result<(), String> = match change {
+    match change {
         Patch::Status { object, uid } => return patch_status(key, old, object, uid),
         Patch::Condition { condition, nominated_node } => {
             return patch_condition(now, key, old, condition, nominated_node.as_ref());
         }
-        Patch::Merge(_) => patch::merge,
-        Patch::Strategic(_) => patch::strategic,
-        Patch::Json(_) => patch::json,
-    };
-    let (Patch::Merge(change) | Patch::Strategic(change) | Patch::Json(change)) = change else {
-        unreachable!("patches of these types were handled above")
-    };
-    let rejected = |why: String| {
+        Patch::Merge(_) | Patch::Strategic(_) | Patch::Json(_) => {}
+    }
+    let rejected = |why| {
         ApiError::new(Reason::Invalid, format!("the server rejected our request due to an error in our request: {why}"))
     };
     let mut json = old.to_json();
     let revision = serde_json::Value::String(current.revision.to_string());
     json["metadata"]["resourceVersion"] = revision.clone();
-    apply(&mut json, change).map_err(rejected)?;
+    managed::patched(managed::schema_of(key.kind()), &mut json, change).map_err(rejected)?;
     if json["metadata"].get("resourceVersion").is_some_and(|wanted| *wanted != revision) {
         return Err(modified(key));
     }

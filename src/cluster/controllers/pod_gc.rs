@@ -166,10 +166,9 @@ impl PodGarbageCollector {
         }
         for (key, message) in &pods {
             let Some(stored) = cache.get(key) else { continue };
-            if let (Some(message), false) =
-                (message, stored.object.as_pod().is_none_or(|pod| pod.status.phase.is_terminal()))
-            {
-                fail((now, self.because(stored)), key, message, out);
+            let running = stored.object.as_pod().filter(|pod| !pod.status.phase.is_terminal());
+            if let (Some(message), Some(pod)) = (message, running) {
+                fail((now, self.because(stored)), key, pod, message, out);
             }
         }
         let keys: Vec<Key> = pods.into_iter().map(|(key, _)| key).collect();
@@ -200,10 +199,15 @@ fn is_out_of_service(node: &Node) -> bool {
     !node.is_ready() && node.spec.taints.iter().any(|taint| taint.key == *OUT_OF_SERVICE)
 }
 
-fn fail((now, because): (Time, Cause), key: &Key, message: &'static str, out: &mut Requests<Pass>) {
+fn fail((now, because): (Time, Cause), key: &Key, pod: &Pod, message: &'static str, out: &mut Requests<Pass>) {
     let condition =
         Condition { message: message.into(), ..Condition::new("DisruptionTarget", true, "DeletionByPodGC", now) };
-    let patch = serde_json::json!({ "status": { "phase": "Failed", "conditions": [condition] } });
+    // Without an order, a strategic merge patch puts a new condition first.
+    let kinds = pod.status.conditions.iter().chain([&condition]).map(|it| serde_json::json!({ "type": it.kind }));
+    let order: Vec<_> = kinds.collect();
+    let status =
+        serde_json::json!({ "phase": "Failed", "conditions": [condition], "$setElementOrder/conditions": order });
+    let patch = serde_json::json!({ "status": status });
     out.send_because(Verb::Patch { key: key.clone(), patch: Patch::Strategic(patch), part: Part::Status }, because);
 }
 

@@ -70,7 +70,12 @@ impl Call<'_> {
         }
         let change = match media_type {
             APPLY_PATCH => Change::Apply { config: document, force: self.request.query.flag("force") },
-            JSON_PATCH => Change::Patch(Patch::Json(document)),
+            JSON_PATCH => match clustersim_fields::patch::operations(&document) {
+                Err(clustersim_fields::patch::Error::TooLarge(why)) => {
+                    return Err(Failure::new(413, "RequestEntityTooLarge", format!("Request entity too large: {why}")));
+                }
+                Ok(_) | Err(_) => Change::Patch(Patch::Json(document)),
+            },
             MERGE_PATCH => Change::Patch(Patch::Merge(document)),
             _ => Change::Patch(Patch::Strategic(document)),
         };

@@ -94,7 +94,7 @@ pub fn update(request: &Request, live: Option<&Value>, new: &mut Value) {
 /// Returns the object after an apply of `config`, with its `managedFields` but without new
 /// defaults. `live` is `None` if the object does not exist.
 pub fn apply(request: &Request, live: Option<&Value>, config: &Value, force: bool) -> Result<Value, Error> {
-    let shape = Shape::root(request.schema);
+    let shape = Shape::of(request.schema);
     let mut errors = Vec::new();
     shape.check(config, "", &mut errors);
     if !errors.is_empty() {
@@ -154,11 +154,11 @@ impl Request<'_> {
 
     /// The object with which a new one is compared.
     fn empty(&self, new: &Value) -> Value {
-        if self.is_custom { Value::Object(Map::new()) } else { Shape::root(self.schema).zero(new) }
+        if self.is_custom { Value::Object(Map::new()) } else { Shape::of(self.schema).zero(new) }
     }
 
     fn follow_schema(&self, entries: &mut [Entry]) {
-        entries.iter_mut().for_each(|entry| Shape::root(self.schema).shorten(&mut entry.fields));
+        entries.iter_mut().for_each(|entry| Shape::of(self.schema).shorten(&mut entry.fields));
     }
 
     fn drop_ignored(&self, set: &mut Set) {
@@ -166,7 +166,7 @@ impl Request<'_> {
     }
 
     fn difference(&self, old: &Value, new: &Value) -> Difference {
-        let mut difference = compare(Shape::root(self.schema), Some(old), Some(new));
+        let mut difference = compare(Shape::of(self.schema), Some(old), Some(new));
         for set in [&mut difference.written, &mut difference.removed] {
             set.is_member = false;
             self.drop_ignored(set);
@@ -194,7 +194,10 @@ impl Request<'_> {
         if let Some(inherited) = self.last_applied_fields(live) {
             contested.subtract(&inherited);
         }
-        others.order_by(|one, other| one.identity().cmp(&other.identity()));
+        others.order_by(|one, other| {
+            let [one, other] = [one, other].map(|it| (&it.manager, it.is_update, it.subresource.is_empty()));
+            one.cmp(&other)
+        });
         let conflict =
             |entry: &Entry| Conflict { owner: entry.owner(), paths: contested.intersection(&entry.fields).paths() };
         let conflicts: Vec<Conflict> = others.iter().map(conflict).filter(|it| !it.paths.is_empty()).collect();
@@ -205,7 +208,7 @@ impl Request<'_> {
     fn last_applied_fields(&self, live: &Value) -> Option<Set> {
         let text = live["metadata"]["annotations"][LAST_APPLIED].as_str().filter(|_| self.is_kubectl())?;
         let last = serde_json::from_str(text).ok().filter(|last: &Value| last["apiVersion"] == self.api_version)?;
-        let shape = Shape::root(self.schema);
+        let shape = Shape::of(self.schema);
         let (mut fields, changed) = (document::paths(shape, &last), compare(shape, Some(&last), Some(live)));
         fields.subtract(&changed.written);
         fields.subtract(&changed.removed);

@@ -13,8 +13,6 @@ const MAX_ERRORS: usize = 100;
 #[derive(Clone, Copy)]
 pub struct Shape<'a> {
     schema: &'a Schema,
-    /// The root has `apiVersion`, `kind` and `metadata`, even if a custom schema lacks them.
-    is_root: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,12 +24,8 @@ pub enum Form {
 }
 
 impl<'a> Shape<'a> {
-    pub fn root(schema: &'a Schema) -> Shape<'a> {
-        Shape { schema: schema.resolved(), is_root: true }
-    }
-
-    fn of(schema: &'a Schema) -> Shape<'a> {
-        Shape { schema: schema.resolved(), is_root: false }
+    pub fn of(schema: &'a Schema) -> Shape<'a> {
+        Shape { schema: schema.resolved() }
     }
 
     fn fields(self) -> Option<&'a Struct> {
@@ -41,7 +35,6 @@ impl<'a> Shape<'a> {
     /// Without a schema, objects have parts and lists have none.
     pub fn form(self, value: &Value) -> Form {
         match self.schema {
-            _ if self.is_root => Form::Fields,
             Schema::Object(fields) if !fields.is_atomic => Form::Fields,
             Schema::List(list) if list.kind != ListType::Atomic => Form::Elements,
             Schema::Any if value.is_object() => Form::Fields,
@@ -51,11 +44,7 @@ impl<'a> Shape<'a> {
 
     /// The shape of a field that the schema names. The keys of a map are not named.
     pub fn named(self, name: &str) -> Option<Shape<'a>> {
-        let owner = match name {
-            "apiVersion" | "kind" | "metadata" if self.is_root => Shape::of(Schema::of_kind("v1", "ConfigMap")?),
-            _ => self,
-        };
-        owner.fields()?.field(name).map(|field| Shape::of(&field.schema))
+        self.fields()?.field(name).map(|field| Shape::of(&field.schema))
     }
 
     /// `None` if the schema does not allow the field.
@@ -123,21 +112,19 @@ impl<'a> Shape<'a> {
         }
     }
 
-    /// The object with which a real server compares a new one: the zero value of its Go type. The
-    /// schema marks structs that are always present with the default `{}`.
+    /// The object with which a real server compares a new one: the zero value of its Go type, but
+    /// only with the fields that `new` has.
     pub fn zero(self, new: &Value) -> Value {
         let mut zero = Map::new();
-        for field in self.fields().iter().flat_map(|it| &it.fields) {
-            let value = new.get(&field.name);
+        for (name, value) in new.as_object().into_iter().flatten() {
+            let Some(field) = self.fields().and_then(|fields| fields.field(name)) else { continue };
             let empty = match &field.default {
-                Some(Value::Object(_)) => Shape::of(&field.schema).zero(value.unwrap_or(&Value::Null)),
-                Some(default) if *default == "" || *default == 0 || *default == false => default.clone(),
-                _ if field.is_required || value.is_some_and(Value::is_null) => Value::Null,
+                Some(Value::Object(_)) => Shape::of(&field.schema).zero(value),
+                Some(default) if field.go.is_kept => default.clone(),
+                _ if field.go.is_kept || value.is_null() => Value::Null,
                 _ => continue,
             };
-            if value.is_some() {
-                zero.insert(field.name.clone(), empty);
-            }
+            zero.insert(name.clone(), empty);
         }
         Value::Object(zero)
     }

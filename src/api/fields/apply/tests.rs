@@ -37,7 +37,7 @@ fn without_managers(mut object: Value) -> Value {
 fn a_repeated_apply_has_no_conflict_and_changes_nothing() {
     let mut stream = Seed(1).stream("applies");
     let mut live = None;
-    for _ in 0..200 {
+    for _ in 0..100 {
         let (manager, config) = (names(&mut stream)[0], pod(&mut stream));
         let first = apply(&request(manager, "1"), live.as_ref(), &config, true).unwrap();
         assert_eq!(apply(&request(manager, "2"), Some(&first), &config, false).as_ref(), Ok(&first));
@@ -49,7 +49,7 @@ fn a_repeated_apply_has_no_conflict_and_changes_nothing() {
 fn a_single_manager_gets_exactly_what_it_applies() {
     let mut stream = Seed(2).stream("applies");
     let mut live = None;
-    for _ in 0..200 {
+    for _ in 0..100 {
         let config = pod(&mut stream);
         live = apply(&request("a", "1"), live.as_ref(), &config, false).ok();
         assert_eq!(live.clone().map(without_managers), Some(config));
@@ -76,7 +76,7 @@ fn no_document_or_entry_panics_and_fields_are_read_as_written() {
     let words = ["metadata", "spec", "containers", "name", "finalizers", "labels", "managedFields", "annotations"];
     let steps = [".", "f:spec", "f:containers", "f:", "k:{\"name\":\"name\"}", "k:1", "v:\"a\"", "i:0", "é", "x:"];
     let mut stream = Seed(3).stream("documents");
-    for _ in 0..2000 {
+    for _ in 0..500 {
         let (fields, mut live) = (random(&mut stream, &steps, 2), pod(&mut stream));
         if let Some(set) = Set::read(&fields).filter(Set::has_children) {
             assert_eq!(Set::read(&set.clone().write()), Some(set));

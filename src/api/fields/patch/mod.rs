@@ -5,7 +5,7 @@ mod strategic;
 
 use std::fmt;
 
-pub use operations::json;
+pub use operations::{json, operations};
 use serde_json::{Map, Value};
 pub use strategic::{Rule, strategic};
 

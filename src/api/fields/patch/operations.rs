@@ -17,18 +17,37 @@ const MAX_DEPTH: usize = 100;
 /// Limits the work of measuring values that `move` puts at a deeper place.
 const MAX_LOWERED_BYTES: usize = 10 * MAX_COPIED_BYTES;
 
-/// Applies the operations of a JSON patch in order. If one fails, `target` stays unchanged.
-pub fn json(target: &mut Value, patch: &Value) -> Result<(), Error> {
+/// The operations of a JSON patch, if it has the right form and size.
+pub fn operations(patch: &Value) -> Result<&[Value], Error> {
+    let malformed = |value: &Value, wanted: &str| {
+        let found = match value {
+            Value::Object(_) => "object",
+            Value::Array(_) => "array",
+            Value::String(_) => "string",
+            Value::Bool(_) => "bool",
+            Value::Number(_) | Value::Null => "number",
+        };
+        Error::Malformed(format!("error decoding patch: json: cannot unmarshal {found} into Go value of type {wanted}"))
+    };
     let operations = match patch {
         Value::Null => &[][..],
-        Value::Array(all) if all.iter().all(|operation| operation.is_object() || operation.is_null()) => all,
-        _ => return Err(Error::Malformed("a JSON patch must be an array of objects".to_owned())),
+        Value::Array(all) => all,
+        other => return Err(malformed(other, "[]handlers.jsonPatchOp")),
     };
+    if let Some(other) = operations.iter().find(|operation| !operation.is_object() && !operation.is_null()) {
+        return Err(malformed(other, "handlers.jsonPatchOp"));
+    }
     if operations.len() > MAX_OPERATIONS {
         let count = operations.len();
         let why = format!("The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {count}");
         return Err(Error::TooLarge(why));
     }
+    Ok(operations)
+}
+
+/// Applies the operations of a JSON patch in order. If one fails, `target` stays unchanged.
+pub fn json(target: &mut Value, patch: &Value) -> Result<(), Error> {
+    let operations = operations(patch)?;
     let mut editor = Editor { document: target.clone(), copied: 0, lowered: 0 };
     for (number, operation) in operations.iter().enumerate() {
         editor.operate(operation).map_err(|why| Error::Failed(format!("operation {number}: {why}")))?;

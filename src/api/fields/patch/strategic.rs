@@ -169,6 +169,9 @@ pub struct Rule<'a> {
     pub retains_keys: bool,
     /// Whether an object is replaced as a whole.
     pub replaces: bool,
+    /// Whether a real API server leaves out `false`, `0` or `""` (`omitempty` on a field that is no
+    /// pointer).
+    pub omits_zero: bool,
     merges: bool,
 }
 
@@ -177,12 +180,14 @@ impl<'a> Rule<'a> {
     pub fn of(parent: &'a Schema, name: &str) -> Rule<'a> {
         let fields = if let Schema::Object(fields) = parent.resolved() { Some(fields) } else { None };
         let schema = fields.and_then(|fields| fields.of_key(name)).map_or(&Schema::Any, Schema::resolved);
-        let strategy = fields.and_then(|fields| fields.field(name)).map(|field| &field.patch);
+        let field = fields.and_then(|fields| fields.field(name));
+        let strategy = field.map(|field| &field.patch);
         Rule {
             schema: if let Schema::List(list) = schema { &list.items } else { schema },
             key: strategy.and_then(|strategy| strategy.merge_key.as_deref()),
             retains_keys: strategy.is_some_and(|strategy| strategy.retains_keys),
             replaces: strategy.is_some_and(|strategy| strategy.replaces),
+            omits_zero: field.is_some_and(|field| !field.go.is_pointer && !field.go.is_kept),
             merges: strategy.is_some_and(|strategy| strategy.merges),
         }
     }

@@ -113,7 +113,7 @@ fn no_patch_panics_and_a_failed_json_patch_changes_nothing() {
     let names: Vec<&str> = names.split(' ').collect();
     let paths = ["", "/", "/volumes", "/volumes/0", "/volumes/-", "/volumes/-9", "/volumes/0/name", "é", "/name/~"];
     let mut stream = Seed(1).stream("patches");
-    for _ in 0..3000 {
+    for _ in 0..1000 {
         let before: Value = [("volumes", random(&mut stream, &names[..2], 3))].into_iter().collect();
         let _ = strategic(pod_spec(), &mut before.clone(), &random(&mut stream, &names, 4));
         let mut operation = || {

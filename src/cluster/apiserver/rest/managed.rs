@@ -1,17 +1,22 @@
 //! Applies the patches of REST clients, and records who owns which field (`managedFields`).
 
+use std::sync::Arc;
+
 use clustersim_base::Time;
 use clustersim_fields::apply::{self, Conflict, Request};
 use clustersim_fields::{Schema, patch};
-use clustersim_objects::Object;
+use clustersim_objects::meta::{CORRECTIONS, MANAGED_FIELDS};
+use clustersim_objects::{Kind, Object};
 use clustersim_protocol::wire::ApiError;
-use clustersim_protocol::wire::api::{Part, Patch, Reason};
+use clustersim_protocol::wire::api::{Part, Patch, Reason, Verb};
 use clustersim_protocol::wire::submission::{Details, StatusCause};
 use serde_json::Value;
 
 use crate::Resource;
+use crate::write::Outcome;
 
-const MANAGED_FIELDS: &str = "managedFields";
+/// The manager of all writes of simulated clients, which send no name.
+const SIMULATED: &str = "kube-controller-manager";
 
 /// A client that writes to a resource. All documents have the form that this client sees.
 pub struct Writer<'a> {
@@ -100,7 +105,6 @@ impl Writer<'_> {
         let (subresource, ignored): (_, &[&[&str]]) = match self.part {
             Part::Main if self.resource.subresource("status").is_some() => ("", &[&["status"]]),
             Part::Main => ("", &[]),
-            Part::Status if is_custom => ("status", &[&["spec"], &["metadata"]]),
             Part::Status if self.resource.kind_name == *"Deployment" => {
                 ("status", &[&["spec"], &["metadata", "labels"]])
             }
@@ -126,6 +130,39 @@ pub fn patched(schema: &Schema, document: &mut Value, change: &Patch) -> Result<
             Err(patch::Error::Malformed("the patch must be a JSON object".to_owned()))
         }
     }
+}
+
+/// The schema of the stored objects of a kind. Simulated clients know none for custom kinds.
+pub fn schema_of(kind: Kind) -> &'static Schema {
+    Schema::of_kind(kind.api_version(), kind.name()).unwrap_or(&Schema::Any)
+}
+
+/// Makes a simulated client the owner of the fields that it has changed, if the object has
+/// `managedFields`. Writes of the status are too frequent for that.
+pub fn attributed(now: Time, verb: &Verb, old: &Object, mut outcome: Outcome) -> Outcome {
+    let (Verb::Update { part, .. } | Verb::Patch { part, .. }, Outcome::Put(new)) = (verb, &mut outcome) else {
+        return outcome;
+    };
+    let is_tracked = matches!(part, Part::Main | Part::Scale);
+    let Some(entries) = old.meta().rest.get(MANAGED_FIELDS).filter(|_| is_tracked) else { return outcome };
+    let request = Request {
+        schema: schema_of(old.kind()),
+        is_custom: old.kind().is_custom(),
+        api_version: old.kind().api_version(),
+        subresource: if *part == Part::Scale { "scale" } else { "" },
+        ignored: &[&["status"], &["metadata", CORRECTIONS]],
+        manager: SIMULATED,
+        now: &seconds(now),
+    };
+    let mut document = new.to_json();
+    document["metadata"][MANAGED_FIELDS] = entries.clone();
+    apply::update(&request, Some(&old.to_json()), &mut document);
+    let rest = &mut Arc::make_mut(new).meta_mut().rest;
+    match document["metadata"][MANAGED_FIELDS].take() {
+        Value::Null => rest.remove(MANAGED_FIELDS),
+        entries => rest.insert(MANAGED_FIELDS, entries),
+    }
+    outcome
 }
 
 /// Gives `new` the old `managedFields` if only their times make it differ from `old`.

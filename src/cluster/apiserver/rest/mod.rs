@@ -17,7 +17,7 @@ pub(crate) mod errors;
 mod exact;
 mod form;
 mod kinds;
-mod managed;
+pub(crate) mod managed;
 mod options;
 mod paths;
 mod rules;

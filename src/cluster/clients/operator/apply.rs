@@ -4,6 +4,8 @@
 //! - Values of the manifest replace the live ones.
 //! - Fields that the last applied manifest had and the new one lacks are removed. The API server
 //!   then sets their defaults.
+//! - Lists are merged by the keys in the table of fields. Other lists are replaced, as are all
+//!   lists of custom resources.
 //! - All other fields stay, so that others can set them: defaults, the status, or the replicas that
 //!   an autoscaler chooses.
 //! - A value that an import has removed equals any value, unless the last applied manifest is known
@@ -14,8 +16,10 @@
 
 use std::sync::Arc;
 
+use clustersim_fields::Schema;
+use clustersim_fields::patch::Rule;
 use clustersim_objects::imported::{INVENTED_ADDRESS, LAST_APPLIED, REDACTED};
-use clustersim_objects::merge_key::merge_key;
+use clustersim_objects::meta::MANAGED_FIELDS;
 use clustersim_objects::{Object, Stored};
 use clustersim_protocol::wire::api::{Part, Verb};
 use serde_json::{Map, Value};
@@ -34,7 +38,8 @@ pub fn merged(manifest: &Object, last: Option<&Object>, live: &Object) -> Object
     let last = last.map(Object::to_json).or_else(noted).map(written);
     let mut json = live.to_json();
     let fields = json.as_object_mut().expect("an object is written as a JSON object");
-    merge(fields, &written(manifest.to_json()), last.as_ref());
+    let schema = Schema::of_kind(live.kind().api_version(), live.kind().name()).unwrap_or(&Schema::Any);
+    merge(schema, fields, &written(manifest.to_json()), last.as_ref());
     if let Some(service) = live.as_service().filter(|it| it.meta.annotation(INVENTED_ADDRESS).is_some())
         && json["spec"]["clusterIP"] != "None"
     {
@@ -42,7 +47,11 @@ pub fn merged(manifest: &Object, last: Option<&Object>, live: &Object) -> Object
         (json["spec"]["clusterIP"], json["spec"]["clusterIPs"]) = (ip.into(), vec![ip].into());
     }
     // If the result is no valid object, the API server says why.
-    Object::from_json_as(live.kind(), json).unwrap_or_else(|_| manifest.clone())
+    let mut object = Object::from_json_as(live.kind(), json).unwrap_or_else(|_| manifest.clone());
+    if let Some(managers) = live.meta().rest.get(MANAGED_FIELDS) {
+        object.meta_mut().rest.insert(MANAGED_FIELDS, managers.clone());
+    }
+    object
 }
 
 /// The fields of a manifest that apply to an existing object: all but those that the API server
@@ -84,17 +93,14 @@ fn may_equal(known: &Value, new: &Value) -> bool {
     }
 }
 
-/// Whether a real API server leaves out this value, so that a dump lacks it (`omitempty` on a field
-/// that is no pointer). Charts often write such values.
-fn is_omitted(name: &str, value: &Value) -> bool {
-    let is_among = |names: &[&str]| names.contains(&name);
+/// Whether a real API server leaves out this value, so that a dump lacks it. Charts often write such
+/// values.
+fn is_omitted(rule: Rule, value: &Value) -> bool {
     match value {
         Value::Null => true,
-        Value::Bool(set) => !set && is_among(&["readOnly", "hostPID", "hostIPC", "stdin", "stdinOnce", "tty"]),
-        Value::Number(_) => *value == 0 && is_among(&["initialDelaySeconds", "hostPort"]),
-        Value::String(text) => {
-            text.is_empty() && is_among(&["value", "subPath", "medium", "host", "workingDir", "serviceAccountName"])
-        }
+        Value::Bool(set) => rule.omits_zero && !set,
+        Value::Number(_) => rule.omits_zero && *value == 0,
+        Value::String(text) => rule.omits_zero && text.is_empty(),
         Value::Array(items) => items.is_empty(),
         Value::Object(_) => false,
     }
@@ -120,38 +126,38 @@ fn adds_only_defaults(live: &Value, manifest: &Value) -> bool {
     }
 }
 
-fn merge(live: &mut Map<String, Value>, manifest: &Map<String, Value>, last: Option<&Map<String, Value>>) {
+fn merge(
+    schema: &Schema,
+    live: &mut Map<String, Value>,
+    manifest: &Map<String, Value>,
+    last: Option<&Map<String, Value>>,
+) {
     if let Some(last) = last {
         live.retain(|name, _| sets(manifest, name) || !sets(last, name));
     }
     for (name, value) in manifest.iter().filter(|(_, value)| !value.is_null()) {
-        let last = last.and_then(|last| last.get(name));
+        let (rule, last) = (Rule::of(schema, name), last.and_then(|last| last.get(name)));
         match (live.get_mut(name), value) {
             (Some(live), _) if may_equal(live, value) && last.is_none_or(|last| may_equal(last, value)) => {}
-            (None, _) if is_omitted(name, value) => {}
+            (None, _) if is_omitted(rule, value) => {}
             (Some(live), Value::Array(_))
                 if LISTS_WITH_DEFAULTS.contains(&name.as_str()) && adds_only_defaults(live, value) => {}
-            (Some(Value::Object(live)), Value::Object(manifest)) => {
-                merge_object(name == "strategy", live, manifest, last);
+            (Some(Value::Object(live)), Value::Object(manifest)) if !rule.replaces => {
+                merge_object(rule, live, manifest, last);
             }
             (Some(Value::Array(live)), Value::Array(manifest)) => {
-                merge_list(name, live, manifest, last.and_then(Value::as_array).map_or(&[], Vec::as_slice));
+                merge_list(name, rule, live, manifest, last.and_then(Value::as_array).map_or(&[], Vec::as_slice));
             }
             _ => drop(live.insert(name.clone(), value.clone())),
         }
     }
 }
 
-/// `retains_keys`: if the object changes, it keeps no fields that the manifest lacks. Otherwise the
+/// With `retains_keys`, a changed object keeps no fields that the manifest lacks. Otherwise the
 /// fields of two variants would mix, such as `Recreate` and `rollingUpdate`.
-fn merge_object(
-    retains_keys: bool,
-    live: &mut Map<String, Value>,
-    manifest: &Map<String, Value>,
-    last: Option<&Value>,
-) {
-    let before = retains_keys.then(|| live.clone());
-    merge(live, manifest, last.and_then(Value::as_object));
+fn merge_object(rule: Rule, live: &mut Map<String, Value>, manifest: &Map<String, Value>, last: Option<&Value>) {
+    let before = rule.retains_keys.then(|| live.clone());
+    merge(rule.schema, live, manifest, last.and_then(Value::as_object));
     if before.is_some_and(|before| before != *live) {
         live.retain(|name, _| sets(manifest, name));
     }
@@ -162,10 +168,11 @@ fn merge_object(
 type Id = (Value, usize);
 
 /// `None` if the elements have no keys.
-fn ids(name: &str, list: &[Value]) -> Option<Vec<Id>> {
+fn ids(rule: Rule, list: &[Value]) -> Option<Vec<Id>> {
+    let name = rule.key?;
     let mut ids: Vec<Id> = Vec::new();
     for element in list {
-        let key = merge_key(name, element).and_then(|key| element.get(key))?;
+        let key = element.get(name)?;
         let earlier = ids.iter().filter(|(other, _)| other == key).count();
         ids.push((key.clone(), earlier));
     }
@@ -173,8 +180,8 @@ fn ids(name: &str, list: &[Value]) -> Option<Vec<Id>> {
 }
 
 /// Lists whose elements have a key are merged by it. Others are replaced.
-fn merge_list(name: &str, live: &mut Vec<Value>, manifest: &[Value], last: &[Value]) {
-    let (Some(in_manifest), Some(in_last), Some(in_live)) = (ids(name, manifest), ids(name, last), ids(name, live))
+fn merge_list(name: &str, rule: Rule, live: &mut Vec<Value>, manifest: &[Value], last: &[Value]) {
+    let (Some(in_manifest), Some(in_last), Some(in_live)) = (ids(rule, manifest), ids(rule, last), ids(rule, live))
     else {
         // Admission adds tolerations to each pod, also when it is updated.
         let is_added = |element: &Value| !manifest.contains(element) && !last.contains(element);
@@ -188,7 +195,7 @@ fn merge_list(name: &str, live: &mut Vec<Value>, manifest: &[Value], last: &[Val
         let last = place(&in_last, id).map(|at| &last[at]);
         let merged = match (place(&in_live, id).and_then(|at| before[at].take()), element) {
             (Some(Value::Object(mut live)), Value::Object(element)) => {
-                merge_object(name == "volumes", &mut live, element, last);
+                merge_object(rule, &mut live, element, last);
                 Value::Object(live)
             }
             _ => element.clone(),
