@@ -182,7 +182,11 @@ mod tests {
     /// Released journals have these lines, so they must stay readable.
     #[test]
     fn every_line_is_read_and_written_unchanged() {
-        let write = r#"{"at":7,"write":"/registry/example.com/Widget:widgets/shop/","change":"create","apiVersion":"example.com/v2","part":"main","manager":"helm","dryRun":false,"validation":"Strict","body":{"a":0,"body":1,"z":[]}}"#;
+        let write = concat!(
+            r#"{"at":7,"write":"/registry/example.com/Widget:widgets/shop/","change":"create","#,
+            r#""apiVersion":"example.com/v2","part":"main","manager":"helm","dryRun":false,"#,
+            r#""validation":"Strict","body":{"a":0,"body":1,"z":[]}}"#
+        );
         for line in [
             r#"{"at":1,"get":"/registry/pods/default/web","fresh":true}"#,
             r#"{"at":2,"list":"/registry/nodes/","fresh":false}"#,

@@ -57,7 +57,7 @@ impl Journal {
         true
     }
 
-    /// Writes the buffered lines, unless that was done a moment ago. Returns when to call this again.
+    /// Writes the buffered lines, unless that was just done. Returns when to call this again.
     pub fn flush_if_due(&mut self) -> WallDuration {
         let left = self.next_flush.saturating_duration_since(wall_now());
         if self.error.is_some() || self.files[0].buffer().is_empty() {

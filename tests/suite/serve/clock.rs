@@ -79,7 +79,7 @@ fn a_run_with_faults_custom_resources_and_a_rewind_is_replayed_with_its_digest()
     server.ctl(&["inject", "{ containerCrash: { workload: web, count: 1 } }"]);
     server.ctl(&["advance", "10s"]);
     let kept = server.get("/sim/v1/status");
-    server.ctl(&["lose", "zone/a"]);
+    server.ctl(&["lose", "zone/b"]);
     let forgotten = create(&server, CONFIG_MAPS, &named("forgotten"));
     server.ctl(&["advance", "5s"]);
     server.ctl(&["rewind", "--to", kept["elapsed"].as_str().unwrap()]);
@@ -175,7 +175,7 @@ fn the_folder_has_neither_values_of_secrets_nor_the_token() {
             .request(&format!("PATCH {SECRETS}/s"), &[("Content-Type", &format!("application/{kind}+json"))], &body)
             .code
     };
-    assert_eq!(patch("merge-patch", json!({ "data": { "b": "hunter2 is no Base64" } })), 400);
+    assert_eq!(patch("merge-patch", json!({ "data": { "b": "hunter2 is no Base64" } })), 422);
     let test = json!({ "op": "test", "path": "/data/a", "value": "aHVudGVyMi0x" });
     assert_eq!(patch("json-patch", json!([test, { "op": "add", "path": "/data/b", "value": "aHVudGVyMi0y" }])), 200);
     server.ctl(&["advance", "2s"]);
@@ -254,7 +254,7 @@ fn wrong_input_is_refused_and_changes_nothing() {
     for (arguments, status, expected) in [
         (&["serve", "--out", "."][..], 3, "another command is writing"),
         (&["serve", "--without", "sheduler"], 2, "did you mean \"scheduler\"?"),
-        (&["serve", "etcd-leader-loss"], 2, "nothing to serve"),
+        (&["serve", "etcd-quorum-loss"], 2, "nothing to serve"),
         (&["ctl", "status"], 2, "no server is named"),
     ] {
         let output = sim(folder, arguments);
