@@ -1,6 +1,7 @@
 //! Chooses the form of an answer by the header `Accept` (upstream `handlers/negotiation`).
 
 use clustersim_manifest::kubectl_yaml;
+use clustersim_protocol::wire::submission::Details;
 use serde_json::Value;
 
 use crate::http::{Content, Failure, Request, Response, respond};
@@ -46,7 +47,11 @@ impl Form {
                 best = Some((rank, form));
             }
         }
-        best.map(|(_, form)| form).ok_or_else(|| not_acceptable("application/json, application/yaml"))
+        best.map(|(_, form)| form).ok_or_else(|| {
+            let failure = not_acceptable("application/json, application/yaml");
+            // A real server's router, which adds empty details, knows the types but not the shapes.
+            if accept.contains("as=") { failure } else { failure.with(Details::default()) }
+        })
     }
 
     /// The form of one offer, with its quality and whether it has no wildcard.

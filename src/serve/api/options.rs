@@ -97,8 +97,8 @@ impl WriteOptions {
         Ok(WriteOptions { manager, is_dry_run: !dry_run.is_empty(), validation })
     }
 
-    /// The options of a delete, and its `DeleteOptions`. As upstream, the query counts only if there
-    /// is no body.
+    /// The options of a delete, and its `DeleteOptions`. As upstream, the query counts only if
+    /// there is no body.
     pub fn of_delete(request: &Request) -> Result<(WriteOptions, Value), Failure> {
         let options = if request.body.is_empty() {
             delete_options(&request.query)?

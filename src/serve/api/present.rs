@@ -95,6 +95,10 @@ impl Presenter {
         } else {
             self.meta_document("PartialObjectMetadataList", metadata)
         };
+        if items.is_empty() && self.form.shape == Shape::MetadataList {
+            list["items"] = Value::Null;
+            return self.form.respond(200, &list);
+        }
         if self.form.is_yaml || self.form.is_pretty {
             list["items"] = items.iter().map(|stored| self.item(stored)).collect();
             return self.form.respond(200, &list);

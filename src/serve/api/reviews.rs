@@ -64,7 +64,7 @@ impl Call<'_> {
         causes.finish("authentication.k8s.io", "TokenRequest")?;
 
         let account = self.stored(true).await?;
-        let (meta, now) = (account.object.meta(), self.api.link.now());
+        let (meta, now) = (account.object.meta(), self.api.link.now().truncate_to_second());
         request["spec"]["expirationSeconds"] = seconds.into();
         if is_unset(&request["spec"]["audiences"]) {
             request["spec"]["audiences"] = vec![ISSUER].into();

@@ -168,7 +168,11 @@ impl Call<'_> {
         let log = logs::open(&self.api.link, namespace, pod, &self.request.query).await?;
         Ok(match log {
             Some(log) => respond(200, "text/plain", Content::Stream(lines(log, slot))),
-            None => respond(204, "text/plain", Content::Ended),
+            None => {
+                let mut response = Response::new(Content::Ended);
+                *response.status_mut() = hyper::StatusCode::NO_CONTENT;
+                response
+            }
         })
     }
 }

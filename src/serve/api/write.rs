@@ -4,7 +4,7 @@ use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::rest;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::api::{Body, Part, Patch, Verb};
-use clustersim_protocol::wire::submission::{Change, Effect, FieldValidation, Submission, Submitted};
+use clustersim_protocol::wire::submission::{Change, Details, Effect, FieldValidation, Submission, Submitted};
 use serde_json::Value;
 
 use super::Call;
@@ -42,7 +42,10 @@ impl Call<'_> {
         // A strategic patch needs the merge keys of a built-in kind.
         let types = &types[..if self.resource.custom.is_some() { 3 } else { 4 }];
         let media_type = decode::media_type(self.request);
-        let media_type = *types.iter().find(|it| **it == media_type).ok_or_else(|| decode::unsupported(types))?;
+        let media_type = *types.iter().find(|it| **it == media_type).ok_or_else(|| match self.resource.custom {
+            Some(_) => decode::unsupported(types),
+            None => decode::unsupported(types).with(Details::default()),
+        })?;
         let is_apply = media_type == APPLY_PATCH;
         let options = WriteOptions::of(self.request, if is_apply { Write::Apply } else { Write::Patch })?;
 
@@ -50,6 +53,7 @@ impl Call<'_> {
         let decoded = match media_type {
             APPLY_PATCH => decode::yaml(body).and_then(Decoded::into_object),
             JSON_PATCH => decode::json(body),
+            MERGE_PATCH if body.trim_ascii() == b"null" => Err("the document is not an object".to_owned()),
             _ => decode::json(body).and_then(Decoded::into_object),
         };
         let what = if is_apply { "YAML" } else { "patch" };

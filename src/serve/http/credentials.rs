@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use base64::Engine;
-use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
+use base64::prelude::BASE64_STANDARD;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
 };
@@ -33,7 +33,9 @@ impl Credentials {
         let mut secret = [0; 32];
         SystemRandom::new().fill(&mut secret).map_err(|_| io::Error::other("the system gives no random numbers"))?;
         let (authority, tls) = certificates().map_err(io::Error::other)?;
-        Ok(Credentials { token: BASE64_URL_SAFE_NO_PAD.encode(secret), tls: Arc::new(tls), authority })
+        // Hexadecimal, because a token that begins with "-" looks like a flag on a command line.
+        let token = secret.iter().map(|byte| format!("{byte:02x}")).collect();
+        Ok(Credentials { token, tls: Arc::new(tls), authority })
     }
 
     /// Compares digests, so that the time of the comparison doesn't depend on the common prefix.

@@ -111,6 +111,8 @@ impl From<ApiError> for Failure {
             Reason::Expired => "Expired",
             Reason::Invalid => "Invalid",
             Reason::TooManyRequests => "TooManyRequests",
+            // A real server names no reason for an error that it has not classified.
+            Reason::InternalError if error.details.is_none() => "",
             Reason::InternalError | Reason::WebhookFailed => "InternalError",
             Reason::ServiceUnavailable | Reason::ConnectionLost => "ServiceUnavailable",
             Reason::Timeout => "Timeout",

@@ -72,7 +72,8 @@ struct Follower {
 pub async fn open(link: &Link, namespace: &str, name: &str, query: &Query) -> Result<Option<Log>, ApiError> {
     let options = Options::read(name, query, link.now())?;
     let key = Key::pod(namespace, name);
-    let answer = link.ask(Verb::Get { key: key.clone(), fresh: true }).await?;
+    let answer = link.ask(Verb::Get { key: key.clone(), fresh: true }).await;
+    let answer = answer.map_err(|error| if error.reason == Reason::NotFound { not_found(name) } else { error })?;
     let Body::Object(stored) = &answer else { return Err(not_found(name)) };
     let pod = stored.object.as_pod().ok_or_else(|| not_found(name))?;
     let container = container(pod, query.text("container"))?;

@@ -1,7 +1,8 @@
 //! The guards of the server: who may ask, and how much a client may use.
 
-use std::io::{ErrorKind, Read, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::TcpStream;
+use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ use super::Server;
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const SHORT: Duration = Duration::from_millis(100);
 
-/// A listener without a cluster. `/endless` streams for ever, and other paths answer with the length
-/// of the body.
+/// A listener without a cluster. `/endless` streams for ever, and other paths answer with the
+/// length of the body.
 struct Front {
     client: Client,
     kubeconfig: String,
@@ -263,4 +264,24 @@ fn watches_over_the_limit_are_refused_until_one_ends() {
     assert_eq!(client.get(MAPS).unwrap().code, 200);
     watches.pop();
     assert!((0..100).any(|_| client.stream(&path, &[]).unwrap().code == 200));
+}
+
+#[test]
+fn the_server_outlives_a_lack_of_file_descriptors() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"ulimit -n 32 && exec "$0" serve --paused --out "$1""#, super::SIM]).arg(folder.path());
+    let mut server = super::Process(shell.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
+    BufReader::new(server.0.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
+    let kubeconfig = std::fs::read_to_string(folder.path().join("kubeconfig")).unwrap();
+    let client = Client::from_kubeconfig(&kubeconfig).unwrap();
+    let request = head(&client, "GET /version", "");
+    let mut waiting: Vec<TcpStream> = (0..40).map(|_| send(&client, request.as_bytes())).collect();
+    let mut last = waiting.pop().unwrap();
+    assert_eq!(code(&mut waiting[0]), 200);
+    last.set_read_timeout(Some(SHORT)).unwrap();
+    assert!(last.peek(&mut [0]).is_err(), "the server has accepted more connections than it has descriptors");
+    last.set_read_timeout(Some(SHORT * 300)).unwrap();
+    drop(waiting);
+    assert_eq!(code(&mut last), 200);
 }

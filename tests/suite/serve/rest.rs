@@ -70,3 +70,21 @@ fn what_is_not_simulated_says_so() {
     let bearer = format!("Bearer {}", answer.json()["status"]["token"].as_str().unwrap());
     assert_eq!(server.request("GET /version", &[("authorization", &bearer)], &Value::Null).code, 401);
 }
+
+#[test]
+fn probes_and_timeouts_show_the_faults_of_the_control_plane() {
+    let server = Server::start(&[]);
+    let get = |path: &str| server.request(&format!("GET {path}"), &[], &Value::Null);
+    assert_eq!(get("/readyz").text(), "ok");
+    server.ctl(&["inject", "{ pause: [etcd-1, etcd-2, etcd-3] }"]);
+    server.ctl(&["advance", "1s"]);
+    assert_eq!(get(&format!("{MAPS}?timeout=50ms")).json()["reason"], "Timeout");
+    assert_eq!(get(&format!("{MAPS}?resourceVersion=0")).code, 200);
+    assert_eq!(get("/readyz?exclude=etcd").code, 200);
+    server.ctl(&["speed", "max"]);
+    assert_eq!(get("/readyz").text(), "[+]ping ok\n[-]etcd failed: reason withheld\nreadyz check failed\n");
+    server.ctl(&["inject", "{ kill: [apiserver-1, apiserver-2] }"]);
+    server.ctl(&["advance", "1s"]);
+    assert_eq!(get("/livez/ping").code, 500);
+    assert_eq!(get(&format!("{MAPS}?watch=true&resourceVersion=5")).json()["code"], 503);
+}
