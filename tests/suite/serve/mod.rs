@@ -3,6 +3,7 @@
 mod clock;
 mod conformance;
 mod guards;
+mod definitions;
 mod programs;
 mod rest;
 mod views;

@@ -44,26 +44,56 @@ pub(super) fn prune_at(schema: &Value, value: &mut Value, is_resource: bool, kee
 }
 
 /// Gives each absent field its default. A null counts as absent unless the field is nullable.
+///
+/// Defaults in lists can multiply the size of a document. The function stops when it has added far
+/// more than etcd would store.
 pub fn set_defaults(schema: &Value, value: &mut Value) {
+    const BYTES_MAX: usize = 8 << 20;
+    fill(schema, value, &mut { BYTES_MAX });
+}
+
+/// `room` is the number of bytes that may still be added. A look at a field counts as one.
+fn fill(schema: &Value, value: &mut Value, room: &mut usize) {
+    let default = |field: &Value, name: &str, room: &mut usize| {
+        let default = field.get("default").filter(|default| *room > 0 && !default.is_null())?;
+        *room = room.saturating_sub(name.len() + default.to_string().len());
+        Some(default.clone())
+    };
     if is_forbidden_null(schema, value) {
-        value.clone_from(&schema["default"]);
+        *value = default(schema, "", room).unwrap_or_default();
     }
     match value {
-        Value::Object(fields) => {
+        Value::Object(fields) if *room > 0 => {
             for (key, field) in properties(schema) {
-                if !field["default"].is_null() && !fields.contains_key(key) {
-                    fields.insert(key.clone(), field["default"].clone());
+                *room = room.saturating_sub(1);
+                if !fields.contains_key(key) {
+                    fields.extend(default(field, key, room).map(|default| (key.clone(), default)));
                 }
             }
             for (key, value) in fields {
-                of_key(schema, key).into_iter().for_each(|field| set_defaults(field, value));
+                of_key(schema, key).into_iter().for_each(|field| fill(field, value, room));
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| set_defaults(&schema["items"], item)),
+        Value::Array(items) => items.iter_mut().for_each(|item| fill(&schema["items"], item, room)),
         _ => {}
     }
 }
 
 fn is_forbidden_null(schema: &Value, value: &Value) -> bool {
     value.is_null() && schema["nullable"] != true
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_defaults_of_a_long_list_end_at_the_limit() {
+        let schema = json!({"items": {"default": "x".repeat(1 << 20)}});
+        let mut list = Value::Array(vec![Value::Null; 100]);
+        set_defaults(&schema, &mut list);
+        assert_eq!([list[7].is_string(), list[8].is_string()], [true, false]);
+    }
 }

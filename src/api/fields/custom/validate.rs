@@ -9,15 +9,24 @@ use super::{INT_OR_STRING, LIST_KEYS, LIST_TYPE, child, elements, formats, of_ke
 
 /// The check ends when it has found this many problems.
 const PROBLEMS_MAX: usize = 1000;
+/// The check refuses a value after this many steps. Long lists of alternatives or long patterns
+/// could otherwise hold up the server for hours.
+const STEPS_MAX: usize = 20_000_000;
 
 /// The problems of a value that has its defaults. `path` is empty for a whole document.
 ///
 /// `old` is the stored version of the value. As upstream, a part that an update doesn't change may
 /// stay invalid (KEP-4008, validation ratcheting).
 pub fn validate(schema: &Value, path: &str, value: &Value, old: Option<&Value>) -> Vec<Problem> {
-    let mut check = Check { found: Vec::new(), of_lists: Vec::new(), patterns: SortedMap::new() };
+    let mut check = Check { found: Vec::new(), of_lists: Vec::new(), patterns: SortedMap::new(), steps: 0 };
     check.value(schema, path, value, old);
     check.found.append(&mut check.of_lists);
+    if check.steps > STEPS_MAX {
+        return vec![Problem::forbidden(
+            field(path),
+            "the schema is too expensive for the simulator to check this value",
+        )];
+    }
     check.found
 }
 
@@ -26,11 +35,18 @@ struct Check<'s> {
     /// Violations of `x-kubernetes-list-type`, which come after all others.
     of_lists: Vec<Problem>,
     patterns: SortedMap<&'s str, Option<Regex>>,
+    steps: usize,
 }
 
 impl<'s> Check<'s> {
     fn value(&mut self, schema: &'s Value, path: &str, value: &Value, old: Option<&Value>) {
         if !schema.is_object() || old == Some(value) || self.found.len() + self.of_lists.len() >= PROBLEMS_MAX {
+            return;
+        }
+        let lists = ["enum", "required", "anyOf", "oneOf", "allOf"].map(|keyword| elements(&schema[keyword]).len());
+        let (pattern, text) = (schema["pattern"].as_str().map_or(0, str::len), value.as_str().map_or(0, str::len));
+        self.steps += 1 + lists.iter().sum::<usize>() + (1 + pattern) * text / 64;
+        if self.steps > STEPS_MAX {
             return;
         }
         self.kind(schema, path, value);

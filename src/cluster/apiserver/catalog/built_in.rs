@@ -8,9 +8,8 @@
 use std::sync::{Arc, OnceLock};
 
 use clustersim_base::Name;
+use clustersim_objects::Kind;
 use clustersim_objects::kinds::data::guess_plural;
-use clustersim_objects::resource::group_of;
-use clustersim_objects::{DataKind, Kind};
 
 use super::{Backing, Resource, Subresource};
 
@@ -19,6 +18,8 @@ pub(super) const ALL_VERBS: &[&str] =
 const NAMESPACE_VERBS: &[&str] = &["create", "delete", "get", "list", "patch", "update", "watch"];
 const CREATE: &[&str] = &["create"];
 const EDIT: &[&str] = &["get", "patch", "update"];
+/// The kind of the reviews, which have none of their own.
+const NEVER_STORED: Kind = Kind::of_data("Binding");
 
 pub(super) fn resources() -> &'static Arc<[Resource]> {
     static ALL: OnceLock<Arc<[Resource]>> = OnceLock::new();
@@ -43,24 +44,21 @@ fn resource(api_version: &str, line: &'static str) -> Resource {
         ("PodMetrics", _) => (Kind::Pod, Backing::Metrics, &["get", "list"]),
         ("Namespace", _) => (Kind::Namespace, Backing::Stored, NAMESPACE_VERBS),
         (_, Some(kind)) => (kind, Backing::Stored, ALL_VERBS),
-        (review, None) => {
-            let namespaced = line.ends_with(" namespaced");
-            let kind = DataKind::custom(group_of(api_version), review, &guess_plural(review), namespaced);
-            (Kind::Data(kind.expect("the first API server starts before the kinds run out")), Backing::Review, CREATE)
-        }
+        (_, None) => (NEVER_STORED, Backing::Review, CREATE),
     };
+    let is_action = matches!(backing, Backing::Binding | Backing::Review);
     let short_names = if backing == Backing::Stored { kind.names().short } else { &[] };
     Resource {
         kind,
         backing,
         api_version: Name::new(api_version),
-        plural: Name::new(if backing == Backing::Binding { "bindings" } else { kind.resource() }),
+        plural: if is_action { guess_plural(name).into() } else { Name::new(kind.resource()) },
         singular: if backing == Backing::Metrics { Name::default() } else { name.to_lowercase().into() },
         kind_name: Name::new(name),
         list_kind: format!("{name}List").into(),
         short_names: short_names.iter().copied().map(Name::new).collect(),
         categories: marked('@').map(Name::new).collect(),
-        namespaced: kind.namespaced(),
+        namespaced: if backing == Backing::Review { line.ends_with(" namespaced") } else { kind.namespaced() },
         verbs,
         subresources: marked('/').map(|part| subresource(name, part)).collect(),
         custom: None,

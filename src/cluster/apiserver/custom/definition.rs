@@ -17,6 +17,10 @@ const COLUMN_FORMATS: &str = "byte,date,date-time,double,float,int32,int64,passw
 const NO_PATH: &str = "must be a simple json path starting with .";
 /// Upstream `MaxSelectableFields`.
 const SELECTABLE_MAX: usize = 8;
+/// Maximum number of warnings about the formats and patterns of one schema.
+const WARNINGS_MAX: usize = 5;
+/// A limit of the simulator. Each version is compared with all others.
+const VERSIONS_MAX: usize = 200;
 
 pub(super) fn is_protected(group: &str) -> bool {
     ["k8s.io", "kubernetes.io"]
@@ -69,6 +73,11 @@ pub(crate) fn check(new: &Value, old: Option<&Value>) -> Findings {
     let (name, group) = (&new["metadata"]["name"], text(&spec["group"]));
     if !text(name).is_empty() && text(name) != format!("{}.{group}", text(&spec["names"]["plural"])) {
         found.invalid("metadata.name", name, "must be spec.names.plural+\".\"+spec.group");
+    }
+    let versions = elements(&spec["versions"]).len();
+    if versions > VERSIONS_MAX {
+        found.problems.push(Problem::too_many("spec.versions", versions, VERSIONS_MAX as u64));
+        return found;
     }
     if old.is_none_or(|old| old["spec"] != *spec) {
         found.spec(spec);
@@ -132,7 +141,9 @@ impl Findings {
                 .for_each(|why| self.invalid("spec.group", group, &why));
         }
         self.one_of("spec.scope", &spec["scope"], &["Cluster", "Namespaced"]);
-        let is_shared = |part: &str| versions.iter().all(|version| version[part] == versions[0][part]);
+        let shared = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"]
+            .map(|part| versions.windows(2).all(|pair| pair[0][part] == pair[1][part]).then_some(part));
+        let is_shared = |part: &str| shared.contains(&Some(part));
         for (nth, version) in versions.iter().enumerate() {
             if !version["schema"]["openAPIV3Schema"].is_object() {
                 self.problems.push(Problem::required(&format!("spec.versions[{nth}].schema.openAPIV3Schema"), ""));
@@ -202,10 +213,13 @@ impl Findings {
             }
             let review = custom::review(schema, &path);
             self.problems.extend(review.problems);
-            let formats = review.unknown_formats.iter().map(|format| format!("unrecognized format {format:?}"));
-            let patterns =
-                review.unchecked_patterns.iter().map(|it| format!("the simulator does not check the pattern {it}"));
-            let new: Vec<String> = formats.chain(patterns).chain(not_simulated(spec, schema)).collect();
+            let formats = review.unknown_formats.iter().map(|format| format!("unrecognized format \"{format:.100}\""));
+            let patterns = review
+                .unchecked_patterns
+                .iter()
+                .map(|it| format!("the simulator does not check the pattern {it:.100}"));
+            let new: Vec<String> =
+                formats.chain(patterns).take(WARNINGS_MAX).chain(not_simulated(spec, schema)).collect();
             self.warnings.extend(new.into_iter().filter(|it| !self.warnings.contains(it)).collect::<Vec<_>>());
         }
         if is_wanted("subresources") && version["subresources"]["scale"].is_object() {

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use clustersim_base::{Duration, Order, SortedSet, Time};
+use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Definition, Key, Kind, Object, Stored};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Verb};
@@ -27,8 +27,8 @@ const RETRY_PERIOD: Duration = Duration::from_secs(1);
 /// Maximum number of objects of a kind that one pass deletes.
 const BATCH: usize = 500;
 
-/// The names that the definitions of a group have taken. Kinds and resources are separate spaces.
-type Taken<'a> = Vec<(&'a Key, bool, String)>;
+/// The definition that has each name of a group. Kinds (true) and resources are separate spaces.
+type Taken<'a> = SortedMap<(bool, String), &'a Key>;
 
 impl ApiServer {
     pub(super) fn plan_upkeep(&mut self, now: Time, definition: Definition) {
@@ -128,7 +128,7 @@ fn each(names: &Value) -> impl Iterator<Item = &str> {
 
 fn take<'a>(taken: &mut Taken<'a>, owner: &'a Key, names: &Value) {
     for (field, is_kind, _) in NAMES {
-        taken.extend(each(&names[field]).map(|name| (owner, is_kind, name.to_owned())));
+        each(&names[field]).for_each(|name| _ = taken.entry((is_kind, name.to_owned())).or_insert(owner));
     }
 }
 
@@ -140,7 +140,7 @@ fn status_of(now: Time, key: &Key, definition: Definition, taken: &Taken) -> Val
     default_names(&mut accepted);
     let mut conflict = None;
     for (field, is_kind, reason) in NAMES {
-        let is_taken = |name: &&str| taken.iter().any(|it| it.2 == *name && it.1 == is_kind && it.0 != key);
+        let is_taken = |name: &&str| taken.get(&(is_kind, (*name).to_owned())).is_some_and(|owner| *owner != key);
         let wanted = accepted.get(field).into_iter().flat_map(each);
         let refused: Vec<String> = wanted.filter(is_taken).map(|name| format!("{name:?} is already in use")).collect();
         if !refused.is_empty() {
