@@ -206,13 +206,9 @@ impl Call<'_> {
         if let Some(name @ ("exec" | "attach" | "portforward" | "proxy")) = target.subresource {
             return self.refuse_connection(name).await;
         }
-        let verbs = match target.subresource {
-            Some(name) => resource.subresource(name).ok_or_else(Failure::no_route)?.verbs,
-            None => resource.verbs,
-        };
-        // While a definition is being deleted, its objects can still lose their finalizers.
-        let is_allowed =
-            |verb: &&str| verbs.contains(verb) || resource.custom.is_some() && ["update", "patch"].contains(verb);
+        let part = target.subresource.map(|name| resource.subresource(name).ok_or_else(|| self.no_subresource()));
+        let part = part.transpose()?;
+        let is_allowed = |verb: &&str| part.map_or_else(|| resource.allows(verb), |part| part.verbs.contains(verb));
         let verb = target.verb(self.request, resource.namespaced).filter(is_allowed);
         let verb = verb.ok_or_else(Failure::wrong_method)?;
         target.check_name()?;

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use clustersim_apiserver::rest;
 use clustersim_base::{Order, Revision};
 use clustersim_objects::Stored;
 use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
@@ -27,7 +28,23 @@ impl Call<'_> {
         let presenter = self.presenter(false)?;
         let version = options::version(&self.request.query)?;
         self.check_reached(version)?;
-        Ok(presenter.object(200, &self.stored(version != Some(0)).await?))
+        let stored = self.stored(version != Some(0)).await?;
+        if self.target.subresource == Some("scale") {
+            rest::check_scale(self.resource, &stored)?;
+        }
+        Ok(presenter.object(200, &stored))
+    }
+
+    fn not_found(&self) -> Failure {
+        let (name, group) = (self.target.name.unwrap_or_default(), self.resource.group());
+        let (plural, dot) = (&self.resource.plural, if group.is_empty() { "" } else { "." });
+        let details = Details { name: name.into(), group: group.into(), kind: plural.to_string(), causes: Vec::new() };
+        Failure::new(404, "NotFound", format!("{plural}{dot}{group} {name:?} not found")).with(details)
+    }
+
+    /// Upstream answers for a custom resource as if the object were missing.
+    pub fn no_subresource(&self) -> Failure {
+        if self.resource.custom.is_some() { self.not_found() } else { Failure::no_route() }
     }
 
     /// The object in the path.
@@ -35,13 +52,7 @@ impl Call<'_> {
         match self.api.link.ask(Verb::Get { key: self.target.key(self.resource), fresh }).await {
             Ok(Body::Object(stored)) => Ok(stored),
             Ok(_) => Err(unexpected()),
-            Err(error) if error.reason == Reason::NotFound => {
-                let (name, group) = (self.target.name.unwrap_or_default(), self.resource.group());
-                let (plural, dot) = (&self.resource.plural, if group.is_empty() { "" } else { "." });
-                let details =
-                    Details { name: name.into(), group: group.into(), kind: plural.to_string(), causes: Vec::new() };
-                Err(Failure::new(404, "NotFound", format!("{plural}{dot}{group} {name:?} not found")).with(details))
-            }
+            Err(error) if error.reason == Reason::NotFound => Err(self.not_found()),
             Err(error) => Err(error.into()),
         }
     }

@@ -2,8 +2,8 @@
 
 mod clock;
 mod conformance;
-mod guards;
 mod definitions;
+mod guards;
 mod programs;
 mod rest;
 mod views;

@@ -216,7 +216,7 @@ pub(crate) fn held_for_cleanup(now: Time, current: &Stored, outcome: Outcome) ->
     let message = "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon";
     set_terminating(now, Arc::make_mut(&mut new), ["InstanceDeletionPending", message]);
     let meta = Arc::make_mut(&mut new).meta_mut();
-    (meta.deletion_timestamp, meta.deletion_grace_period_seconds) = (Some(now.truncate_to_second()), Some(0));
+    (meta.deletion_timestamp, meta.deletion_grace_period_seconds) = (Some(now.truncate_to_second()), None);
     meta.generation = current.object.meta().generation;
     if meta.finalizers.iter().all(|finalizer| *finalizer != *CLEANUP) {
         meta.finalizers.push(CLEANUP.into());

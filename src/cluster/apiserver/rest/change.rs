@@ -174,6 +174,7 @@ impl Pending {
         let (mut scale, is_applied) = self.changed(now, submission, current, &live)?;
         write::same_uid(&current.key, current.object.meta(), &scale.text("metadata.uid").into())?;
         let sent = scale.int("spec.replicas");
+        let custom = self.scaled_custom(parent, current, sent).transpose()?;
         let Ok(replicas) = u64::try_from(sent) else {
             let causes = errors::causes(&[Violation::invalid("spec.replicas", sent, values::NOT_NEGATIVE)]);
             return Err(errors::invalid("autoscaling", "Scale", current.key.name(), causes));
@@ -182,7 +183,6 @@ impl Pending {
             put(part(&mut scale, "spec"), "replicas", Some(replicas).filter(|count| *count > 0).into());
             self.writer(now).update(Some(&live), &mut scale);
         }
-        let custom = self.scaled_custom(parent, current, replicas).transpose()?;
         let mut parent = parent.clone();
         self.writer(now).take_from_scale(&mut parent, &scale);
         let is_custom = custom.is_some();

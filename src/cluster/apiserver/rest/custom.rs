@@ -102,7 +102,7 @@ impl Pending {
         &mut self,
         live: &Value,
         current: &Stored,
-        replicas: u64,
+        replicas: i64,
     ) -> Option<Result<Object, ApiError>> {
         let paths = self.resource.custom.as_ref()?.scale.as_ref()?;
         let mut document = live.clone();
@@ -121,6 +121,15 @@ impl Pending {
 
 fn cause(problem: &Problem) -> StatusCause {
     StatusCause { reason: problem.reason.to_owned(), message: problem.message.clone(), field: problem.field.clone() }
+}
+
+/// Refuses to read the `scale` of a custom object that lacks its number of replicas.
+pub fn check_scale(resource: &Resource, stored: &Stored) -> Result<(), ApiError> {
+    let path = resource.custom.as_ref().and_then(|custom| Some(&custom.scale.as_ref()?.spec_replicas));
+    let Some(path) = path.filter(|path| at_path(&view::view(resource, stored), path).is_null()) else { return Ok(()) };
+    let why = format!("the spec replicas field {path:?} does not exist");
+    let error = ApiError::new(Reason::InternalError, format!("Internal error occurred: {why}"));
+    Err(errors::with_cause(error, "", "", why))
 }
 
 /// The subresource `scale` of a custom object. A missing number counts as 0.

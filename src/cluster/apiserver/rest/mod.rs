@@ -34,6 +34,7 @@ use clustersim_objects::{Key, Object, Stored};
 use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
 use clustersim_protocol::wire::submission::{Change, Effect, FieldValidation, Submission, Submitted};
 use clustersim_protocol::wire::{ApiError, Outbox};
+pub use custom::check_scale;
 pub use options::check_delete_options;
 pub use view::{scale_view, view};
 
