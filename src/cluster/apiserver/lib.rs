@@ -19,6 +19,9 @@
 //! [`rest`] translates the JSON documents of REST clients for these steps, and `allocation` gives
 //! Services their addresses and ports.
 //!
+//! [`catalog`] lists the resources that REST clients can use. In a cluster with such clients,
+//! `custom` adds and removes kinds at run time, as CustomResourceDefinitions come and go.
+//!
 //! Not modelled: authentication and authorization, priority and fairness, admission policies.
 //!
 //! Invariants:
