@@ -142,7 +142,7 @@ impl GarbageCollector {
         })
     }
 
-    /// Learns the kind of an established definition, and checks the objects that name such an owner.
+    /// Learns the kind of an established definition, and checks the objects with such an owner.
     fn learn_kind(&mut self, definition: Definition, cache: &Cache, items: &mut Items<Key>) {
         let Some(kind) = definition.established_kind().filter(|kind| !self.kinds.contains(kind)) else { return };
         self.kinds.define(kind);

@@ -62,7 +62,7 @@ impl ApiServer {
         for version in old.iter().chain(&new) {
             self.plan_upkeep(now, definition_in(version));
         }
-        // As upstream, watches end when the spec changes. Their clients get the new form afterwards.
+        // As upstream, watches end when the spec changes. Their clients then get the new form.
         let [old_spec, new_spec] = [&old, &new].map(|it| it.as_ref().map(|stored| definition_in(stored).spec));
         if let Some(kind) = old_kind.filter(|_| old_spec != new_spec) {
             self.end_watches(kind, out);
