@@ -192,5 +192,7 @@ fn attempt<'p>(pod: &'p Pod, container: &Name, is_previous: bool) -> Result<(Att
         (_, Some(last)) if is_previous => (status.restart_count.saturating_sub(1), last),
         (state, _) => (status.restart_count, state),
     };
-    Ok((Attempt::new(container.clone(), status.image.clone(), number), state))
+    let spec = pod.spec.init_containers.iter().chain(&pod.spec.containers).find(|one| one.name == *container);
+    let image = spec.filter(|_| status.image.is_empty()).map_or(&status.image, |spec| &spec.image);
+    Ok((Attempt::new(container.clone(), image.clone(), number), state))
 }

@@ -70,7 +70,11 @@ const SERVICE_ACCOUNT: Printer = Printer {
 
 /// The column definitions and the cells for objects in the form of `api_version`.
 pub fn layout(kind: Kind, api_version: &str) -> (Vec<Value>, Cells) {
-    let printer = if kind.name() == "ServiceAccount" { SERVICE_ACCOUNT } else { *kind.printer() };
+    let printer = match kind.name() {
+        "ServiceAccount" => SERVICE_ACCOUNT,
+        "CSIStorageCapacity" => Printer::CREATED,
+        _ => *kind.printer(),
+    };
     let (mut columns, mut types) = (Vec::new(), Vec::new());
     for header in printer.columns {
         let name = header.trim_start_matches('+');

@@ -32,6 +32,10 @@ pub fn layout(defined: &[Column]) -> (Vec<Value>, Cells) {
 fn cell(kind: &str, value: &Value, world: &World) -> Option<Value> {
     Some(match (kind, value) {
         ("string", Value::Null) => "<no value>".into(),
+        // Go escapes the characters of HTML in JSON.
+        ("string", Value::Array(_) | Value::Object(_)) => {
+            plain(value).replace('<', r"\u003c").replace('>', r"\u003e").replace('&', r"\u0026").into()
+        }
         ("string", _) => plain(value).into(),
         ("integer", Value::Number(number)) => number.as_i64().or(number.as_f64().map(|real| real as i64))?.into(),
         ("number", Value::Number(_)) | ("boolean", Value::Bool(_)) => value.clone(),
