@@ -25,6 +25,9 @@ use super::rest::errors;
 pub const INITIAL_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
 /// Namespaces that can't be deleted (upstream `plugin/namespace/lifecycle`, immortal namespaces).
 const IMMORTAL_NAMESPACES: [&str; 3] = ["default", "kube-system", "kube-public"];
+/// The most pods that Kubernetes supports (Kubernetes documentation, "Considerations for large
+/// clusters").
+const SERVED_PODS_MAX: usize = 150_000;
 /// Maximum number of admitted specs in the memo. When it is full, it is cleared. A cluster has far
 /// fewer templates.
 pub(super) const MEMO_LIMIT: usize = 4096;
@@ -199,6 +202,16 @@ pub fn namespace_allows(key: &Key, namespace: Option<&Object>) -> Result<(), Api
         let error = ApiError { reason: Reason::NamespaceTerminating, ..forbidden(key, why) };
         let cause = format!("namespace {name} is being terminated");
         return Err(errors::with_cause(error, "NamespaceTerminating", "metadata.namespace", cause));
+    }
+    Ok(())
+}
+
+/// Keeps the memory of a served cluster bounded. `pods` is the number of pods that exist, if the
+/// object is a new one. Of all controllers, only that of StatefulSets has an entry per missing pod.
+pub fn within_limits(object: &Object, pods: usize) -> Result<(), ApiError> {
+    let wanted = object.as_stateful_set().map_or(0, |set| set.replicas());
+    if wanted > SERVED_PODS_MAX as u64 || (object.kind() == Kind::Pod && pods >= SERVED_PODS_MAX) {
+        return Err(forbidden(&object.key(), format!("a simulated cluster serves at most {SERVED_PODS_MAX} pods")));
     }
     Ok(())
 }

@@ -306,6 +306,9 @@ impl ApiServer {
             None => created?,
         };
         limit_ranger::check(&created, &ranges)?;
+        if self.config.kinds.is_open() {
+            admission::within_limits(&created, self.cache(Kind::Pod).count())?;
+        }
         if let Some((pod, standard)) = created.as_pod().zip(self.writes[&number].standard) {
             self.check_security(pod, standard)?;
         }
@@ -449,16 +452,24 @@ impl ApiServer {
         self.commit(now, number, txn, out);
     }
 
-    /// Gives a changed Service of a served cluster the values that its new spec needs.
+    /// In a served cluster, checks its limits, and gives a changed Service the values that its new
+    /// spec needs.
     fn allocated(
         &mut self,
         number: u64,
         outcome: Result<Outcome, ApiError>,
         old: &Object,
     ) -> Result<Outcome, ApiError> {
-        let Some(old) = old.as_service().filter(|_| self.config.kinds.is_open()) else { return outcome };
+        if !self.config.kinds.is_open() {
+            return outcome;
+        }
         let mut outcome = outcome?;
-        if let Outcome::Put(new) = &mut outcome
+        if let Outcome::Put(new) = &outcome
+            && new.pods() > old.pods()
+        {
+            admission::within_limits(new, 0)?;
+        }
+        if let (Outcome::Put(new), Some(old)) = (&mut outcome, old.as_service())
             && let Object::Service(service) = Arc::make_mut(new)
             && service.spec != old.spec
         {

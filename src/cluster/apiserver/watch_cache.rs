@@ -43,6 +43,10 @@ impl KindCache {
         self.objects.get(key)
     }
 
+    pub fn count(&self) -> usize {
+        self.objects.len()
+    }
+
     pub fn objects(&self) -> impl Iterator<Item = &Stored> {
         self.objects.sorted().values()
     }

@@ -660,7 +660,7 @@ impl Actors for Cluster {
             };
             self.checks.controllers.requested(&sent, &mut recorder.violations);
         } else if let (Address::Outside, Message::ApiRequest(request)) = (from, message) {
-            self.checks.controllers.requested_from_outside(&request.verb);
+            self.checks.controllers.requested_outside(&request.verb);
         }
     }
 

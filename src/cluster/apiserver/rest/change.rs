@@ -7,7 +7,7 @@ use clustersim_base::{Revision, Time};
 use clustersim_objects::meta::{CORRECTIONS, MANAGED_FIELDS};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::{Flaw, Violation};
-use clustersim_objects::{Object, Stored};
+use clustersim_objects::{Kind, Object, Stored};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Part, Reason, Verb};
 use clustersim_protocol::wire::submission::{Change, Submission};
@@ -100,7 +100,8 @@ impl Pending {
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((Some(live), held)));
         self.set_storage_version(&mut object);
         let outcome = store(specs, now, self.part, object, current);
-        let outcome = self.with_violations(current.key.name(), outcome, &found).map_err(repeat_metadata_causes);
+        let outcome = self.with_violations(current.key.name(), outcome, &found);
+        let outcome = outcome.map_err(|error| kinds::repeat_causes(&self.resource, error));
         let outcome = self.with_problems(current.key.name(), outcome)?;
         Ok(match outcome {
             Outcome::Put(mut new) => {
@@ -305,6 +306,10 @@ impl Pending {
         match result {
             Err(ApiError { reason: Reason::Invalid, details: Some(mut details), .. }) => {
                 details.causes.extend(errors::causes(violations));
+                // Upstream reports a changed selector of a StatefulSet only as a change of the spec.
+                if self.resource.kind == Kind::StatefulSet && details.causes.iter().any(|cause| cause.field == "spec") {
+                    details.causes.retain(|cause| cause.field != "spec.selector");
+                }
                 values::order(&mut details.causes);
                 Err(errors::invalid(self.resource.group(), &self.resource.kind_name, &details.name, details.causes))
             }
@@ -341,16 +346,6 @@ fn keep_server_fields(document: &mut Value, shown: &Value) -> Vec<Violation> {
         put(metadata, field, kept.clone());
     }
     found
-}
-
-/// Upstream checks the changes of the metadata twice, and lists both results.
-fn repeat_metadata_causes(mut error: ApiError) -> ApiError {
-    if let Some(details) = error.details.as_mut().filter(|_| error.reason == Reason::Invalid) {
-        let count = details.causes.iter().take_while(|cause| cause.field.starts_with("metadata.")).count();
-        let repeated = details.causes[..count].to_vec();
-        details.causes.splice(0..0, repeated);
-    }
-    error
 }
 
 /// The effect of the new version of an object. Unlike the write of a simulated client, a write of

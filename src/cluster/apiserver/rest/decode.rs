@@ -52,11 +52,11 @@ impl Pending {
     /// Reads the result of a patch.
     pub(super) fn read_patched(&mut self, key: &Key, document: &mut Value) -> Result<(), ApiError> {
         let (schema, api_version, kind) = self.format();
-        let warnings = prune(schema, self.validation, document).map_err(|why| {
+        let checked = check_kind(api_version, kind, document).map_err(|error| error.message);
+        let warnings = checked.and_then(|()| prune(schema, self.validation, document)).map_err(|why| {
             let violation = Violation::invalid("patch", document.to_string(), &why);
             errors::invalid("", "", "", errors::causes(&[violation]))
         })?;
-        check_kind(api_version, kind, document)?;
         self.warnings = warnings;
         check_identity(key, document)
     }

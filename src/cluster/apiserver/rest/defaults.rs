@@ -4,10 +4,11 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use clustersim_objects::Kind;
 use clustersim_objects::print::look::Look;
+use clustersim_objects::{Kind, PodSpec};
 use serde_json::Value;
 
+use super::exact::drop_nulls;
 use super::paths::{each_mut, fill, part, put, take};
 
 /// The path of the objects that get a default, the field, and its value as JSON.
@@ -152,6 +153,22 @@ pub(super) fn complete(kind: Kind, document: &mut Value) {
             }
         }
         "Service" => service(document),
+        "Pod" => each_mut(document, "status", &mut |status| mirror(status, "podIP", "podIPs", Some("ip"))),
+        "Node" => each_mut(document, "spec", &mut |spec| mirror(spec, "podCIDR", "podCIDRs", None)),
+        "PodTemplate" => each_mut(document, "template.spec", &mut |json| {
+            let mut plain = json.clone();
+            drop_nulls(&mut plain);
+            if let Ok(mut spec) = serde_json::from_value::<PodSpec>(plain) {
+                spec.set_defaults(false);
+                *json = serde_json::to_value(spec).expect("a pod spec is valid JSON");
+            }
+        }),
+        "PersistentVolumeClaim" => each_mut(document, "spec", &mut |spec| {
+            if !spec.has("dataSourceRef.namespace") {
+                fill(spec, "dataSourceRef", spec["dataSource"].clone());
+                fill(spec, "dataSource", spec["dataSourceRef"].clone());
+            }
+        }),
         "PersistentVolume" => each_mut(document, "spec", &mut |spec| apply(spec, VOLUME)),
         "RoleBinding" | "ClusterRoleBinding" => {
             if document.text("roleRef.apiGroup").is_empty() {
@@ -183,6 +200,19 @@ pub(super) fn complete(kind: Kind, document: &mut Value) {
             }
         }
         _ => {}
+    }
+}
+
+/// A list begins with the value of the older field for a single value, which decides if they differ.
+/// `key` is the field of the value in an element.
+fn mirror(object: &mut Value, single: &str, list: &str, key: Option<&str>) {
+    let first = key.map_or(&object[list][0], |key| &object[list][0][key]).clone();
+    match object.get(single).cloned() {
+        Some(value) if value != first => {
+            let element = key.map_or(value.clone(), |key| Value::from_iter([(key, value)]));
+            put(object, list, vec![element].into());
+        }
+        _ => put(object, single, first),
     }
 }
 

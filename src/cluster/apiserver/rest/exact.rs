@@ -68,7 +68,7 @@ pub(super) fn simplify(kind: Kind, document: &mut Value) {
     }
 }
 
-fn drop_nulls(value: &mut Value) {
+pub(super) fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => fields.retain(|_, value| {
             drop_nulls(value);

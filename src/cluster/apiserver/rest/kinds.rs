@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use clustersim_base::Time;
 use clustersim_objects::print::look::Look;
-use clustersim_objects::{Key, Kind, Object, Stored};
+use clustersim_objects::{Key, Kind, Object, Service, Stored};
 use clustersim_protocol::wire::ApiError;
-use clustersim_protocol::wire::api::{DeleteOptions, Part, Propagation};
+use clustersim_protocol::wire::api::{DeleteOptions, Part, Propagation, Reason};
+use clustersim_protocol::wire::submission::StatusCause;
 use serde_json::Value;
 
 use super::defaults::is_reachable_from_outside;
@@ -47,6 +48,29 @@ pub(super) fn counts_generations(resource: &Resource) -> bool {
     resource.kind.number().is_none() && (resource.custom.is_some() || is_among(resource, kinds))
 }
 
+/// Upstream checks the metadata of an update several times, and lists the causes of each check.
+pub(super) fn repeat_causes(resource: &Resource, mut error: ApiError) -> ApiError {
+    let Some(details) = error.details.as_mut().filter(|_| error.reason == Reason::Invalid) else { return error };
+    let once = "PersistentVolume LimitRange CSINode EndpointSlice PodDisruptionBudget VolumeAttachment FlowSchema \
+                MutatingWebhookConfiguration ValidatingWebhookConfiguration";
+    let thrice = "Service Deployment ReplicaSet StatefulSet DaemonSet CronJob Lease LimitRange ResourceQuota PodTemplate \
+                  PriorityClass HorizontalPodAutoscaler EndpointSlice CSIDriver Event";
+    let five_times = "Role ClusterRole RoleBinding ClusterRoleBinding PersistentVolumeClaim ControllerRevision";
+    let count = details.causes.iter().take_while(|cause| cause.field.starts_with("metadata.")).count();
+    let mut repeated = Vec::new();
+    for round in 1..5 {
+        let rounds = |cause: &StatusCause| match cause.field.as_str() {
+            "metadata.labels" | "metadata.annotations" => {
+                4 + usize::from(is_among(resource, five_times)) - usize::from(is_among(resource, thrice))
+            }
+            _ => 2 - usize::from(is_among(resource, once)),
+        };
+        repeated.extend(details.causes[..count].iter().filter(|cause| round < rounds(cause)).cloned());
+    }
+    details.causes.splice(count..count, repeated);
+    error
+}
+
 fn has_status(resource: &Resource) -> bool {
     resource.subresource("status").is_some()
 }
@@ -75,9 +99,36 @@ pub(super) fn finish_creation(resource: &Resource, sent: &Object, created: &mut 
     {
         job.meta.labels = job.spec.template.meta.labels.clone();
     }
+    if let Object::Service(Service { spec, .. }) = created
+        && spec.cluster_ip == "None"
+        && spec.selector.is_empty()
+        && spec.rest.get("ipFamilyPolicy").is_none_or(|policy| policy != "SingleStack")
+    {
+        // The endpoints of such a Service come from its clients, and may be of either family.
+        spec.rest.default_text("ipFamilyPolicy", "RequireDualStack");
+        spec.rest.default_to("ipFamilies", || vec!["IPv4", "IPv6"].into());
+    }
+    if let Object::PersistentVolume(volume) = created {
+        let now = volume.meta.creation_timestamp.map(Time::to_rfc3339);
+        volume.status.rest.insert("lastPhaseTransitionTime", now.into());
+    }
     if resource.kind == Kind::DaemonSet {
         set_template_generation(created, template_generation(sent).max(1));
     }
+}
+
+/// The admission plugin Priority refuses a pod that names another priority than its class has.
+pub(super) fn check_priority(sent: &Object, created: &Object) -> Result<(), ApiError> {
+    let priority = |object: &Object| object.as_pod()?.spec.priority;
+    let Some((sent, computed)) = priority(sent).zip(priority(created)).filter(|(sent, computed)| sent != computed)
+    else {
+        return Ok(());
+    };
+    let why = format!(
+        "the integer value of priority ({sent}) must not be provided in pod spec; priority admission controller \
+         computed {computed} from the given PriorityClass name"
+    );
+    Err(crate::admission::forbidden(&created.key(), why))
 }
 
 fn template_generation(set: &Object) -> u32 {

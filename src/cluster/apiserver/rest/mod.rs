@@ -30,7 +30,7 @@ use std::sync::Arc;
 use clustersim_base::{Name, Time};
 use clustersim_fields::custom::Problem;
 use clustersim_objects::validation::Violation;
-use clustersim_objects::{Key, Object, Stored};
+use clustersim_objects::{Key, Labels, Object, Stored};
 use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
 use clustersim_protocol::wire::submission::{Change, Effect, FieldValidation, Submission, Submitted};
 use clustersim_protocol::wire::{ApiError, Outbox};
@@ -56,6 +56,8 @@ pub(crate) struct Pending {
     problems: Vec<Problem>,
     /// The propagation policy of a deletion, if the client has named one.
     policy: Option<Propagation>,
+    /// The annotations of a binding, which its pod gets.
+    annotations: Labels,
     /// The replace or apply that has become a create, because its object was absent.
     pub replaced: Option<Verb>,
 }
@@ -73,6 +75,7 @@ impl ApiServer {
                 violations: Vec::new(),
                 problems: Vec::new(),
                 policy: None,
+                annotations: Labels::new(),
                 replaced: None,
             });
             Ok((pending.lower(now, submission)?, pending))
@@ -119,13 +122,18 @@ impl Pending {
         if let Verb::Delete { key, options } = verb {
             return kinds::delete(now, key, options, self.policy, current);
         }
-        write::mutate(specs, now, verb, current)
+        let mut outcome = write::mutate(specs, now, verb, current)?;
+        if let (Outcome::Put(bound), false) = (&mut outcome, self.annotations.is_empty()) {
+            Arc::make_mut(bound).meta_mut().annotations.update(|all| all.extend(self.annotations.clone()));
+        }
+        Ok(outcome)
     }
 
     /// Completes the result of [`write::create`] for the object `sent`.
     pub fn created(&self, sent: &Object, name: &str, created: Result<Object, ApiError>) -> Result<Object, ApiError> {
         let mut created = self.with_problems(name, self.with_violations(name, created, &self.violations))?;
         self.reserve_kind(&created)?;
+        kinds::check_priority(sent, &created)?;
         kinds::finish_creation(&self.resource, sent, &mut created);
         Ok(created)
     }

@@ -112,6 +112,8 @@ impl Pending {
             // Upstream returns the list as it is, which makes it an error 500.
             return Err(ApiError::new(Reason::InternalError, found.join(", ")));
         }
+        let annotations = binding.pairs("metadata.annotations").into_iter();
+        self.annotations = annotations.map(|(key, value)| (key.into(), value.text("").into())).collect();
         Ok(Verb::Bind { pod, uid: binding.text("metadata.uid").into(), node: node.into() })
     }
 

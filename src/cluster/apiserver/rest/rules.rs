@@ -8,15 +8,19 @@ use base64::engine::general_purpose::STANDARD;
 use clustersim_base::SortedSet;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::{self, Flaw, PORT_RANGE, Violation};
+use clustersim_objects::{Kind, Object};
 use serde_json::Value;
 
-use super::defaults::is_reachable_from_outside;
+use super::defaults::{is_reachable_from_outside, pod_spec_path};
 use super::kinds::{has_health_check, has_node_ports};
 use super::paths::{each, join};
 use crate::Resource;
 
 const IMMUTABLE: &str = "field is immutable";
 const NOT_AN_ADDRESS: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
+/// The fields of a pod that can be the value of an environment variable.
+const POD_FIELDS: &str = "metadata.name metadata.namespace metadata.uid metadata.labels[ metadata.annotations[ spec.nodeName \
+                          spec.serviceAccountName status.hostIP status.hostIPs status.podIP status.podIPs";
 /// The limit for the values of a ConfigMap or Secret (`MaxSecretSize`).
 const DATA_MAX: usize = 1 << 20;
 
@@ -25,6 +29,12 @@ const DATA_MAX: usize = 1 << 20;
 pub(super) fn check(resource: &Resource, new: &Value, old: Option<&Value>, found: &mut Vec<Violation>) {
     let mut rules = Rules { new, old, found };
     rules.metadata(resource.custom.is_none());
+    if resource.custom.is_none() {
+        pod_spec_path(resource.kind).inspect(|path| rules.pod_spec(path));
+    }
+    if resource.kind.is_workload() || resource.kind == Kind::PodDisruptionBudget {
+        rules.workload();
+    }
     match if resource.custom.is_some() { "" } else { resource.kind.name() } {
         "ConfigMap" => rules.config_map(),
         "Secret" => rules.secret(),
@@ -55,6 +65,32 @@ pub(super) fn check(resource: &Resource, new: &Value, old: Option<&Value>, found
             rules.add(Flaw::Forbidden, "parameters", "updates to parameters are forbidden.");
         }
         "PriorityClass" if rules.is_changed("preemptionPolicy") => rules.fixed("preemptionPolicy"),
+        "PodTemplate" => rules.require("template.spec", "containers"),
+        "ControllerRevision" if !new.has("data") => rules.add(Flaw::Required, "data", "data is mandatory"),
+        "CSIStorageCapacity" => rules.text("storageClassName", &validation::dns_subdomain),
+        "VolumeAttributesClass" => ["driverName", "parameters"].iter().for_each(|field| rules.require("", field)),
+        "ValidatingAdmissionPolicy" => rules.require("spec", "matchConstraints"),
+        "ValidatingAdmissionPolicyBinding" => rules.require("spec", "policyName"),
+        "FlowSchema" => rules.require("spec.priorityLevelConfiguration", "name"),
+        "Namespace" if old.is_some() => {
+            let (wanted, state) = match new.has("metadata.deletionTimestamp") {
+                true => ("Terminating", "is not empty"),
+                false => ("Active", "is empty"),
+            };
+            if new["status"]["phase"] != wanted {
+                let why = format!("may only be '{wanted}' if `deletionTimestamp` {state}");
+                rules.invalid("status.Phase", new.text("status.phase").into(), &why);
+            }
+        }
+        "Node" => {
+            for (path, name) in [("spec.podCIDRs", "podCIDR"), ("spec.providerID", "providerID")] {
+                if old.is_some_and(|old| old.has(path)) && rules.is_changed(path) {
+                    let why = format!("node updates may not change {name} except from \"\" to valid");
+                    rules.add(Flaw::Forbidden, path, &why);
+                }
+            }
+        }
+        "Pod" if old.is_some() && new.has("status.qosClass") => rules.fixed("status.qosClass"),
         "Pod" if old.is_none() => {
             if new.has("spec.nodeName") && new.has("spec.schedulingGates") {
                 let why = "cannot be set until all schedulingGates have been cleared";
@@ -68,7 +104,7 @@ pub(super) fn check(resource: &Resource, new: &Value, old: Option<&Value>, found
             rules.text("spec.subdomain", &validation::dns_label);
         }
         "MutatingWebhookConfiguration" | "ValidatingWebhookConfiguration" => {
-            if let Ok(object) = clustersim_objects::Object::from_json_as(resource.kind, new.clone()) {
+            if let Ok(object) = Object::from_json_as(resource.kind, new.clone()) {
                 rules.found.extend(crate::webhooks::Webhook::violations(&object));
             }
             rules.require("webhooks[]", "sideEffects");
@@ -178,6 +214,68 @@ impl Rules<'_> {
         }
         let has_both = ["orphan", "foregroundDeletion"].iter().all(|name| finalizers.iter().any(|it| it == name));
         self.need(!has_both, "metadata.finalizers", "finalizer orphan and foregroundDeletion cannot be both set");
+    }
+
+    /// The selector, and the counts in the status.
+    fn workload(&mut self) {
+        self.each("spec.selector.matchExpressions[]", &|rules, at, requirement| {
+            let at = join(at, "values");
+            match (requirement.text("operator"), requirement.has("values")) {
+                ("In" | "NotIn", false) => {
+                    rules.add(Flaw::Required, &at, "must be specified when `operator` is 'In' or 'NotIn'");
+                }
+                ("Exists" | "DoesNotExist", true) => {
+                    rules.add(
+                        Flaw::Forbidden,
+                        &at,
+                        "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
+                    );
+                }
+                _ => {}
+            }
+        });
+        for path in ["status.updatedReplicas", "status.readyReplicas", "status.availableReplicas"] {
+            let holds = self.new.int(path) <= self.new.int("status.replicas").max(0);
+            self.need(holds, path, "cannot be greater than status.replicas");
+        }
+    }
+
+    /// The fields without effect in the pod spec at the path.
+    fn pod_spec(&mut self, path: &str) {
+        let spec = self.new.at(path);
+        if spec.has("volumes") {
+            for (source, field) in [("configMap", "name"), ("secret", "secretName"), ("hostPath", "path")] {
+                self.require(&format!("{path}.volumes[].{source}"), field);
+            }
+        }
+        if spec["dnsPolicy"] == "None" && !spec.has("dnsConfig") {
+            self.add(Flaw::Required, &join(path, "dnsConfig"), "must provide `dnsConfig` when `dnsPolicy` is None");
+        }
+        for list in ["containers[]", "initContainers[]"] {
+            self.each(&join(path, list), &|rules, at, container| {
+                if container
+                    .list("envFrom")
+                    .iter()
+                    .any(|source| !source.has("configMapRef") && !source.has("secretRef"))
+                {
+                    rules.invalid(
+                        &join(at, "envFrom"),
+                        "".into(),
+                        "must specify one of: `configMapRef` or `secretRef`",
+                    );
+                }
+                each(container, at, "env[].valueFrom.fieldRef.fieldPath", &mut |at, field| {
+                    let name = field.text("");
+                    if !POD_FIELDS
+                        .split(' ')
+                        .any(|known| name == known || (known.ends_with('[') && name.starts_with(known)))
+                    {
+                        let why = format!("error converting fieldPath: field label not supported: {name}");
+                        rules.invalid(at, field.clone(), &why);
+                    }
+                });
+            });
+        }
     }
 
     /// The keys, the size and the immutability of a ConfigMap or Secret. Each list has the length of

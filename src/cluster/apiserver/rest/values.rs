@@ -79,6 +79,12 @@ impl Walk<'_> {
             self.found.push(Violation::invalid(&self.path, text.as_str(), "not a valid selector operator"));
             "Exists".clone_into(text);
         }
+        if field.name == "type" && self.path.starts_with("spec.metrics[") && !self.path.contains("target") {
+            let kinds = ["ContainerResource", "External", "Object", "Pods", "Resource"];
+            if !text.is_empty() && !kinds.contains(&text.as_str()) {
+                self.found.push(Violation::unsupported(&self.path, text, &kinds));
+            }
+        }
         if field.go.choices.is_empty() || field.go.choices.contains(&text.as_str()) {
             return;
         }

@@ -18,7 +18,7 @@ mod tests;
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Duration, Map, Set, Time};
+use clustersim_base::{Duration, Map, Name, Set, Time};
 use clustersim_objects::{
     EndpointSlice, Job, Key, Kind, Meta, Object, ObjectsByKey, OwnerReference, Phase, Pod, PodDisruptionBudget, Stored,
     Uid,
@@ -50,8 +50,9 @@ pub struct Controllers {
     /// The store was restored from a snapshot. The controllers know of changes that it has lost, so
     /// nothing is checked from then on.
     is_restored: bool,
-    /// The Jobs and budgets whose status an outside client has written. It may say anything.
-    foreign: Set<Key>,
+    /// The namespaces in which an outside client has done the work of a controller or a kubelet.
+    /// Their numbers need not add up, so they are not checked.
+    overridden: Set<Name>,
 }
 
 /// The number of pods that a Job has ever had, and how many of them have succeeded.
@@ -96,7 +97,7 @@ impl Controllers {
         }
         self.pods.workload_changed(old, new);
         self.rollouts.changed(now, old, new);
-        if !self.foreign.is_empty() && new.is_some_and(|new| self.foreign.contains(&new.key())) {
+        if new.is_some_and(|new| self.overridden.contains(&new.meta().namespace)) {
             return;
         }
         if let Some(job) = new.and_then(Object::as_job) {
@@ -133,6 +134,8 @@ impl Controllers {
         if let Some(job) = pod.meta.controller().filter(|owner| *owner.kind == *Kind::Job.name()) {
             let has_succeeded = |pod: &Pod| pod.status.phase == Phase::Succeeded;
             let counts = self.jobs.entry(job.uid.clone()).or_default();
+            // A pod that the Job has adopted counts too.
+            let old = old.filter(|old| old.meta.controller().is_some_and(|owner| owner.uid == job.uid));
             counts.created += u64::from(old.is_none());
             counts.succeeded += u64::from(new.is_some_and(has_succeeded) && !old.is_some_and(has_succeeded));
         }
@@ -164,6 +167,17 @@ impl Controllers {
         })
     }
 
+    /// An outside client sends a request.
+    pub fn requested_outside(&mut self, verb: &Verb) {
+        let Verb::Submit(submission) = verb else { return };
+        let kind = submission.key.kind();
+        let is_counted = kind.is_workload() || matches!(kind, Kind::Pod | Kind::PodDisruptionBudget);
+        let is_derived = matches!(kind, Kind::ReplicaSet | Kind::EndpointSlice);
+        if !submission.is_dry_run && (is_derived || (is_counted && submission.part == Part::Status)) {
+            self.overridden.insert(submission.key.namespace().into());
+        }
+    }
+
     /// A manager sends a request.
     pub fn requested(&mut self, sent: &Sent, violations: &mut Vec<String>) {
         let kind = match &sent.request.verb {
@@ -186,6 +200,9 @@ impl Controllers {
         }
         match &sent.request.verb {
             Verb::Create { object } | Verb::Update { object, .. } => {
+                if self.overridden.contains(&object.meta().namespace) {
+                    return;
+                }
                 let creation = object.as_pod().filter(|_| matches!(sent.request.verb, Verb::Create { .. }));
                 let surplus = creation.and_then(|pod| self.pods.created(sent, pod));
                 if self.resumed.get(&sent.from).is_none_or(|at| *at + VISIBLE < sent.now) {
@@ -206,16 +223,6 @@ impl Controllers {
             | Verb::ListAt { .. }
             | Verb::Submit(_)
             | Verb::CancelWatch { .. } => {}
-        }
-    }
-
-    /// An outside client sends a request.
-    pub fn requested_from_outside(&mut self, verb: &Verb) {
-        if let Verb::Submit(submission) = verb
-            && submission.part == Part::Status
-            && matches!(submission.key.kind(), Kind::Job | Kind::PodDisruptionBudget)
-        {
-            self.foreign.insert(submission.key.clone());
         }
     }
 

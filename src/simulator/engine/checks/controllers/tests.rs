@@ -5,6 +5,7 @@ use clustersim_objects::service::{EndpointConditions, TargetRef};
 use clustersim_objects::{DaemonSet, Deployment, Endpoint, IntOrPercent, Node, PodSpec, ReplicaSet, Shared};
 use clustersim_protocol::wire::Replica;
 use clustersim_protocol::wire::api::{Body, Part, Propagation};
+use clustersim_protocol::wire::submission::{Change, FieldValidation, Submission};
 use serde_json::json;
 
 use super::*;
@@ -194,6 +195,29 @@ fn a_job_counts_each_pod_once() {
     assert_eq!(world.put(job.clone()), ["Job default/work counts 3 finished pods, but has only had 2"]);
     job.status.succeeded = 3;
     assert_eq!(world.put(job), ["Job default/work counts 3 succeeded pods, but only 2 have succeeded"]);
+}
+
+#[test]
+fn a_job_may_count_an_adopted_pod_and_have_the_status_of_an_outside_client() {
+    let mut world = World::default();
+    let mut job = Job { meta: meta("work", None), ..Job::default() };
+    world.put(pod("a", None));
+    world.put(pod("a", Some((Kind::Job, "work"))));
+    job.status.failed = 1;
+    assert_eq!(world.put(job.clone()), [""; 0]);
+    job.status.failed = 9;
+    for (part, violations) in [(Part::Main, 1), (Part::Status, 0)] {
+        world.checks.requested_outside(&Verb::Submit(Box::new(Submission {
+            key: Key::new(Kind::Job, "default", "work"),
+            api_version: "batch/v1".into(),
+            part,
+            change: Change::Replace(json!({})),
+            manager: "test".into(),
+            is_dry_run: false,
+            validation: FieldValidation::Warn,
+        })));
+        assert_eq!(world.put(job.clone()).len(), violations);
+    }
 }
 
 #[test]
