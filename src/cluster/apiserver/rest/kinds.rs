@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use clustersim_base::Time;
+use clustersim_objects::node::taints;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object, Service, Stored};
 use clustersim_protocol::wire::ApiError;
@@ -163,14 +164,30 @@ pub(super) fn prepare_update(resource: &Resource, written: Part, document: &mut 
     if resource.kind == Kind::Service {
         service(document, &shown["spec"]);
     } else if resource.kind == Kind::Pod {
-        // Admission plugins restore these fields.
-        for field in ["priority", "preemptionPolicy"] {
-            fill(part(document, "spec"), field, shown["spec"][field].clone());
-        }
+        pod(part(document, "spec"), &shown["spec"]);
     } else if resource.kind == Kind::DaemonSet
         && let Some(generation) = shown["metadata"]["annotations"].get(TEMPLATE_GENERATION)
     {
         put(part(part(document, "metadata"), "annotations"), TEMPLATE_GENERATION, generation.clone());
+    }
+}
+
+/// The admission plugins Priority and DefaultTolerationSeconds also complete an update.
+fn pod(spec: &mut Value, old: &Value) {
+    for field in ["priority", "preemptionPolicy"] {
+        fill(spec, field, old[field].clone());
+    }
+    let mut tolerations = spec.list("tolerations").to_vec();
+    for taint in [taints::NOT_READY, taints::UNREACHABLE] {
+        let covers = |toleration: &&Value| {
+            [taint, ""].contains(&toleration.text("key")) && matches!(toleration.text("effect"), "NoExecute" | "")
+        };
+        if !tolerations.iter().any(|toleration| covers(&toleration)) {
+            tolerations.extend(old.list("tolerations").iter().filter(covers).find(|it| it["key"] == taint).cloned());
+        }
+    }
+    if !tolerations.is_empty() {
+        put(spec, "tolerations", tolerations.into());
     }
 }
 
