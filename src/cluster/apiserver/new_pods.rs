@@ -44,7 +44,14 @@ impl ApiServer {
     /// the error for its absence.
     pub(super) fn missing_for(&self, number: u64, pod: &Pod) -> Option<(Key, ApiError)> {
         let find = |key: &Key| self.seen(number, key);
-        let (key, refusal) = self.config.admission.missing(&pod.meta.namespace, &pod.spec, &find)?;
+        // Manifests often leave these objects out, but a REST client must have created them.
+        let strict = self.writes[&number].is_submitted().then(|| Premises {
+            with_all_accounts: [pod.meta.namespace.clone()].into_iter().collect(),
+            has_all_runtime_classes: true,
+            ..Premises::default()
+        });
+        let (key, refusal) =
+            strict.as_ref().unwrap_or(&self.config.admission).missing(&pod.meta.namespace, &pod.spec, &find)?;
         Some((key, refused_early(pod, refusal)))
     }
 

@@ -72,6 +72,10 @@ pub(super) struct Write {
 }
 
 impl Write {
+    pub fn is_submitted(&self) -> bool {
+        self.submitted.is_some()
+    }
+
     pub fn is_dry_run(&self) -> bool {
         self.submitted.as_ref().is_some_and(|pending| pending.is_dry_run)
     }

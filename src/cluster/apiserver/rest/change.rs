@@ -52,7 +52,7 @@ impl Pending {
 
     /// `document` has been read. An applied one has its `managedFields` already.
     pub(super) fn creation(&mut self, now: Time, document: Value, is_applied: bool) -> Result<Verb, ApiError> {
-        if !matches!(document.text("metadata.resourceVersion"), "" | "0") {
+        if !self.is_dry_run && !matches!(document.text("metadata.resourceVersion"), "" | "0") {
             let why = "resourceVersion should not be set on objects to be created";
             return Err(ApiError::new(Reason::InternalError, why));
         }
@@ -63,8 +63,8 @@ impl Pending {
         kinds::prepare_creation(&self.resource, &mut document);
         self.admit_custom(&mut document, None)?;
         let mut found = Vec::new();
-        let mut object = self.object(document.clone(), None, &mut found)?;
         rules::check(&self.resource, &document, None, &mut found);
+        let mut object = self.object(document.clone(), None, &mut found)?;
         self.violations = found;
         let held = view::completed(&self.resource, object.to_json());
         let held = self.keep_exact(&mut object, &document, held);
@@ -293,7 +293,7 @@ impl Pending {
     }
 
     fn invalid(&self, name: &str, violations: &[Violation]) -> ApiError {
-        errors::invalid(self.resource.group(), &self.resource.kind_name, name, errors::causes(violations))
+        errors::invalid(self.resource.kind.group(), &self.resource.kind_name, name, errors::causes(violations))
     }
 
     /// Adds the violations of a document to the result of its object's validation.
@@ -310,13 +310,18 @@ impl Pending {
                 if self.resource.kind == Kind::StatefulSet && details.causes.iter().any(|cause| cause.field == "spec") {
                     details.causes.retain(|cause| cause.field != "spec.selector");
                 }
-                values::order(&mut details.causes);
-                Err(errors::invalid(self.resource.group(), &self.resource.kind_name, &details.name, details.causes))
+                values::as_upstream(&mut details.causes);
+                Err(errors::invalid(
+                    self.resource.kind.group(),
+                    &self.resource.kind_name,
+                    &details.name,
+                    details.causes,
+                ))
             }
             Ok(_) if !violations.is_empty() => {
                 let mut causes = errors::causes(violations);
-                values::order(&mut causes);
-                Err(errors::invalid(self.resource.group(), &self.resource.kind_name, name, causes))
+                values::as_upstream(&mut causes);
+                Err(errors::invalid(self.resource.kind.group(), &self.resource.kind_name, name, causes))
             }
             other => other,
         }

@@ -75,7 +75,6 @@ const OF_KINDS: &[(&str, &[Rule])] = &[
     ),
     ("EndpointSlice", &[("ports[]", "name", r#""""#), ("ports[]", "protocol", r#""TCP""#)]),
     ("Endpoints", &[("subsets[].ports[]", "protocol", r#""TCP""#)]),
-    ("FlowSchema", &[("spec", "matchingPrecedence", "1000")]),
     ("IngressClass", &[("spec.parameters", "scope", r#""Cluster""#)]),
     ("Job", &[("spec.podFailurePolicy.rules[].onPodConditions[]", "status", r#""True""#)]),
     ("MutatingWebhookConfiguration", WEBHOOKS),
@@ -94,6 +93,7 @@ const OF_KINDS: &[(&str, &[Rule])] = &[
             ("spec.limited.limitResponse.queuing", "queueLengthLimit", "50"),
         ],
     ),
+    ("PriorityClass", &[("", "preemptionPolicy", r#""PreemptLowerPriority""#)]),
     ("Secret", &[("", "type", r#""Opaque""#)]),
     (
         "Service",
@@ -147,7 +147,15 @@ pub(super) fn complete(kind: Kind, document: &mut Value) {
                 put(part(document, "data"), key, STANDARD.encode(text.as_str().unwrap_or_default()).into());
             }
         }
+        "FlowSchema" if document["spec"]["matchingPrecedence"] == 0 => {
+            put(part(document, "spec"), "matchingPrecedence", 1000.into());
+        }
+        // The controller sets this field with the first status.
+        "StatefulSet" if !document.has("status.updateRevision") && document["status"]["collisionCount"] == 0 => {
+            take(part(document, "status"), "collisionCount");
+        }
         "Namespace" => {
+            take(part(document, "metadata"), "deletionGracePeriodSeconds");
             if let Some(name) = document["metadata"].get("name").cloned() {
                 put(part(part(document, "metadata"), "labels"), "kubernetes.io/metadata.name", name);
             }

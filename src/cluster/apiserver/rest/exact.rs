@@ -82,11 +82,19 @@ pub(super) fn drop_nulls(value: &mut Value) {
 /// What turns `held`, the JSON of an object, into the document that it was made from. Each element
 /// is a path, the value of the object and that of the document. Null stands for an absent field.
 pub(super) fn corrections(kind: Kind, document: &Value, held: &Value) -> Vec<Value> {
-    // Other kinds have more fields than their documents because of defaults.
-    let invents_fields = matches!(kind, Kind::Lease | Kind::EndpointSlice);
     let mut found = Vec::new();
-    compare(document, held, invents_fields, &mut Vec::new(), &mut found);
+    compare(document, held, kind, &mut Vec::new(), &mut found);
     found
+}
+
+/// Whether a real server would not add this field to a document that lacks it. All other additions
+/// of the simulator's types are defaults.
+fn is_invented(kind: Kind, path: &[Step]) -> bool {
+    match (path.first(), path.last()) {
+        (Some(Step::Field("metadata")), _) => false,
+        (_, Some(Step::Field("hostPort"))) => kind.is_workload(),
+        _ => matches!(kind, Kind::Lease | Kind::EndpointSlice | Kind::ControllerRevision),
+    }
 }
 
 enum Step<'a> {
@@ -94,27 +102,27 @@ enum Step<'a> {
     Element(usize, &'a Value),
 }
 
-fn compare<'a>(wanted: &'a Value, held: &'a Value, invents: bool, path: &mut Vec<Step<'a>>, found: &mut Vec<Value>) {
+fn compare<'a>(wanted: &'a Value, held: &'a Value, kind: Kind, path: &mut Vec<Step<'a>>, found: &mut Vec<Value>) {
     match (wanted, held) {
         _ if wanted == held => {}
         (Value::Object(fields), Value::Object(others)) => {
-            for name in fields.keys().chain(others.keys().filter(|name| invents && !fields.contains_key(*name))) {
+            for name in fields.keys().chain(others.keys().filter(|name| !fields.contains_key(*name))) {
                 path.push(Step::Field(name));
-                compare(&wanted[name], &held[name], invents && name != "metadata", path, found);
+                compare(&wanted[name], &held[name], kind, path, found);
                 path.pop();
             }
         }
         (Value::Array(items), Value::Array(others)) => {
             for (number, (item, other)) in items.iter().zip(others).enumerate() {
                 path.push(Step::Element(number, other));
-                compare(item, other, invents, path, found);
+                compare(item, other, kind, path, found);
                 path.pop();
             }
         }
         _ => {
-            let is_status = matches!(path.first(), Some(Step::Field("status")));
+            let is_status = !wanted.is_null() && matches!(path.first(), Some(Step::Field("status")));
             let is_time = wanted.as_str().and_then(unix_nanos).is_some();
-            if held.is_null() || invents || is_status || is_time {
+            if held.is_null() || is_invented(kind, path) || is_status || is_time {
                 let steps = path.iter().map(|step| match step {
                     Step::Field(name) => Value::from(*name),
                     Step::Element(number, item) => vec![Value::from(*number), identity(item).clone()].into(),

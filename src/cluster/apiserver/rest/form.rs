@@ -12,11 +12,10 @@ pub(super) fn normalize(schema: &Schema, value: &mut Value) {
         (Schema::Object(shape), Value::Object(fields)) => {
             fields.retain(|name, value| match shape.field(name) {
                 Some(_) if value.is_null() => false,
+                // The entries are large, and an empty list has a meaning.
+                Some(_) if name == "managedFields" => true,
                 Some(field) => {
-                    // The entries of `managedFields` are large, and only the server writes them.
-                    if name != "managedFields" {
-                        normalize(&field.schema, value);
-                    }
+                    normalize(&field.schema, value);
                     !is_omitted(field, value)
                 }
                 None => {

@@ -82,11 +82,8 @@ pub(super) fn prepare_creation(resource: &Resource, document: &mut Value) {
     if has_status(resource) && resource.kind != Kind::Node {
         take(document, "status");
     }
-    if resource.kind == Kind::Service {
-        let spec = part(document, "spec");
-        if spec.has("clusterIP") {
-            fill(spec, "clusterIPs", vec![spec["clusterIP"].clone()].into());
-        }
+    if resource.kind == Kind::DaemonSet {
+        fill(part(part(document, "metadata"), "annotations"), TEMPLATE_GENERATION, "1".into());
     }
 }
 
@@ -95,8 +92,9 @@ pub(super) fn finish_creation(resource: &Resource, sent: &Object, created: &mut 
     if counts_generations(resource) {
         created.meta_mut().generation = 1;
     }
+    // A Job without labels shares those of its template, which have just been completed.
     if let (Some(sent), Object::Job(job)) = (sent.as_job(), &mut *created)
-        && sent.meta.labels == sent.spec.template.meta.labels
+        && sent.meta.labels.ptr_eq(&sent.spec.template.meta.labels)
     {
         job.meta.labels = job.spec.template.meta.labels.clone();
     }
@@ -112,9 +110,6 @@ pub(super) fn finish_creation(resource: &Resource, sent: &Object, created: &mut 
     if let Object::PersistentVolume(volume) = created {
         let now = volume.meta.creation_timestamp.map(Time::to_rfc3339);
         volume.status.rest.insert("lastPhaseTransitionTime", now.into());
-    }
-    if resource.kind == Kind::DaemonSet {
-        set_template_generation(created, template_generation(sent).max(1));
     }
 }
 

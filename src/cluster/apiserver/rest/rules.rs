@@ -345,7 +345,8 @@ impl Rules<'_> {
             self.invalid("spec.clusterIPs[0]", ip.into(), &format!("may not be set to 'None' for {kind} services"));
         }
         if kind == "ExternalName" {
-            for field in ["clusterIPs", "ipFamilies", "ipFamilyPolicy"].into_iter().filter(|field| spec.has(field)) {
+            let is_set = |field: &&str| spec.has(field) || (*field == "clusterIPs" && !ip.is_empty());
+            for field in ["clusterIPs", "ipFamilies", "ipFamilyPolicy"].into_iter().filter(is_set) {
                 self.add(Flaw::Forbidden, &join("spec", field), "may not be set for ExternalName services");
             }
             self.require("spec", "externalName");

@@ -3,7 +3,7 @@
 
 use clustersim_base::Order;
 use clustersim_fields::{Field, Schema};
-use clustersim_objects::validation::{PORT_RANGE, Violation};
+use clustersim_objects::validation::{Flaw, PORT_RANGE, Violation};
 use clustersim_protocol::wire::submission::StatusCause;
 use serde_json::Value;
 
@@ -73,9 +73,9 @@ impl Walk<'_> {
     }
 
     fn text(&mut self, field: &Field, text: &mut String) {
-        let is_of_selector =
-            field.name == "operator" && field.go.choices.is_empty() && self.path.contains("matchExpressions");
-        if is_of_selector && !["In", "NotIn", "Exists", "DoesNotExist"].contains(&text.as_str()) {
+        let is_operator =
+            ["In", "NotIn", "Exists", "DoesNotExist"].iter().chain(&field.go.choices).any(|it| it == text);
+        if field.name == "operator" && self.path.contains("matchExpressions") && !is_operator {
             self.found.push(Violation::invalid(&self.path, text.as_str(), "not a valid selector operator"));
             "Exists".clone_into(text);
         }
@@ -117,20 +117,34 @@ impl Walk<'_> {
     }
 }
 
-/// Sorts the causes from the document among those from the object, roughly as upstream finds them:
-/// metadata, volumes, containers one by one, and then the rest.
-pub(super) fn order(causes: &mut [StatusCause]) {
-    causes.order_by_key(|cause| {
+/// Beginnings of paths that differ in the causes of a real server. The paths of the simulator's kinds
+/// name the place in a manifest.
+const PATHS: [(&str, &str); 3] = [
+    ("spec.taints[", "metadata.taints["),
+    ("spec.strategy.type", "spec.strategy"),
+    ("spec.resources.requests.storage", "spec.resources[storage]"),
+];
+
+/// Gives the causes of the document and of the object the paths of a real server, and roughly its
+/// order: metadata, selector, volumes, containers one by one, and then the rest.
+pub(super) fn as_upstream(causes: &mut [StatusCause]) {
+    for cause in causes.iter_mut().filter(|cause| cause.reason != Flaw::Forbidden.names().0) {
+        if let Some((ours, theirs)) = PATHS.iter().find(|(ours, _)| cause.field.starts_with(ours)) {
+            cause.field.replace_range(..ours.len(), theirs);
+        }
+    }
+    causes.order_by_key(|StatusCause { field, .. }| {
         let lists = ["volumes[", "containers[", "initContainers["].into_iter().enumerate();
         let mut places = lists.filter_map(|(rank, list)| {
-            let (number, _) = cause.field.split_once(list)?.1.split_once(']')?;
-            Some((rank + 2, number.parse().unwrap_or(0usize)))
+            let (number, rest) = field.split_once(list)?.1.split_once(']')?;
+            Some((rank + 2, number.parse().unwrap_or(0usize), rest != ".name"))
         });
+        let is_early = ["spec.replicas", "spec.selector", "spec.schedule"].iter().any(|start| field.starts_with(start));
         match () {
-            () if cause.field.starts_with("metadata.") => (0, 0),
-            () if cause.field.starts_with("spec.replicas") || cause.field.starts_with("spec.selector") => (1, 0),
-            () if cause.field.contains("template.metadata") => (1, 0),
-            () => places.next().unwrap_or((5, 0)),
+            () if field.starts_with("metadata.") => (0, 0, false),
+            () if is_early || field.contains("template.metadata") => (1, 0, false),
+            () if field.ends_with(".containers") => (3, 0, false),
+            () => places.next().unwrap_or((5, 0, false)),
         }
     });
 }
