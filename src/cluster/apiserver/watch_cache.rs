@@ -44,7 +44,7 @@ impl KindCache {
     }
 
     pub fn count(&self) -> usize {
-        self.objects.len()
+        self.objects.slots().len()
     }
 
     pub fn objects(&self) -> impl Iterator<Item = &Stored> {

@@ -14,6 +14,7 @@ use clustersim_objects::print::look::Look;
 use serde_json::Value;
 
 use super::paths::{each_mut, fill, part, put, take};
+use super::values;
 
 /// The fields that identify an element of a list in a correction, if it has one of them.
 const IDENTITIES: [&str; 3] = ["uid", "type", "name"];
@@ -122,7 +123,12 @@ fn compare<'a>(wanted: &'a Value, held: &'a Value, kind: Kind, path: &mut Vec<St
         _ => {
             let is_status = !wanted.is_null() && matches!(path.first(), Some(Step::Field("status")));
             let is_time = wanted.as_str().and_then(unix_nanos).is_some();
-            if held.is_null() || is_invented(kind, path) || is_status || is_time {
+            if held.is_null()
+                || is_invented(kind, path)
+                || is_status
+                || is_time
+                || (!wanted.is_null() && values::is_limit(held))
+            {
                 let steps = path.iter().map(|step| match step {
                     Step::Field(name) => Value::from(*name),
                     Step::Element(number, item) => vec![Value::from(*number), identity(item).clone()].into(),

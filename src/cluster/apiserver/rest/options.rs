@@ -10,6 +10,7 @@ use clustersim_protocol::wire::api::{DeleteOptions, Propagation, Reason, Verb};
 use serde_json::Value;
 
 use super::errors::{self, bad_request};
+use super::values::SECONDS_MAX;
 use super::{Pending, decode};
 
 /// Checks the `DeleteOptions` of a request.
@@ -60,7 +61,7 @@ fn delete_options(options: &Value) -> Result<(DeleteOptions, Option<Propagation>
         // A negative period counts as one second.
         grace_period_seconds: options["gracePeriodSeconds"]
             .as_i64()
-            .map(|it| u64::try_from(it).unwrap_or(1).min(GRACE_MAX)),
+            .map(|it| u64::try_from(it).unwrap_or(1).min(SECONDS_MAX as u64)),
         uid: preconditions["uid"].as_str().map(Name::new),
         // No object has revision 0, so a version that is no number never matches.
         revision: preconditions["resourceVersion"].as_str().map(|text| Revision(text.parse().unwrap_or(0))),
@@ -68,9 +69,6 @@ fn delete_options(options: &Value) -> Result<(DeleteOptions, Option<Propagation>
     };
     Ok((options, policy))
 }
-
-/// Virtual time cannot hold much longer periods. No run lasts for these 100 years.
-const GRACE_MAX: u64 = 100 * 365 * 86_400;
 
 impl Pending {
     pub(super) fn deletion(&mut self, key: Key, options: &Value) -> Result<Verb, ApiError> {

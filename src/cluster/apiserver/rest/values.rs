@@ -4,6 +4,7 @@
 use clustersim_base::Order;
 use clustersim_fields::{Field, Schema};
 use clustersim_objects::validation::{Flaw, PORT_RANGE, Violation};
+use clustersim_objects::{Kind, Quantity};
 use clustersim_protocol::wire::submission::StatusCause;
 use serde_json::Value;
 
@@ -31,12 +32,32 @@ const CHOICES: [(&str, &[&str]); 5] = [
 pub(super) fn repair(resource: &Resource, document: &mut Value, found: &mut Vec<Violation>) {
     let is_exempt = resource.custom.is_some() || is_among(resource, "CustomResourceDefinition Event");
     if let Some(schema) = stored_schema(resource.kind).filter(|_| !is_exempt) {
-        Walk { path: String::new(), found }.value(schema, None, document);
+        Walk { path: String::new(), is_node: resource.kind == Kind::Node, found }.value(schema, None, document);
+    }
+}
+
+/// The components add and multiply durations and amounts in 64 bits, so they get at most these
+/// values: 100 years, which no run exceeds, a count, and a number of bytes. Views show the values of
+/// the client.
+pub(super) const SECONDS_MAX: i64 = 100 * 365 * 86_400;
+const COUNT_MAX: &str = "1G";
+const BYTES_MAX: &str = "1Pi";
+
+/// Whether a value may stand for a larger one.
+pub(super) fn is_limit(value: &Value) -> bool {
+    *value == SECONDS_MAX || value == COUNT_MAX || value == BYTES_MAX
+}
+
+fn limit_amount(resource: &str, amount: &mut Value) {
+    let limit = if matches!(resource, "cpu" | "pods") { COUNT_MAX } else { BYTES_MAX };
+    if resource != "storage" && amount.as_str().and_then(Quantity::parse) > Quantity::parse(limit) {
+        *amount = limit.into();
     }
 }
 
 struct Walk<'a> {
     path: String,
+    is_node: bool,
     found: &'a mut Vec<Violation>,
 }
 
@@ -47,7 +68,12 @@ impl Walk<'_> {
         match (schema.resolved(), &mut *value, field) {
             (Schema::Object(shape), Value::Object(fields), _) => {
                 for (name, value) in fields.iter_mut().filter(|(name, _)| *name != "metadata") {
-                    let Some(field) = shape.field(name) else { continue };
+                    let Some(field) = shape.field(name) else {
+                        if shape.others == Some(Schema::Quantity) && self.is_of_pod_or_node() {
+                            limit_amount(name, value);
+                        }
+                        continue;
+                    };
                     self.path.extend([if length == 0 { "" } else { "." }, name]);
                     self.value(&field.schema, Some(field), value);
                     self.path.truncate(length);
@@ -101,7 +127,11 @@ impl Walk<'_> {
         harmless.unwrap_or(choices[0]).clone_into(text);
     }
 
-    /// The replacement for an invalid number.
+    fn is_of_pod_or_node(&self) -> bool {
+        self.is_node || self.path.ends_with("overhead") || self.path.contains("resources.")
+    }
+
+    /// The replacement for a number that is invalid or too large for the simulator.
     fn number(&mut self, name: &str, number: i64) -> Option<i64> {
         let is_port =
             matches!(name, "containerPort" | "hostPort") || (name == "port" && self.path.starts_with("spec.ports["));
@@ -110,6 +140,7 @@ impl Walk<'_> {
             // The server takes a negative grace period for one second.
             () if number < 0 && self.path == "spec.terminationGracePeriodSeconds" => return Some(1),
             () if number < 0 && !SIGNED.contains(&name) && !self.path.ends_with("onExitCodes.values") => NOT_NEGATIVE,
+            () if number > SECONDS_MAX && name.ends_with("econds") => return Some(SECONDS_MAX),
             () => return None,
         };
         self.found.push(Violation::invalid(&self.path, number, why));
