@@ -15,7 +15,8 @@ pub type Labels = BTreeMap<Name, Name>;
 /// The unique id of an object, assigned by the API server that creates it.
 pub type Uid = Name;
 
-/// The key of `managedFields` in [`Meta::rest`]. Only objects that a REST client has written have it.
+/// The key of `managedFields` in [`Meta::rest`]. Only objects that a REST client has written have
+/// it.
 pub const MANAGED_FIELDS: &str = "managedFields";
 /// The key in [`Meta::rest`] of the values that a REST client has sent and the object cannot hold.
 pub const CORRECTIONS: &str = "$corrections";

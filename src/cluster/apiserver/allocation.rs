@@ -1,9 +1,9 @@
 //! Cluster IPs and node ports of Services (k/k `registry/core/service/storage/alloc.go`).
 //!
-//! The server chooses values that no Service in its cache has. Each value also has a key in etcd, which
-//! the Service's transaction creates or deletes, so that no two Services get the same one (upstream:
-//! IPAddress objects and a bitmap of ports). Only a served cluster has node ports, and only there does
-//! an update change the keys.
+//! The server chooses values that no Service in its cache has. Each value also has a key in etcd,
+//! which the Service's transaction creates or deletes, so that no two Services get the same one
+//! (upstream: IPAddress objects and a bitmap of ports). Only a served cluster has node ports, and
+//! only there does an update change the keys.
 
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
@@ -107,8 +107,9 @@ impl ApiServer {
         }
     }
 
-    /// Gives a Service the values that it lacks, and checks those that it names. `taken` has the keys
-    /// that earlier transactions of the write have met. Returns whether it has chosen a cluster IP.
+    /// Gives a Service the values that it lacks, and checks those that it names. `taken` has the
+    /// keys that earlier transactions of the write have met. Returns whether it has chosen a
+    /// cluster IP.
     pub(super) fn allocate(
         &mut self,
         service: &mut Service,

@@ -349,7 +349,8 @@ impl ApiServer {
         self.send(now, number, Operation::Txn(txn.into()), Token::Txn(number), out);
     }
 
-    /// Refuses a write whose object doesn't exist, unless it is a submission that creates the object.
+    /// Refuses a write whose object doesn't exist, unless it is a submission that creates the
+    /// object.
     fn absent(&mut self, now: Time, number: u64, out: &mut Outbox) {
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         let key = write.key.clone();

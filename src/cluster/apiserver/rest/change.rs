@@ -211,8 +211,8 @@ impl Pending {
         view::completed(&self.resource, document)
     }
 
-    /// The object for the new document of an existing one. Adds the violations that `shown`, the old
-    /// document, did not have.
+    /// The object for the new document of an existing one. Adds the violations that `shown`, the
+    /// old document, did not have.
     fn updated(
         &self,
         document: &Value,
@@ -274,8 +274,8 @@ impl Pending {
         held
     }
 
-    /// Stores `managedFields`. Except for an apply, `update` has the live and the new document, from
-    /// which they follow.
+    /// Stores `managedFields`. Except for an apply, `update` has the live and the new document,
+    /// from which they follow.
     fn keep_managers(
         &self,
         now: Time,
@@ -306,7 +306,8 @@ impl Pending {
         match result {
             Err(ApiError { reason: Reason::Invalid, details: Some(mut details), .. }) => {
                 details.causes.extend(errors::causes(violations));
-                // Upstream reports a changed selector of a StatefulSet only as a change of the spec.
+                // Upstream reports a changed selector of a StatefulSet only as a change of the
+                // spec.
                 if self.resource.kind == Kind::StatefulSet && details.causes.iter().any(|cause| cause.field == "spec") {
                     details.causes.retain(|cause| cause.field != "spec.selector");
                 }

@@ -1,6 +1,6 @@
 //! The defaults of the fields that no simulated component reads, and of the kinds without behaviour
-//! (k/k `pkg/apis/*/v1/defaults.go`). They are set in submitted documents and in views, so they don't
-//! change the objects of a scenario.
+//! (k/k `pkg/apis/*/v1/defaults.go`). They are set in submitted documents and in views, so they
+//! don't change the objects of a scenario.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -211,8 +211,8 @@ pub(super) fn complete(kind: Kind, document: &mut Value) {
     }
 }
 
-/// A list begins with the value of the older field for a single value, which decides if they differ.
-/// `key` is the field of the value in an element.
+/// A list begins with the value of the older field for a single value, which decides if they
+/// differ. `key` is the field of the value in an element.
 fn mirror(object: &mut Value, single: &str, list: &str, key: Option<&str>) {
     let first = key.map_or(&object[list][0], |key| &object[list][0][key]).clone();
     match object.get(single).cloned() {

@@ -2,7 +2,8 @@
 //!
 //! - The types of the simulator cannot hold every legal value: a time before the start of the run,
 //!   `controller: false`, an IPv6 address. [`simplify`] replaces such values. [`corrections`] lists
-//!   what got lost; the list is stored in the metadata, and [`correct`] restores the values in a view.
+//!   what got lost; the list is stored in the metadata, and [`correct`] restores the values in a
+//!   view.
 //! - A view has defaults that the stored object lacks. When a client sends them back, [`unfill`]
 //!   removes them again, so that a new label does not look like a new pod template.
 
@@ -167,7 +168,8 @@ fn follow<'a>(value: &'a mut Value, step: &Value) -> Option<&'a mut Value> {
     items.get_mut(place)
 }
 
-/// The document `new`, but with the `stored` form of all parts that equal those of the view `shown`.
+/// The document `new`, but with the `stored` form of all parts that equal those of the view
+/// `shown`.
 pub(super) fn unfill(new: &Value, shown: &Value, stored: &Value) -> Value {
     match (new, shown, stored) {
         _ if new == shown => stored.clone(),

@@ -1,5 +1,6 @@
-//! Gives a document the form in which a real server writes it. That server reads it into Go structs,
-//! so most zero values disappear, some absent fields appear, and quantities and times are canonical.
+//! Gives a document the form in which a real server writes it. That server reads it into Go
+//! structs, so most zero values disappear, some absent fields appear, and quantities and times are
+//! canonical.
 
 use clustersim_base::time::{civil_from_days, unix_nanos};
 use clustersim_fields::{Field, Schema};

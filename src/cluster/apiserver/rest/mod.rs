@@ -1,8 +1,9 @@
 //! Writes of REST clients ([`Verb::Submit`]), and objects as these clients see them.
 //!
 //! A submission goes through the same transaction as the write of a simulated client. This module
-//! only translates. A create, delete, binding or eviction becomes the typed verb at once. A replace,
-//! patch or apply is translated anew for each version of the object that the transaction reads.
+//! only translates. A create, delete, binding or eviction becomes the typed verb at once. A
+//! replace, patch or apply is translated anew for each version of the object that the transaction
+//! reads.
 //!
 //! A document takes these steps: `decode` checks its fields and identity, `form` and `defaults`
 //! complete it, `versions` converts it, `kinds` restores what a client cannot change, `values` and

@@ -1,5 +1,5 @@
-//! The validation of what the simulator's kinds don't check: owners and finalizers, the kinds without
-//! behaviour, and the fields of Services without effect (k/k `pkg/apis/*/validation`).
+//! The validation of what the simulator's kinds don't check: owners and finalizers, the kinds
+//! without behaviour, and the fields of Services without effect (k/k `pkg/apis/*/validation`).
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -24,8 +24,8 @@ const POD_FIELDS: &str = "metadata.name metadata.namespace metadata.uid metadata
 /// The limit for the values of a ConfigMap or Secret (`MaxSecretSize`).
 const DATA_MAX: usize = 1 << 20;
 
-/// Adds the violations of a normalized document in the stored version. `old` is the document that it
-/// replaces.
+/// Adds the violations of a normalized document in the stored version. `old` is the document that
+/// it replaces.
 pub(super) fn check(resource: &Resource, new: &Value, old: Option<&Value>, found: &mut Vec<Violation>) {
     let mut rules = Rules { new, old, found };
     rules.metadata(resource.custom.is_none());
@@ -278,8 +278,8 @@ impl Rules<'_> {
         }
     }
 
-    /// The keys, the size and the immutability of a ConfigMap or Secret. Each list has the length of
-    /// its text for three bytes.
+    /// The keys, the size and the immutability of a ConfigMap or Secret. Each list has the length
+    /// of its text for three bytes.
     fn data(&mut self, lists: &[(&str, usize)], size_path: &str) {
         if self.old.is_some_and(|old| old.flag("immutable")) {
             for field in ["immutable"].into_iter().chain(lists.iter().map(|(list, _)| *list)) {

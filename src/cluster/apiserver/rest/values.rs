@@ -1,5 +1,5 @@
-//! Checks enumerations and the ranges of numbers in a document. The simulator's types exclude invalid
-//! values, so each one is also replaced by a valid one.
+//! Checks enumerations and the ranges of numbers in a document. The simulator's types exclude
+//! invalid values, so each one is also replaced by a valid one.
 
 use clustersim_base::Order;
 use clustersim_fields::{Field, Schema};
@@ -37,8 +37,8 @@ pub(super) fn repair(resource: &Resource, document: &mut Value, found: &mut Vec<
 }
 
 /// The components add and multiply durations and amounts in 64 bits, so they get at most these
-/// values: 100 years, which no run exceeds, a count, and a number of bytes. Views show the values of
-/// the client.
+/// values: 100 years, which no run exceeds, a count, and a number of bytes. Views show the values
+/// of the client.
 pub(super) const SECONDS_MAX: i64 = 100 * 365 * 86_400;
 const COUNT_MAX: &str = "1G";
 const BYTES_MAX: &str = "1Pi";
@@ -148,8 +148,8 @@ impl Walk<'_> {
     }
 }
 
-/// Beginnings of paths that differ in the causes of a real server. The paths of the simulator's kinds
-/// name the place in a manifest.
+/// Beginnings of paths that differ in the causes of a real server. The paths of the simulator's
+/// kinds name the place in a manifest.
 const PATHS: [(&str, &str); 3] = [
     ("spec.taints[", "metadata.taints["),
     ("spec.strategy.type", "spec.strategy"),
