@@ -8,18 +8,12 @@ use clustersim_objects::{Quantity, Reference};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::workload::{JOB_RUNS_FOR, TERMINATED};
 
 use super::references::of_one;
 use super::{Lowering, at};
 use crate::file;
 use crate::units::Amount;
-
-/// How long the containers of a Job run if the scenario doesn't say it. A round figure.
-const JOB_RUNS_FOR: Duration = Duration::from_secs(10);
-
-/// The exit code of a program that doesn't handle SIGTERM: 128 + 15. Servers end with 0, but the
-/// program of a Job has not done its work when it is stopped.
-const TERMINATED: i32 = 143;
 
 /// The number of requests that wait unless the scenario says it: Linux's `net.core.somaxconn`, the
 /// longest queue of connections that a program has not accepted yet.

@@ -1,6 +1,7 @@
 //! The interface between the engine and the hosts that run the actors.
 
 use clustersim_base::{Cause, Incarnation, Time};
+use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Message, NetOp, Server};
 
 use super::event::{HostEvent, Queue};
@@ -52,6 +53,9 @@ pub trait Host {
     fn heartbeat_peer(&mut self, _conn: Conn) -> Option<Server> {
         None
     }
+
+    /// This pod belongs to a Job that the plan may not know.
+    fn runs_job(&mut self, _pod: &PodIdentity) {}
 
     /// No process will read its log again, so the host need not keep the records.
     fn forget_logs(&mut self) {}

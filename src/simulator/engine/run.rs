@@ -22,6 +22,7 @@ use std::hash::{Hash, Hasher};
 pub use clock::Clock;
 use clustersim_base::digest::{Digester, StableHasher};
 use clustersim_base::{Cause, Digest, Duration, FactId, Incarnation, Name, Revision, Time};
+use clustersim_protocol::wire::container::ContainerOp;
 use clustersim_protocol::wire::etcd::Applied;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, Outbox, Provision, codec};
@@ -544,6 +545,11 @@ impl<A: Actors, H: Host> Engine<A, H> {
                     && let Some(revision) = self.actors.provisioned(provision, &mut self.recorder)
                 {
                     self.out.rewind_applied(revision);
+                } else if let Effect::Container(op) = &effect
+                    && let ContainerOp::RunSandbox { identity, .. } = &**op
+                    && self.actors.cluster().is_some_and(|cluster| cluster.is_of_served_job(identity))
+                {
+                    self.host.runs_job(identity);
                 }
                 self.host.perform(self.now, address, cause, effect, &mut self.queue);
             }

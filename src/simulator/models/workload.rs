@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Map, Name, SortedMap, Stream};
+use clustersim_base::{Duration, Map, Name, Set, SortedMap, Stream};
 use clustersim_protocol::wire::container::{PodIdentity, names};
 use clustersim_protocol::wire::usage::{Resource, Usage};
 
@@ -17,6 +17,13 @@ use super::distribution::Distribution;
 use super::images::Defect;
 use super::presets;
 use super::server::{Capacity, Serving};
+
+/// How long the containers of a Job run if the scenario doesn't say it. A round figure.
+pub const JOB_RUNS_FOR: Duration = Duration::from_secs(10);
+
+/// The exit code of a program that doesn't handle SIGTERM: 128 + 15. Servers end with 0, but the
+/// program of a Job has not done its work when it is stopped.
+pub const TERMINATED: i32 = 143;
 
 /// How the containers of a workload behave.
 #[derive(Clone, Debug, PartialEq)]
@@ -129,6 +136,8 @@ pub struct Workloads {
     /// By namespace and name. These take precedence.
     in_namespace: SortedMap<Name, BTreeMap<Name, Behaviour>>,
     default: Behaviour,
+    /// The pods of Jobs that have no behaviour, because outside clients have created them.
+    of_jobs: Set<PodIdentity>,
     numbers: Map<(Name, Name), Numbers>,
     /// Whether the capacity of any container is limited.
     has_limits: bool,
@@ -155,7 +164,22 @@ impl Workloads {
             }
         });
         let default = Behaviour::default();
-        Workloads { seed, behaviours, in_namespace, default, numbers: Map::default(), has_limits }
+        Workloads {
+            seed,
+            behaviours,
+            in_namespace,
+            default,
+            of_jobs: Set::default(),
+            numbers: Map::default(),
+            has_limits,
+        }
+    }
+
+    /// Lets the containers of this pod succeed after [`JOB_RUNS_FOR`], unless it has a behaviour.
+    pub fn add_pod_of_job(&mut self, pod: &PodIdentity) {
+        if std::ptr::eq(self.behaviour(&pod.namespace, &pod.workload), &self.default) {
+            self.of_jobs.insert(pod.clone());
+        }
     }
 
     /// The number of this pod within its workload, counted from 0. A pod gets its number on the
@@ -199,8 +223,11 @@ impl Workloads {
         // the draws for others.
         let ready_after = behaviour.ready_after.sample(&mut stream);
         let stops_after = behaviour.stops_after.sample(&mut stream);
-        let stop_code = behaviour.stop_code;
         let exits_after = behaviour.exits_after.as_ref().map(|after| (after.sample(&mut stream), behaviour.exit_code));
+        let (exits_after, stop_code) = match self.of_jobs.contains(identity) {
+            true => (Some((JOB_RUNS_FOR, 0)), TERMINATED),
+            false => (exits_after, behaviour.stop_code),
+        };
         let init_takes = container.init.then(|| presets::init_container_run().sample(&mut stream));
         let fails_after = behaviour.failures.as_ref().map(|failures| {
             let after = Distribution::Exponential { mean: failures.mtbf }.sample(&mut stream);

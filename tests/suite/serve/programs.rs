@@ -7,12 +7,13 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::SIM;
+use super::{SIM, Server};
 
 /// Runs `sim serve OPTIONS -- COMMAND`, and then the saved scenario, which must have its digest.
-fn passes(options: &[&str], command: &[&str]) {
+/// Returns what the command has printed.
+fn passes(options: &[&str], command: &[&str]) -> String {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     let kubectl = env::var_os("SIM_KUBECTL").expect("SIM_KUBECTL names a kubectl");
@@ -27,14 +28,78 @@ fn passes(options: &[&str], command: &[&str]) {
         // The programs must not see the settings, caches or proxies of the user.
         sim.env_clear().env("PATH", &path).env("HOME", home).env("USER", "test").env("PYTHONDONTWRITEBYTECODE", "1");
         let output = sim.args(arguments).args(["--no-plots", "--out"]).arg(out).args(command).output().unwrap();
-        let printed = [output.stdout, output.stderr].concat();
-        assert!(output.status.success(), "{}\n{}", output.status, String::from_utf8_lossy(&printed));
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(output.status.success(), "{}\n{printed}", output.status);
         let summary: Value = std::fs::read_to_string(out.join("summary.json")).unwrap().parse().unwrap();
-        summary["digest"].as_str().expect("a summary has a digest").to_owned()
+        (summary["digest"].as_str().expect("a summary has a digest").to_owned(), printed)
     };
-    let served = digest(&[&["serve"], options].concat(), &home.join("served"), &[&["--"], command].concat());
+    let (served, printed) = digest(&[&["serve"], options].concat(), &home.join("served"), &[&["--"], command].concat());
     let scenario = home.join("served/scenario.json");
-    assert_eq!(digest(&["run", scenario.to_str().unwrap()], &home.join("replayed"), &[]), served);
+    assert_eq!(digest(&["run", scenario.to_str().unwrap()], &home.join("replayed"), &[]).0, served);
+    printed
+}
+
+/// Runs the session in a section of the manual. It must print the lines that the manual shows.
+fn session_passes(heading: &str) {
+    let manual = std::fs::read_to_string("docs/serve.md").unwrap();
+    let session = manual.split_once(heading).and_then(|(_, rest)| rest.split_once("$ sim serve")).unwrap().1;
+    let lines: Vec<&str> = session.lines().take_while(|line| *line != "```").collect();
+    let (commands, shown): (Vec<&str>, Vec<&str>) = lines[2..].iter().partition(|line| line.starts_with("$ "));
+    let script: String = commands.iter().map(|command| format!("{}\n", &command[2..])).collect();
+    let script = format!("exec 2>&1; set -e; trap 'jobs -p | xargs -r kill' EXIT\n{script}");
+    let printed = passes(&lines[0].split_whitespace().collect::<Vec<_>>(), &["bash", "-c", &script]);
+
+    let is_age = |word: &str| word.starts_with(char::is_numeric) && word.ends_with(['s', 'm']);
+    let words = |line: &str| line.split_whitespace().filter(|word| !is_age(word)).collect::<Vec<_>>().join(" ");
+    let mut rest = printed.lines().map(words);
+    for line in shown {
+        assert!(rest.any(|it| it == words(line)), "{line}\nis not in\n{printed}");
+    }
+}
+
+/// Helm waits for the Jobs of its hooks.
+#[test]
+fn a_job_of_a_client_succeeds_and_a_pod_of_its_name_runs_on() {
+    let server = Server::start(&["--paused"]);
+    let spec = json!({ "restartPolicy": "Never", "containers": [{ "name": "main", "image": "main:1" }] });
+    let (jobs, pods) = ("/apis/batch/v1/namespaces/default/jobs", "/api/v1/namespaces/default/pods");
+    server.send(
+        &format!("POST {jobs}"),
+        &json!({ "metadata": { "name": "a" }, "spec": { "template": { "spec": spec } } }),
+    );
+    server.send(&format!("POST {pods}"), &json!({ "metadata": { "name": "a" }, "spec": spec }));
+    server.ctl(&["advance", "1m"]);
+    assert_eq!(server.get(&format!("{jobs}/a"))["status"]["succeeded"], 1);
+    assert_eq!(server.get(&format!("{pods}/a"))["status"]["phase"], "Running");
+}
+
+#[test]
+fn the_bench_measures_a_server() {
+    let output = Command::new(SIM).args(["bench", "--serve", "--quick", "--json"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let figures: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(figures["watch_events"].as_f64().is_some_and(|rate| rate > 0.0), "{figures}");
+}
+
+#[test]
+fn the_manual_shows_the_examples_as_they_are() {
+    let manual = std::fs::read_to_string("docs/serve.md").unwrap();
+    for name in ["site_test.sh", "scheduler.py"] {
+        let example = std::fs::read_to_string(Path::new("tests/serve/examples").join(name)).unwrap();
+        assert!(manual.contains(&example), "docs/serve.md lacks {name}");
+    }
+}
+
+#[test]
+#[ignore = "needs SIM_KUBECTL"]
+fn kubectl_prints_what_the_manual_shows() {
+    session_passes("## Learn");
+}
+
+#[test]
+#[ignore = "needs SIM_KUBECTL, and a python with the package kubernetes in SIM_PROGRAMS"]
+fn the_scheduler_of_the_manual_spreads_pods() {
+    session_passes("## Write a scheduler");
 }
 
 #[test]
@@ -64,11 +129,11 @@ fn the_python_client_reads_writes_and_watches() {
 #[test]
 #[ignore = "needs SIM_KUBECTL, and kopf in SIM_PROGRAMS"]
 fn an_operator_manages_its_custom_resource() {
-    passes(&["--skip-waits"], &["bash", "tests/serve/operator.sh"]);
+    passes(&["--skip-waits"], &["bash", "tests/serve/examples/site_test.sh"]);
 }
 
 #[test]
 #[ignore = "needs SIM_KUBECTL, and kube-scheduler in SIM_PROGRAMS"]
 fn kube_scheduler_binds_and_preempts() {
-    passes(&["--without", "scheduler", "--skip-waits"], &["bash", "tests/serve/scheduler.sh"]);
+    passes(&["--without", "scheduler", "--speed", "3"], &["bash", "tests/serve/scheduler.sh"]);
 }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use clustersim_clients::event_writer::EVENT;
-use clustersim_objects::Object;
+use clustersim_objects::{Key, Object};
+use clustersim_protocol::wire::container::PodIdentity;
 
 use super::Cluster;
 use crate::engine::event_objects::EventObjects;
@@ -29,6 +30,13 @@ impl Cluster {
         self.servers.iter().all(|server| server.as_ref().is_some_and(|server| server.is_ready()))
             && (self.managers.is_empty() || self.manager_leader().is_some())
             && (self.schedulers.is_empty() || self.scheduler_leader().is_some())
+    }
+
+    /// Whether the run is served, and a Job controls this pod.
+    pub(crate) fn is_of_served_job(&self, pod: &PodIdentity) -> bool {
+        let stored = || self.observer().get(&Key::pod(&pod.namespace, &pod.pod));
+        self.plan.served.is_some()
+            && stored().and_then(|it| it.object.meta().controller()).is_some_and(|owner| owner.kind.as_str() == "Job")
     }
 
     /// Lets the checks of etcd's leases allow for one more drifting clock.

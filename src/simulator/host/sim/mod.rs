@@ -33,6 +33,7 @@ use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream
 use clustersim_clients::proxy::{EndpointLog, NodeTable};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
+use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::usage::Resource;
 use clustersim_protocol::wire::{
     Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, Message, NetOp, Provision, Server,
@@ -571,6 +572,10 @@ impl Host for SimHost {
             && self.flaps.is_empty()
             && self.links.is_prompt(here, there);
         is_clear.then_some(number)
+    }
+
+    fn runs_job(&mut self, pod: &PodIdentity) {
+        self.workloads.add_pod_of_job(pod);
     }
 
     fn forget_logs(&mut self) {
