@@ -6,6 +6,7 @@
 
 mod heartbeats;
 mod served;
+mod whereabouts;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -37,7 +38,7 @@ use super::event::Event;
 use super::expectations::Expectations;
 use super::metrics::metric_sources;
 use super::observer::Observer;
-use super::plan::{Fault, FaultPlan, Heartbeats, Leader, Plan, Users, Whereabouts};
+use super::plan::{Fault, FaultPlan, Heartbeats, Plan, Users};
 use super::record::{EtcdSample, Role, Sample, Verdict};
 use super::recorder::Recorder;
 use super::run::Actors;
@@ -728,23 +729,5 @@ impl Cluster {
     fn scheduler_leader(&self) -> Option<Address> {
         let leads = self.schedulers.iter().position(|one| one.as_ref().is_some_and(|scheduler| scheduler.is_leading()));
         leads.map(|index| Address::Scheduler(Replica(index as u16 + 1)))
-    }
-}
-
-impl Whereabouts for Cluster {
-    fn leaders(&self, of: Leader) -> Vec<Address> {
-        let leader = match of {
-            Leader::Etcd => self.etcd_leader(),
-            Leader::ControllerManager => self.manager_leader(),
-            Leader::Scheduler => self.scheduler_leader(),
-        };
-        leader.into_iter().collect()
-    }
-
-    fn machines_of_pods(&self, workload: &Key) -> Vec<MachineId> {
-        let one = self.observer.get(workload).and_then(|stored| stored.object.as_pod());
-        let bound = one.into_iter().chain(self.observer.pods(workload)).filter(|pod| !pod.status.phase.is_terminal());
-        let names: SortedSet<&Name> = bound.filter_map(|pod| pod.node.as_ref()).collect();
-        self.plan.nodes.iter().filter(|node| names.contains(&node.shape.name)).map(|node| node.machine).collect()
     }
 }
