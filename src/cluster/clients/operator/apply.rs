@@ -93,8 +93,8 @@ fn may_equal(known: &Value, new: &Value) -> bool {
     }
 }
 
-/// Whether a real API server leaves out this value, so that a dump lacks it. Charts often write such
-/// values.
+/// Whether a real API server leaves out this value, so that a dump lacks it. Charts often write
+/// such values.
 fn is_omitted(rule: Rule, value: &Value) -> bool {
     match value {
         Value::Null => true,
