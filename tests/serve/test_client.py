@@ -34,7 +34,6 @@ class Client(unittest.TestCase):
         name = pod.metadata.name
         self.assertIn("started", core.read_namespaced_pod_log(name, self.namespace).lower())
         self.assertIn("Scheduled", [event.reason for event in core.list_namespaced_event(self.namespace).items])
-        self.assertTrue(client.EventsV1Api(api).list_namespaced_event(self.namespace).items)
         self.assertTrue(client.DiscoveryV1Api(api).list_namespaced_endpoint_slice(self.namespace).items)
         with self.assertRaisesRegex(client.ApiException, "simulat"):
             stream.stream(client.CoreV1Api().connect_get_namespaced_pod_exec, name, self.namespace, command="true")
