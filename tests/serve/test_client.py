@@ -36,7 +36,7 @@ class Client(unittest.TestCase):
         self.assertIn("Scheduled", [event.reason for event in core.list_namespaced_event(self.namespace).items])
         self.assertTrue(client.DiscoveryV1Api(api).list_namespaced_endpoint_slice(self.namespace).items)
         with self.assertRaisesRegex(client.ApiException, "simulat"):
-            stream.stream(client.CoreV1Api().connect_get_namespaced_pod_exec, name, self.namespace, command="true")
+            stream.stream(client.CoreV1Api().connect_get_namespaced_pod_exec, name, self.namespace, command=["true"])
 
     def test_a_watch_repeats_what_happened_since_a_list(self):
         core.create_namespaced_config_map(self.namespace, config_map("old"))
