@@ -51,7 +51,12 @@ pub fn answer(catalog: &Catalog, path: &[&str], is_aggregated: bool, host: &str)
         ["apis", name] if !name.is_empty() => {
             typed("APIGroup", group(&Some(of_group(name)).filter(|it| !it.is_empty())?))
         }
-        ["api", version] => resource_list(of_group("").into_iter().find(|it| it[0].version() == version)?),
+        ["api", version] => {
+            // Upstream names no `apiVersion` in the list of the core group.
+            let mut list = resource_list(of_group("").into_iter().find(|it| it[0].version() == version)?);
+            list.as_object_mut()?.remove("apiVersion");
+            list
+        }
         ["apis", name, version] if !name.is_empty() => {
             resource_list(of_group(name).into_iter().find(|it| it[0].version() == version)?)
         }

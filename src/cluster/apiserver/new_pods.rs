@@ -50,8 +50,10 @@ impl ApiServer {
             has_all_runtime_classes: true,
             ..Premises::default()
         });
-        let (key, refusal) =
-            strict.as_ref().unwrap_or(&self.config.admission).missing(&pod.meta.namespace, &pod.spec, &find)?;
+        let (key, refusal) = match strict {
+            Some(strict) => strict.first_missing(&pod.meta.namespace, &pod.spec, &find),
+            None => self.config.admission.missing(&pod.meta.namespace, &pod.spec, &find),
+        }?;
         Some((key, refused_early(pod, refusal)))
     }
 

@@ -177,9 +177,11 @@ impl Premises {
 
     /// The ServiceAccount or RuntimeClass of a pod that is known not to exist, with the refusal.
     pub(super) fn missing(&self, namespace: &str, spec: &PodSpec, find: Lookup) -> Option<(Key, Refusal)> {
-        if self.defined.is_empty() {
-            return None;
-        }
+        if self.defined.is_empty() { None } else { self.first_missing(namespace, spec, find) }
+    }
+
+    /// The same, even if no ServiceAccount or RuntimeClass is defined.
+    pub(super) fn first_missing(&self, namespace: &str, spec: &PodSpec, find: Lookup) -> Option<(Key, Refusal)> {
         let is_missing = |key: &Key| self.knows_about(key) && find(key).is_none();
         if let Some(key) = service_account_of(namespace, spec).filter(is_missing) {
             let refusal = Refusal::NoServiceAccount { namespace: namespace.into(), name: key.name().into() };

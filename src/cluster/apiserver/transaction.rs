@@ -52,6 +52,10 @@ pub(super) struct Write {
     /// The object that the transaction stores, or the last version of the object that it deletes.
     pub object: Option<Arc<Object>>,
     deletes: bool,
+    /// Whether the transaction only marks a pod as deleted, so that another one must remove it.
+    marks: bool,
+    /// The pod that this write has marked.
+    marked: Option<Box<Stored>>,
     /// Whether the server has chosen the cluster IP of a new service. If the IP is taken, it
     /// chooses another one.
     chooses_ip: bool,
@@ -78,6 +82,16 @@ impl Write {
 
     pub fn is_dry_run(&self) -> bool {
         self.submitted.as_ref().is_some_and(|pending| pending.is_dry_run)
+    }
+
+    /// A real server deletes a pod without a grace period in two writes, and watchers see both.
+    /// Simulated clients do with one.
+    fn must_mark(&self, current: &Stored) -> bool {
+        matches!(self.verb, Verb::Delete { .. } | Verb::Evict { .. })
+            && self.is_submitted()
+            && !self.is_dry_run()
+            && self.key.kind() == Kind::Pod
+            && current.object.meta().deletion_grace_period_seconds != Some(0)
     }
 
     /// The effect of an update, patch, deletion or binding.
@@ -122,6 +136,8 @@ impl ApiServer {
                 tries: 0,
                 object: None,
                 deletes: false,
+                marks: false,
+                marked: None,
                 chooses_ip: false,
                 stage: Stage::Look,
                 is_reviewed: false,
@@ -354,6 +370,10 @@ impl ApiServer {
     fn absent(&mut self, now: Time, number: u64, out: &mut Outbox) {
         let write = self.writes.get_mut(&number).expect("the write is in progress");
         let key = write.key.clone();
+        if let Some(marked) = write.marked.take() {
+            // Another write has removed the marked pod.
+            return self.finish(number, marked.because(), Ok((*marked, Effect::Removed)), out);
+        }
         if let (Some(pending), Verb::Submit(submission)) = (&mut write.submitted, &write.verb) {
             match pending.creation_by(now, submission) {
                 Ok(None) => {}
@@ -435,6 +455,7 @@ impl ApiServer {
             // The kubelet doesn't know yet that its node was declared as not ready.
             write.cause = Cause::NONE;
         }
+        write.marks = matches!(outcome, Ok(Outcome::Delete(_))) && write.must_mark(&current);
         let (new, deletes) = match outcome {
             Err(_) | Ok(Outcome::Unchanged) if !is_live => return self.read_live(now, number, out),
             Err(error) => return self.refuse(number, error, out),
@@ -443,7 +464,7 @@ impl ApiServer {
                 return self.finish(number, cause, Ok((current, Effect::Kept)), out);
             }
             Ok(Outcome::Put(new)) => (self.conditions.share(now, new), false),
-            Ok(Outcome::Delete(last)) => (last, true),
+            Ok(Outcome::Delete(last)) => (last, !write.marks),
         };
         let key = write.key.path().clone();
         let op = if deletes {
@@ -546,6 +567,11 @@ impl ApiServer {
             let object = write.object.take().expect("a successful transaction has written an object");
             let revision = if write.is_dry_run() { write.expected } else { revision };
             let written = Stored { key: write.key.clone(), revision, cause: write.cause, object };
+            if let (true, Verb::Delete { options, .. } | Verb::Evict { options, .. }) = (write.marks, &mut write.verb) {
+                (options.uid, options.revision) = (Some(written.object.meta().uid.clone()), None);
+                write.marked = Some(Box::new(written.clone()));
+                return self.mutate(now, number, written, true, out);
+            }
             let effect = match write.verb {
                 Verb::Evict { .. } if write.stage != Stage::Delete => {
                     return self.continue_eviction(now, number, written, out);

@@ -83,3 +83,12 @@ fn events_are_counted_and_expire_after_an_hour() {
     server.ctl(&["advance", "20s"]);
     assert_eq!(server.get(&steady)["items"], json!([]));
 }
+
+#[test]
+fn a_started_pod_has_the_address_of_its_node() {
+    let server = start();
+    let (nodes, pod) = (server.get("/api/v1/nodes"), server.get(&format!("{PODS}/steady")));
+    let address = &pod["status"]["hostIP"];
+    assert!(address.as_str().is_some_and(|text| text.starts_with("172.")), "{address}");
+    assert_eq!(nodes["items"][0]["status"]["addresses"][0], json!({"type": "InternalIP", "address": address}));
+}

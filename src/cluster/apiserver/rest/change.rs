@@ -59,7 +59,9 @@ impl Pending {
         let mut document = self.stored_form(document, &Value::Null);
         let metadata = part(&mut document, "metadata");
         let managers = take(metadata, MANAGED_FIELDS);
+        let generation = metadata["generation"].as_u64().filter(|_| kinds::keeps_generation(&self.resource));
         OF_SERVER.iter().for_each(|field| drop(take(metadata, field)));
+        put(metadata, "generation", generation.into());
         kinds::prepare_creation(&self.resource, &mut document);
         self.admit_custom(&mut document, None)?;
         let mut found = Vec::new();
@@ -305,6 +307,11 @@ impl Pending {
     ) -> Result<T, ApiError> {
         match result {
             Err(ApiError { reason: Reason::Invalid, details: Some(mut details), .. }) => {
+                // The simulator's kinds take an empty selector for a missing one.
+                if violations.iter().any(|violation| violation.path == "spec.selector") {
+                    let fields = ["spec.selector", "spec.template.metadata.labels"];
+                    details.causes.retain(|cause| !fields.contains(&cause.field.as_str()));
+                }
                 details.causes.extend(errors::causes(violations));
                 // Upstream reports a changed selector of a StatefulSet only as a change of the
                 // spec.

@@ -160,6 +160,7 @@ pub(super) fn complete(kind: Kind, document: &mut Value) {
                 put(part(part(document, "metadata"), "labels"), "kubernetes.io/metadata.name", name);
             }
         }
+        "CustomResourceDefinition" => drop(take(part(document, "metadata"), "deletionGracePeriodSeconds")),
         "Service" => service(document),
         "Pod" => each_mut(document, "status", &mut |status| mirror(status, "podIP", "podIPs", Some("ip"))),
         "Node" => each_mut(document, "spec", &mut |spec| mirror(spec, "podCIDR", "podCIDRs", None)),

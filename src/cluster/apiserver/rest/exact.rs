@@ -86,6 +86,12 @@ pub(super) fn drop_nulls(value: &mut Value) {
 pub(super) fn corrections(kind: Kind, document: &Value, held: &Value) -> Vec<Value> {
     let mut found = Vec::new();
     compare(document, held, kind, &mut Vec::new(), &mut found);
+    // A real server only adds `rollingUpdate` to a StatefulSet that names no strategy.
+    let strategy = &document["spec"]["updateStrategy"];
+    if kind == Kind::StatefulSet && strategy["type"] == "RollingUpdate" && strategy["rollingUpdate"].is_null() {
+        let path = ["spec", "updateStrategy", "rollingUpdate"];
+        found.push(vec![path.to_vec().into(), held.at(&path.join(".")).clone(), Value::Null].into());
+    }
     found
 }
 
@@ -95,6 +101,7 @@ fn is_invented(kind: Kind, path: &[Step]) -> bool {
     match (path.first(), path.last()) {
         (Some(Step::Field("metadata")), _) => false,
         (_, Some(Step::Field("hostPort"))) => kind.is_workload(),
+        (_, Some(Step::Field("hostIPs"))) => true,
         _ => matches!(kind, Kind::Lease | Kind::EndpointSlice | Kind::ControllerRevision),
     }
 }

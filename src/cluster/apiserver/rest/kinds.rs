@@ -49,6 +49,11 @@ pub(super) fn counts_generations(resource: &Resource) -> bool {
     resource.kind.number().is_none() && (resource.custom.is_some() || is_among(resource, kinds))
 }
 
+/// A kind that counts no generations keeps the number in a new object.
+pub(super) fn keeps_generation(resource: &Resource) -> bool {
+    !resource.kind.has_generation() && !counts_generations(resource)
+}
+
 /// Upstream checks the metadata of an update several times, and lists the causes of each check.
 pub(super) fn repeat_causes(resource: &Resource, mut error: ApiError) -> ApiError {
     let Some(details) = error.details.as_mut().filter(|_| error.reason == Reason::Invalid) else { return error };
@@ -91,6 +96,8 @@ pub(super) fn prepare_creation(resource: &Resource, document: &mut Value) {
 pub(super) fn finish_creation(resource: &Resource, sent: &Object, created: &mut Object) {
     if counts_generations(resource) {
         created.meta_mut().generation = 1;
+    } else if keeps_generation(resource) {
+        created.meta_mut().generation = sent.meta().generation;
     }
     // A Job without labels shares those of its template, which have just been completed.
     if let (Some(sent), Object::Job(job)) = (sent.as_job(), &mut *created)

@@ -74,6 +74,11 @@ impl Pending {
     pub(super) fn deletion(&mut self, key: Key, options: &Value) -> Result<Verb, ApiError> {
         let (mut options, policy) = delete_options(options)?;
         self.policy = policy;
+        if key.kind() == Kind::Job && policy.is_none() {
+            let warning = "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to \
+                           remove them or set propagationPolicy=Orphan to suppress this warning";
+            self.warnings.push(warning.to_owned());
+        }
         // The garbage collector ignores Events.
         if self.resource.custom.is_none() && key.kind().name() == "Event" {
             options.propagation = Propagation::Background;

@@ -12,7 +12,7 @@ use clustersim_objects::{Kind, Object};
 use serde_json::Value;
 
 use super::defaults::{is_reachable_from_outside, pod_spec_path};
-use super::kinds::{has_health_check, has_node_ports};
+use super::kinds::{has_health_check, has_node_ports, is_among};
 use super::paths::{each, join};
 use crate::Resource;
 
@@ -34,6 +34,10 @@ pub(super) fn check(resource: &Resource, new: &Value, old: Option<&Value>, found
     }
     if resource.kind.is_workload() || resource.kind == Kind::PodDisruptionBudget {
         rules.workload();
+    }
+    if is_among(resource, "Deployment ReplicaSet StatefulSet DaemonSet") {
+        let is_empty = new["spec"]["selector"].as_object().is_some_and(|fields| fields.is_empty());
+        rules.need(!is_empty, "spec.selector", &format!("empty selector is invalid for {}", resource.singular));
     }
     match if resource.custom.is_some() { "" } else { resource.kind.name() } {
         "ConfigMap" => rules.config_map(),
@@ -235,7 +239,7 @@ impl Rules<'_> {
             }
         });
         for path in ["status.updatedReplicas", "status.readyReplicas", "status.availableReplicas"] {
-            let holds = self.new.int(path) <= self.new.int("status.replicas").max(0);
+            let holds = self.new.int(path) <= self.new.int("status.replicas");
             self.need(holds, path, "cannot be greater than status.replicas");
         }
     }

@@ -1,9 +1,11 @@
 //! Objects as REST clients see them.
 
-use clustersim_base::Revision;
+use std::net::Ipv4Addr;
+
+use clustersim_base::{Revision, stable_hash};
 use clustersim_fields::Schema;
 use clustersim_objects::meta::CORRECTIONS;
-use clustersim_objects::print::look;
+use clustersim_objects::print::look::{self, Look};
 use clustersim_objects::{Kind, Object, Stored};
 use serde_json::{Value, json};
 
@@ -14,7 +16,37 @@ use crate::Resource;
 /// The object in the version of the resource, with all defaults of a real server. An object of
 /// revision 0 has not been stored and has no `resourceVersion`.
 pub fn view(resource: &Resource, stored: &Stored) -> Value {
-    in_version(resource, whole(resource, &stored.object, stored.revision))
+    let mut document = in_version(resource, whole(resource, &stored.object, stored.revision));
+    add_node_address(resource.kind, &mut document);
+    document
+}
+
+/// Simulated kubelets report no address, so it is added to a node that has reported, and to a pod
+/// that has started.
+fn add_node_address(kind: Kind, document: &mut Value) {
+    if kind == Kind::Node && document.has("status.conditions") {
+        let address = node_address(document.text("metadata.name"));
+        if let Some(Value::Array(all)) = part(document, "status").get_mut("addresses")
+            && all.iter().all(|address| address["type"] == "Hostname")
+        {
+            all.insert(0, json!({"type": "InternalIP", "address": address}));
+        }
+    } else if kind == Kind::Pod
+        && document.has("spec.nodeName")
+        && document.has("status.startTime")
+        && !document.has("status.hostIP")
+    {
+        let address = node_address(document.text("spec.nodeName"));
+        let status = part(document, "status");
+        put(status, "hostIPs", json!([{ "ip": address }]));
+        put(status, "hostIP", address.into());
+    }
+}
+
+/// An address in 172.16.0.0/12. It follows from the name, because a pod has no more of its node.
+fn node_address(name: &str) -> String {
+    let [first, second, third, ..] = stable_hash(&name).to_be_bytes();
+    Ipv4Addr::new(172, 16 + first % 16, second, 1 + third % 254).to_string()
 }
 
 /// The view in the stored version.
