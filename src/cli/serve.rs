@@ -105,7 +105,7 @@ impl Serve {
             command: self.command.clone(),
             checks: engine::Options { check_full: self.check == "full", ..Default::default() },
         };
-        let Ended { record, scenario, status, unsaved } =
+        let Ended { record, earlier_failures, scenario, status, unsaved } =
             clustersim_serve::serve(loaded, &options, &mut |notice| self.show(notice)).map_err(lacking)?;
         let report = clustersim_report::Report::new(&record);
         clustersim_report::write_run(&report, &scenario, &folder, self.output.select(&report))
@@ -116,9 +116,12 @@ impl Serve {
             eprint!("{}", clustersim_report::text::summary(&report, false));
             eprint!("reports in {}\n{}", folder.display(), self.output.note(&report));
         }
+        for failure in &earlier_failures {
+            eprintln!("error: before a rewind, {failure}");
+        }
         Ok(match status {
             Some(status @ 1..) => Outcome::OfCommand(status),
-            _ if !record.held() => Outcome::Failed,
+            _ if !record.held() || !earlier_failures.is_empty() => Outcome::Failed,
             Some(0) if record.expectations.iter().any(|verdict| !verdict.reached) => {
                 eprintln!("error: the run was stopped before all expectations were due");
                 Outcome::Failed

@@ -4,6 +4,7 @@
 //! nanoseconds since the start of the run, and the fields of one [`Entry`]. `docs/architecture.md`
 //! lists them. Objects and kinds are named by their keys in etcd.
 
+use clustersim_base::digest::fnv32a;
 use clustersim_base::{Duration, Revision};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::api::{Part, Patch, Scope, Verb};
@@ -34,7 +35,15 @@ pub enum Entry {
     },
     /// Ends the fault with this number, counted from 0.
     EndFault(u32),
-    End,
+    /// The last line, with the [`checksum`] of all others.
+    End {
+        checksum: u32,
+    },
+}
+
+/// Adds a line to the checksum of the lines before it, which begins at 0.
+pub fn checksum(before: u32, line: &str) -> u32 {
+    fnv32a(&[before, fnv32a(line.as_bytes())].map(u32::to_le_bytes).concat())
 }
 
 impl Entry {
@@ -46,7 +55,7 @@ impl Entry {
                 format!(r#""fault":{written},"workloads":{}"#, serde_json::to_value(workloads).ok()?)
             }
             Entry::EndFault(number) => format!(r#""endFault":{number}"#),
-            Entry::End => r#""end":true"#.to_owned(),
+            Entry::End { checksum } => format!(r#""end":true,"checksum":{checksum}"#),
         };
         Some(format!(r#"{{"at":{},{fields}}}"#, at.nanos()))
     }
@@ -82,7 +91,7 @@ impl Entry {
         } else if has("endFault") {
             Entry::EndFault(field(line, "endFault")?)
         } else if has("end") {
-            Entry::End
+            Entry::End { checksum: if has("checksum") { field(line, "checksum")? } else { 0 } }
         } else {
             return Err("the line has no known input".to_owned());
         };
@@ -197,7 +206,7 @@ mod tests {
             &write.replace("create", "forcedApply").replace("main", "scale"),
             r#"{"at":8,"fault":{"at":"0s","registryDown":{}},"workloads":["/registry/deployments/default/web"]}"#,
             r#"{"at":9,"endFault":0}"#,
-            r#"{"at":9,"end":true}"#,
+            r#"{"at":9,"end":true,"checksum":17}"#,
         ] {
             let (at, entry) = Entry::parse(line).unwrap_or_else(|error| panic!("{line}: {error}"));
             assert_eq!(entry.line(at).unwrap(), line);

@@ -57,6 +57,20 @@ impl Journal {
         true
     }
 
+    /// Adds the last line, with the checksum of the lines that rewinds have left.
+    pub fn end(&mut self, at: Duration) {
+        self.flush();
+        let of_lines = |file: File| {
+            let mut lines = BufReader::new(Cursor { end: u64::MAX, file, position: 0 }).lines();
+            lines.try_fold(0, |sum, line| line.map(|line| journal::checksum(sum, &line)))
+        };
+        match self.files[0].get_ref().try_clone().and_then(of_lines) {
+            Ok(checksum) => _ = self.add(at, &Entry::End { checksum }),
+            Err(error) => _ = self.error.get_or_insert(error),
+        }
+        self.flush();
+    }
+
     /// Writes the buffered lines, unless that was just done. Returns when to call this again.
     pub fn flush_if_due(&mut self) -> WallDuration {
         let left = self.next_flush.saturating_duration_since(wall_now());
@@ -69,7 +83,7 @@ impl Journal {
         left.max(WallDuration::from_millis(1))
     }
 
-    pub fn flush(&mut self) {
+    fn flush(&mut self) {
         self.attempt(&|files| files.iter_mut().try_for_each(Write::flush));
     }
 

@@ -52,6 +52,8 @@ pub struct Ended {
     pub record: Record,
     /// The exit status of the command, as a shell reports it.
     pub status: Option<u8>,
+    /// What had failed before rewinds. The record may not have it.
+    pub earlier_failures: Vec<String>,
     /// The text of `scenario.json`.
     pub scenario: String,
     /// Why the journal is incomplete.
@@ -94,7 +96,8 @@ pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) 
     let mut session = Rc::into_inner(link.0).expect("all tasks have ended").session.into_inner();
     session.end();
     let unsaved = session.journal.error.map(cannot_write);
-    Ok(Ended { record: session.run.finish(), scenario, status: status.get(), unsaved })
+    let earlier_failures = session.earlier_failures.iter().cloned().collect();
+    Ok(Ended { record: session.run.finish(), earlier_failures, scenario, status: status.get(), unsaved })
 }
 
 /// Runs the simulation until the server stops. This is the main task, so a panic of the simulation

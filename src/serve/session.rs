@@ -9,7 +9,7 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use clustersim_base::{Duration, Revision, SortedMap, Time};
+use clustersim_base::{Duration, Revision, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::api::{Body, Reason, Verb, WatchEvent};
 use clustersim_protocol::wire::{ApiError, ApiResponse};
@@ -50,6 +50,8 @@ pub(crate) struct Session {
     pub ready_at: Time,
     pub is_stopped: bool,
     pub has_command: bool,
+    /// What had failed in the runs that rewinds have replaced.
+    pub earlier_failures: SortedSet<String>,
     plan: Plan,
     options: Options,
     /// The resolved scenario, against which injected faults are checked.
@@ -88,6 +90,7 @@ impl Session {
             ready_at,
             is_stopped: false,
             has_command: false,
+            earlier_failures: SortedSet::new(),
             plan,
             options,
             scenario: resolved,
@@ -165,8 +168,7 @@ impl Session {
     /// Ends the journal. The run then has the state with which its replay ends.
     pub fn end(&mut self) {
         self.run.engine.run_until(self.now());
-        self.feed(Entry::End);
-        self.journal.flush();
+        self.journal.end(self.elapsed());
     }
 
     fn feed_pending(&mut self) {
@@ -249,7 +251,7 @@ fn input(entry: Entry, faults: &mut dyn Iterator<Item = &Vec<FaultPlan>>) -> Opt
         Entry::Request(verb) => Some(OutsideInput::Request(verb)),
         Entry::Fault { .. } => faults.next().cloned().map(OutsideInput::Faults),
         Entry::EndFault(number) => Some(OutsideInput::EndFault(number)),
-        Entry::End => None,
+        Entry::End { .. } => None,
     }
 }
 

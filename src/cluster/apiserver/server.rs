@@ -62,6 +62,9 @@ pub struct ApiServer {
     pub(super) catalog: Catalog,
     pub(super) definitions: Definitions,
     ready: bool,
+    /// The kinds that are listed when etcd has answered the first list. A served cluster has so many
+    /// kinds that repeating all lists until etcd has a leader would be most of the work of its start.
+    later_fills: Vec<Kind>,
     pub(super) clients: Set<Conn>,
     /// The clients that accept no messages.
     pub(super) blocked_since: Map<Conn, Time>,
@@ -199,6 +202,7 @@ impl ApiServer {
             conditions: RecentConditions::default(),
             uids: 0,
             compaction: Compaction::default(),
+            later_fills: Vec::new(),
             timers: BinaryHeap::new(),
             bookmarks: VecDeque::new(),
             eventful: Arc::new([Time::ZERO..Time::NEVER]),
@@ -307,8 +311,12 @@ impl ApiServer {
         self.incarnation = boot.incarnation;
         out.health(false);
         self.etcd.start(now, out);
-        for kind in self.config.kinds.clone().iter() {
-            self.fill(now, *kind, out);
+        let mut kinds = self.config.kinds.to_vec();
+        if self.config.kinds.is_open() {
+            self.later_fills = kinds.split_off(1);
+        }
+        for kind in kinds {
+            self.fill(now, kind, out);
         }
         // The first server of a machine is somewhere in its interval when the run begins.
         let interval = self.config.compaction_interval;
@@ -420,6 +428,9 @@ impl ApiServer {
         let Ok(Response { revision, result: Ok(Answer::Range(range)), .. }) = result else {
             return self.arm(now + RETRY_PERIOD, Timer::Fill(kind));
         };
+        for later in std::mem::take(&mut self.later_fills) {
+            self.fill(now, later, out);
+        }
         // Unlike upstream, this watch needs no previous values, because the cache has them.
         let watch = Watch::of(KeyRange::Prefix(kind.prefix().into()), revision.next());
         let watch = self.etcd.watch_as(now, Watch { progress_notify: true, ..watch }, out);

@@ -100,7 +100,11 @@ impl Lowering<'_> {
                     }
                     OutsideInput::Faults(faults)
                 }
-                Entry::End => {
+                Entry::End { checksum } => {
+                    if checksum != lines[..index].iter().copied().fold(0, journal::checksum) {
+                        let message = "the journal was edited, so this run may differ from the served one";
+                        self.warn(Concern::Other, "served", message.to_owned());
+                    }
                     has_end = true;
                     continue;
                 }

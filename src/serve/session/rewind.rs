@@ -59,6 +59,7 @@ impl Session {
         self.fail_all(&ApiError::new(Reason::ServiceUnavailable, message), &ApiError::new(Reason::Expired, message));
         // A client may have seen a revision whose commit the observer has not seen yet.
         self.versions.offset += self.highest.max(self.run.engine.actors.revision()).0 + 1;
+        self.earlier_failures.extend(self.run.failures());
         self.run = run;
         self.epoch += 1;
         self.highest = self.run.engine.actors.revision();

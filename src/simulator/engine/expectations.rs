@@ -129,6 +129,12 @@ impl Expectations {
         self.trackers.into_iter().map(verdict).collect()
     }
 
+    /// The descriptions of the expectations that have failed so far.
+    pub fn failed(&self) -> impl Iterator<Item = &str> {
+        let failed = self.trackers.iter().filter(|tracker| matches!(tracker.verdict, Some((false, _))));
+        failed.map(|tracker| tracker.expectation.description.as_str())
+    }
+
     fn judge(&mut self, due: impl Fn(&Tracker) -> bool, now: Time, observer: &Observer, recorder: &Recorder) {
         for number in 0..self.trackers.len() {
             let tracker = &self.trackers[number];

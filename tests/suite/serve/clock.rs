@@ -61,6 +61,23 @@ fn assert_replays(stopped: &Stopped, options: &[&str]) {
 }
 
 #[test]
+fn a_replay_warns_of_a_journal_that_is_cut_or_edited() {
+    let server = start(&["--paused"]);
+    create(&server, CONFIG_MAPS, &named("forgotten"));
+    server.ctl(&["reset"]);
+    create(&server, CONFIG_MAPS, &named("one"));
+    let stopped = server.stop();
+    let saved = fs::read_to_string(stopped.file("journal.jsonl")).unwrap();
+    let warnings = |journal: &str| {
+        fs::write(stopped.file("journal.jsonl"), journal).unwrap();
+        text(&sim(&stopped.file(""), &["run", "scenario.json", "--no-output"]).stderr).to_owned()
+    };
+    assert!(!warnings(&saved).contains("journal"));
+    assert!(warnings(&saved.replace("\"one\"", "\"two\"")).contains("the journal was edited"));
+    assert!(warnings(saved.trim_end()).contains("the journal has no end"));
+}
+
+#[test]
 fn a_run_with_faults_custom_resources_and_a_rewind_is_replayed_with_its_digest() {
     let server = start(&["--paused"]);
     assert_eq!(fs::metadata(&server.kubeconfig).unwrap().permissions().mode() & 0o777, 0o600);
@@ -194,11 +211,13 @@ fn the_folder_has_neither_values_of_secrets_nor_the_token() {
 fn a_command_gives_the_status_unless_an_expectation_fails() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = json!({ "version": 1, "name": "ci", "duration": "70s", "cluster": { "nodes": [{ "name": "n" , "count": 1 }] },
-        "expectations": [{ "atEnd": true, "nodeReady": { "node": "n-1" } }] });
+        "expectations": [{ "by": "70s", "nodeReady": { "node": "n-1" } }] });
     fs::write(folder.path().join("ci.json"), scenario.to_string()).unwrap();
     let lose = format!("cd / && '{SIM}' ctl lose node/n-1");
+    let hide = format!("{lose} && '{SIM}' ctl advance 70s && '{SIM}' ctl reset");
     for (command, status) in [
-        (&["sh", "-c", "cd / && test -r \"$KUBECONFIG\""][..], 0),
+        (&["sh", "-c", &hide][..], 1),
+        (&["sh", "-c", "cd / && test -r \"$KUBECONFIG\""], 0),
         (&["sh", "-c", &lose], 1),
         (&["sh", "-c", "exit 42"], 42),
         (&["sh", "-c", "kill -TERM $$"], 143),

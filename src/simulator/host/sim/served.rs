@@ -6,6 +6,7 @@ use clustersim_protocol::wire::Address;
 
 use super::Run;
 use crate::engine::plan::{Fault, OutsideInput};
+use crate::engine::steps;
 
 impl Run {
     /// Runs up to and including `until`, with the recorded inputs of a served run.
@@ -58,6 +59,15 @@ impl Run {
                 return;
             }
         }
+    }
+
+    /// The invariants, expectations and steps that have failed so far.
+    pub fn failures(&self) -> Vec<String> {
+        let recorder = &self.engine.recorder;
+        let invariants = recorder.violations.iter().map(|it| format!("an invariant broke: {it}"));
+        let expectations = self.engine.actors.expectations.failed().map(|it| format!("an expectation failed: {it}"));
+        let steps = steps::failed(&self.plan, recorder.facts()).into_iter().filter(|step| !step.may_fail);
+        invariants.chain(expectations).chain(steps.map(|it| format!("a step failed: {}", it.description))).collect()
     }
 
     /// The actor that has the answers for outside clients.
