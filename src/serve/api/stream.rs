@@ -177,8 +177,9 @@ impl Call<'_> {
     }
 }
 
-fn lines(mut log: logs::Log, slot: Option<Slot>) -> Chunks {
-    Chunks::new(async move { log.next().await.map(|chunk| (chunk, lines(log, slot))) })
+/// The slot stays taken until the stream is dropped.
+fn lines(mut log: logs::Log, _slot: Option<Slot>) -> Chunks {
+    Chunks::new(async move { log.next().await.map(|chunk| (chunk, lines(log, _slot))) })
 }
 
 /// A scope without objects, for a list of which only the revision matters.

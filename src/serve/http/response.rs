@@ -26,7 +26,9 @@ pub enum Content {
 
 /// The rest of a stream: a future of the next chunk and of what follows it. The connection polls
 /// it only while its buffer has room, and drops it when the client is gone.
-pub struct Chunks(Pin<Box<dyn Future<Output = Option<(String, Chunks)>>>>);
+pub struct Chunks(Pin<Box<dyn Future<Output = Next>>>);
+
+type Next = Option<(String, Chunks)>;
 
 impl Chunks {
     pub fn new(next: impl Future<Output = Option<(String, Chunks)>> + 'static) -> Chunks {

@@ -126,9 +126,8 @@ impl Session {
     /// Whether the clock should run as fast as it can now.
     fn is_fast(&mut self) -> bool {
         let (now, pace) = (self.now(), self.clock.pace);
-        if pace.is_paused || (pace.speed != Speed::Max && !pace.skips_waits) || self.is_slowed() {
-            return false;
-        } else if pace.skips_waits && self.clock.busy_for() > WallDuration::ZERO {
+        let waits_for_client = pace.skips_waits && self.clock.busy_for() > WallDuration::ZERO;
+        if pace.is_paused || (pace.speed != Speed::Max && !pace.skips_waits) || self.is_slowed() || waits_for_client {
             return false;
         } else if pace.speed == Speed::Max {
             return true;

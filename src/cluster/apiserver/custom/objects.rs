@@ -28,7 +28,8 @@ pub(crate) fn check(custom: &Custom, new: &mut Value, old: Option<&Value>, is_of
 fn embedded(at: &str, resource: &Value, found: &mut Vec<Problem>) {
     let too_deep =
         |name: &str| (name.matches('/').count() > 1).then(|| format!("unexpected GroupVersion string: {name}"));
-    let rules: [(&str, &dyn Fn(&str) -> Option<String>); 2] = [("apiVersion", &too_deep), ("kind", &kind_name)];
+    type Rule<'a> = &'a dyn Fn(&str) -> Option<String>;
+    let rules: [(&str, Rule<'_>); 2] = [("apiVersion", &too_deep), ("kind", &kind_name)];
     for (field, rule) in rules {
         let (at, value) = (format!("{at}.{field}"), &resource[field]);
         found.extend(match value.as_str() {

@@ -210,7 +210,8 @@ fn service(document: &mut Value, old: &Value) {
     }
     let has_address = |spec: &Value| spec["type"] != "ExternalName";
     let is_balanced = |spec: &Value| spec["type"] == "LoadBalancer";
-    let fields: [(&str, &dyn Fn(&Value) -> bool, bool); 8] = [
+    type Test<'a> = &'a dyn Fn(&Value) -> bool;
+    let fields: [(&str, Test<'_>, bool); 8] = [
         ("clusterIP", &has_address, true),
         ("clusterIPs", &has_address, true),
         ("ipFamilies", &has_address, true),

@@ -22,7 +22,8 @@ pub fn check_delete_options(options: &Value) -> Result<(), ApiError> {
 fn delete_options(options: &Value) -> Result<(DeleteOptions, Option<Propagation>), ApiError> {
     let wrong_type = |field: &str| bad_request(format!("DeleteOptions: the field {field} has a wrong type"));
     let is_right = |field: &str, test: fn(&Value) -> bool| options.at(field).is_null() || test(options.at(field));
-    let types: [(&str, fn(&Value) -> bool); 6] = [
+    type Test = fn(&Value) -> bool;
+    let types: [(&str, Test); 6] = [
         ("gracePeriodSeconds", Value::is_i64),
         ("orphanDependents", Value::is_boolean),
         ("propagationPolicy", Value::is_string),

@@ -55,10 +55,8 @@ pub(super) fn check(resource: &Resource, new: &Value, old: Option<&Value>, found
             rules.text("handler", &validation::dns_label);
             rules.fixed("handler");
         }
-        "Lease" => {
-            if new["spec"]["leaseDurationSeconds"] == 0 {
-                rules.invalid("spec.leaseDurationSeconds", 0.into(), "must be greater than 0");
-            }
+        "Lease" if new["spec"]["leaseDurationSeconds"] == 0 => {
+            rules.invalid("spec.leaseDurationSeconds", 0.into(), "must be greater than 0");
         }
         "Endpoints" => rules.text("subsets[].addresses[].ip", &address),
         "EndpointSlice" if new["addressType"] == "IPv4" => {
