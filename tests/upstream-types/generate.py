@@ -17,34 +17,46 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 from go_types import Program
+
+Schema = dict[str, Any]
 
 HEADER = "# The types of the Kubernetes 1.34 API. tests/upstream-types writes this file, and table.rs explains it."
 
 # Types that JSON does not show as a struct.
 LEAVES = {
-    "FieldsV1", "IntOrString", "JSON", "JSONSchemaPropsOrArray", "JSONSchemaPropsOrBool",
-    "JSONSchemaPropsOrStringArray", "MicroTime", "Quantity", "RawExtension", "Time",
+    "FieldsV1",
+    "IntOrString",
+    "JSON",
+    "JSONSchemaPropsOrArray",
+    "JSONSchemaPropsOrBool",
+    "JSONSchemaPropsOrStringArray",
+    "MicroTime",
+    "Quantity",
+    "RawExtension",
+    "Time",
 }
 # Kinds that clients only receive. The same holds for lists.
 ANSWERS = {"APIGroup", "APIVersions", "WatchEvent"}
 
 
-def free_port():
+def free_port() -> int:
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         return listener.getsockname()[1]
 
 
-def served_schemas(programs):
+def served_schemas(programs: Path) -> dict[str, Schema]:
     """The schemas of all OpenAPI documents of a new API server."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
 
-        def start(name, *arguments):
+        def start(name: str, *arguments: str) -> None:
             process = subprocess.Popen([programs / name, *arguments], cwd=folder, stdout=log, stderr=log)
             stack.callback(process.wait)
             stack.callback(process.kill)
@@ -56,13 +68,21 @@ def served_schemas(programs):
         subprocess.run(["openssl", "genrsa", "-out", folder / "key", "2048"], check=True, stderr=log)
         start("etcd", f"--listen-client-urls={etcd}", f"--advertise-client-urls={etcd}", f"--listen-peer-urls={peer}")
         start(
-            "kube-apiserver", f"--etcd-servers={etcd}", "--bind-address=127.0.0.1", f"--secure-port={port}",
-            "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--cert-dir=.",
-            "--token-auth-file=tokens", "--service-account-issuer=test", "--service-account-key-file=key",
-            "--service-account-signing-key-file=key", "--service-cluster-ip-range=10.96.0.0/16",
+            "kube-apiserver",
+            f"--etcd-servers={etcd}",
+            "--bind-address=127.0.0.1",
+            f"--secure-port={port}",
+            "--advertise-address=127.0.0.1",
+            "--endpoint-reconciler-type=none",
+            "--cert-dir=.",
+            "--token-auth-file=tokens",
+            "--service-account-issuer=test",
+            "--service-account-key-file=key",
+            "--service-account-signing-key-file=key",
+            "--service-cluster-ip-range=10.96.0.0/16",
         )
 
-        def get(path):
+        def get(path: str) -> bytes:
             request = urllib.request.Request(f"https://127.0.0.1:{port}/{path}")
             request.add_header("Authorization", f"Bearer {token}")
             trust = ssl.create_default_context(cafile=folder / "apiserver.crt")
@@ -83,27 +103,28 @@ def served_schemas(programs):
         return schemas
 
 
-def short(name):
+def short(name: str) -> str:
     """`io.k8s.api.apps.v1.Deployment` becomes `apps.v1.Deployment`."""
     return ".".join(name.split(".")[-3:])
 
 
-def reference(schema):
+def reference(schema: Schema) -> str:
     return schema.get("allOf", [schema])[0].get("$ref", "").rsplit("/", 1)[-1]
 
 
 class Table:
-    def __init__(self, schemas, program):
-        self.schemas, self.program, self.lines = schemas, program, {}
+    def __init__(self, schemas: dict[str, Schema], program: Program) -> None:
+        self.schemas, self.program = schemas, program
+        self.lines: dict[str, str] = {}
         for name, schema in schemas.items():
             kind = name.rsplit(".", 1)[-1]
             if "x-kubernetes-group-version-kind" in schema and kind not in ANSWERS and not kind.endswith("List"):
                 self.add(name)
 
-    def add(self, name):
+    def add(self, name: str) -> None:
         if short(name) in self.lines:
             return
-        self.lines[short(name)] = None
+        self.lines[short(name)] = ""
         schema, (*package, kind) = self.schemas[name], name.split(".")
         head = [short(name)]
         versions = schema.get("x-kubernetes-group-version-kind", [])
@@ -122,7 +143,7 @@ class Table:
         ]
         self.lines[short(name)] = "  ".join([";".join(head), *fields])
 
-    def go_fields(self, address, outer):
+    def go_fields(self, address: int, outer: list[str] | None) -> Iterator[tuple[str, list[str]]]:
         """The marks of each field that Go decides. `outer` has the numbers of embedded structs."""
         for field in self.program.fields(address):
             name, *options = field.tags["json"]
@@ -135,7 +156,7 @@ class Table:
             marks += ["pointer"] * field.is_pointer + ["kept"] * ("omitempty" not in options)
             yield name, marks
 
-    def shape(self, schema):
+    def shape(self, schema: Schema) -> str:
         if name := reference(schema):
             if name.rsplit(".", 1)[-1] in LEAVES:
                 return name.rsplit(".", 1)[-1]
@@ -148,7 +169,7 @@ class Table:
         return schema.get("format") or {"boolean": "bool", "string": "string"}[schema["type"]]
 
     @staticmethod
-    def marks(parent, key):
+    def marks(parent: Schema, key: str) -> Iterator[str]:
         schema = parent["properties"][key]
         if key in parent.get("required", []):
             yield "required"
@@ -168,7 +189,7 @@ class Table:
         if values := schema.get("items", schema.get("additionalProperties", schema)).get("enum"):
             yield "enum=" + ",".join(values)
 
-    def __str__(self):
+    def __str__(self) -> str:
         return "\n".join([HEADER, *(line for _, line in sorted(self.lines.items()))])
 
 

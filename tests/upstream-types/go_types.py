@@ -6,6 +6,8 @@ The layouts are those of the package internal/abi in Go 1.24.
 import re
 import struct
 from collections import namedtuple
+from collections.abc import Iterator
+from pathlib import Path
 
 POINTER, STRUCT = 22, 25
 HAS_PACKAGE = 1
@@ -15,7 +17,7 @@ Field = namedtuple("Field", "tags type is_pointer")
 
 
 class Program:
-    def __init__(self, path):
+    def __init__(self, path: Path) -> None:
         with open(path, "rb") as file:
             data = file.read()
         (table,), (size, count, names) = struct.unpack_from("<Q", data, 40), struct.unpack_from("<HHH", data, 58)
@@ -36,40 +38,40 @@ class Program:
         # Names are relative to the start of the descriptors. The linker may have put other
         # constants before them, so the start is taken from the runtime's module data, which begins
         # with the address of the table of functions.
-        functions = re.search(rb"\xf1\xff\xff\xff\0\0[\x01\x04]\x08", self.memory).start()
+        functions = next(re.finditer(rb"\xf1\xff\xff\xff\0\0[\x01\x04]\x08", self.memory)).start()
         module = self.memory.index(struct.pack("<Q", functions), sections[".noptrdata"][0])
         self.start, end = self.words(module + 37 * 8, 2)
 
-        self.structs = {}
+        self.structs: dict[tuple[str, str], int] = {}
         for address in range(self.start, end - 88, 8):
             if self.kind(address) == STRUCT and self.memory[address + 21] == self.memory[address + 22] in (1, 4, 8):
                 self.add_struct(address, end)
 
-    def kind(self, address):
+    def kind(self, address: int) -> int:
         return self.memory[address + 23] & 31
 
-    def add_struct(self, address, end):
+    def add_struct(self, address: int, end: int) -> None:
         name, package = (struct.unpack_from("<I", self.memory, address + at)[0] for at in (40, 80))
         if self.memory[address + 20] & HAS_PACKAGE and self.start + max(name, package) < end:
             name, package = (self.text(self.start + offset)[0] for offset in (name, package))
             self.structs[package, name.rsplit(".", 1)[-1]] = address
 
-    def words(self, address, count):
+    def words(self, address: int, count: int) -> tuple[int, ...]:
         return struct.unpack_from(f"<{count}Q", self.memory, address)
 
-    def text(self, address):
+    def text(self, address: int) -> tuple[str, int]:
         """The text after the byte at `address`, and the address of its last byte."""
         length, address = self.memory[address + 1], address + 2
         if length >= 128:
             length, address = length - 128 + 128 * self.memory[address], address + 1
         return self.memory[address : address + length].decode(errors="replace"), address + length - 1
 
-    def fields(self, address):
+    def fields(self, address: int) -> Iterator[Field]:
         """The fields of the struct whose descriptor is at `address`."""
         first, count = self.words(address + 56, 2)
         for number in range(count):
             name, of_type = self.words(first + 24 * number, 2)
             has_tags = self.memory[name] & 2
-            tags = self.text(self.text(name)[1])[0] if has_tags else ""
-            tags = {key: value.split(",") for key, value in re.findall(r'(\w+):"([^"]*)"', tags)}
+            text = self.text(self.text(name)[1])[0] if has_tags else ""
+            tags = {key: value.split(",") for key, value in re.findall(r'(\w+):"([^"]*)"', text)}
             yield Field(tags, of_type, self.kind(of_type) == POINTER)
