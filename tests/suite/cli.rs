@@ -393,6 +393,7 @@ fn the_help_lists_verbs_under_headings() {
         verbs_by_heading().iter().map(|(heading, verbs)| format!("{heading}: {}", verbs.join(" "))).collect();
     let expected = [
         "Simulate: run whatif plan build",
+        "Use real clients: serve ctl",
         "Write scenarios: list new import check schema",
         "Inspect a run: explain get describe report",
         "Work with many runs: sweep merge minimize regress compare",

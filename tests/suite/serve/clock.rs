@@ -96,8 +96,8 @@ fn a_run_with_faults_custom_resources_and_a_rewind_is_replayed_with_its_digest()
     server.ctl(&["inject", "{ containerCrash: { workload: web, count: 1 } }"]);
     server.ctl(&["advance", "10s"]);
     let kept = server.get("/sim/v1/status");
-    server.ctl(&["lose", "zone/b"]);
     let forgotten = create(&server, CONFIG_MAPS, &named("forgotten"));
+    server.ctl(&["lose", "zone/b"]);
     server.ctl(&["advance", "5s"]);
     server.ctl(&["rewind", "--to", kept["elapsed"].as_str().unwrap()]);
     assert_eq!(server.get("/sim/v1/status")["digest"], kept["digest"]);
