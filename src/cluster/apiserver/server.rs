@@ -62,8 +62,8 @@ pub struct ApiServer {
     pub(super) catalog: Catalog,
     pub(super) definitions: Definitions,
     ready: bool,
-    /// The kinds that are listed when etcd has answered the first list. A served cluster has so many
-    /// kinds that repeating all lists until etcd has a leader would be most of the work of its start.
+    /// The kinds that are listed when etcd has answered the first list. Otherwise a served cluster
+    /// would repeat some 60 lists until etcd has a leader, which is most of the work of its start.
     later_fills: Vec<Kind>,
     pub(super) clients: Set<Conn>,
     /// The clients that accept no messages.
