@@ -32,8 +32,8 @@ impl Drop for Farewell {
     }
 }
 
-fn endless(farewell: Farewell) -> Chunks {
-    Chunks::new(async { Some(("x".repeat(1 << 16), endless(farewell))) })
+fn endless(_farewell: Farewell) -> Chunks {
+    Chunks::new(async { Some(("x".repeat(1 << 16), endless(_farewell))) })
 }
 
 impl Front {

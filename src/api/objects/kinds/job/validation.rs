@@ -106,7 +106,7 @@ impl JobSpec {
             (false, false) => Some("specifying one of OnExitCodes and OnPodConditions is required"),
             _ => None,
         };
-        found.extend(why.map(|why| Violation::new(Flaw::Invalid, at, why.to_owned())));
+        found.extend(why.map(|why| Violation::new(Flaw::Invalid, at, why)));
         let Some(codes) = &rule.on_exit_codes else { return };
         let spec = &self.template.spec;
         let mut containers = spec.containers.iter().chain(&spec.init_containers);
