@@ -52,7 +52,7 @@ pub struct Ended {
     pub record: Record,
     /// The exit status of the command, as a shell reports it.
     pub status: Option<u8>,
-    /// What had failed before rewinds. The record may not have it.
+    /// The failures before rewinds. The record may not have them.
     pub earlier_failures: Vec<String>,
     /// The text of `scenario.json`.
     pub scenario: String,

@@ -50,7 +50,7 @@ pub(crate) struct Session {
     pub ready_at: Time,
     pub is_stopped: bool,
     pub has_command: bool,
-    /// What had failed in the runs that rewinds have replaced.
+    /// The failures of the runs that rewinds have replaced.
     pub earlier_failures: SortedSet<String>,
     plan: Plan,
     options: Options,

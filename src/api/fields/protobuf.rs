@@ -11,7 +11,7 @@ use crate::table::{Shape, Type};
 
 const MAGIC: &[u8] = b"k8s\0";
 
-/// Of lists, maps and structs. Only the schema of a custom resource can nest without end.
+/// The deepest nesting of lists, maps and structs. Only a CRD's schema can nest without end.
 const MAX_DEPTH: usize = 64;
 
 /// A struct of four bytes in a body can take hundreds of bytes as a JSON value.

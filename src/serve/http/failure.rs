@@ -134,7 +134,7 @@ pub fn texts(fields: &[(&str, &str)]) -> Value {
     object.into()
 }
 
-/// Those of the fields that an object has, as JSON without the braces.
+/// Writes the named fields of an object as JSON, without the braces. Skips absent fields.
 fn in_order(object: &Value, names: &[&str]) -> String {
     let fields = names.iter().filter_map(|name| Some(format!("\"{name}\":{}", object.get(name)?)));
     fields.collect::<Vec<_>>().join(",")

@@ -35,7 +35,7 @@ const TLS_HANDSHAKE: u8 = 22;
 const LINGER: Duration = Duration::from_secs(2);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// What a client may use. All times are wall time.
+/// The limits for clients. All times are wall time.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     pub connections: usize,

@@ -34,7 +34,7 @@ const MAX_ANNOTATION_BYTES: usize = 256 << 10;
 const UNOWNED: [&str; 8] =
     ["name", "namespace", "creationTimestamp", "selfLink", "uid", "generation", "managedFields", "resourceVersion"];
 
-/// Who writes, and to which resource.
+/// The manager of a write, and the resource that it writes to.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     pub schema: &'a Schema,

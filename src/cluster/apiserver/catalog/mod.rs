@@ -43,7 +43,7 @@ pub struct Resource {
     pub custom: Option<Arc<Custom>>,
 }
 
-/// What answers the requests for a resource.
+/// The part of the server that answers the requests for a resource.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Backing {
     /// The objects of [`Resource::kind`] in etcd.

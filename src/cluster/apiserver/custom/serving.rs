@@ -6,7 +6,7 @@ use clustersim_protocol::wire::Outbox;
 
 use crate::ApiServer;
 
-/// What an API server keeps about the definitions.
+/// The state that an API server keeps about the definitions.
 pub(crate) struct Definitions {
     /// The versions that the catalog and the watch caches reflect, with their kinds.
     pub(super) known: SortedMap<Key, (Stored, Option<Kind>)>,

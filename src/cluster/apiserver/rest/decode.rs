@@ -17,7 +17,7 @@ use super::paths::{part, put, take};
 /// A server sends warnings until they have this length in all (`endpoints/filters/warning.go`).
 const WARNINGS_MAX: usize = 4096;
 
-/// What says which fields a document can have.
+/// The source that lists the fields of a document.
 #[derive(Clone, Copy)]
 enum Fields<'a> {
     BuiltIn(Option<&'a Schema>),
