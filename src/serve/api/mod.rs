@@ -185,7 +185,7 @@ impl Api {
             if (defined.epoch, defined.checked) == (epoch, observer.revision()) {
                 return;
             }
-            let kind = Catalog::definition_kind();
+            let kind = Kind::DEFINITION;
             let first = clustersim_objects::Key::new(kind, "", "");
             let following = observer.objects().range(first..).map(|(_, stored)| stored);
             let definitions: Vec<&Stored> = following.take_while(|stored| stored.key.kind() == kind).collect();

@@ -44,11 +44,7 @@ impl Failure {
 
     /// The refusal of a document that is not stored, such as the options of a request.
     pub fn invalid(group: &str, kind: &str, causes: Vec<StatusCause>) -> Failure {
-        let parts: Vec<String> = causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)).collect();
-        let all = if parts.len() == 1 { parts.concat() } else { format!("[{}]", parts.join(", ")) };
-        let dot = if group.is_empty() { "" } else { "." };
-        let details = Details { group: group.to_owned(), kind: kind.to_owned(), causes, ..Details::default() };
-        Failure::new(422, "Invalid", format!("{kind}{dot}{group} \"\" is invalid: {all}")).with(details)
+        clustersim_apiserver::rest::invalid(group, kind, "", causes).into()
     }
 
     pub fn with(self, details: Details) -> Failure {

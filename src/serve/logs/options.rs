@@ -3,8 +3,7 @@
 use clustersim_base::Time;
 use clustersim_objects::print::Instant;
 use clustersim_protocol::wire::ApiError;
-use clustersim_protocol::wire::api::Reason;
-use clustersim_protocol::wire::submission::{Details, StatusCause};
+use clustersim_protocol::wire::submission::StatusCause;
 
 use super::bad_request;
 use super::lines::Line;
@@ -49,7 +48,7 @@ impl Options {
             refuse("stream", "Forbidden", "Forbidden: may not be specified".to_owned());
         }
         if !causes.is_empty() {
-            return Err(invalid(pod, causes));
+            return Err(clustersim_apiserver::rest::invalid("", "PodLogOptions", pod, causes));
         }
         let count = |number: Option<i64>| number.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
         Ok(Options {
@@ -77,12 +76,4 @@ impl Options {
         self.bytes_left = self.bytes_left.saturating_sub(length);
         text
     }
-}
-
-fn invalid(pod: &str, causes: Vec<StatusCause>) -> ApiError {
-    let texts: Vec<String> = causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)).collect();
-    let all = if let [only] = &texts[..] { only.clone() } else { format!("[{}]", texts.join(", ")) };
-    let details = Details { name: pod.to_owned(), kind: "PodLogOptions".to_owned(), causes, ..Details::default() };
-    let error = ApiError::new(Reason::Invalid, format!("PodLogOptions {pod:?} is invalid: {all}"));
-    ApiError { details: Some(Box::new(details)), ..error }
 }

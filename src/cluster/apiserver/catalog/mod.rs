@@ -95,11 +95,6 @@ impl Catalog {
         Catalog { resources: built_in.iter().cloned().chain(custom).collect() }
     }
 
-    /// The kind CustomResourceDefinition.
-    pub fn definition_kind() -> Kind {
-        Kind::DEFINITION
-    }
-
     /// All resources in the order of discovery. The preferred version of a group comes first.
     pub fn resources(&self) -> &[Resource] {
         &self.resources

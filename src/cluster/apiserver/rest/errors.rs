@@ -34,7 +34,7 @@ pub(crate) fn causes(violations: &[Violation]) -> Vec<StatusCause> {
 }
 
 /// The error 422. Its message has each violation once.
-pub(crate) fn invalid(group: &str, kind: &str, name: &str, causes: Vec<StatusCause>) -> ApiError {
+pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<StatusCause>) -> ApiError {
     let mut texts: Vec<String> = Vec::new();
     for text in causes.iter().take(TEXTS_MAX).map(|cause| format!("{}: {}", cause.field, cause.message)) {
         if !texts.contains(&text) {

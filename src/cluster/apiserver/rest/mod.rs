@@ -36,7 +36,9 @@ use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
 use clustersim_protocol::wire::submission::{Change, Effect, FieldValidation, Submission, Submitted};
 use clustersim_protocol::wire::{ApiError, Outbox};
 pub use custom::check_scale;
+pub use errors::invalid;
 pub use options::check_delete_options;
+pub use versions::EVENT_FIELDS;
 pub use view::{scale_view, view};
 
 use super::server::Asker;

@@ -10,7 +10,7 @@ use super::paths::{part, put, take};
 use crate::Resource;
 
 /// The fields of an Event in `v1` and in `events.k8s.io/v1`.
-const EVENT_FIELDS: [(&str, &str); 7] = [
+pub const EVENT_FIELDS: [(&str, &str); 7] = [
     ("involvedObject", "regarding"),
     ("message", "note"),
     ("source", "deprecatedSource"),
