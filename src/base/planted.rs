@@ -105,6 +105,16 @@ pub enum Bug {
     RenewalNotCompacted,
     /// Node statuses are counted around a fault, too.
     StatusCountedInFault,
+    /// The Cluster Autoscaler grows a group beyond its maximum size.
+    GroupMaximumIgnored,
+    /// Karpenter orders nodes beyond the limits of their NodePool.
+    PoolLimitIgnored,
+    /// Karpenter disrupts more nodes than the budgets of their NodePool allow.
+    NodeBudgetIgnored,
+    /// A node autoscaler never returns a machine that does not join.
+    LostMachineKept,
+    /// A node autoscaler deletes pods instead of evicting them.
+    DrainSkipsEviction,
 }
 
 /// The bug that is planted in a run, if any.

@@ -95,9 +95,9 @@ impl When {
         loaded.needs_cluster("look at").map_err(|error| vec![error])?;
         let plan = loaded.plan;
         let now = plan.start + self.span(plan.duration)?;
-        let nodes: Vec<Name> = plan.nodes.iter().map(|node| node.shape.name.clone()).collect();
         let mut run = sim::Run::new(plan, Options::default());
         run.run_until(now);
+        let nodes: Vec<Name> = run.nodes().map(|node| node.shape.name.clone()).collect();
         let mut objects = objects(&run);
         objects.extend(clustersim_report::events::served(run.engine.recorder.event_objects.all(), &nodes, now));
         Ok(World::new(objects, now.into()))

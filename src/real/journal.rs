@@ -92,7 +92,7 @@ pub fn bytes_of(cause: Cause, effect: &Effect) -> Vec<u8> {
         Effect::Disk(op) => bytes.extend(format!("{op:?}").bytes()),
         Effect::Compute(id, work) => bytes.extend(format!("{id:?} {work:?}").bytes()),
         Effect::Exit => bytes.extend(b"exit"),
-        Effect::Power { .. } => unreachable!("real runs replace no nodes"),
+        Effect::Machine(_) => unreachable!("real runs replace no nodes"),
         Effect::History(_) | Effect::Provision(_) => unreachable!("real runs have no clients of etcd"),
         Effect::Record(..) => unreachable!("the engine does not pass these to the host"),
     }

@@ -274,7 +274,7 @@ impl<W: Write> Backend for LiveBackend<W> {
             Effect::Endpoints(change) => self.send(&FromChild::Endpoints(cause, *change)),
             Effect::Compute(..) => {}
             Effect::Exit => self.over = true,
-            Effect::Power { .. } => unreachable!("real runs replace no nodes"),
+            Effect::Machine(_) => unreachable!("real runs replace no nodes"),
             Effect::History(_) | Effect::Provision(_) => unreachable!("real runs have no clients of etcd"),
             Effect::Record(..) => unreachable!("the engine does not pass these to the host"),
         }

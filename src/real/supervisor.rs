@@ -121,6 +121,9 @@ pub fn unsupported(plan: &Plan) -> Vec<String> {
     if plan.nodes.iter().any(|node| node.joins_later) {
         why.push("\"addNodes\" and \"replaceNodes\" can only be simulated".to_owned());
     }
+    if plan.cloud.is_some() {
+        why.push("a cloud and node autoscalers can only be simulated".to_owned());
+    }
     if plan.nodes.len() > NODES_MAX {
         why.push(format!("{} nodes are too many: a real run has addresses for {NODES_MAX}", plan.nodes.len()));
     }

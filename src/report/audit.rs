@@ -271,6 +271,11 @@ fn user(client: Address, nodes: &[Name]) -> (String, Option<&'static str>, &'sta
         Address::Scheduler(_) => component("kube-scheduler"),
         Address::Proxy => component("kube-proxy"),
         Address::Api(_) => component("apiserver"),
+        Address::Autoscaler => (
+            "system:serviceaccount:kube-system:node-autoscaler".to_owned(),
+            Some("system:serviceaccounts"),
+            "node-autoscaler",
+        ),
         Address::Operator | Address::Outside => ("kubernetes-admin".to_owned(), Some("system:masters"), "kubectl"),
         Address::Etcd(_)
         | Address::Traffic(_)

@@ -11,12 +11,15 @@ use serde::{Deserialize, Deserializer};
 
 pub use super::file_behaviours::*;
 pub use super::file_build::*;
+pub use super::file_cloud::*;
 pub use super::file_docker::*;
 pub use super::file_drain::*;
 pub use super::file_etcd::*;
 pub use super::file_faults::*;
 pub use super::file_images::*;
 pub use super::file_maintenance::*;
+pub use super::file_node_groups::*;
+pub use super::file_node_pools::*;
 pub use super::file_play::*;
 use super::file_scheduler::SchedulerSettings;
 pub use super::file_served::*;
@@ -59,6 +62,13 @@ pub struct Scenario {
     /// and `workload` is applied on top.
     #[serde(default)]
     pub imported: Option<Imported>,
+    /// Instance types, prices and delays. With it, a run reports its cost. Default: that of EKS if
+    /// the scenario has an autoscaler or names an instance type, and else none.
+    #[serde(default)]
+    pub cloud: Option<Cloud>,
+    /// The programs that add and remove nodes. Default: Karpenter if a manifest is a NodePool.
+    #[serde(default)]
+    pub autoscaling: Option<Autoscaling>,
     /// A Docker host without Kubernetes, instead of a cluster.
     #[serde(default)]
     pub docker: Option<DockerHost>,
@@ -256,6 +266,13 @@ pub struct NodeGroup {
     /// The region of the nodes. Default "region-1".
     #[serde(default)]
     pub region: Option<String>,
+    /// An instance type of the `cloud`, such as "m5.large". It gives the nodes their size, price
+    /// and labels.
+    #[serde(default)]
+    pub instance_type: Option<String>,
+    /// Whether the nodes are spot machines. Default false.
+    #[serde(default)]
+    pub spot: bool,
     /// The resources of each node. Default 4 CPUs, 16Gi of memory and 110 pods.
     #[serde(default)]
     pub capacity: Capacity,

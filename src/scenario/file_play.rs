@@ -346,6 +346,24 @@ pub struct Expectation {
     /// The longest time in which no write of an etcd client was acknowledged.
     #[serde(default)]
     pub longest_write_gap: Option<LongestWriteGap>,
+    /// With a cloud: the nodes that have joined and have not been returned.
+    #[serde(default)]
+    pub nodes: Option<super::file_cloud::NodeCount>,
+    /// With a cloud: the dollars that the nodes have cost since the start.
+    #[serde(default)]
+    pub cost: Option<super::file_cloud::Limits>,
+    /// With a cloud: the dollars per hour that the present machines cost.
+    #[serde(default)]
+    pub hourly_cost: Option<super::file_cloud::Limits>,
+    /// With a cloud: the hours of all machines since the start.
+    #[serde(default)]
+    pub node_hours: Option<super::file_cloud::Limits>,
+    /// With a cloud: the pods that node autoscalers have evicted since the start.
+    #[serde(default)]
+    pub pods_moved: Option<super::file_cloud::Limits>,
+    /// With a cloud: the seconds that pods have been unschedulable, summed over the pods.
+    #[serde(default)]
+    pub pending_pod_seconds: Option<super::file_cloud::Limits>,
     /// On a `docker` host: the state of a container.
     #[serde(default)]
     pub container: Option<super::file_docker::DockerClaim>,

@@ -18,6 +18,7 @@ pub mod file;
 pub mod file_behaviours;
 #[doc(hidden)]
 pub mod file_build;
+mod file_cloud;
 mod file_docker;
 #[doc(hidden)]
 pub mod file_drain;
@@ -28,6 +29,8 @@ pub mod file_faults;
 mod file_images;
 #[doc(hidden)]
 pub mod file_maintenance;
+mod file_node_groups;
+mod file_node_pools;
 #[doc(hidden)]
 pub mod file_play;
 #[doc(hidden)]

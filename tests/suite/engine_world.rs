@@ -292,6 +292,7 @@ impl Setting {
             description: "a fault".into(),
             fault: fault.clone(),
             lookup: None,
+            area: Default::default(),
             drawn: None,
         };
         let faults: Vec<FaultPlan> = self.faults.iter().map(fault).collect();
@@ -339,6 +340,7 @@ impl Setting {
             scheduler_alone: None,
             docker: None,
             served: None,
+            cloud: None,
         };
         let mut places = vec![(CLIENT, CLIENT_MACHINE), (SERVER, SERVER_MACHINE)];
         if self.second_client {

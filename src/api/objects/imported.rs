@@ -20,9 +20,10 @@ pub const INVENTED_ADDRESS: &str = "clustersim.io/invented-address";
 pub const SAME_SPEC: &str = "sameAs";
 
 /// Labels that name the pool of a node, which becomes its group.
-pub const POOL_LABELS: [&str; 5] = [
+pub const POOL_LABELS: [&str; 6] = [
     "cloud.google.com/gke-nodepool",
     "eks.amazonaws.com/nodegroup",
+    "alpha.eksctl.io/nodegroup-name",
     "kubernetes.azure.com/agentpool",
     "karpenter.sh/nodepool",
     "node.cluster.x-k8s.io/pool",

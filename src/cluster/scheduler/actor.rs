@@ -149,7 +149,7 @@ impl Scheduler {
 
 /// The kinds that the scheduler watches in a cluster that serves `kinds`. It does not need
 /// PriorityClasses, because admission has already set `spec.priority`.
-fn watched(kinds: &ServedKinds) -> impl Iterator<Item = Kind> {
+pub fn watched(kinds: &ServedKinds) -> impl Iterator<Item = Kind> {
     let controllers = kinds.iter().copied().filter(|kind| is_spread_by_default(*kind));
     let of_volumes = volume::KINDS.into_iter().filter(|kind| kinds.contains(kind));
     [Kind::Namespace, Kind::Node, Kind::Service]

@@ -108,6 +108,11 @@ impl<'a> Filters<'a> {
         }
     }
 
+    /// Whether a node is feasible if no pod is nominated to it.
+    pub fn accept(&self, node: &NodeInfo) -> bool {
+        self.active.iter().all(|active| active.filter.fits(node))
+    }
+
     /// The first rejection of a node, or `None` if the node is feasible.
     fn verdict(&mut self, slot: Slot) -> Option<Rejection> {
         if self.narrowed.as_ref().is_some_and(|nodes| !nodes.contains(&slot)) {

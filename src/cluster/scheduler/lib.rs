@@ -45,13 +45,13 @@ mod volumes;
 
 use std::sync::Arc;
 
-pub use actor::Scheduler;
+pub use actor::{Scheduler, watched};
 use clustersim_base::{Duration, Name};
 use clustersim_objects::ServedKinds;
 use clustersim_protocol::client::LeaderTimings;
 pub use decide::{Decision, Failure, Nominated, Sampling, decide};
 pub use explain::{Explanation, explain};
-pub use filters::Rejection;
+pub use filters::{Filters, Rejection};
 pub use nodes::{NodeInfo, NodeTable, Slot};
 pub use place::place_all;
 pub use placement::{Part, PlacementPolicy, demand_of_spec};

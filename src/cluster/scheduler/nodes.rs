@@ -218,7 +218,7 @@ impl NodeTable {
     }
 
     /// All entries, by slot.
-    pub(super) fn infos(&self) -> &[NodeInfo] {
+    pub fn infos(&self) -> &[NodeInfo] {
         &self.infos
     }
 

@@ -309,8 +309,15 @@ impl Snapshot {
         true
     }
 
+    /// Removes a pod from its node, and returns both.
+    pub fn take_pod(&mut self, key: &Key) -> Option<(PodInfo, Name)> {
+        let (placed, at) = self.find(key, stable_hash(key))?;
+        let node = self.nodes.info(placed.slot).name.clone();
+        Some((self.remove_placed(placed, at), node))
+    }
+
     /// Removes a pod that [`Snapshot::find`] returned.
-    fn remove_placed(&mut self, placed: Placed, at: usize) {
+    fn remove_placed(&mut self, placed: Placed, at: usize) -> PodInfo {
         if let Ok(entry) = self.pods.find_entry(placed.hash, |other| *other == placed) {
             entry.remove();
         }
@@ -323,6 +330,7 @@ impl Snapshot {
         }
         self.classes.remove(placed.class, placed.slot);
         self.volumes.count(&info, false);
+        info
     }
 
     /// The selector for spreading a pod without its own constraints. It combines the selectors of

@@ -5,6 +5,7 @@ use clustersim_base::{Duration, Name};
 use clustersim_objects::{Change, Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What, out_of_memory_text};
+use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 /// An aspect of an object that has one state at a time. A later fact about the same aspect replaces
@@ -210,9 +211,27 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
             same(Aspect::Counts, with_reason(&words, limit_of_size(limited_by)))
         }
 
+        What::Scaling(scaling) => once(of_scaling(scaling)),
+
         What::EtcdOperations { sent, ok, .. } => once(format!("began {sent} operations, of which {ok} were answered")),
         What::Traffic { sent, ok, .. } => once(format!("sent {sent} requests, of which {ok} succeeded")),
         What::ResponseTimes { retries, .. } => once(format!("repeated {retries} requests")),
+    }
+}
+
+fn of_scaling(scaling: &Scaling) -> String {
+    match scaling {
+        Scaling::Ordered { .. } => format!("was {scaling}"),
+        Scaling::Refused { .. } => scaling.to_string(),
+        Scaling::NeverJoins => "got a machine whose kubelet never starts".to_owned(),
+        Scaling::Interrupted { .. } => format!("got a {scaling}"),
+        Scaling::Removing { why, .. } => format!("was chosen for removal ({})", why.name()),
+        Scaling::Returned { why } => format!("went back to the cloud ({})", why.name()),
+        Scaling::Stays(why) => format!("stayed: {why}"),
+        Scaling::Evicted { node, why } => format!("was evicted from {node} ({})", why.name()),
+        Scaling::NoNode(_) => format!("stayed Pending: {scaling}"),
+        Scaling::Awaits { node } => format!("waited for the new node {node}"),
+        Scaling::BacksOff { owner, lasts } => format!("backed off from {owner} for {}", lasts.to_go()),
     }
 }
 

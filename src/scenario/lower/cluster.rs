@@ -48,7 +48,7 @@ impl Lowering<'_> {
         let bandwidth = cluster.bandwidth.map_or(presets::NIC_10G, |bandwidth| bandwidth.0);
         self.control_plane(cluster, &disk, bandwidth);
         let is_etcd_only = self.topology.is_etcd_only();
-        self.node_groups(&cluster.nodes, is_etcd_only, &disk, bandwidth);
+        self.worker_groups(&cluster.nodes, is_etcd_only, &disk, bandwidth);
         let (network, images, runtime) =
             (self.network(&cluster.network), self.images(&cluster.images), self.runtime(&cluster.runtime));
         Parts { disk, bandwidth, network, images, runtime }
@@ -149,8 +149,8 @@ impl Lowering<'_> {
         self.topology.schedulers = first(written.schedulers);
     }
 
-    fn node_groups(&mut self, groups: &[NodeGroup], is_etcd_only: bool, disk: &MachineDisk, bandwidth: u64) {
-        if groups.is_empty() && !is_etcd_only && !self.has_other_nodes {
+    fn worker_groups(&mut self, groups: &[NodeGroup], is_etcd_only: bool, disk: &MachineDisk, bandwidth: u64) {
+        if groups.is_empty() && !is_etcd_only && !self.has_other_nodes && self.types.is_none() {
             self.error("cluster.nodes", "the cluster has no nodes".to_owned(), |error| {
                 error.expecting("at least one group of nodes")
             });
@@ -178,13 +178,13 @@ impl Lowering<'_> {
                     error.expecting("a different name for each group")
                 });
             } else {
-                self.node_group(group, &path, disk, bandwidth);
+                self.worker_group(group, &path, disk, bandwidth);
             }
         }
     }
 
-    fn node_group(&mut self, group: &NodeGroup, path: &str, disk: &MachineDisk, bandwidth: u64) {
-        if group.count == 0 {
+    fn worker_group(&mut self, group: &NodeGroup, path: &str, disk: &MachineDisk, bandwidth: u64) {
+        if group.count == 0 && self.types.is_none() {
             self.error(&at(path, "count"), "the group has no nodes".to_owned(), |error| error.expecting("1 or more"));
         }
         for (index, zone) in group.zones.iter().enumerate() {
@@ -204,7 +204,11 @@ impl Lowering<'_> {
         }
         let region = group.region.as_deref().unwrap_or(DEFAULT_REGION);
         self.topology_name(region, &at(path, "region"));
-        let (capacity, allocatable) = self.capacity(group, path);
+        let (of_offering, size) = self.group_offering(group, path);
+        let (capacity, allocatable) = size.unwrap_or_else(|| self.capacity(group, path));
+        let mut all_labels: SortedMap<String, String> =
+            of_offering.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
+        all_labels.extend(group.labels.clone());
         let taints = self.taints(&group.taints, &at(path, "taints"));
         let static_pods = self.static_pods(&group.static_pods, &at(path, "staticPods"));
         for (key, value) in &group.labels {
@@ -227,7 +231,7 @@ impl Lowering<'_> {
                 &name,
                 &place,
                 (&capacity, &allocatable),
-                &group.labels,
+                &all_labels,
                 taints.clone(),
                 &group_name,
                 disk,
@@ -302,7 +306,7 @@ impl Lowering<'_> {
     }
 
     /// The API server refuses a Node with an invalid label or taint: the node would never register.
-    fn label_key(&mut self, key: &str, path: &str) {
+    pub fn label_key(&mut self, key: &str, path: &str) {
         if validation::qualified_name(key).is_some() {
             let message = format!("\"{}\" is not a valid key", short(key));
             self.error(path, message, |error| {
@@ -313,7 +317,7 @@ impl Lowering<'_> {
         }
     }
 
-    fn label_value(&mut self, value: &str, path: &str) {
+    pub fn label_value(&mut self, value: &str, path: &str) {
         if validation::label_value(value).is_some() {
             let message = format!("\"{}\" is not a valid label value", short(value));
             self.error(path, message, |error| error.expecting(LABEL));
@@ -321,7 +325,7 @@ impl Lowering<'_> {
     }
 
     /// A zone or region, which is the value of a label and the beginning of others.
-    fn topology_name(&mut self, name: &str, path: &str) {
+    pub fn topology_name(&mut self, name: &str, path: &str) {
         if name.is_empty() || name.len() > 50 {
             let message = format!("\"{}\" has {} characters", short(name), name.len());
             self.error(path, message, |error| error.expecting("1 to 50 characters"));
@@ -377,7 +381,7 @@ impl Lowering<'_> {
         (capacity, allocatable)
     }
 
-    fn taints(&mut self, written: &[file::Taint], path: &str) -> Vec<Taint> {
+    pub fn taints(&mut self, written: &[file::Taint], path: &str) -> Vec<Taint> {
         let mut taints: Vec<Taint> = Vec::new();
         for (index, taint) in written.iter().enumerate() {
             let taint = self.taint(taint, &format!("{path}[{index}]"));

@@ -153,6 +153,8 @@ impl Lowering<'_> {
             ("metrics", !scenario.metrics.is_empty()),
             ("webhooks", !scenario.webhooks.is_empty()),
             ("etcdClients", !scenario.etcd_clients.is_empty()),
+            ("cloud", scenario.cloud.is_some()),
+            ("autoscaling", scenario.autoscaling.is_some()),
         ];
         for (path, _) in given.into_iter().filter(|(_, given)| *given) {
             let message = "this field cannot be combined with a Docker host".to_owned();

@@ -132,7 +132,9 @@ impl Lowering<'_> {
             ("container", written.container.is_some()),
             ("image", written.image.is_some()),
             ("gpuAllocation", written.gpu_allocation.is_some()),
+            ("nodes", written.nodes.is_some()),
         ];
+        let given = [&given[..], &written.fleet_figures().map(|(name, limits, ..)| (name, limits.is_some()))].concat();
         self.exactly_one(&given, "the subject", path)
     }
 
@@ -144,6 +146,9 @@ impl Lowering<'_> {
     ) -> Option<(Predicate, String)> {
         if !self.one_observation(written, path) {
             return None;
+        }
+        if written.nodes.is_some() || written.fleet_figures().iter().any(|(_, limits, ..)| limits.is_some()) {
+            return self.fleet_predicate(written, path);
         }
         if let Some(pods) = &written.pods {
             let path = at(path, "pods");

@@ -5,6 +5,7 @@ mod admission;
 mod autoscalers;
 mod behaviours;
 mod builds;
+mod cloud;
 mod cluster;
 mod compose;
 mod dangling;
@@ -22,6 +23,8 @@ mod implied;
 mod imported;
 mod kubelet;
 mod maintenance;
+mod node_groups;
+mod node_pools;
 mod policy;
 mod profile;
 mod pull_secrets;
@@ -32,6 +35,7 @@ mod scheduler;
 mod served;
 mod steps;
 mod study;
+mod table;
 mod topology;
 mod trace;
 mod trace_workload;
@@ -98,6 +102,9 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         has_other_nodes: false,
         is_served: scenario.served.is_some(),
         workloads_of_clients: None,
+        types: None,
+        cloud: None,
+        owner_names: SortedSet::new(),
     };
     let plan = match (&scenario.docker, &scenario.cluster, &scenario.trace) {
         (Some(host), ..) => {
@@ -177,6 +184,11 @@ pub struct Lowering<'a> {
     is_served: bool,
     /// While a fault of a journal is lowered: the workloads that it may name besides `objects`.
     workloads_of_clients: Option<Vec<Key>>,
+    /// The instance types, until `cloud` is made from them.
+    types: Option<cloud::Types>,
+    cloud: Option<Arc<plan::CloudPlan>>,
+    /// The names of the node groups and NodePools of autoscalers.
+    owner_names: SortedSet<String>,
 }
 
 impl Lowering<'_> {
@@ -185,6 +197,7 @@ impl Lowering<'_> {
         self.frame(scenario);
         self.has_other_nodes =
             scenario.trace.as_ref().is_some_and(|trace| trace.nodes.is_some()) || scenario.imported.is_some();
+        self.prepare_cloud(scenario, cluster);
         let mut parts = self.cluster(cluster);
         if scenario.served.as_ref().is_some_and(|served| served.without.iter().any(|name| name == "scheduler")) {
             self.topology.schedulers.clear();
@@ -206,6 +219,7 @@ impl Lowering<'_> {
         let mut steps = self.steps(&scenario.steps);
         let written_steps = steps.len();
         let replay = self.replay(scenario, cluster, &mut parts);
+        self.lower_cloud(scenario, cluster, &mut timings);
         let mut gates = SortedMap::new();
         let mut behaviours = self.behaviours(&scenario.behaviours, &mut gates);
         timings.kubelet.gates = self.gates(gates, imported.is_some());
@@ -296,7 +310,15 @@ impl Lowering<'_> {
             study: None,
             docker: None,
             served,
+            cloud: self.cloud.clone(),
         };
+        if plan.nodes.is_empty() && plan.cloud.is_some() && !self.grows() && self.errors.is_empty() {
+            self.error("cluster.nodes", "the cluster has no nodes".to_owned(), |error| {
+                error.expecting("nodes, or an autoscaler")
+            });
+        } else if plan.cloud.is_some() && plan.scheduler_alone.is_some() {
+            self.error("cloud", "the scheduler alone has no cloud".to_owned(), |error| error);
+        }
         plan.timings.kubelet.has_image_disk = images::can_fill_a_disk(&plan);
         plan.images.credentials = self.credentials(&plan, scenario.strict_references);
         if let Some(profile) = self.profile(scenario) {

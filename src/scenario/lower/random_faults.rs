@@ -7,7 +7,7 @@
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, Order, Stream, Time};
-use clustersim_simulator::engine::plan::{Choice, Ends, Fault, FaultPlan, Machines, Processes};
+use clustersim_simulator::engine::plan::{Area, Choice, Ends, Fault, FaultPlan, Machines, Processes};
 use clustersim_simulator::models::distribution::Distribution;
 
 use super::faults::Draft;
@@ -103,7 +103,16 @@ impl Lowering<'_> {
             let each = if draft.lookup.is_some() { file::Each::All } else { rate.each };
             let what = draft.stream_name(written);
             let group = draft.group(written);
+            let is_by_machine = each == file::Each::Machine && !draft.fault.target().is_link();
+            if is_by_machine || every.share.is_some() {
+                self.warn_of_later_machines(&draft, &every_path);
+            }
             for unit in self.units(&draft.fault, each) {
+                let area = match every.share {
+                    None if each == file::Each::All || draft.fault.target().is_link() => draft.area.clone(),
+                    None => self.part_of(&draft.area, &unit, each),
+                    Some(_) => Area::default(),
+                };
                 let mut stream = self.random_stream(&format!("random {what} {}", unit.name));
                 let mut now = begin + rate.up.sample(&mut stream);
                 while now < end {
@@ -131,13 +140,46 @@ impl Lowering<'_> {
                     };
                     let until = (fault.ends() == Ends::WhenUndone).then_some(now + lasts);
                     let (lookup, group) = (draft.lookup.clone(), Some(group.clone()));
-                    drawn.push(FaultPlan { at: now, until, description, fault, lookup, drawn: group });
+                    drawn.push(FaultPlan {
+                        at: now,
+                        until,
+                        description,
+                        fault,
+                        lookup,
+                        area: area.clone(),
+                        drawn: group,
+                    });
                     now = now + lasts + rate.up.sample(&mut stream).max(SHORTEST);
                 }
             }
         }
         drawn.order_by_key(|fault| fault.at);
         drawn
+    }
+
+    /// The rack, zone or region that fails on its own, if it is a part of the fault's area.
+    fn part_of(&self, area: &Area, unit: &Unit, each: file::Each) -> Area {
+        let first = unit.fault.target().machines().and_then(|machines| machines.first());
+        let first = first.map(|id| &self.topology.machines[id.0 as usize]);
+        let (mut part, Some(machine)) = (Area::default(), first.filter(|it| area.contains(it, &Name::default())))
+        else {
+            return Area::default();
+        };
+        match each {
+            file::Each::Rack => part.racks.push(machine.rack.clone()),
+            file::Each::Zone => part.zones.push(machine.zone.clone()),
+            file::Each::Region => part.regions.push(machine.region.clone()),
+            file::Each::Machine | file::Each::All => {}
+        }
+        part
+    }
+
+    fn warn_of_later_machines(&mut self, draft: &Draft, path: &str) {
+        if self.grows() && draft.area != Area::default() {
+            let message = "these faults are drawn before the run, so they miss the nodes that an autoscaler adds \
+                (randomNodes chooses among all)";
+            self.warn(clustersim_manifest::Concern::Other, path, message.to_owned());
+        }
     }
 
     fn rate(&mut self, every: &file::Every, path: &str) -> Option<Rate> {
@@ -261,12 +303,13 @@ impl Lowering<'_> {
         for draft in drafts {
             let what = draft.stream_name(written);
             let group = draft.group(written);
+            self.warn_of_later_machines(&draft, &path);
             for unit in self.units(&draft.fault, file::Each::Machine) {
                 let mut stream = self.random_stream(&format!("spread {what} {}", unit.name));
                 let late = stream.duration_between(Duration::ZERO, over.0);
                 let until = end.map(|end| if written.until.is_some() { end } else { end + late });
                 let whom = unit.name;
-                let one = Draft { fault: unit.fault, what: what.clone(), whom, lookup: None, random: None };
+                let one = Draft::new(&what, whom, unit.fault);
                 let plan = one.plan(written, begin + late, until);
                 spread.push(FaultPlan { drawn: Some(group.clone()), ..plan });
             }

@@ -92,6 +92,7 @@ impl Lowering<'_> {
         MirrorPlan {
             of: Name::new(of),
             machines: users.map(|(id, _)| *id).collect(),
+            zones: written.zones.iter().map(|zone| Name::new(zone)).collect(),
             pull_through: written.pull_through.unwrap_or(true),
             images: written.images.iter().map(|image| Name::new(image)).collect(),
         }

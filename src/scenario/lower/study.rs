@@ -257,7 +257,7 @@ impl Lowering<'_> {
 }
 
 /// The fields that need more than the scheduler, and whether the scenario has them.
-fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 12] {
+fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 14] {
     [
         ("workload", !scenario.workload.is_empty()),
         ("imported", scenario.imported.is_some()),
@@ -268,6 +268,8 @@ fn of_whole_clusters(scenario: &Scenario) -> [(&'static str, bool); 12] {
         ("metrics", !scenario.metrics.is_empty()),
         ("webhooks", !scenario.webhooks.is_empty()),
         ("etcdClients", !scenario.etcd_clients.is_empty()),
+        ("cloud", scenario.cloud.is_some()),
+        ("autoscaling", scenario.autoscaling.is_some()),
         ("steps", !scenario.steps.is_empty()),
         ("faults", !scenario.faults.is_empty()),
         ("profile", scenario.profile.is_some()),

@@ -3,7 +3,7 @@
 use clustersim_base::{Name, Order, SortedMap, SortedSet};
 use clustersim_protocol::wire::address::{Address, MachineId, Member, NodeId, Replica, Server};
 use clustersim_simulator::engine::plan::{
-    Choice, Fault, Leader, Lookup, LookupOf, Machine, Machines, NodePlan, Processes,
+    Area, Choice, Fault, Leader, Lookup, LookupOf, Machine, Machines, NodePlan, Processes,
 };
 
 use super::faults::Draft;
@@ -41,6 +41,7 @@ pub struct Hit<'w> {
     /// The machines that are known from the start.
     pub machines: Machines,
     pub lookup: Option<Lookup>,
+    area: Area,
 }
 
 impl Topology {
@@ -148,10 +149,17 @@ impl Lowering<'_> {
                 .topology
                 .nodes
                 .iter()
-                .filter(|node| node.group == **name)
+                .filter(|node| {
+                    node.group == **name
+                        || self
+                            .cloud
+                            .iter()
+                            .filter_map(|it| it.owners.get(&node.shape.name))
+                            .any(|it| *it.name() == **name)
+                })
                 .map(|node| node.machine)
                 .collect::<Vec<_>>();
-            if nodes.is_empty() {
+            if nodes.is_empty() && !self.owner_names.contains(name) {
                 let known = distinct(self.topology.nodes.iter().map(|node| &node.group));
                 self.unknown("node group", name, &format!("{path}.groups[{index}]"), &known);
             }
@@ -167,7 +175,9 @@ impl Lowering<'_> {
         for (field, what, names, of) in fields {
             for (index, name) in names.iter().enumerate() {
                 let machines = self.topology.machines_where(|machine| *of(machine) == **name);
-                if machines.is_empty() {
+                let is_offered = field == "zones"
+                    && self.cloud.as_ref().is_some_and(|it| it.catalog.zones.contains(&Name::new(name)));
+                if machines.is_empty() && !is_offered {
                     let known = distinct(self.topology.machines.iter().map(of));
                     self.unknown(what, name, &format!("{path}.{field}[{index}]"), &known);
                 }
@@ -210,13 +220,16 @@ impl Lowering<'_> {
         }
         found.order();
         found.dedup();
-        if !of.is_empty() {
-            return Hit { written: places, machines: found, lookup: Some(Lookup { of, choose: choice }) };
+        let [regions, zones, racks, groups] = [&places.regions, &places.zones, &places.racks, &places.groups]
+            .map(|names| names.iter().map(|name| Name::new(name)).collect());
+        let mut area = Area { everywhere: names_none, regions, zones, racks, groups };
+        if !of.is_empty() || (choice.is_some() && self.grows()) {
+            return Hit { written: places, area, machines: found, lookup: Some(Lookup { of, choose: choice }) };
         }
         if let Some(choice) = choice {
-            found = self.choose_nodes(&found, choice, path);
+            (found, area) = (self.choose_nodes(&found, choice, path), Area::default());
         }
-        Hit { written: places, machines: found, lookup: None }
+        Hit { written: places, area, machines: found, lookup: None }
     }
 
     /// The worker nodes that a fault hits. `runs`: what runs only on them, for the error if there
@@ -224,7 +237,7 @@ impl Lowering<'_> {
     pub fn hit_nodes<'w>(&mut self, places: &'w Places, path: &str, runs: &str) -> Hit<'w> {
         let mut hit = self.hit(places, path);
         hit.machines.retain(|machine| self.topology.nodes.iter().any(|node| node.machine == *machine));
-        if hit.machines.is_empty() && hit.lookup.is_none() {
+        if hit.machines.is_empty() && hit.lookup.is_none() && (hit.area == Area::default() || !self.grows()) {
             let message = format!("{} runs no {runs}", self.shown(places, &[]));
             self.error(path, message, |error| error.expecting("worker nodes"));
         }
@@ -239,8 +252,9 @@ impl Lowering<'_> {
             (None, Some(share)) => Some(format!("{} % of the nodes", share.0 * 100.0)),
             (None, None) => None,
         };
-        let whom = self.shown(hit.written, &hit.machines);
-        Draft { lookup: hit.lookup, random, ..Draft::new(what, whom, fault(hit.machines)) }
+        let is_open = hit.lookup.as_ref().is_some_and(|lookup| lookup.of.is_empty());
+        let whom = random.clone().filter(|_| is_open).unwrap_or_else(|| self.shown(hit.written, &hit.machines));
+        Draft { lookup: hit.lookup, area: hit.area, random, ..Draft::new(what, whom, fault(hit.machines)) }
     }
 
     /// The processes that a fault hits, with their names: first all that are named one by one, then
@@ -325,7 +339,7 @@ impl Lowering<'_> {
         nodes
     }
 
-    fn choice(&mut self, places: &Places, path: &str) -> Option<Choice> {
+    pub fn choice(&mut self, places: &Places, path: &str) -> Option<Choice> {
         match (places.random_nodes, places.random_share) {
             (None, None) => None,
             (Some(_), Some(_)) => {

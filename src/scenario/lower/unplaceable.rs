@@ -32,7 +32,7 @@ impl Lowering<'_> {
         });
         let all: Vec<&NodeShape> = self.topology.nodes.iter().map(|node| &node.shape).collect();
         let nodes = distinct(&all);
-        if nodes.is_empty() {
+        if nodes.is_empty() || self.grows() {
             return Vec::new();
         }
         let mut found = Vec::new();

@@ -62,7 +62,19 @@ impl Lowering<'_> {
             // Links and machines that are looked up stay as they are.
             (_, Some(machines)) if !target.is_link() && fault.lookup.is_none() => {
                 let names = machines.iter().map(|id| self.topology.machines[id.0 as usize].name.as_str());
-                json!({ "machines": names.collect::<Vec<_>>() })
+                let mut places = json!({ "machines": names.collect::<Vec<_>>() });
+                let area = &fault.area;
+                for (field, names) in [
+                    ("regions", &area.regions),
+                    ("zones", &area.zones),
+                    ("racks", &area.racks),
+                    ("groups", &area.groups),
+                ] {
+                    if self.cloud.is_some() && !names.is_empty() {
+                        places[field] = json!(names);
+                    }
+                }
+                places
             }
             (_, _) => return entry,
         };

@@ -5,6 +5,8 @@
 //! compare members with each other.
 
 mod heartbeats;
+mod samples;
+mod scaling;
 mod served;
 mod whereabouts;
 
@@ -12,8 +14,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use clustersim_apiserver::ApiServer;
+use clustersim_autoscalers::Autoscaler;
 use clustersim_base::random::Seed;
-use clustersim_base::{Duration, Incarnation, Name, Order, Revision, SortedSet, Time};
+use clustersim_base::{Duration, Incarnation, Name, Revision, SortedSet, Time};
 use clustersim_clients::event_writer::{EVENT, EventWriter};
 use clustersim_clients::operator::Operator;
 use clustersim_clients::operator::etcdctl::Etcdctl;
@@ -25,7 +28,7 @@ use clustersim_etcd::EtcdMember;
 use clustersim_kubelet::Kubelet;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::{Key, Kind};
-use clustersim_protocol::wire::etcd::{Alarm, Applied, StoreKey};
+use clustersim_protocol::wire::etcd::{Applied, StoreKey};
 use clustersim_protocol::wire::history as history_wire;
 use clustersim_protocol::wire::{
     Actor, Address, Conn, DiskRecord, Input, MachineId, Member, Message, NodeId, Outbox, Provision, Replica, Server,
@@ -34,12 +37,14 @@ use clustersim_scheduler::Scheduler;
 
 use super::checks::history::History;
 use super::checks::{self, Checks};
+use super::cloud::SimCloud;
+use super::cloud::ledger::Ledger;
 use super::event::Event;
 use super::expectations::Expectations;
 use super::metrics::metric_sources;
 use super::observer::Observer;
 use super::plan::{Fault, FaultPlan, Heartbeats, Plan, Users};
-use super::record::{EtcdSample, Role, Sample, Verdict};
+use super::record::Verdict;
 use super::recorder::Recorder;
 use super::run::Actors;
 
@@ -79,6 +84,8 @@ pub struct Cluster {
     kubelet_config: Arc<clustersim_kubelet::Config>,
     proxy: Option<Watcher>,
     operator: Option<Operator>,
+    autoscaler: Option<Box<Autoscaler>>,
+    pub cloud: SimCloud,
     /// Runs only in a served run. No fault stops it.
     pub(crate) outside: Outside,
     /// Shares the process of `outside`.
@@ -149,8 +156,6 @@ impl Cluster {
         let drift = drifts.sum();
         checks.clients.tolerate(drift);
         checks.clients.allow_unreported_writes(plan.etcd_load.iter().any(|load| !load.records));
-        let seconds = plan.duration.as_secs().max(1);
-        let every = (plan.nodes.len() as u64 * seconds).div_ceil(NODE_SAMPLES_MAX).max(1);
         let none = |count: usize| (0..count).map(|_| None).collect::<Vec<_>>();
         Cluster {
             seed: Seed(plan.seed),
@@ -167,6 +172,8 @@ impl Cluster {
             kubelets: (0..plan.nodes.len()).map(|_| None).collect(),
             proxy: None,
             operator: None,
+            autoscaler: None,
+            cloud: SimCloud::new(plan.clone()),
             outside: Outside::default(),
             event_writer: None,
             drift,
@@ -179,7 +186,7 @@ impl Cluster {
             requested: Arc::default(),
             expectations: Expectations::new(&plan, ranges),
             checks,
-            sample_every: Duration::from_secs(every),
+            sample_every: samples::interval(plan.nodes.len(), plan.duration),
             next_sample: plan.start,
             eventful: Arc::new([Time::ZERO..Time::NEVER]),
             reports_recounts: false,
@@ -202,6 +209,7 @@ impl Cluster {
             places.extend([(Address::Operator, outside), (Address::Proxy, outside)]);
         }
         places.extend(plan.served.is_some().then_some((Address::Outside, outside)));
+        places.extend(plan.cloud.is_some().then_some((Address::Autoscaler, outside)));
         let mut numbered = |machines: &[MachineId], address: &dyn Fn(u16) -> Address| {
             places.extend(machines.iter().enumerate().map(|(index, machine)| (address(index as u16 + 1), *machine)));
         };
@@ -217,8 +225,10 @@ impl Cluster {
         if !plan.etcd_steps.is_empty() {
             places.push((Address::Etcdctl, outside));
         }
-        places
-            .extend(plan.nodes.iter().enumerate().map(|(n, node)| (Address::Kubelet(NodeId(n as u32)), node.machine)));
+        // Kubelets come last, because the cloud adds more.
+        places.extend(
+            self.cloud.table.nodes().enumerate().map(|(n, node)| (Address::Kubelet(NodeId(n as u32)), node.machine)),
+        );
         places
     }
 
@@ -234,6 +244,7 @@ impl Cluster {
         for (address, _) in self.places(MachineId(0)) {
             recorder.set_process_of_name(Name::from(address.to_string()), address);
         }
+        recorder.ledger = Ledger::new(&self.cloud);
         recorder.set_machine_names(self.plan.machines.iter().map(|machine| machine.name.clone()).collect());
     }
 
@@ -286,49 +297,6 @@ impl Cluster {
             (status.role == clustersim_etcd::raft::Role::Leader).then_some((status.term, member))
         };
         self.etcd_members().into_iter().filter_map(leads).max().map(|(_, member)| Address::Etcd(member))
-    }
-
-    fn sample(&mut self, now: Time, up: &dyn Fn(Address) -> bool) -> Sample {
-        if self.observer.take_requests_changed() || self.requested.len() != self.plan.nodes.len() {
-            self.requested = self.plan.nodes.iter().map(|node| self.observer.requested(&node.shape.name)).collect();
-        }
-        let nodes = Arc::clone(&self.requested);
-        let etcd = self.etcd.iter_mut().enumerate().map(|(index, member)| {
-            let down = EtcdSample {
-                role: Role::Down,
-                term: 0,
-                commit: 0,
-                applied: 0,
-                revision: 0,
-                db_bytes: 0,
-                commit_latency_p99: None,
-                no_space: false,
-            };
-            let address = Address::Etcd(Member(index as u16 + 1));
-            let Some(member) = member.as_mut().filter(|_| up(address)) else { return down };
-            let mut latencies = member.take_commit_latencies();
-            latencies.order();
-            let p99 = latencies.get((latencies.len().saturating_sub(1)) * 99 / 100).copied();
-            let Some(status) = member.status() else { return down };
-            EtcdSample {
-                role: match status.role {
-                    clustersim_etcd::raft::Role::Leader => Role::Leader,
-                    clustersim_etcd::raft::Role::Candidate | clustersim_etcd::raft::Role::PreCandidate => {
-                        Role::Candidate
-                    }
-                    clustersim_etcd::raft::Role::Follower => Role::Follower,
-                },
-                term: status.term.0,
-                commit: status.commit.0,
-                applied: status.applied.0,
-                revision: status.revision.0,
-                db_bytes: status.db_bytes,
-                commit_latency_p99: p99,
-                no_space: member.store().is_some_and(|store| store.is_raised(Alarm::NoSpace)),
-            }
-        });
-        let etcd = etcd.collect();
-        Sample { at: now, nodes, etcd }
     }
 }
 
@@ -413,12 +381,17 @@ impl Actors for Cluster {
                 *slot(&mut self.schedulers, replica.0) = Some(Box::new(actor));
             }
             Address::Kubelet(node) => {
-                let shape = Arc::new(self.plan.nodes[node.0 as usize].shape.clone());
+                let shape = Arc::new(self.cloud.table.node(node).shape.clone());
                 let mut actor = Kubelet::new(self.kubelet_config.clone(), node, shape, server, stream("kubelet"));
                 if self.plan.heartbeats == Heartbeats::Light {
                     actor.make_watches_last();
                 }
                 self.kubelets[node.0 as usize] = Some(actor);
+            }
+            Address::Autoscaler => {
+                let config = &self.plan.cloud.as_ref().expect("only a plan with a cloud has this process").autoscalers;
+                self.autoscaler =
+                    Some(Box::new(Autoscaler::new(config, &timings.apiserver.kinds, server, stream("loops"))));
             }
             Address::Proxy => self.proxy = Some(Watcher::new(server, stream("watcher"))),
             Address::Operator => {
@@ -467,6 +440,7 @@ impl Actors for Cluster {
             Address::Manager(replica) => *slot(&mut self.managers, replica.0) = None,
             Address::Scheduler(replica) => *slot(&mut self.schedulers, replica.0) = None,
             Address::Kubelet(node) => self.kubelets[node.0 as usize] = None,
+            Address::Autoscaler => self.autoscaler = None,
             Address::Proxy => self.proxy = None,
             Address::Operator => self.operator = None,
             Address::Traffic(client) => self.clients[client as usize] = None,
@@ -497,6 +471,7 @@ impl Actors for Cluster {
             Event::Kubelet(node, input) => {
                 self.kubelets[node.0 as usize].as_mut().expect(RUNNING).step(now, input, out)
             }
+            Event::Autoscaler(input) => self.autoscaler.as_mut().expect(RUNNING).step(now, input, &mut self.cloud, out),
             Event::Proxy(input) => self.proxy.as_mut().expect(RUNNING).step(now, input, out),
             Event::Operator(input) => self.operator.as_mut().expect(RUNNING).step(now, input, out),
             Event::Outside(input) => {
@@ -511,7 +486,12 @@ impl Actors for Cluster {
                 self.etcd_clients[client as usize].as_mut().expect(RUNNING).step(now, input, out)
             }
             Event::Etcdctl(input) => self.etcdctl.as_mut().expect(RUNNING).step(now, input, out),
-            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Heartbeats(_) | Event::Second => {
+            Event::Life(..)
+            | Event::Host(_)
+            | Event::Fault { .. }
+            | Event::Heartbeats(_)
+            | Event::Second
+            | Event::Cloud => {
                 unreachable!("{event:?} is not addressed to an actor")
             }
         }
@@ -528,6 +508,7 @@ impl Actors for Cluster {
             Address::Manager(replica) => of(self.managers[usize::from(replica.0) - 1].as_deref()),
             Address::Scheduler(replica) => of(self.schedulers[usize::from(replica.0) - 1].as_deref()),
             Address::Kubelet(node) => of(self.kubelets[node.0 as usize].as_ref()),
+            Address::Autoscaler => self.autoscaler_deadline(),
             Address::Proxy => of(self.proxy.as_ref()),
             Address::Operator => of(self.operator.as_ref()),
             Address::Outside => {
@@ -611,6 +592,7 @@ impl Actors for Cluster {
             recorder.samples.push(sample);
             self.thin_samples(recorder);
         }
+        self.check_orders(now, recorder);
         let members = self.etcd_members();
         self.checks.members(&members, &mut recorder.violations);
     }
@@ -662,6 +644,8 @@ impl Actors for Cluster {
             self.checks.controllers.requested(&sent, &mut recorder.violations);
         } else if let (Address::Outside, Message::ApiRequest(request)) = (from, message) {
             self.checks.controllers.requested_outside(&request.verb);
+        } else if let (Address::Autoscaler, Message::ApiRequest(request)) = (from, message) {
+            self.check_request(now, &request.verb, recorder);
         }
     }
 
@@ -695,13 +679,16 @@ impl Actors for Cluster {
                 check(Address::Scheduler(Replica(number as u16 + 1)), &scheduler.informers());
             }
         }
+        if let Some(autoscaler) = &self.autoscaler {
+            check(Address::Autoscaler, &autoscaler.informers());
+        }
         if let Some(proxy) = &self.proxy {
             check(Address::Proxy, &proxy.informers());
         }
         for kubelet in self.kubelets.iter().flatten() {
             check(Address::Kubelet(kubelet.id()), &kubelet.informers());
         }
-        for (kubelet, node) in self.kubelets.iter().zip(&self.plan.nodes) {
+        for (kubelet, node) in self.kubelets.iter().zip(self.cloud.table.nodes()) {
             if let Some(kubelet) = kubelet {
                 let address = Address::Kubelet(kubelet.id());
                 checks::caches::admitted(address, kubelet.admitted(), &node.shape.allocatable, violations);
@@ -710,7 +697,9 @@ impl Actors for Cluster {
     }
 
     fn resolve(&self, fault: &FaultPlan) -> FaultPlan {
-        fault.resolved(&self.plan, self)
+        let mut resolved = fault.resolved(&self.plan, self);
+        self.cloud.resolve(&mut resolved);
+        resolved
     }
 
     fn on_machines(&self, machines: &[MachineId]) -> Vec<Address> {

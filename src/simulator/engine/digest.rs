@@ -128,6 +128,7 @@ impl Writer<'_> {
             Address::EtcdClient(number) => self.number(11u8).number(number),
             Address::Etcdctl => self.number(12u8),
             Address::Outside => self.number(13u8),
+            Address::Autoscaler => self.number(14u8),
         }
     }
 }
@@ -195,6 +196,8 @@ fn what(out: &mut Writer, what: &What) {
         What::ContainerExited { container, code, out_of_memory: _ } => out.number(31u8).text(container).signed(*code),
         What::ProbeFailed { container, probe } => out.number(32u8).text(container).text(probe),
         What::Hindered { container, by } => out.number(70u8).text(container).hindrance(by),
+        // The names in these facts are as fixed as those in saved records.
+        What::Scaling(scaling) => out.number(80u8).text(&serde_json::to_string(scaling).expect("a fact has no maps")),
         What::Decided { text } => out.number(33u8).text(text),
         What::Autoscaled { metric, current, target, replicas, wanted, limited_by } => {
             out.number(40u8).text(metric).text(current).text(target);

@@ -21,6 +21,7 @@ pub enum Event {
     Proxy(Input<ClientMessage>),
     Operator(Input<ClientMessage>),
     Outside(Input<ClientMessage>),
+    Autoscaler(Input<ClientMessage>),
     Traffic(u32, Input<HttpResponse>),
     EtcdClient(u32, Input<ServerMessage>),
     Etcdctl(Input<ServerMessage>),
@@ -35,6 +36,8 @@ pub enum Event {
     },
     /// Heartbeats of nodes have their turn.
     Heartbeats(TurnId),
+    /// The cloud has work that is due.
+    Cloud,
     /// A second of virtual time has passed.
     #[default]
     Second,
@@ -114,6 +117,7 @@ impl Event {
             Address::Kubelet(node) => Event::Kubelet(node, retype(input)),
             Address::Proxy => Event::Proxy(retype(input)),
             Address::Operator => Event::Operator(retype(input)),
+            Address::Autoscaler => Event::Autoscaler(retype(input)),
             Address::Outside => Event::Outside(retype(input)),
             Address::Traffic(client) => Event::Traffic(client, retype(input)),
             Address::EtcdClient(client) => Event::EtcdClient(client, retype(input)),
@@ -154,6 +158,7 @@ impl Event {
             }
             (Address::Proxy, Message::ApiResponse(response)) => Event::Proxy(Input::Data(conn, response)),
             (Address::Operator, Message::ApiResponse(response)) => Event::Operator(Input::Data(conn, response)),
+            (Address::Autoscaler, Message::ApiResponse(response)) => Event::Autoscaler(Input::Data(conn, response)),
             (Address::Outside, Message::ApiResponse(response)) => Event::Outside(Input::Data(conn, response)),
             (Address::EtcdClient(client), Message::EtcdResponse(response)) => {
                 Event::EtcdClient(client, Input::Data(conn, ServerMessage::Etcd(response)))
@@ -179,11 +184,17 @@ impl Event {
             Event::Kubelet(node, _) => Address::Kubelet(*node),
             Event::Proxy(_) => Address::Proxy,
             Event::Operator(_) => Address::Operator,
+            Event::Autoscaler(_) => Address::Autoscaler,
             Event::Outside(_) => Address::Outside,
             Event::Traffic(client, _) => Address::Traffic(*client),
             Event::EtcdClient(client, _) => Address::EtcdClient(*client),
             Event::Etcdctl(_) => Address::Etcdctl,
-            Event::Life(..) | Event::Host(_) | Event::Fault { .. } | Event::Heartbeats(_) | Event::Second => {
+            Event::Life(..)
+            | Event::Host(_)
+            | Event::Fault { .. }
+            | Event::Heartbeats(_)
+            | Event::Second
+            | Event::Cloud => {
                 return None;
             }
         })
@@ -196,11 +207,14 @@ impl Event {
             Event::Etcd(_, input) => Shape::of(input),
             Event::Api(_, input) | Event::EtcdClient(_, input) | Event::Etcdctl(input) => Shape::of(input),
             Event::Manager(_, input) | Event::Scheduler(_, input) | Event::Kubelet(_, input) => Shape::of(input),
-            Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) => Shape::of(input),
+            Event::Proxy(input) | Event::Operator(input) | Event::Outside(input) | Event::Autoscaler(input) => {
+                Shape::of(input)
+            }
             Event::Traffic(_, input) => Shape::of(input),
             Event::Life(_, life) => Shape { tag: 20 + *life as u8, number: 0 },
             Event::Host(_) => Shape { tag: 30, number: 0 },
             Event::Fault { fault, begins } => Shape { tag: 31 + u8::from(*begins), number: u64::from(*fault) },
+            Event::Cloud => Shape { tag: 35, number: 0 },
             Event::Second => Shape { tag: 33, number: 0 },
             Event::Heartbeats(turn) => Shape { tag: 34, number: turn.0 },
         }

@@ -155,10 +155,12 @@ impl Expectations {
             // since then.
             let at = if due { now.min(tracker.until) } else { now };
             let (holds, seen) = self.evaluate(&self.trackers[number].expectation.predicate, at, observer, recorder);
+            let is_unknown = matches!(&tracker.expectation.predicate, Predicate::Fleet { figure, .. }
+                if recorder.ledger.figure(figure, self.start, at).0.is_none());
             let held = match tracker.expectation.when {
                 When::By(_) | When::Within { .. } | When::AtEnd => due.then_some(holds),
                 When::Always { .. } if !holds => Some(false),
-                When::Never { .. } if holds => Some(false),
+                When::Never { .. } if holds || is_unknown => Some(false),
                 When::Eventually if holds => Some(true),
                 When::Always { .. } | When::Never { .. } => due.then_some(true),
                 When::Eventually => due.then_some(false),
@@ -294,6 +296,11 @@ impl Expectations {
                         clustersim_base::Duration::from_millis(gap.as_millis())
                     ),
                 )
+            }
+            Predicate::Fleet { figure, at_least, at_most } => {
+                let (value, seen) = recorder.ledger.figure(figure, self.start, now);
+                let range = at_least.unwrap_or(0.0)..=at_most.unwrap_or(f64::INFINITY);
+                (value.is_some_and(|value| range.contains(&value)), seen)
             }
             Predicate::ServiceLevel { .. } => unreachable!("service levels are judged at the end of the run"),
             // Only `super::study` evaluates this. Plans with a cluster have no such expectation.

@@ -10,7 +10,7 @@ use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::{Address, MachineId, NodeId};
 
-use super::plan::Plan;
+use super::plan::{Area, Machine, NeverJoins, NoCapacity, NodePlan, Plan, SpotInterruption};
 use super::record::FaultInfo;
 use crate::models::distribution::Distribution;
 use crate::models::network::Unreliable;
@@ -47,6 +47,9 @@ macro_rules! every_fault {
             runtime_pause    "runtimePause"    RuntimePause    "runtime pause"    undone;
             clock_drift      "clockDrift"      ClockDrift      "clock drift"      undone;
             container_crash  "containerCrash"  ContainerCrash  "container crash"  at_once;
+            no_capacity      "noCapacity"      NoCapacity      "no capacity"      undone;
+            never_joins      "neverJoins"      NeverJoins      "never joins"      undone;
+            spot_interruption "spotInterruption" SpotInterruption "spot interruption" at_once;
         }
     };
 }
@@ -504,6 +507,7 @@ pub struct FaultPlan {
     /// Machines that are looked up when the fault begins, in addition to those that the fault
     /// already names.
     pub lookup: Option<Lookup>,
+    pub area: Area,
     /// The description of the scenario entry, if the fault's time or machines were drawn at random.
     /// All faults drawn for the same entry have the same description.
     pub drawn: Option<Name>,
@@ -551,6 +555,16 @@ pub trait Whereabouts {
 
     /// The machines to which pods of this workload are bound. Pods that have ended don't count.
     fn machines_of_pods(&self, workload: &Key) -> Machines;
+
+    /// The machines that the cloud has added to those of the plan, in the order of their ids.
+    fn added_machines(&self) -> &[(Machine, NodePlan)] {
+        &[]
+    }
+
+    /// False if the machine of this node has been returned, or not been ordered yet.
+    fn exists(&self, _node: &str) -> bool {
+        true
+    }
 }
 
 impl FaultPlan {
@@ -604,9 +618,15 @@ impl FaultPlan {
     /// processes. If machines had to be looked up, the description lists them.
     pub fn resolved(&self, plan: &Plan, cluster: &impl Whereabouts) -> FaultPlan {
         let mut resolved = self.clone();
+        resolved.include_added_machines(plan, cluster);
         if let Some(lookup) = resolved.lookup.take() {
-            let machines = self.look_up(&lookup, plan, cluster);
-            let names: Vec<&str> = machines.iter().map(|id| plan.machines[id.0 as usize].name.as_str()).collect();
+            let machines = resolved.look_up(&lookup, plan, cluster);
+            if lookup.choose.is_some() {
+                resolved.area = Area::default();
+            }
+            let all = || plan.machines.iter().chain(cluster.added_machines().iter().map(|(machine, _)| machine));
+            let names: Vec<&str> =
+                machines.iter().filter_map(|id| Some(all().nth(id.0 as usize)?.name.as_str())).collect();
             let names = if names.is_empty() { "no machine".to_owned() } else { names.join(", ") };
             resolved.description = Name::from(format!("{} ({names})", self.description));
             let target = resolved.fault.target_mut();
@@ -620,7 +640,7 @@ impl FaultPlan {
                 Processes::Named(addresses) => std::mem::take(addresses),
                 Processes::Leader(leader) => cluster.leaders(*leader),
                 Processes::KubeletsOn(machines) => {
-                    let nodes = plan.nodes.iter().enumerate();
+                    let nodes = all_nodes(plan, cluster).enumerate();
                     let hit = nodes.filter(|(_, node)| machines.contains(&node.machine));
                     hit.map(|(number, _)| Address::Kubelet(NodeId(number as u32))).collect()
                 }
@@ -628,6 +648,24 @@ impl FaultPlan {
             *processes = Processes::Named(addresses);
         }
         resolved
+    }
+
+    /// Adds the machines that the cloud has put into the fault's area. Other new machines are at
+    /// the far end of a link if the rest of their zone is.
+    fn include_added_machines(&mut self, plan: &Plan, cluster: &impl Whereabouts) {
+        let (target, is_chosen) = (self.fault.target_mut(), self.lookup.is_some());
+        for (machine, node) in cluster.added_machines().iter().filter(|(_, node)| cluster.exists(&node.shape.name)) {
+            let is_inside = self.area.contains(machine, &node.group);
+            if let Some(link) = target.link_mut().filter(|_| !is_inside || is_chosen) {
+                let mut zone = (0..).map(MachineId).zip(&plan.machines).filter(|(_, it)| it.zone == machine.zone);
+                if zone.all(|(id, _)| link.to.binary_search(&id).or(link.from.binary_search(&id)).is_ok()) {
+                    link.to.push(node.machine);
+                }
+            }
+            if let Some(machines) = target.machines_mut().filter(|_| is_inside) {
+                machines.push(node.machine);
+            }
+        }
     }
 
     /// All machines that the fault affects, sorted and without duplicates.
@@ -644,7 +682,9 @@ impl FaultPlan {
         machines.order();
         machines.dedup();
         if let Some(choice) = lookup.choose {
-            machines.retain(|machine| plan.nodes.iter().any(|node| node.machine == *machine));
+            machines.retain(|machine| {
+                all_nodes(plan, cluster).any(|node| node.machine == *machine && cluster.exists(&node.shape.name))
+            });
             let mut stream = Seed(plan.seed).stream(&format!("machines of {} at {}", self.description, self.at));
             stream.shuffle(&mut machines);
             machines.truncate(choice.of(machines.len()));
@@ -652,4 +692,8 @@ impl FaultPlan {
         }
         machines
     }
+}
+
+fn all_nodes<'a>(plan: &'a Plan, cluster: &'a impl Whereabouts) -> impl Iterator<Item = &'a NodePlan> {
+    plan.nodes.iter().chain(cluster.added_machines().iter().map(|(_, node)| node))
 }

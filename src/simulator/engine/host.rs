@@ -2,8 +2,9 @@
 
 use clustersim_base::{Cause, Incarnation, Time};
 use clustersim_protocol::wire::container::PodIdentity;
-use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Message, NetOp, Server};
+use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Message, NetOp, NodeId, Server};
 
+use super::cloud::{MachineChange, MachineTable};
 use super::event::{HostEvent, Queue};
 use super::plan::Fault;
 
@@ -29,6 +30,11 @@ pub trait Host {
 
     /// Undoes a fault. Other faults with the same target continue.
     fn heal(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue);
+
+    /// Adds, starts or stops the machine of a node.
+    fn change_machine(&mut self, _: Time, _: (&MachineTable, NodeId), _: MachineChange, _: Cause, _: &mut Queue) {
+        unreachable!("only the simulated host has a cloud")
+    }
 
     /// Handles an event of the host itself.
     fn wake(&mut self, now: Time, event: HostEvent, cause: Cause, queue: &mut Queue);

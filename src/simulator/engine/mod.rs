@@ -10,6 +10,8 @@ pub mod checks;
 #[doc(hidden)]
 pub mod clients;
 #[doc(hidden)]
+pub mod cloud;
+#[doc(hidden)]
 pub mod cluster;
 #[doc(hidden)]
 pub mod digest;

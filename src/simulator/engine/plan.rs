@@ -16,6 +16,7 @@ use clustersim_objects::{Key, Object, Phase, RolloutState, ServedKinds};
 use clustersim_protocol::wire::{Address, MachineId, Member, NodeId, Replica, Server};
 pub use clustersim_scheduler::study::Study;
 
+pub use super::cloud::plan::*;
 pub use super::docker::DockerPlan;
 pub use super::faults::*;
 use super::imported::Imported;
@@ -52,7 +53,8 @@ pub struct Plan {
     pub api_servers: Vec<MachineId>,
     pub managers: Vec<MachineId>,
     pub schedulers: Vec<MachineId>,
-    /// Worker nodes. A [`NodeId`] is an index into this list.
+    /// Worker nodes. A [`NodeId`] is an index into this list, or into the nodes that the cloud adds
+    /// after it.
     pub nodes: Vec<NodePlan>,
     pub network: Network,
     pub heartbeats: Heartbeats,
@@ -87,6 +89,8 @@ pub struct Plan {
     pub docker: Option<Arc<DockerPlan>>,
     /// If set, the API is open to outside clients.
     pub served: Option<Served>,
+    /// If set, machines have prices, and autoscalers can order more than `nodes`.
+    pub cloud: Option<Arc<CloudPlan>>,
 }
 
 /// A machine: cores, a disk, and a position in the network.
@@ -212,6 +216,7 @@ impl Plan {
             study: None,
             docker: None,
             served: None,
+            cloud: None,
         }
     }
 
@@ -246,6 +251,7 @@ impl Plan {
             | Address::EtcdClient(_)
             | Address::Etcdctl
             | Address::Outside
+            | Address::Autoscaler
             | Address::ApiBalancer
             | Address::Service(_)
             | Address::Pod(_) => None,
@@ -266,7 +272,7 @@ pub struct NodePlan {
     pub shape: clustersim_kubelet::NodeShape,
     /// The name of the node's group in the scenario.
     pub group: Name,
-    /// Whether a step brings the node. Its machine is off until that step orders it.
+    /// Whether the node's machine is off until a step or an autoscaler orders it.
     pub joins_later: bool,
 }
 
@@ -429,6 +435,8 @@ pub enum Predicate {
     /// which the pods have requested `arrived` per cent of all GPUs. `None` is the end of the
     /// trace.
     GpuAllocation { arrived: Option<usize>, at_least: Option<u64>, at_most: Option<u64> },
+    /// A figure about machines, their cost, and the pods that they disturb.
+    Fleet { figure: FleetFigure, at_least: Option<f64>, at_most: Option<f64> },
     /// On a Docker host: a claim about a container or its requests.
     Docker(Claim),
 }

@@ -14,6 +14,7 @@ pub use clustersim_protocol::wire::{Address, InvolvedObject, Member, NodeId, Rep
 pub use clustersim_scheduler::study::{Column, Curve, Placement, Results, Unplaced};
 use serde::{Deserialize, Serialize};
 
+pub use super::cloud::bill::{Bill, Disruption, Rental};
 pub use super::event_objects::{EventObject, EventVersion};
 use super::plan::is_instant;
 pub use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval, ImageTransfer};
@@ -64,6 +65,9 @@ pub struct Record {
     /// Pulls, pushes and builds. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub images: ImageLog,
+    /// The worker machines with their prices. Empty in a run without a cloud.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rentals: Vec<Rental>,
 }
 
 /// The state of the workloads when the run ended, as far as facts don't show it. Empty in records
@@ -238,7 +242,7 @@ pub struct Sample {
     pub at: Time,
     /// The requests of the pods that are bound to each node, in the plan's order: (pods, milli-CPU,
     /// bytes of memory). Successive samples share this data while it does not change. Without that,
-    /// 5,000 nodes would need 70 MB in ten minutes.
+    /// 5,000 nodes would need 70 MB in ten minutes. Nodes that the cloud adds later are missing.
     pub nodes: Arc<[(u32, i64, i64)]>,
     pub etcd: Vec<EtcdSample>,
 }

@@ -104,6 +104,7 @@ pub struct Recorder {
     /// (sent, failed) of each traffic client.
     pub traffic: Map<u32, (u64, u64)>,
     pub clients: Clients,
+    pub ledger: super::cloud::ledger::Ledger,
     pub event_objects: EventObjects,
     /// The leader of etcd at the last check.
     pub etcd_leader: Option<Address>,
@@ -145,6 +146,10 @@ impl Recorder {
         self.machines = names;
     }
 
+    pub fn add_machine_name(&mut self, name: Name) {
+        self.machines.push(name);
+    }
+
     /// Adds a fact. Ids must increase, and times must not decrease.
     pub fn record(&mut self, at: Time, id: FactId, cause: Cause, fact: Fact) {
         debug_assert!(self.facts.last().is_none_or(|last| last.id < id && last.at <= at), "fact {id} is out of order");
@@ -164,6 +169,7 @@ impl Recorder {
         self.buffer.clear();
         digest::write(&entry, &mut self.buffer);
         self.outcome.bytes(&self.buffer);
+        self.ledger.add(&entry);
         self.facts.push(entry);
     }
 
@@ -291,6 +297,7 @@ impl Recorder {
 
     /// Moves everything that the recorder holds into the record.
     pub fn finish(self, record: &mut Record) {
+        record.rentals = self.ledger.rentals.clone();
         record.digest = self.outcome.digest();
         record.facts = self.facts;
         record.history = self.history;

@@ -15,6 +15,7 @@ mod counting;
 mod directory;
 pub(super) mod gate;
 mod heartbeats;
+mod machines;
 mod ties;
 
 use std::hash::{Hash, Hasher};
@@ -159,6 +160,13 @@ struct Process {
     waiting: Vec<Pending>,
 }
 
+impl Process {
+    fn new(address: Address) -> Process {
+        let (incarnation, clock) = (Incarnation(0), Clock::default());
+        Process { address, incarnation, state: State::Down, clock, armed: Time::NEVER, waiting: Vec::new() }
+    }
+}
+
 /// A run in progress.
 pub struct Engine<A, H> {
     pub actors: A,
@@ -207,14 +215,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
         options: Options,
     ) -> Engine<A, H> {
         let addresses: Vec<Address> = processes.iter().map(|(address, _)| *address).collect();
-        let process = |address: &Address| Process {
-            address: *address,
-            incarnation: Incarnation(0),
-            state: State::Down,
-            clock: Clock::default(),
-            armed: Time::NEVER,
-            waiting: Vec::new(),
-        };
         let mut engine = Engine {
             actors,
             host,
@@ -225,7 +225,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             queue: Queue::new(),
             out: Outbox::new(),
             applied: Vec::new(),
-            processes: addresses.iter().map(process).collect(),
+            processes: addresses.iter().copied().map(Process::new).collect(),
             directory: Directory::new(&addresses),
             played: vec![None; faults.len()],
             faults,
@@ -365,6 +365,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
                 Event::Host(host_event) => self.host.wake(self.now, host_event, cause, &mut self.queue),
                 Event::Fault { fault, begins } => self.fault(fault as usize, begins),
                 Event::Heartbeats(turn) => self.take_turn(turn),
+                Event::Cloud => self.wake_cloud(),
                 _ => self.second(),
             }
             return;
@@ -433,6 +434,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
         self.perform(address);
         if let Address::Kubelet(node) = address {
             self.kubelet_stepped(node);
+        } else if let Address::Autoscaler = address {
+            self.follow_cloud();
         }
         self.arm(index);
     }
@@ -531,7 +534,17 @@ impl<A: Actors, H: Host> Engine<A, H> {
                     What::Silent { of, .. } => self.recorder.cause_of_silence(of, self.now, &self.host).or(cause),
                     _ => cause,
                 };
+                if let (Subject::Object(key), What::Scaling(scaling)) = (&fact.subject, &fact.what)
+                    && let Some(cluster) = self.actors.cluster()
+                {
+                    cluster.check_scaling(self.now, key.name(), scaling, &mut self.recorder);
+                }
                 self.recorder.record(self.now, id, cause, *fact);
+            }
+            Effect::Machine(op) => {
+                self.out.because(cause);
+                self.actors.cluster().expect("only a cluster has steps").cloud.request(self.now, op, &mut self.out);
+                self.follow_cloud();
             }
             Effect::History(event) => {
                 self.recorder.history(self.now, *event);
@@ -642,6 +655,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             self.recorder.fault_began(number, &plan, cause);
             self.drift(&plan.fault, 1);
             self.host.inject(self.now, number as u32, &plan.fault, cause, &mut self.queue);
+            self.call_cloud(cause, &|cloud, now, out| cloud.inject(now, number, &plan, out));
             self.played[number] = Some(plan);
         } else if let Some(plan) = self.played[number].take() {
             let what = What::FaultEnded { fault: number as u32, description: plan.description.clone() };
@@ -649,6 +663,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             self.drift(&plan.fault, -1);
             let cause = self.record_fact(began, Subject::Place(plan.description.clone()), what);
             self.host.heal(self.now, number as u32, &plan.fault, cause, &mut self.queue);
+            self.call_cloud(cause, &|cloud, _, _| cloud.heal(number));
         }
     }
 

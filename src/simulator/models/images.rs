@@ -110,6 +110,8 @@ pub struct MirrorPlan {
     pub of: Name,
     /// The machines that use the mirror.
     pub machines: SortedSet<MachineId>,
+    /// The zones whose later machines use it. Empty for all zones.
+    pub zones: Vec<Name>,
     /// Whether the mirror fetches and keeps the images that it lacks.
     pub pull_through: bool,
     /// The images that it has at the start.

@@ -151,6 +151,8 @@ pub struct Links {
     are_good: [bool; 5],
     /// The region, zone and rack of each machine, as numbers.
     places: Vec<[u32; 3]>,
+    /// These numbers, by level and name.
+    names: Map<(u8, Name), u32>,
     /// The links that have been used, by their machines. The lower machine comes first.
     used: Map<(MachineId, MachineId), Link>,
     /// For each [`Link`]: the delays from the lower machine, and those to it.
@@ -169,19 +171,11 @@ pub struct Links {
 
 impl Links {
     pub fn new(network: Network, places: &[Place], seed: Seed) -> Links {
-        let mut names: Map<(u8, Name), u32> = Map::default();
-        let mut number = |level: u8, name: &Name| {
-            let next = names.len() as u32;
-            *names.entry((level, name.clone())).or_insert(next)
-        };
-        let places = places
-            .iter()
-            .map(|place| [number(0, &place.region), number(1, &place.zone), number(2, &place.rack)])
-            .collect();
-        Links {
+        let mut links = Links {
             are_good: network.are_good(),
             network,
-            places,
+            places: Vec::with_capacity(places.len()),
+            names: Map::default(),
             used: Map::default(),
             streams: Vec::new(),
             heartbeat_streams: Map::default(),
@@ -190,7 +184,26 @@ impl Links {
             cuts: Vec::new(),
             slows: Vec::new(),
             unreliable: Vec::new(),
+        };
+        places.iter().for_each(|place| links.add_machine(place));
+        links
+    }
+
+    /// Adds the next machine. It is at an end of a disturbed link if the rest of its zone is.
+    pub fn add_machine(&mut self, place: &Place) {
+        let new = [(0, &place.region), (1, &place.zone), (2, &place.rack)].map(|(level, name)| {
+            let next = self.names.len() as u32;
+            *self.names.entry((level, name.clone())).or_insert(next)
+        });
+        let cuts = self.cuts.iter_mut().map(|it| (&mut it.from, &mut it.to));
+        let slows = self.slows.iter_mut().map(|it| (&mut it.from, &mut it.to));
+        let zone = || (0..self.places.len()).filter(|machine| self.places[*machine][1] == new[1]);
+        for (from, to) in cuts.chain(slows).chain(self.unreliable.iter_mut().map(|it| (&mut it.from, &mut it.to))) {
+            let is_near = zone().count() > 1 && zone().all(|machine| from[machine]);
+            to.push(!is_near && zone().all(|machine| to[machine] || from[machine]));
+            from.push(is_near);
         }
+        self.places.push(new);
     }
 
     pub fn between(&mut self, one: MachineId, other: MachineId) -> Link {

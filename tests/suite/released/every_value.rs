@@ -188,6 +188,7 @@ pub fn every_value() -> Record {
         Verdict { description, held, reached, seen, formerly }
     };
     Record {
+        rentals: Vec::new(),
         scenario: ScenarioInfo {
             name: name("every-value"),
             description: name("Für alle"),

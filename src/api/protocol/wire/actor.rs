@@ -179,17 +179,23 @@ pub enum Effect {
     /// From an operator: stop the process if it runs, replace the records on its disk by these, and
     /// start it.
     Provision(Box<Provision>),
-    /// From an operator: start the machine of a new node, or turn off that of an old one for good.
-    Power {
-        node: super::NodeId,
-        on: bool,
-    },
+    /// From an operator to the cloud.
+    Machine(MachineOp),
     /// From the proxy's watcher: a change of endpoints, which each node's proxy applies after its
     /// own delay.
     Endpoints(Box<EndpointChange>),
     /// This process ends itself, as after a fatal error. It is started again only when a fault on
     /// it ends or when it gets a new disk.
     Exit,
+}
+
+/// A request to the cloud about a node of the plan.
+#[derive(Clone, Copy, Debug)]
+pub enum MachineOp {
+    /// The kubelet starts this long after the cloud has accepted the order.
+    Order(super::NodeId, Duration),
+    /// Turns the machine off for good.
+    Return(super::NodeId),
 }
 
 /// An operation on the network.
@@ -423,8 +429,8 @@ impl Outbox {
         self.push(Effect::Provision(Box::new(Provision { process, disk })));
     }
 
-    pub fn power(&mut self, node: super::NodeId, on: bool) {
-        self.push(Effect::Power { node, on });
+    pub fn machine(&mut self, op: MachineOp) {
+        self.push(Effect::Machine(op));
     }
 
     pub fn endpoints(&mut self, change: EndpointChange) {

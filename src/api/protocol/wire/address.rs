@@ -71,6 +71,8 @@ pub enum Address {
     Etcdctl,
     /// The actor that forwards the requests of programs outside of the simulation (`sim serve`).
     Outside,
+    /// The node autoscalers, and the controllers of the cloud.
+    Autoscaler,
 }
 
 impl fmt::Display for Address {
@@ -89,6 +91,7 @@ impl fmt::Display for Address {
             Address::Pod(ip) => write!(f, "pod {ip}"),
             Address::EtcdClient(n) => write!(f, "etcd-client-{n}"),
             Address::Etcdctl => f.write_str("etcdctl"),
+            Address::Autoscaler => f.write_str("node-autoscaler"),
             Address::Outside => f.write_str("outside"),
         }
     }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{Address, Member};
 use super::hindrance::Hindrance;
+use super::scaling::Scaling;
 
 /// Something that happened to a subject.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -299,9 +300,16 @@ pub enum What {
         /// total.
         best: Vec<(Name, Vec<i64>)>,
     },
+
+    // Node autoscalers and the cloud.
+    Scaling(Box<Scaling>),
 }
 
 impl What {
+    pub fn scaling(&self) -> Option<&Scaling> {
+        if let What::Scaling(scaling) = self { Some(scaling) } else { None }
+    }
+
     /// The committed revision in which the observer saw this change of an object.
     pub const fn revision(&self) -> Option<Revision> {
         match self {
@@ -370,6 +378,7 @@ impl What {
             What::EtcdOperations { .. } => "EtcdOperations",
             What::Nominated { .. } => "Nominated",
             What::Considered { .. } => "Considered",
+            What::Scaling(scaling) => scaling.kind(),
         }
     }
 }
@@ -455,6 +464,7 @@ impl fmt::Display for What {
                 write!(f, "nominated for {node}, preempting {}", names.join(" "))
             }
             What::Considered { nodes, feasible, .. } => write!(f, "{feasible} of {nodes} nodes fit"),
+            What::Scaling(scaling) => scaling.fmt(f),
         }
     }
 }

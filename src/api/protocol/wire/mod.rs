@@ -19,12 +19,13 @@ pub mod hindrance;
 pub mod history;
 pub mod object_event;
 pub mod raft;
+pub mod scaling;
 pub mod submission;
 pub mod usage;
 
 pub use actor::{
-    Actor, Boot, CloseReason, Conn, DiskOp, DiskRecord, Effect, EndpointChange, Input, KeepAlive, NetOp, Outbox,
-    Provision, SyncId, Work, WorkId,
+    Actor, Boot, CloseReason, Conn, DiskOp, DiskRecord, Effect, EndpointChange, Input, KeepAlive, MachineOp, NetOp,
+    Outbox, Provision, SyncId, Work, WorkId,
 };
 pub use address::{Address, MachineId, Member, NodeId, Replica, Server};
 pub use api::{ApiError, ApiRequest, ApiResponse};

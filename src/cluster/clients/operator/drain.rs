@@ -2,9 +2,10 @@
 //! (kubernetes/kubernetes `staging/src/k8s.io/kubectl/pkg/drain/filters.go`).
 
 use clustersim_base::{Duration, Name};
-use clustersim_objects::Pod;
+use clustersim_objects::{Key, Pod, Uid};
+use clustersim_protocol::client::Reply;
 use clustersim_protocol::wire::ApiError;
-use clustersim_protocol::wire::api::DeleteOptions;
+use clustersim_protocol::wire::api::{DeleteOptions, Reason, Verb};
 
 /// A drain of a node.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +32,35 @@ enum Treatment {
     Ignore,
     /// The drain fails before it deletes any pod, with this error.
     Refuse(&'static str),
+}
+
+/// What the answer to [`Drain::request`] means.
+pub enum Eviction<'a> {
+    /// The pod is terminating, or gone.
+    Done,
+    /// A PodDisruptionBudget refuses for now.
+    Protected(&'a ApiError),
+    /// The request was lost or not processed.
+    Lost,
+    Failed(&'a ApiError),
+}
+
+impl Eviction<'_> {
+    pub fn of(result: &Result<Reply, ApiError>) -> Eviction<'_> {
+        match result {
+            Ok(_) | Err(ApiError { reason: Reason::NotFound, .. }) => Eviction::Done,
+            Err(error) if error.reason == Reason::TooManyRequests => Eviction::Protected(error),
+            Err(error) if super::is_passing(error) && !error.message.contains("more than one PodDisruptionBudget") => {
+                Eviction::Lost
+            }
+            Err(error) => Eviction::Failed(error),
+        }
+    }
+}
+
+/// Whether a pod stands for a static pod of a kubelet, which no drain can remove.
+pub fn is_mirror(pod: &Pod) -> bool {
+    pod.meta.annotation("kubernetes.io/config.mirror").is_some()
 }
 
 const OF_DAEMON_SET: &str = "cannot delete DaemonSet-managed Pods (use --ignore-daemonsets to ignore)";
@@ -103,8 +133,14 @@ impl Drain {
         [Drain::DESCRIPTION, Drain::OF_POOL].iter().any(|beginning| description.starts_with(beginning))
     }
 
-    pub fn delete_options(&self) -> DeleteOptions {
-        DeleteOptions { grace_period_seconds: self.grace_period_seconds, ..DeleteOptions::default() }
+    /// The request that removes a pod. With a `uid`, it spares a successor of the same name.
+    pub fn request(&self, pod: &Key, uid: Option<&Uid>) -> Verb {
+        let (grace_period_seconds, uid) = (self.grace_period_seconds, uid.cloned());
+        let options = DeleteOptions { grace_period_seconds, uid, ..DeleteOptions::default() };
+        match self.disable_eviction {
+            true => Verb::Delete { key: pod.clone(), options },
+            false => Verb::Evict { pod: pod.clone(), options },
+        }
     }
 
     fn treatment(&self, pod: &Pod) -> Treatment {
@@ -113,8 +149,7 @@ impl Drain {
         if !has_ended && owner.is_some_and(|owner| owner.kind == "DaemonSet") {
             return if self.ignore_daemonsets { Treatment::Ignore } else { Treatment::Refuse(OF_DAEMON_SET) };
         }
-        // Mirror pods stand for a kubelet's static pods.
-        if pod.meta.annotation("kubernetes.io/config.mirror").is_some() {
+        if is_mirror(pod) {
             return Treatment::Ignore;
         }
         if has_ended {
@@ -163,7 +198,7 @@ mod tests {
             )
         );
         assert_eq!(careful.refusal(pods.iter().rev()).as_deref().and_then(Drain::needs_force), Some("default/tool"));
-        let error = ApiError::new(clustersim_protocol::wire::api::Reason::TooManyRequests, "budget");
+        let error = ApiError::new(Reason::TooManyRequests, "budget");
         let text = Drain::eviction_refused("drain worker-1", Duration::from_secs(5), &error);
         assert_eq!(Drain::of_refused_eviction(&text), Some("drain worker-1"));
         let strict = Drain { ignore_daemonsets: false, ..forced };

@@ -27,8 +27,9 @@ use clustersim_objects::{Key, Kind, Node, Object, Stored};
 use clustersim_protocol::client::{Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Patch, Propagation, Reason, Scope, Verb};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, Outbox};
+use clustersim_protocol::wire::{Actor, Address, ApiError, ClientMessage, Input, MachineOp, Outbox};
 pub use drain::Drain;
+use drain::Eviction;
 use replace::PairTask;
 pub use replace::{NodePair, Replacement};
 pub use taint::TaintChange;
@@ -125,16 +126,12 @@ enum Stage {
         begun: usize,
         ended: usize,
     },
-    /// The machine of a new node starts,
-    Boot,
-    /// and the task waits until the node is Ready.
+    /// Waits until the ordered node is Ready.
     Join,
-    /// Turns off the machine of a drained node, and deletes its Node.
+    /// Returns the machine of a drained node, and deletes its Node.
     Remove,
     /// Orders the machines of further nodes,
     Order,
-    /// starts them,
-    BootAll,
     /// and waits until the node with this index is Ready.
     JoinAll {
         nth: usize,
@@ -300,18 +297,10 @@ impl Operator {
             return self.fail(number, &error, out);
         }
         let pair = task.pair.as_ref().map(|part| &part.pair);
-        if let Some(pair) = pair.filter(|_| task.stage == Stage::Boot) {
-            out.power(pair.new, true);
-            task.stage = Stage::Join;
-        }
-        if let Action::AddNodes(addition) = &task.action {
-            if task.stage == Stage::Order {
-                (task.stage, task.next) = (Stage::BootAll, now + addition.provisioning);
-                return;
-            } else if task.stage == Stage::BootAll {
-                addition.nodes.iter().for_each(|(node, _)| out.power(*node, true));
-                task.stage = Stage::JoinAll { nth: 0 };
-            }
+        if let (Stage::Order, Action::AddNodes(addition)) = (&task.stage, &task.action) {
+            addition.nodes.iter().for_each(|(node, _)| out.machine(MachineOp::Order(*node, addition.provisioning)));
+            (task.stage, task.next) = (Stage::JoinAll { nth: 0 }, now + addition.provisioning);
+            return;
         }
         let read_node = |name: &Name| (Verb::Get { key: Key::node(name), fresh: true }, Token::Task(number));
         let verbs: Vec<(Verb, Token)> = match (&task.stage, &task.action) {
@@ -322,7 +311,7 @@ impl Operator {
                 addition.nodes.get(*nth).iter().map(|(_, name)| read_node(name)).collect()
             }
             (Stage::Remove, Action::Drain(drain)) => {
-                pair.iter().for_each(|pair| out.power(pair.old, false));
+                pair.iter().for_each(|pair| out.machine(MachineOp::Return(pair.old)));
                 vec![(
                     Verb::Delete { key: Key::node(&drain.node), options: DeleteOptions::default() },
                     Token::Task(number),
@@ -363,12 +352,7 @@ impl Operator {
                 vec![(Verb::List { kind: Kind::Pod, scope, fresh: true }, Token::Task(number))]
             }
             (Stage::DrainEvict { left }, Action::Drain(drain)) => {
-                let options = drain.delete_options();
-                let evict = |pod: &Key| match drain.disable_eviction {
-                    true => Verb::Delete { key: pod.clone(), options: options.clone() },
-                    false => Verb::Evict { pod: pod.clone(), options: options.clone() },
-                };
-                left.iter().map(|pod| (evict(pod), Token::Evict(number, pod.clone()))).collect()
+                left.iter().map(|pod| (drain.request(pod, None), Token::Evict(number, pod.clone()))).collect()
             }
             _ => Vec::new(),
         };
@@ -504,11 +488,9 @@ impl Operator {
         if task.stage == Stage::Finished {
             return;
         }
-        let again = match result {
-            Ok(_) => false,
-            // The pod is gone already.
-            Err(error) if error.reason == Reason::NotFound => false,
-            Err(error) if error.reason == Reason::TooManyRequests => {
+        let again = match Eviction::of(result) {
+            Eviction::Done => false,
+            Eviction::Protected(error) => {
                 if task.protected.insert(pod.clone()) {
                     let text = Drain::eviction_refused(&task.description, EVICTION_RETRY, error);
                     let what = What::Decided { text: text.into() };
@@ -516,9 +498,9 @@ impl Operator {
                 }
                 true
             }
-            Err(error) if is_passing(error) && !error.message.contains("more than one PodDisruptionBudget") => true,
+            Eviction::Lost => true,
             // kubectl stops at the first error of any other kind.
-            Err(error) => {
+            Eviction::Failed(error) => {
                 return self.fail(number, &ApiError::new(error.reason, format!("{}: {error}", pod.name())), out);
             }
         };

@@ -5,7 +5,7 @@
 //! task of the step only starts these tasks, and ends with the last of them.
 
 use clustersim_base::{Duration, Name, Time};
-use clustersim_protocol::wire::{NodeId, Outbox};
+use clustersim_protocol::wire::{MachineOp, NodeId, Outbox};
 
 use super::{Action, Drain, Operator, Stage, Task};
 
@@ -61,7 +61,8 @@ impl Operator {
             child.cause = task.cause;
             child.pair = Some(Box::new(PairTask { parent, pair: pair.clone(), joins_first, provisioning }));
             if joins_first {
-                (child.stage, child.next) = (Stage::Boot, now + provisioning);
+                out.machine(MachineOp::Order(pair.new, provisioning));
+                (child.stage, child.next) = (Stage::Join, now + provisioning);
             }
             self.due.insert((child.next, self.tasks.len()));
             self.tasks.push(child);
@@ -78,7 +79,10 @@ impl Operator {
                 (task.stage, task.next) = (Stage::DrainCordon, now);
                 task.gives_up = part.pair.drain.timeout.map_or(Time::NEVER, |timeout| now + timeout);
             }
-            (false, false) => (task.stage, task.next) = (Stage::Boot, now + part.provisioning),
+            (false, false) => {
+                out.machine(MachineOp::Order(part.pair.new, part.provisioning));
+                (task.stage, task.next) = (Stage::Join, now + part.provisioning);
+            }
             (true, false) | (false, true) => {
                 let parent = part.parent;
                 self.finish(number, out);

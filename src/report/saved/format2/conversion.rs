@@ -18,6 +18,7 @@ fn members(numbers: Vec<u16>) -> Vec<wire::Member> {
 impl From<Record> for record::Record {
     fn from(old: Record) -> record::Record {
         record::Record {
+            rentals: Vec::new(),
             images: Default::default(),
             scenario: old.scenario.into(),
             facts: all(old.facts),

@@ -2,6 +2,7 @@
 //! plan.
 
 mod clock_drift;
+mod cloud;
 mod container_crash;
 mod disk_corrupt;
 mod disk_full;
@@ -23,7 +24,7 @@ mod slow_machine;
 mod unreliable_link;
 
 use clustersim_base::{Duration, Name, Time};
-use clustersim_simulator::engine::plan::{self, Ends, Fault, FaultPlan, Lookup, every_fault};
+use clustersim_simulator::engine::plan::{self, Area, Ends, Fault, FaultPlan, Lookup, every_fault};
 
 use super::{Lowering, at};
 use crate::file;
@@ -53,6 +54,7 @@ pub struct Draft {
     /// The target: `worker-3`. Empty if `what` already names it.
     pub whom: String,
     pub lookup: Option<Lookup>,
+    pub area: Area,
     /// `2 random nodes`, if the seed chose the machines.
     pub random: Option<String>,
 }
@@ -60,7 +62,7 @@ pub struct Draft {
 impl Draft {
     /// A fault that does not hit machines.
     pub fn new(what: &str, whom: String, fault: impl Into<Fault>) -> Draft {
-        Draft { fault: fault.into(), what: what.to_owned(), whom, lookup: None, random: None }
+        Draft { fault: fault.into(), what: what.to_owned(), whom, lookup: None, area: Area::default(), random: None }
     }
 
     pub fn description(&self) -> String {
@@ -71,7 +73,7 @@ impl Draft {
     pub fn plan(self, written: &file::Fault, at: Time, until: Option<Time>) -> FaultPlan {
         let description = written.description.as_deref().map_or_else(|| Name::from(self.description()), Name::new);
         let until = until.filter(|_| self.fault.ends() == Ends::WhenUndone);
-        FaultPlan { at, until, description, fault: self.fault, lookup: self.lookup, drawn: None }
+        FaultPlan { at, until, description, fault: self.fault, lookup: self.lookup, area: self.area, drawn: None }
     }
 }
 

@@ -26,6 +26,7 @@
 //! | 18 | no write is applied under a NOSPACE alarm | cheap: [`Checks::applied`] |
 //! | 19 | API servers and their clients see what the store holds | full: [`caches`], [`streams`] |
 //! | 20 | controllers create no pod too many, keep the limits of roll-outs and budgets, count each pod once, delete nothing that is still needed, and stop when their manager loses the lead | cheap: [`controllers`] |
+//! | 21 | node autoscalers keep limits and budgets; every ordered machine joins or is returned | cheap: [`scaling`] |
 //!
 //! Two invariants are checked elsewhere. [`super::observer`] checks that a pod is bound only once.
 //! The host checks that no container of a lost machine makes progress. The module `planted` tests
@@ -39,6 +40,7 @@ pub mod linearizability;
 pub mod members;
 #[cfg(feature = "planted-bugs")]
 pub mod planted;
+pub mod scaling;
 pub mod streams;
 
 use std::ops::RangeInclusive;
@@ -62,6 +64,7 @@ struct FirstApplied {
 /// violation to `violations`.
 #[derive(Default)]
 pub struct Checks {
+    pub scaling: scaling::ScalingChecks,
     /// One entry per revision, starting with revision `base`. That is 0 before the first one.
     firsts: std::collections::VecDeque<FirstApplied>,
     base: u64,

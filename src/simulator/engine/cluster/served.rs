@@ -19,7 +19,7 @@ impl Cluster {
         let Some(writer) = &mut self.event_writer else { return };
         for event in objects.take_changed() {
             let version = event.updates.last().unwrap_or(&event.created);
-            let json = event.to_json(version, &|node| Some(self.plan.nodes.get(node.0 as usize)?.shape.name.clone()));
+            let json = event.to_json(version, &|node| Some(self.cloud.table.node(node).shape.name.clone()));
             writer.write(Arc::new(Object::from_json_as(EVENT, json).expect("an Event object has valid metadata")));
         }
     }

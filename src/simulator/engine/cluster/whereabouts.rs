@@ -5,7 +5,7 @@ use clustersim_objects::Key;
 use clustersim_protocol::wire::{Address, MachineId};
 
 use super::Cluster;
-use crate::engine::plan::{Leader, Whereabouts};
+use crate::engine::plan::{Leader, Machine, NodePlan, Whereabouts};
 
 impl Whereabouts for Cluster {
     fn leaders(&self, of: Leader) -> Vec<Address> {
@@ -17,10 +17,18 @@ impl Whereabouts for Cluster {
         leader.into_iter().collect()
     }
 
+    fn added_machines(&self) -> &[(Machine, NodePlan)] {
+        self.cloud.table.added()
+    }
+
+    fn exists(&self, node: &str) -> bool {
+        self.cloud.has(node)
+    }
+
     fn machines_of_pods(&self, workload: &Key) -> Vec<MachineId> {
         let one = self.observer.get(workload).and_then(|stored| stored.object.as_pod());
         let bound = one.into_iter().chain(self.observer.pods(workload)).filter(|pod| !pod.status.phase.is_terminal());
         let names: SortedSet<&Name> = bound.filter_map(|pod| pod.node.as_ref()).collect();
-        self.plan.nodes.iter().filter(|node| names.contains(&node.shape.name)).map(|node| node.machine).collect()
+        self.cloud.table.nodes().filter(|node| names.contains(&node.shape.name)).map(|node| node.machine).collect()
     }
 }

@@ -101,7 +101,7 @@ impl Counting {
         };
         let disturbances = plan.faults.iter().filter(|fault| fault.may_hit_control_plane(plan));
         let from = disturbances.map(settled).max().unwrap_or(plan.start);
-        let edges = plan.faults.iter().flat_map(|fault| [Some(fault.at), fault.ends()]);
+        let edges = of_machines(plan).flat_map(|fault| [Some(fault.at), end_of(fault)]);
         let mut fault_edges: Vec<Time> = edges.flatten().collect();
         fault_edges.sort_unstable_by(|one, other| other.cmp(one));
         let (eventful, planted) = (eventful(plan, from).into(), plan.timings.etcd.planted);
@@ -306,6 +306,16 @@ impl Counting {
     }
 }
 
+/// The faults that can affect running machines.
+fn of_machines(plan: &Plan) -> impl Iterator<Item = &FaultPlan> {
+    plan.faults.iter().filter(|fault| !matches!(fault.fault, Fault::NoCapacity(_) | Fault::NeverJoins(_)))
+}
+
+/// When a fault ends, or the machines of a spot interruption do.
+fn end_of(fault: &FaultPlan) -> Option<Time> {
+    if let Fault::SpotInterruption(spot) = &fault.fault { Some(fault.at + spot.notice) } else { fault.ends() }
+}
+
 fn deletes_node(step: &Step) -> bool {
     matches!(&step.action, Action::Delete { key, .. } if key.kind() == Kind::Node)
 }
@@ -322,12 +332,12 @@ fn eventful(plan: &Plan, from: Time) -> Vec<Range<Time>> {
     let around = |fault: &FaultPlan| {
         let is_final = matches!(fault.fault, Fault::Kill(_) | Fault::PowerLoss(_) | Fault::KubeletDown(_))
             || matches!(fault.fault.ends(), Ends::AtOnce);
-        let end = fault.ends().or(is_final.then_some(fault.at)).map_or(Time::NEVER, |end| end + SETTLING);
+        let end = end_of(fault).or(is_final.then_some(fault.at)).map_or(Time::NEVER, |end| end + SETTLING);
         before(fault.at)..end
     };
     // The first pass of the node lifecycle controller reports an event about each Node.
     let start = Time::ZERO..from.max(plan.start + plan.timings.controllers.node_monitor_period * 3);
-    let mut spans: Vec<_> = plan.faults.iter().map(around).chain(deletions).chain([start]).collect();
+    let mut spans: Vec<_> = of_machines(plan).map(around).chain(deletions).chain([start]).collect();
     spans.sort_unstable_by_key(|span| span.start);
     spans.dedup_by(|later, earlier| {
         let overlaps = later.start <= earlier.end;

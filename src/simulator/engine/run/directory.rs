@@ -11,7 +11,7 @@ pub struct Directory {
 
 /// The base of a role without processes. Its indexes are beyond the end of every list.
 const ABSENT: usize = usize::MAX / 2;
-const ROLES: usize = 12;
+const ROLES: usize = 13;
 
 /// The role of an address, and its number within that role.
 #[inline]
@@ -28,8 +28,9 @@ fn role_and_number(address: Address) -> (usize, usize) {
         Address::EtcdClient(number) => (8, number as usize),
         Address::Etcdctl => (9, 0),
         Address::Outside => (10, 0),
+        Address::Autoscaler => (11, 0),
         // These are not processes.
-        Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => (11, 0),
+        Address::ApiBalancer | Address::Service(_) | Address::Pod(_) => (12, 0),
     }
 }
 
@@ -47,6 +48,13 @@ impl Directory {
             assert_eq!(directory.index(*address), index, "processes must be sorted by role and number");
         }
         directory
+    }
+
+    /// Adds a process at the end. It must follow the last one of its role, if there is one.
+    pub fn add(&mut self, address: Address, index: usize) {
+        let (role, number) = role_and_number(address);
+        assert!(self.bases[role] == ABSENT || self.index(address) == index, "{address} is not the next process");
+        self.bases[role] = index.wrapping_sub(number);
     }
 
     /// The index that a process has if it is part of the run. For any other address, the result is

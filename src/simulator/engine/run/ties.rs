@@ -25,7 +25,9 @@ impl Ties {
     pub fn new(processes: &[Address], shuffle: Option<u64>) -> Ties {
         match shuffle {
             Some(seed) => Ties::Shuffled(Box::new(Seed(seed).stream("shuffle ties"))),
-            None if processes.iter().any(|address| matches!(address, Address::Kubelet(_))) => Ties::WakeUpsLast,
+            None if processes.iter().any(|address| matches!(address, Address::Kubelet(_) | Address::Autoscaler)) => {
+                Ties::WakeUpsLast
+            }
             None => Ties::AsQueued,
         }
     }

@@ -15,6 +15,7 @@
 //! of the faults that affect it. It recovers when the last of them ends.
 
 mod clock_drift;
+mod cloud;
 mod container_crash;
 mod disk_corrupt;
 mod disk_full;

@@ -38,7 +38,7 @@ impl SlowMachine {
     fn slow_messages(&self, host: &mut SimHost, fault: u32) {
         let all: Vec<MachineId> = (0..host.machines.len() as u32).map(MachineId).collect();
         for machine in &self.on {
-            let usual = u128::from(host.plan.machines[machine.0 as usize].bandwidth);
+            let usual = u128::from(host.machines[machine.0 as usize].bandwidth);
             let rate = (usual * u128::from(self.network_milli) / 1000).max(1);
             let takes = u128::from(MESSAGE_BYTES) * 1_000_000_000 / rate;
             let takes = Distribution::Constant(Duration::from_nanos(u64::try_from(takes).unwrap_or(u64::MAX)));

@@ -147,6 +147,10 @@ impl Connections {
         Connections { numbers: Vec::new(), connections: Vec::new(), free: Vec::new(), sockets, positions: Vec::new() }
     }
 
+    pub fn add_machine(&mut self) {
+        self.sockets.push(Vec::new());
+    }
+
     pub fn open(
         &mut self,
         conn: Conn,

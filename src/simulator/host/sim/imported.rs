@@ -76,10 +76,10 @@ pub fn preload(plan: &Plan, imported: &Imported, host: &mut SimHost) -> Vec<Stor
 
 /// Gives the machines blocks of addresses that no imported pod uses.
 fn avoid_addresses(plan: &Plan, pods: &[Pod], host: &mut SimHost) {
-    let used: Set<u32> = pods.iter().filter_map(|pod| block_of(pod.status.pod_ip?)).collect();
+    host.imported_blocks = pods.iter().filter_map(|pod| block_of(pod.status.pod_ip?)).collect();
     host.blocks.clear();
-    for (node, block) in plan.nodes.iter().zip((0..1 << 16).filter(|block| !used.contains(block))) {
-        host.blocks.resize(block as usize + 1, node.machine);
+    for node in &plan.nodes {
+        let block = host.take_block(node);
         host.place(node.machine).0.use_block(block);
     }
 }

@@ -20,8 +20,10 @@ pub enum Reach {
 
 impl Run {
     pub fn reach_kubelet(&self, node: &Name) -> Reach {
-        let Some(number) = self.plan.nodes.iter().position(|it| it.shape.name == *node) else { return Reach::Silent };
-        let machine = &self.engine.host.machines[self.plan.nodes[number].machine.0 as usize];
+        let Some((number, node)) = self.nodes().enumerate().find(|(_, it)| it.shape.name == *node) else {
+            return Reach::Silent;
+        };
+        let machine = &self.engine.host.machines[node.machine.0 as usize];
         let kubelet = Address::Kubelet(NodeId(number as u32));
         if !machine.runs() || machine.lost_api_at.is_some() || self.engine.is_frozen(kubelet) {
             Reach::Silent

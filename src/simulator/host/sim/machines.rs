@@ -25,6 +25,8 @@ pub struct Machine {
     /// Boxed, because it is large, and most machines never use it.
     pub disk: Box<Disk>,
     pub cores: Cores,
+    /// The usual bandwidth of the network interface, in bytes per second.
+    pub bandwidth: u64,
     /// The numbers and causes of syncs that wait for a stalled disk, in order.
     pub waiting: Vec<(u64, Cause)>,
     pub slowed: Vec<Slowdown>,
@@ -51,7 +53,16 @@ impl Machine {
         self.powered && self.frozen.is_none()
     }
 
-    fn new(machine: &plan::Machine, start: Time, seed: Seed) -> Machine {
+    /// Makes this the machine of a worker node.
+    pub(super) fn host_node(&mut self, id: NodeId, node: &plan::NodePlan) {
+        self.kubelet = Some(Address::Kubelet(id));
+        if node.joins_later {
+            (self.powered, self.boot) = (false, Incarnation(0));
+            self.holds.begin(NOT_PROVISIONED, Hold::Down, Cause::NONE);
+        }
+    }
+
+    pub(super) fn new(machine: &plan::Machine, start: Time, seed: Seed) -> Machine {
         let mut disk = Disk::new(machine.fsync.clone(), seed.stream(&format!("disk {}", machine.name)));
         if let Some(pattern) = &machine.stalls {
             disk = disk.with_stalls(pattern.clone(), start, seed.stream(&format!("disk stalls {}", machine.name)));
@@ -64,6 +75,7 @@ impl Machine {
             boot: Incarnation(1),
             disk: Box::new(disk),
             cores: Cores::new(machine.cores, WorkTimes::default()),
+            bandwidth: machine.bandwidth,
             waiting: Vec::new(),
             slowed: Vec::new(),
             runtime_pauses: Vec::new(),
@@ -107,12 +119,7 @@ pub fn all(plan: &plan::Plan, seed: Seed) -> Vec<Machine> {
     let mut machines: Vec<Machine> =
         plan.machines.iter().map(|machine| Machine::new(machine, plan.start, seed)).collect();
     for (number, node) in plan.nodes.iter().enumerate() {
-        let machine = &mut machines[node.machine.0 as usize];
-        machine.kubelet = Some(Address::Kubelet(NodeId(number as u32)));
-        if node.joins_later {
-            (machine.powered, machine.boot) = (false, Incarnation(0));
-            machine.holds.begin(NOT_PROVISIONED, Hold::Down, Cause::NONE);
-        }
+        machines[node.machine.0 as usize].host_node(NodeId(number as u32), node);
     }
     machines
 }

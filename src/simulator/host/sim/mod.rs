@@ -8,6 +8,7 @@
 
 mod connections;
 mod damaged_records;
+mod growth;
 pub(super) mod holds;
 mod imbalance;
 mod imported;
@@ -29,14 +30,14 @@ mod silence;
 mod storage;
 
 use clustersim_base::random::Seed;
-use clustersim_base::{Cause, Duration, Incarnation, Map, Name, SortedMap, Stream, Time};
+use clustersim_base::{Cause, Duration, Incarnation, Map, Name, Set, SortedMap, Stream, Time};
 use clustersim_clients::proxy::{EndpointLog, NodeTable};
 use clustersim_objects::Key;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::container::PodIdentity;
-use clustersim_protocol::wire::usage::Resource;
 use clustersim_protocol::wire::{
-    Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, Message, NetOp, Provision, Server,
+    Address, Boot, Conn, DiskOp, Effect, HttpResponse, Input, MachineId, Member, Message, NetOp, NodeId, Provision,
+    Server,
 };
 use connections::{Connections, EndState};
 use holds::{Hold, Holds};
@@ -49,14 +50,13 @@ pub use run::Run;
 pub use run::{Progress, run};
 use storage::Storage;
 
+use crate::engine::cloud::{MachineChange, MachineTable};
 use crate::engine::event::{Event, HostEvent, Life, Pending, push};
-use crate::engine::plan::{Fault, Plan};
+use crate::engine::plan::{Fault, NodePlan, Plan};
 use crate::engine::record::Overload;
 use crate::engine::{Host, Queue};
 use crate::host::faults::{Change, effect, partition};
 use crate::models::container_engine::{Answer, ContainerEngine};
-use crate::models::image_store::ImageStore;
-use crate::models::memory::UsageLimits;
 use crate::models::network::{Links, Place};
 use crate::models::registry::{PullResult, Registry, Trouble};
 use crate::models::shared_daemon::SharedDaemon;
@@ -77,6 +77,13 @@ pub struct Process {
     healthy: bool,
     /// Whether the load balancer in front of the API servers sends connections to the process.
     balanced: bool,
+}
+
+impl Process {
+    fn on(machine: MachineId) -> Process {
+        let (incarnation, holds) = (Incarnation(0), Holds::default());
+        Process { machine, up: false, incarnation, holds, condemned: false, healthy: false, balanced: false }
+    }
 }
 
 /// A pod's response that was due while its machine was frozen.
@@ -103,6 +110,9 @@ pub struct SimHost {
     pub(super) runtimes: runtimes::Runtimes,
     /// The machine of each block of pod addresses.
     blocks: Vec<MachineId>,
+    /// The blocks with addresses of imported pods.
+    imported_blocks: Set<u32>,
+    maker: growth::RuntimeMaker,
     /// The machines of imported pods. Their addresses are not from the blocks of their machines.
     imported_addresses: Map<PodIp, MachineId>,
     pub(super) registry: Registry,
@@ -152,46 +162,13 @@ impl SimHost {
     /// `addresses` contains all processes with their machines.
     pub fn new(plan: std::sync::Arc<Plan>, addresses: &[(Address, MachineId)]) -> SimHost {
         let seed = Seed(plan.seed);
-        let places: Vec<Place> = plan
-            .machines
-            .iter()
-            .map(|machine| Place {
-                region: machine.region.clone(),
-                zone: machine.zone.clone(),
-                rack: machine.rack.clone(),
-            })
-            .collect();
-        let process = |machine: MachineId| Process {
-            machine,
-            up: false,
-            incarnation: Incarnation(0),
-            holds: Holds::default(),
-            condemned: false,
-            healthy: false,
-            balanced: false,
-        };
-        let images = std::sync::Arc::new(plan.images.clone());
-        // Resources that no container uses need no limits.
-        let uses = |resource: &Resource| plan.behaviours.values().any(|behaviour| behaviour.uses(*resource));
-        let used: Vec<Resource> = Resource::ALL.into_iter().filter(uses).collect();
-        let times = std::sync::Arc::new(plan.runtime.clone());
-        let runtime = |(block, node): (usize, &crate::engine::plan::NodePlan)| {
-            let stream = seed.stream(&format!("container engine {}", node.shape.name));
-            let disk = node.shape.disk().filter(|_| plan.timings.kubelet.has_image_disk);
-            let store = ImageStore::new(&images, node.shape.platform()).or_disk(disk);
-            let runtime = ContainerEngine::new(node.machine, block as u32, times.clone(), store, stream);
-            let limits = |resource: Resource| {
-                let (most, alarm) = plan.timings.kubelet.eviction.limits(&node.shape, resource);
-                (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
-            };
-            let limits: Vec<_> = used.iter().copied().map(limits).collect();
-            let cores = node.shape.capacity.get("cpu").map_or(u64::MAX, |cpu| cpu.milli_value().unsigned_abs());
-            (node.machine, runtime.with_limits(&limits).with_cores(cores))
-        };
+        let places: Vec<Place> = plan.machines.iter().map(growth::place_of).collect();
+        let maker = growth::RuntimeMaker::new(&plan);
+        let runtime = |(block, node): (usize, &NodePlan)| (node.machine, maker.make(&plan, node, block as u32));
         SimHost {
             machines: machines::all(&plan, seed),
             processes: Processes::new(
-                addresses.iter().map(|(address, machine)| (*address, process(*machine))).collect(),
+                addresses.iter().map(|(address, machine)| (*address, Process::on(*machine))).collect(),
             ),
             links: Links::new(plan.network.clone(), &places, seed),
             connections: Connections::new(plan.machines.len()),
@@ -200,7 +177,7 @@ impl SimHost {
             runtimes: runtimes::Runtimes::new(plan.machines.len(), plan.nodes.iter().enumerate().map(runtime)),
             blocks: plan.nodes.iter().map(|node| node.machine).collect(),
             registry: Registry::new(
-                images,
+                maker.images.clone(),
                 plan.machines.iter().map(|machine| (machine.name.clone(), machine.bandwidth)).collect(),
                 seed.stream("registry"),
             ),
@@ -227,6 +204,8 @@ impl SimHost {
             busy_until: Time::ZERO,
             answers: Vec::new(),
             pulls: Vec::new(),
+            imported_blocks: Set::default(),
+            maker,
             plan,
         }
     }
@@ -469,15 +448,10 @@ impl Host for SimHost {
                 SimHost::push_life(queue, now, process, Life::Stop, cause);
                 self.start(now, process, cause, queue);
             }
-            Effect::Power { node, on } => {
-                let machine = self.plan.nodes[node.0 as usize].machine;
-                match on {
-                    true => self.power_on(now, machines::NOT_PROVISIONED, machine, cause, queue),
-                    false => self.power_off(now, machines::NOT_PROVISIONED, machine, true, cause, queue),
-                }
-            }
             // The engine handles these itself.
-            Effect::Record(..) | Effect::History(_) => unreachable!("facts do not reach the host"),
+            Effect::Record(..) | Effect::History(_) | Effect::Machine(_) => {
+                unreachable!("{effect:?} does not reach the host")
+            }
         }
     }
 
@@ -495,6 +469,23 @@ impl Host for SimHost {
 
     fn heal(&mut self, now: Time, number: u32, fault: &Fault, cause: Cause, queue: &mut Queue) {
         effect(fault).end(self, Change { now, fault: number, cause, queue });
+    }
+
+    fn change_machine(
+        &mut self,
+        now: Time,
+        (table, node): (&MachineTable, NodeId),
+        change: MachineChange,
+        cause: Cause,
+        queue: &mut Queue,
+    ) {
+        let (id, hold) = (table.node(node).machine, machines::NOT_PROVISIONED);
+        match change {
+            MachineChange::Add => self.add_machine(now, table, node),
+            MachineChange::Start => self.power_on(now, hold, id, cause, queue),
+            MachineChange::ShutDown => self.reboot(now, hold, id, Duration::MAX, cause, queue),
+            MachineChange::Stop => self.power_off(now, hold, id, true, cause, queue),
+        }
     }
 
     fn wake(&mut self, now: Time, event: HostEvent, cause: Cause, queue: &mut Queue) {

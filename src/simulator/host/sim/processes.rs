@@ -21,6 +21,11 @@ impl Processes {
         Processes { directory: Directory::new(&addresses), all }
     }
 
+    pub(super) fn push(&mut self, address: Address, process: Process) {
+        self.directory.add(address, self.all.len());
+        self.all.push((address, process));
+    }
+
     #[inline]
     pub(in crate::host) fn get(&self, address: &Address) -> Option<&Process> {
         let (found, process) = self.all.get(self.directory.index(*address))?;

@@ -6,7 +6,7 @@ use clustersim_base::{Duration, Time};
 
 use super::SimHost;
 use crate::engine::audit::Audit;
-use crate::engine::plan::{FaultPlan, Initial, Plan};
+use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan};
 use crate::engine::record::{Counts, ImageLog, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
 use crate::engine::run::{Counting, Gate};
 use crate::engine::{self, Cluster, Engine, Options, ending, steps};
@@ -39,7 +39,7 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
         || plan.served.is_some()
         || options.check_full
         || options.shuffle_ties.is_some()
-        || plan.nodes.is_empty())
+        || plan.nodes.is_empty() && plan.cloud.is_none())
     {
         let mut run = Run::new(plan.clone(), options);
         run.count_heartbeats(0);
@@ -117,6 +117,11 @@ impl Run {
         self.engine.rearm(clustersim_protocol::wire::Address::Operator);
     }
 
+    /// All nodes that the run has had or that its steps will bring, in the order of their ids.
+    pub fn nodes(&self) -> impl Iterator<Item = &NodePlan> {
+        self.engine.actors.cloud.table.nodes()
+    }
+
     pub fn end(&self) -> Time {
         self.plan.start + self.plan.length()
     }
@@ -157,7 +162,7 @@ impl Run {
                 seed: plan.seed,
                 start: plan.start,
                 end: now,
-                nodes: plan.nodes.iter().map(node_info).collect(),
+                nodes: engine.actors.cloud.table.nodes().map(node_info).collect(),
                 etcd_members: plan.etcd.len() as u16,
                 faults: Vec::new(),
                 traffic: engine.actors.traffic_services(),
@@ -179,6 +184,9 @@ impl Run {
             violations: violations.into_iter().map(|what| format!("{what} ({whereabouts})").into()).collect(),
             ..Record::default()
         };
+        record
+            .assumptions
+            .extend(plan.cloud.iter().flat_map(|cloud| engine.recorder.ledger.assumptions(cloud)).cloned());
         engine.recorder.finish(&mut record);
         record
     }
@@ -193,7 +201,7 @@ fn failed_pushes(log: &ImageLog) -> impl Iterator<Item = UnfinishedStep> {
 }
 
 /// Returns the data about a node that reports need.
-pub fn node_info(node: &crate::engine::plan::NodePlan) -> NodeInfo {
+pub fn node_info(node: &NodePlan) -> NodeInfo {
     let amount = |name: &str| node.shape.allocatable.get(name).copied().unwrap_or_default();
     let zone = node.shape.labels.get(clustersim_objects::node::labels::ZONE).cloned().unwrap_or_default();
     NodeInfo {

@@ -15,6 +15,11 @@ impl Runtimes {
         Runtimes(all)
     }
 
+    /// Adds the runtime of the next machine.
+    pub(super) fn push(&mut self, runtime: ContainerEngine) {
+        self.0.push(Some(runtime));
+    }
+
     pub(in crate::host) fn get(&self, machine: &MachineId) -> Option<&ContainerEngine> {
         self.0[machine.0 as usize].as_ref()
     }

@@ -12,7 +12,7 @@ use crate::engine::event::HostEvent;
 #[derive(Clone, Copy, Debug)]
 pub struct Shutdown {
     fault: u32,
-    /// From the end of all programs until the machine boots.
+    /// From the end of all programs until the machine boots. `MAX` if it never does.
     takes: Duration,
     cause: Cause,
 }
@@ -56,7 +56,9 @@ impl SimHost {
     pub(super) fn finish_shutdown(&mut self, now: Time, id: MachineId, queue: &mut Queue) {
         if let Some(Shutdown { fault, takes, cause }) = self.machine(id).shutdown.take() {
             self.power_off(now, fault, id, true, cause, queue);
-            SimHost::push_host(queue, now + takes, HostEvent::Rebooted { fault, machine: id }, cause);
+            if takes != Duration::MAX {
+                SimHost::push_host(queue, now + takes, HostEvent::Rebooted { fault, machine: id }, cause);
+            }
         }
     }
 }

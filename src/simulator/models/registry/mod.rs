@@ -128,6 +128,14 @@ impl Registry {
         registry
     }
 
+    /// Adds the next machine, with its bytes per second.
+    pub fn add_machine(&mut self, name: Name, zone: &Name, bandwidth: u64) {
+        let id = MachineId(self.machines.len() as u32);
+        self.transfers.set_interface(Client::Node(id), bandwidth);
+        self.machines.push((name, bandwidth));
+        self.servers.add_machine(id, zone);
+    }
+
     /// Begins a pull, or adds the pod to the machine's pull of the same image. [`Registry::wake`]
     /// returns the result.
     ///

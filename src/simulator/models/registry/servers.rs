@@ -169,6 +169,13 @@ impl Servers {
         ServerId(own.unwrap_or(self.all.len() - 1))
     }
 
+    /// Lets a new machine use the mirrors of its zone.
+    pub fn add_machine(&mut self, machine: MachineId, zone: &Name) {
+        for mirror in self.all.iter_mut().filter_map(|server| server.plan.mirror.as_mut()) {
+            mirror.machines.extend((mirror.zones.is_empty() || mirror.zones.contains(zone)).then_some(machine));
+        }
+    }
+
     /// The servers that a machine asks for an image, in order: its mirrors, then the registry.
     pub fn route(&self, machine: MachineId, image: &str) -> VecDeque<ServerId> {
         let serves = |server: &Server| {

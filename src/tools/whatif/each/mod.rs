@@ -200,5 +200,11 @@ fn power_loss(common: &Experiment, loss: &Loss) -> FaultPlan {
     // An imported node may have the name of a machine of the simulated control plane.
     on.retain(|id| loss.domain != Domain::Node || plan.nodes.iter().any(|node| node.machine == *id));
     let (description, fault) = (format!("power loss of {loss}").into(), Fault::PowerLoss(PowerLoss { on }));
-    FaultPlan { at: Time::NEVER, until: None, description, fault, lookup: None, drawn: None }
+    let named = |domain| Vec::from_iter((loss.domain == domain).then(|| loss.name.as_str().into()));
+    let area = clustersim_simulator::engine::plan::Area {
+        zones: named(Domain::Zone),
+        racks: named(Domain::Rack),
+        ..Default::default()
+    };
+    FaultPlan { at: Time::NEVER, until: None, description, fault, lookup: None, area, drawn: None }
 }

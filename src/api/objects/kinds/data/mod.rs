@@ -17,7 +17,7 @@ mod workloads;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::sync::RwLock;
+use std::sync::{LazyLock, RwLock};
 
 use clustersim_base::{Name, SortedMap};
 pub use definition::Definition;
@@ -160,11 +160,20 @@ impl Kind {
         Kind::Data(DataKind(number as u16))
     }
 
+    /// The NodePool of Karpenter.
+    pub fn node_pool() -> Kind {
+        static KIND: LazyLock<Option<DataKind>> =
+            LazyLock::new(|| DataKind::custom(KARPENTER, "NodePool", "nodepools", false));
+        Kind::Data(KIND.expect("the limit of custom kinds does not apply to NodePools"))
+    }
+
     /// Whether the kind is not built in.
     pub fn is_custom(self) -> bool {
         matches!(self, Kind::Data(DataKind(number)) if usize::from(number) >= BUILT_IN.len())
     }
 }
+
+const KARPENTER: &str = "karpenter.sh";
 
 /// The custom kinds that this process has seen. Entries are never removed, because there are only a
 /// few dozen.
@@ -222,7 +231,7 @@ impl DataKind {
         if let Some(place) = find(&all) {
             return Some(number(place));
         }
-        if all.len() == CUSTOM_MAX {
+        if all.len() >= CUSTOM_MAX && (group, kind, plural) != (KARPENTER, "NodePool", "nodepools") {
             return None;
         }
         let text = |text: &str| -> &'static str { Box::leak(text.to_owned().into_boxed_str()) };
@@ -294,8 +303,8 @@ impl CustomKinds {
     }
 
     /// The kind of an object, built-in or custom. A custom kind without a definition gets
-    /// namespaces and the plural that kubectl guesses. `None` if the kind can't exist in any
-    /// cluster.
+    /// the plural that kubectl guesses, and namespaces unless it is Karpenter's NodePool. `None` if
+    /// the kind can't exist in any cluster.
     pub fn find(&mut self, api_version: &str, name: &str) -> Option<Kind> {
         if let Some(kind) = Kind::find(api_version, name) {
             return Some(kind);
@@ -309,7 +318,8 @@ impl CustomKinds {
         if let Some(kind) = self.known.get(&key) {
             return Some(*kind);
         }
-        let kind = DataKind::custom(group, name, &guess_plural(name), true).map(Kind::Data)?;
+        let namespaced = (group, name) != (KARPENTER, "NodePool");
+        let kind = DataKind::custom(group, name, &guess_plural(name), namespaced).map(Kind::Data)?;
         self.known.insert(key, kind);
         Some(kind)
     }

@@ -1,0 +1,268 @@
+//! Drains nodes for both autoscalers. Which pods a drain can remove, its requests and the meaning
+//! of their answers are those of [`Drain`]. An autoscaler adds an order, and reads its cache where
+//! kubectl polls.
+
+use clustersim_base::planted::{Bug, Planted};
+use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Time};
+use clustersim_clients::operator::drain::{Drain, Eviction, is_mirror};
+use clustersim_objects::{Key, Pod, Uid};
+use clustersim_protocol::client::{Reply, Session};
+use clustersim_protocol::wire::scaling::{Blocker, Removal, Scaling, Stay};
+use clustersim_protocol::wire::{ApiError, InvolvedObject, ObjectEvent, Outbox};
+
+use crate::actor::Token;
+use crate::context::{Notes, fact};
+use crate::edits::Edits;
+use crate::{Budgets, is_of_daemon_set};
+
+/// How an autoscaler drains a node.
+#[derive(Clone, Debug)]
+pub struct DrainRules {
+    /// The time before the first eviction.
+    pub delay: Duration,
+    /// Not asked about mirror pods and pods that have ended.
+    pub rule: fn(&Pod) -> PodRule,
+    /// The pause before a refused eviction is repeated.
+    pub retry: Duration,
+    pub longest_grace_seconds: Option<u64>,
+    /// How long after its grace period the drain waits for a terminating pod.
+    pub patience: Duration,
+    /// The drain fails if a pod has not been evicted by then. May be [`Time::NEVER`].
+    pub gives_up: Time,
+    /// Pods are deleted in time to end by then, whatever protects them. May be [`Time::NEVER`].
+    pub forced_by: Time,
+    /// The reason and the message of the event about each evicted pod.
+    pub event: (&'static str, Name),
+}
+
+/// What a drain does with a pod.
+#[derive(Clone, Debug, PartialEq)]
+pub enum PodRule {
+    /// The pod ends with its machine.
+    Leave,
+    /// The pod is evicted when those of all lower waves are gone.
+    Evict { wave: u8 },
+    /// The drain waits in this wave until the pod ends by itself.
+    Await { wave: u8, blocker: Blocker },
+}
+
+struct Draining {
+    component: &'static str,
+    why: Removal,
+    cause: Cause,
+    rules: DrainRules,
+    begins: Time,
+    /// Its time in `Drains::due`.
+    next: Time,
+    asked: SortedMap<Uid, Asked>,
+    /// The pod that the last note is about. Only its eviction makes room for another note.
+    blocked_by: Option<Uid>,
+}
+
+/// The eviction that an answer belongs to.
+#[derive(Clone, Debug)]
+pub struct Evicting {
+    node: Name,
+    pod: InvolvedObject,
+    is_of_daemon_set: bool,
+}
+
+/// How a drain has ended.
+pub enum Ended {
+    Empty(Removal),
+    Failed,
+}
+
+/// The drains in progress.
+#[derive(Default)]
+pub struct Drains {
+    open: SortedMap<Name, Draining>,
+    due: SortedSet<(Time, Name)>,
+    pub planted: Planted,
+}
+
+impl Drains {
+    pub fn begin(&mut self, now: Time, node: &Name, by: (&'static str, Removal, Cause), rules: DrainRules) {
+        let ((component, why, cause), begins) = (by, now + rules.delay);
+        let asked = self.take(node).map(|earlier| earlier.asked).unwrap_or_default();
+        let drain = Draining { component, why, cause, rules, begins, next: Time::NEVER, asked, blocked_by: None };
+        self.open.insert(node.clone(), drain);
+        self.look_at(now, node);
+    }
+
+    pub fn has(&self, node: &str) -> bool {
+        self.open.contains_key(node)
+    }
+
+    pub fn cancel(&mut self, node: &Name) {
+        self.take(node);
+    }
+
+    fn take(&mut self, node: &Name) -> Option<Draining> {
+        self.open.remove(node).inspect(|drain| _ = self.due.remove(&(drain.next, node.clone())))
+    }
+
+    /// Continues the drain of a node at this time or earlier.
+    pub fn look_at(&mut self, at: Time, node: &Name) {
+        if let Some(drain) = self.open.get_mut(node).filter(|drain| at.max(drain.begins) < drain.next) {
+            self.due.remove(&(drain.next, node.clone()));
+            drain.next = at.max(drain.begins);
+            self.due.insert((drain.next, node.clone()));
+        }
+    }
+
+    /// Continues all drains.
+    pub fn resume(&mut self, now: Time) {
+        self.open.keys().cloned().collect::<Vec<_>>().iter().for_each(|node| self.look_at(now, node));
+    }
+
+    pub fn deadline(&self) -> Time {
+        self.due.first().map_or(Time::NEVER, |(at, _)| *at)
+    }
+
+    /// Continues the drains that are due, except those of the components that are `down`. Stops at
+    /// one that ends, and leaves its cause in `out`.
+    pub fn run(
+        &mut self,
+        now: Time,
+        (edits, down): (&Edits, &[&str]),
+        session: &mut Session<Token>,
+        notes: &mut Notes,
+        out: &mut Outbox,
+    ) -> Option<(Name, Ended)> {
+        while self.deadline() <= now {
+            let (_, node) = self.due.pop_first()?;
+            let drain = self.open.get_mut(&node).expect("a due drain is open");
+            drain.next = Time::NEVER;
+            // Without the taint, the successors of the pods could come back to this node.
+            if edits.has(&node) || down.contains(&drain.component) {
+                continue;
+            }
+            out.because(drain.cause);
+            match drain.go_on(now, (&node, self.planted), session, notes, out) {
+                Ok(next) => self.look_at(next, &node),
+                Err(ended) => return self.take(&node).map(|_| (node, ended)),
+            }
+        }
+        None
+    }
+
+    pub fn answered(
+        &mut self,
+        now: Time,
+        (Evicting { node, pod, is_of_daemon_set }, result): (Evicting, &Result<Reply, ApiError>),
+        (session, budgets): (&Session<Token>, &Budgets),
+        notes: &mut Notes,
+        out: &mut Outbox,
+    ) {
+        let Some(drain) = self.open.get_mut(&node) else { return };
+        let blocker = match Eviction::of(result) {
+            Eviction::Done => {
+                if result.is_ok() && !is_of_daemon_set {
+                    out.because(drain.cause);
+                    out.record(fact(pod.key.clone(), Scaling::Evicted { node: node.clone(), why: drain.why }));
+                    let (reason, message) = &drain.rules.event;
+                    out.event(drain.component, ObjectEvent::normal(pod.clone(), reason, message.clone()));
+                }
+                drain.asked.insert(pod.uid, Asked::Done);
+                return self.look_at(now, &node);
+            }
+            Eviction::Lost => None,
+            Eviction::Protected(error) | Eviction::Failed(error) => {
+                let cache = session.cache();
+                Some(match cache.pod(&pod.key).map(|pod| budgets.of(pod, cache)).as_deref() {
+                    Some([(budget, it)]) if it.status.disruptions_allowed == 0 => Blocker::Budget((*budget).clone()),
+                    Some([_, _, ..]) => Blocker::SeveralBudgets,
+                    _ => Blocker::EvictionRefused(error.to_string().into()),
+                })
+            }
+        };
+        if let Some(blocker) = blocker {
+            out.because(drain.cause);
+            drain.note(&node, (&pod.key, &pod.uid), blocker, notes, out);
+        }
+        drain.asked.insert(pod.uid, Asked::Again(now + drain.rules.retry));
+        self.look_at(now, &node);
+    }
+}
+
+/// The state of the last request about a pod.
+#[derive(Clone, Copy, PartialEq)]
+enum Asked {
+    Open,
+    Done,
+    Again(Time),
+}
+
+impl Draining {
+    /// Sends the evictions that are due. Returns the time of the next look, or the drain's end.
+    fn go_on(
+        &mut self,
+        now: Time,
+        (node, planted): (&Name, Planted),
+        session: &mut Session<Token>,
+        notes: &mut Notes,
+        out: &mut Outbox,
+    ) -> Result<Time, Ended> {
+        let rules = self.rules.clone();
+        let waits_until = |pod: &Pod| pod.meta.deletion_timestamp.map_or(Time::NEVER, |end| end + rules.patience);
+        let pods = session.cache().pods_on(node).filter_map(|(key, stored)| Some((key, stored.object.as_pod()?)));
+        let pods = pods.filter(|(_, pod)| !is_mirror(pod) && !pod.status.phase.is_terminal() && now < waits_until(pod));
+        let with_rule = |(key, pod)| match (rules.rule)(pod) {
+            PodRule::Leave => None,
+            PodRule::Evict { wave } => Some((wave, key, pod, None)),
+            PodRule::Await { wave, blocker } => Some((wave, key, pod, Some(blocker))),
+        };
+        let pods: Vec<(u8, &Key, &Pod, Option<Blocker>)> = pods.filter_map(with_rule).collect();
+        let Some(first) = pods.iter().map(|(wave, ..)| *wave).min().filter(|_| now < rules.forced_by) else {
+            let is_answered = self.asked.values().all(|asked| *asked != Asked::Open);
+            return if is_answered { Err(Ended::Empty(self.why)) } else { Ok(Time::NEVER) };
+        };
+        self.blocked_by.take_if(|uid| !pods.iter().any(|(_, _, pod, _)| pod.meta.uid == *uid && pod.is_active()));
+        let (mut next, mut requests) = (rules.forced_by, Vec::new());
+        for (wave, key, pod, blocker) in pods {
+            let asked = self.asked.get(&pod.meta.uid).copied().unwrap_or(Asked::Again(now));
+            let (Asked::Again(again), false) = (asked, pod.meta.is_deleting()) else {
+                next = next.min(waits_until(pod));
+                continue;
+            };
+            if now >= rules.gives_up && wave == first {
+                return Err(Ended::Failed);
+            }
+            let own = pod.spec.termination_grace_period_seconds.unwrap_or(30);
+            let left = rules.forced_by.since(now);
+            let grace = own.min(rules.longest_grace_seconds.unwrap_or(own)).min(left.as_secs().max(1));
+            let forced = match rules.forced_by {
+                Time::NEVER => Time::NEVER,
+                _ => now + left.saturating_sub(Duration::from_secs(own)),
+            };
+            let due = if wave == first && blocker.is_none() { again } else { forced.max(again) };
+            if due <= now {
+                let drain = Drain {
+                    grace_period_seconds: (grace != own).then_some(grace),
+                    disable_eviction: forced <= now || planted.has(Bug::DrainSkipsEviction),
+                    ..Drain::forced(node.clone(), None)
+                };
+                let about = InvolvedObject::new(key.clone(), pod.meta.uid.clone());
+                let token = Evicting { node: node.clone(), pod: about, is_of_daemon_set: is_of_daemon_set(pod) };
+                requests.push((drain.request(key, Some(&pod.meta.uid)), token));
+                self.asked.insert(pod.meta.uid.clone(), Asked::Open);
+                continue;
+            }
+            next = next.min(due).min(if wave == first { rules.gives_up } else { Time::NEVER });
+            if let Some(blocker) = blocker {
+                self.note(node, (key, &pod.meta.uid), blocker, notes, out);
+            }
+        }
+        for (verb, token) in requests {
+            session.send(now, 0, verb, Token::Evict(token), out);
+        }
+        Ok(next)
+    }
+
+    fn note(&mut self, node: &str, (pod, uid): (&Key, &Uid), blocker: Blocker, notes: &mut Notes, out: &mut Outbox) {
+        if self.blocked_by.get_or_insert_with(|| uid.clone()) == uid {
+            notes.note(self.component, Key::node(node), Scaling::Stays(Stay::Pod { pod: pod.clone(), blocker }), out);
+        }
+    }
+}

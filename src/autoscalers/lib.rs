@@ -1,0 +1,78 @@
+//! Node autoscalers: the Cluster Autoscaler ([`groups`]) and Karpenter ([`pools`]).
+//!
+//! Each is a [`Policy`], which only decides. The actor [`Autoscaler`] does what both need: it
+//! watches the API, keeps a [`Fit`] for questions to the scheduler's filters, edits and drains
+//! nodes, and deletes the Nodes of machines that are gone. Machines come from a [`Cloud`].
+
+mod actor;
+mod budgets;
+pub mod catalog;
+mod cloud;
+mod context;
+mod drains;
+mod edits;
+mod fit;
+pub mod groups;
+pub mod pools;
+
+pub use actor::Autoscaler;
+pub use budgets::Budgets;
+pub use cloud::{Cloud, CloudEvent, Instance, Order};
+use clustersim_base::planted::Planted;
+use clustersim_base::{Name, Time};
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::client::Change;
+pub use context::Context;
+pub use drains::{DrainRules, PodRule};
+pub use edits::NodeEdit;
+pub use fit::{Fit, Mark, is_movable, is_of_daemon_set, is_unschedulable};
+
+/// The node autoscalers of a cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Config {
+    pub groups: Option<groups::Config>,
+    pub pools: Option<pools::Config>,
+    /// A bug, for tests of the checks.
+    pub planted: Planted,
+}
+
+/// The decisions of one autoscaler.
+pub trait Policy {
+    /// The source of its Event objects.
+    fn component(&self) -> &'static str;
+
+    /// The Deployment that runs the autoscaler in the cluster. While it has no ready pod,
+    /// [`Policy::run`] is not called.
+    fn deployment(&self) -> Option<&Key>;
+
+    /// Whether the policy needs a served kind. The cache always has the kinds that the scheduler
+    /// watches, DaemonSets and Deployments.
+    fn watches(&self, _kind: Kind) -> bool {
+        false
+    }
+
+    /// An object has changed, and the context has the change. The first list is not reported, and
+    /// neither are heartbeats.
+    fn changed(&mut self, change: &Change, cx: &mut Context<'_>);
+
+    /// Something has happened to a machine, which may belong to another policy. The cause of
+    /// `cx.out` is that of the notice.
+    fn noticed(&mut self, notice: &Notice, cx: &mut Context<'_>);
+
+    /// Called when the cache is first complete, before any other call with a context.
+    fn start(&mut self, cx: &mut Context<'_>);
+
+    /// When [`Policy::run`] has something to do. Must be O(1).
+    fn deadline(&self) -> Time;
+
+    /// Does what is due. It must leave `cx.fit` as it found it.
+    fn run(&mut self, cx: &mut Context<'_>);
+}
+
+/// News for a [`Policy`] that does not come from the API.
+#[derive(Clone, Debug)]
+pub enum Notice {
+    Cloud(CloudEvent),
+    /// The drain of this node has reached [`DrainRules::gives_up`]. The node keeps its taints.
+    DrainFailed(Name),
+}

@@ -1,0 +1,79 @@
+//! Equips the machine of a node, at the start or when the cloud adds it.
+
+use std::sync::Arc;
+
+use clustersim_base::Time;
+use clustersim_base::random::Seed;
+use clustersim_protocol::wire::usage::Resource;
+use clustersim_protocol::wire::{Address, NodeId};
+
+use super::machines::Machine;
+use super::{Process, SimHost};
+use crate::engine::cloud::MachineTable;
+use crate::engine::plan::{self, Images, NodePlan, Plan, Runtime};
+use crate::models::container_engine::ContainerEngine;
+use crate::models::image_store::ImageStore;
+use crate::models::memory::UsageLimits;
+use crate::models::network::Place;
+
+/// The settings that all container runtimes share.
+pub struct RuntimeMaker {
+    pub images: Arc<Images>,
+    times: Arc<Runtime>,
+    /// Resources that no container uses need no limits.
+    used: Vec<Resource>,
+}
+
+impl RuntimeMaker {
+    pub fn new(plan: &Plan) -> RuntimeMaker {
+        let uses = |resource: &Resource| plan.behaviours.values().any(|behaviour| behaviour.uses(*resource));
+        let used = Resource::ALL.into_iter().filter(uses).collect();
+        RuntimeMaker { images: Arc::new(plan.images.clone()), times: Arc::new(plan.runtime.clone()), used }
+    }
+
+    /// `block` is the number of the node's block of pod addresses.
+    pub fn make(&self, plan: &Plan, node: &NodePlan, block: u32) -> ContainerEngine {
+        let stream = Seed(plan.seed).stream(&format!("container engine {}", node.shape.name));
+        let disk = node.shape.disk().filter(|_| plan.timings.kubelet.has_image_disk);
+        let store = ImageStore::new(&self.images, node.shape.platform()).or_disk(disk);
+        let runtime = ContainerEngine::new(node.machine, block, self.times.clone(), store, stream);
+        let limits = |resource: Resource| {
+            let (most, alarm) = plan.timings.kubelet.eviction.limits(&node.shape, resource);
+            (resource, UsageLimits { most: Some(most).filter(|_| resource == Resource::Memory), alarm })
+        };
+        let limits: Vec<_> = self.used.iter().copied().map(limits).collect();
+        let cores = node.shape.capacity.get("cpu").map_or(u64::MAX, |cpu| cpu.milli_value().unsigned_abs());
+        runtime.with_limits(&limits).with_cores(cores)
+    }
+}
+
+pub fn place_of(machine: &plan::Machine) -> Place {
+    Place { region: machine.region.clone(), zone: machine.zone.clone(), rack: machine.rack.clone() }
+}
+
+impl SimHost {
+    /// Adds the newest machine of the table. It is off.
+    pub(super) fn add_machine(&mut self, now: Time, table: &MachineTable, id: NodeId) {
+        let node = table.node(id);
+        let planned = table.machine(node.machine);
+        assert_eq!(node.machine.0 as usize, self.machines.len(), "machines are added in the order of their ids");
+        let mut machine = Machine::new(planned, now, Seed(self.plan.seed));
+        machine.host_node(id, node);
+        self.machines.push(machine);
+        self.processes.push(Address::Kubelet(id), Process::on(node.machine));
+        self.links.add_machine(&place_of(planned));
+        self.connections.add_machine();
+        self.registry.add_machine(planned.name.clone(), &planned.zone, planned.bandwidth);
+        let block = self.take_block(node);
+        self.runtimes.push(self.maker.make(&self.plan, node, block));
+    }
+
+    /// Gives a node the next block of pod addresses that no imported pod uses.
+    pub(super) fn take_block(&mut self, node: &NodePlan) -> u32 {
+        let free = (self.blocks.len() as u32..1 << 16).find(|block| !self.imported_blocks.contains(block));
+        // Without a free one, the last block is shared.
+        let block = free.unwrap_or(u16::MAX.into());
+        self.blocks.resize(block as usize + 1, node.machine);
+        block
+    }
+}
