@@ -275,6 +275,8 @@ pub enum Blocker {
     /// A pod of kube-system without a PodDisruptionBudget.
     SystemPod,
     NoController,
+    /// The kind of the pod's controller.
+    CustomController(Name),
     /// The name of the volume.
     LocalStorage(Name),
     /// The error of the API server.
@@ -296,6 +298,12 @@ pub enum NoNode {
     /// A limit, as the user would write it: `limits.cpu: 100`.
     Limit(Name),
     BackedOff,
+    /// The autoscaler ignores pods that are younger than this.
+    TooNew {
+        age: Duration,
+    },
+    /// The pod fits on this node, which exists.
+    HasRoom(Name),
     Refused(Refusal),
     /// The pod's priority is below this one.
     Expendable {
