@@ -8,7 +8,9 @@ use clustersim_base::text::printable;
 use clustersim_import::Options;
 use clustersim_report::ReportError;
 use clustersim_report::files::write_whole;
-use clustersim_scenario::InputError;
+use clustersim_scenario::{InputError, Source};
+use clustersim_tools::whatif::autoscaled;
+use clustersim_tools::whatif::experiment::{Experiment, Question};
 
 use super::{Outcome, print_data, print_errors, print_out, saved};
 
@@ -66,7 +68,7 @@ impl Import {
             name: file.map(str::to_owned),
             verbose: self.verbose,
         };
-        let cluster = match clustersim_import::dumps(&self.dumps, &options) {
+        let mut cluster = match clustersim_import::dumps(&self.dumps, &options) {
             Ok(cluster) => cluster,
             Err(errors) => return print_errors(&errors),
         };
@@ -74,6 +76,9 @@ impl Import {
             && let Err(outcome) = saved(write(Path::new(file), &cluster.source.text).map(|()| None))
         {
             return outcome;
+        }
+        if cluster.has_autoscaler {
+            cluster.summary.extend(about_autoscalers(&cluster.source));
         }
         let summary: String = cluster.summary.iter().map(|line| format!("{}\n", printable(line))).collect();
         if self.out.is_some() && file.is_none() {
@@ -88,6 +93,24 @@ impl Import {
         }
         Outcome::Held
     }
+}
+
+/// The import of a cluster with more nodes does not wait for a simulation.
+const MOST_SIMULATED_NODES: usize = 100;
+
+/// The lines about what the autoscalers do without a change, and what is assumed about them.
+fn about_autoscalers(source: &Source) -> Vec<String> {
+    let question = Question { limit: super::whatif::AUTOSCALED_LIMIT, ..Question::default() };
+    let experiment = match Experiment::new(source, question) {
+        Ok(experiment) => experiment,
+        Err(errors) => return errors.iter().map(|error| format!("To correct before a run: {error}")).collect(),
+    };
+    let plan = &experiment.plan;
+    let is_small = plan.nodes.len() <= MOST_SIMULATED_NODES || !autoscaled::is_autoscaled(plan);
+    let simulated = is_small.then(|| experiment.left_alone().ok()).flatten();
+    let (alone, assumed) = simulated.unwrap_or((vec!["not simulated here; sim whatif tells".to_owned()], Vec::new()));
+    let assumed = autoscaled::assumptions(plan).into_iter().chain(assumed).map(|line| format!("Assumed: {line}"));
+    (!alone.is_empty()).then(|| format!("Left alone: {}", alone.join("; "))).into_iter().chain(assumed).collect()
 }
 
 fn write(path: &Path, text: &[u8]) -> Result<(), ReportError> {

@@ -12,6 +12,7 @@ use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_tools::sizing::assumptions::Assumed;
 use clustersim_tools::sizing::{Answer, Effect, Found, Group, Groups, Search, Trial, main_group};
 use clustersim_tools::sweep::plan::{Seeds, quoted};
+use clustersim_tools::whatif::autoscaled::is_autoscaled;
 use clustersim_tools::whatif::change::Change;
 use serde::Serialize;
 
@@ -198,6 +199,12 @@ impl Plan {
         let mut sets = self.set.clone();
         let mut loaded = clustersim_scenario::load(&source, &sets)?;
         loaded.needs_cluster("add nodes to").map_err(|error| vec![error])?;
+        // An autoscaler would add the nodes that the search counts, and remove the spare ones.
+        let autoscaled = is_autoscaled(&loaded.plan).then(|| loaded.plan.clone());
+        if autoscaled.is_some() {
+            sets.push("autoscaling.use=none".to_owned());
+            loaded = clustersim_scenario::load(&source, &sets)?;
+        }
         if !self.scale.is_empty() {
             sets.extend(
                 clustersim_tools::sizing::scaling::settings(&loaded, &self.scale).map_err(|error| vec![error])?,
@@ -241,7 +248,7 @@ impl Plan {
                 print_out(&line(trial, groups));
             }
         })?;
-        let mut assumed = search.assumed(&loaded.plan, &found, self.complete);
+        let mut assumed = search.assumed(autoscaled.as_ref().unwrap_or(&loaded.plan), &found, self.complete);
         if let Some(manifests) = manifests {
             assumed.assumptions.extend(manifests.assumptions);
             assumed.gaps.extend(manifests.gaps.into_iter().map(|gap| gap.summary));

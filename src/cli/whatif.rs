@@ -44,6 +44,7 @@ Examples:
   sim whatif dump.yaml --scale shop/deployment/search=2 --replace-nodes pool=general
   sim whatif cluster.yaml --base old/ --apply new/ --markdown report.md
   sim whatif dump.yaml --add-nodes pool=general=2 --taint worker-1=repair:NoExecute
+  sim whatif dump.yaml --consolidate
   sim whatif k8s/ --bad-image deployment/web=crash
   helm template . | sim whatif cluster.yaml --apply -
 
@@ -53,6 +54,10 @@ To get a dump: sim import --help";
 const SEEDS: u64 = 5;
 /// By default, `--each` takes fewer seeds if it would need more than this many runs.
 const MOST_RUNS: u64 = 100;
+/// The default of `--until`.
+const LIMIT: Duration = Duration::from_secs(1800);
+/// The same with a node autoscaler, which waits, and removes only a few nodes at a time.
+pub const AUTOSCALED_LIMIT: Duration = Duration::from_secs(7200);
 /// The longest `--until`: a week.
 const LONGEST: Duration = Duration::from_secs(7 * 86_400);
 const PICTURE: &str = "whatif.png";
@@ -98,8 +103,9 @@ pub struct Whatif {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     nodes: Option<u64>,
     /// The most virtual time from the first change on. Runs end earlier once they are steady.
-    #[arg(long, value_name = "T", default_value = "30m", value_parser = |text: &str| time(text, 1))]
-    until: Duration,
+    /// Default: 30m, or 2h with a node autoscaler.
+    #[arg(long, value_name = "T", value_parser = |text: &str| time(text, 1))]
+    until: Option<Duration>,
     /// Simulate every heartbeat, and the run without the change even if the cluster is idle. This
     /// is slower, and gives the same answer.
     #[arg(long)]
@@ -190,6 +196,10 @@ struct Changes {
     /// it, the loss waits for its turn like any other change.
     #[arg(long, value_name = "node/X|zone/Y|rack/Z[@TIME]", value_parser = Loss::parse)]
     lose: Vec<Loss>,
+    /// Let the node autoscaler remove what it can, also in NodePools that don't consolidate today:
+    /// what does that save, and which pods move?
+    #[arg(long)]
+    consolidate: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -227,6 +237,7 @@ impl Changes {
             ("cordon", each(&self.cordon, Change::Cordon)),
             ("uncordon", each(&self.uncordon, Change::Uncordon)),
             ("taint", self.taint.clone()),
+            ("consolidate", Vec::from_iter(self.consolidate.then_some(Change::Consolidate))),
             ("lose", self.lose.iter().cloned().map(Change::Lose).collect()),
         ];
         let placed = by_flag.into_iter().flat_map(|(id, all)| matches.indices_of(id).into_iter().flatten().zip(all));
@@ -357,7 +368,8 @@ impl Whatif {
             provisioning: self.provisioning_delay,
             node_size: self.node_size.clone().filter(|_| brings_nodes),
             manifests: cluster.manifests,
-            limit: self.until,
+            limit: self.until.unwrap_or(LIMIT),
+            autoscaled_limit: self.until.is_none().then_some(AUTOSCALED_LIMIT),
             max_failed: self.max_failed,
             unused_files: cluster.unused_files,
             complete: self.complete,

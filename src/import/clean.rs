@@ -30,6 +30,8 @@ pub fn object(kind: Kind, api_version: &str, object: &mut Value) {
         keep(object, "/status", &["capacity", "allocatable", "conditions", "images", "nodeInfo"]);
         keep(object, "/status/nodeInfo", &["architecture", "kubeletVersion", "operatingSystem"]);
         keep(object, "/spec", &["taints", "unschedulable"]);
+    } else if kind == Kind::node_pool() {
+        remove(object, "", &["status"]);
     } else if kind == Kind::Service && object["spec"]["clusterIP"] != "None" && !is_ipv4(&object["spec"]["clusterIP"]) {
         remove(object, "/spec", &["clusterIP", "clusterIPs", "ipFamilies", "externalIPs"]);
     } else if kind == Kind::HorizontalPodAutoscaler {

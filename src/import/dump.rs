@@ -9,6 +9,7 @@ use clustersim_objects::resource::group_of;
 use rayon::prelude::*;
 use serde_json::Value;
 
+use super::autoscaling::{self, Clue};
 use super::documents::{self, Document, HIDDEN, Piece, Split};
 use super::files::{self, Member};
 use super::notes::Notes;
@@ -41,6 +42,7 @@ pub struct Item {
     pub has_pod_template: bool,
     pub times: times::Stamps,
     pub signs: Signs,
+    pub clue: Option<Box<Clue>>,
     pub usage: Vec<Usage>,
     resource_version: u64,
     uid: String,
@@ -397,21 +399,24 @@ fn item(context: &Context, line: u32, mut value: Value) -> Option<(Id, Item)> {
     if name.is_empty() {
         return None;
     }
-    let kind = kinds::built_in(&api_version, &kind_name);
+    let is_pool = autoscaling::is_node_pool(&api_version, &kind_name);
+    let kind = if is_pool { Some(Kind::node_pool()) } else { kinds::built_in(&api_version, &kind_name) };
     let group = kind.map_or(group_of(&api_version), |kind| kind.group());
     let qualified = if group.is_empty() { kind_name.clone() } else { format!("{kind_name}.{group}") };
     let is_ignored =
         group == "metrics.k8s.io" || kind_name == "Event" || (kind.is_some() && kinds::is_derived(&kind_name));
+    let clue = Clue::of(&qualified, &value).map(Box::new);
     let item = Item {
         file: context.file.clone(),
         shown_file: context.file.clone(),
         line,
         is_not_modelled: kind.and_then(Kind::number).is_none()
-            && !is_ignored
+            && !(is_ignored || is_pool || clue.is_some())
             && !kind.is_some_and(kinds::is_read_by_admission),
         has_pod_template: value["spec"]["template"]["spec"]["containers"].is_array(),
         times: times::Stamps::of(kind, &value),
         signs: Signs::of(&qualified, &value),
+        clue,
         usage: if kind_name == "PodMetrics" { tables::of_metrics(&value) } else { Vec::new() },
         resource_version,
         uid,

@@ -28,11 +28,18 @@ pub const IMPORTANT: [(&str, &str, &str); 20] = [
     ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations", "validating webhooks"),
 ];
 
-/// The command that exports every kind that matters. Its lines are short, because the help would
+/// The commands that export the objects of node autoscalers. They also succeed without any.
+const AUTOSCALERS: &str = "\
+for name in status priority-expander; do kubectl get cm -A -o yaml \\
+--field-selector metadata.name=cluster-autoscaler-$name; done >> dump.yaml
+for kind in $(kubectl api-resources --api-group karpenter.sh -o name); do
+kubectl get $kind -o yaml; done >> dump.yaml";
+
+/// The commands that export every kind that matters. Their lines are short, because the help would
 /// wrap a long one, and it could no longer be pasted.
 pub fn export_command() -> String {
     let lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
-    format!("kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass -A -o yaml > dump.yaml", lines.join(",\\\n"))
+    format!("kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass -A -o yaml > dump.yaml\n{AUTOSCALERS}", lines.join(",\\\n"))
 }
 
 pub fn is_important(kind: Kind) -> bool {
@@ -52,9 +59,9 @@ pub fn is_derived(name: &str) -> bool {
     ["Lease", "EndpointSlice", "Endpoints", "VolumeAttachment", "ControllerRevision", "Event"].contains(&name)
 }
 
-/// Whether the scenario has the objects of this built-in kind.
+/// Whether the scenario has the objects of this kind.
 pub fn is_kept(kind: Kind) -> bool {
-    let is_read = kind.number().is_some() || kind.group() == ADMISSION_GROUP;
+    let is_read = kind.number().is_some() || kind.group() == ADMISSION_GROUP || kind == Kind::node_pool();
     (is_read && !is_derived(kind.name()))
         || is_read_by_admission(kind)
         || ["ConfigMap", "Secret"].contains(&kind.name())

@@ -2,7 +2,7 @@
 
 use clustersim_base::Name;
 use clustersim_controllers::{garbage_collector, job};
-use clustersim_objects::Object;
+use clustersim_objects::{Kind, Object};
 use clustersim_objects::node::taints::{NOT_READY, UNREACHABLE};
 use clustersim_objects::volume::{CLAIM_PROTECTION, VOLUME_PROTECTION};
 use clustersim_simulator::engine::imported::ObjectName;
@@ -13,13 +13,19 @@ use super::state::State;
 const MODELLED: [&str; 5] =
     [job::FINALIZER, CLAIM_PROTECTION, VOLUME_PROTECTION, garbage_collector::FOREGROUND, garbage_collector::ORPHAN];
 
+/// The simulated Karpenter gives its nodes this finalizer again.
+const KARPENTER: &str = "karpenter.sh/termination";
+
 pub fn remove(state: &mut State) {
     let is_modelled = |name: &Name| MODELLED.contains(&name.as_str());
+    let has_pools = state.of_kind(Kind::node_pool()).next().is_some();
     for (key, object) in &mut state.objects {
         // A deletion that waits in the dump keeps waiting.
         if !object.meta().is_deleting() && !object.meta().finalizers.iter().all(is_modelled) {
+            let is_known = |name: &Name| is_modelled(name) || (has_pools && name == KARPENTER);
+            let is_lost = !object.meta().finalizers.iter().all(is_known);
+            state.knowledge.finalizers_removed.extend(is_lost.then(|| ObjectName::of(key)));
             object.meta_mut().finalizers.retain(is_modelled);
-            state.knowledge.finalizers_removed.push(ObjectName::of(key));
         }
         // A node that has just returned still has these taints, which would evict its pods.
         if let Object::Node(node) = object

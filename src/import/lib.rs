@@ -4,10 +4,11 @@
 //! 1. `files`, `documents` and `dump` find the objects, which `clean` and `redact` reduce.
 //! 2. `state` reads them into the simulator's types, and `leftovers` removes stale marks.
 //! 3. `owners`, `revisions` and `references` add what controllers need and dumps lack.
-//! 4. `health`, `images` and `behaviours` derive the rest of the scenario, and `write` writes it.
+//! 4. `health`, `images`, `behaviours` and `autoscaling` derive the rest, and `write` writes it.
 //!
 //! Invariant: the same dump gives the same bytes, with any number of threads.
 
+mod autoscaling;
 mod behaviours;
 mod clean;
 mod derived;
@@ -69,11 +70,13 @@ pub struct Cluster {
     /// The files that have no objects, such as logs, each with the reason. The scenario lists those
     /// that may have had some.
     pub unused_files: Vec<(String, String)>,
+    /// Whether this is a dump with signs of a node autoscaler.
+    pub has_autoscaler: bool,
 }
 
 /// Reads a cluster that is given as a dump, a scenario file or the name of a shipped scenario.
 pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>> {
-    let plain = |source| Cluster { source, summary: Vec::new(), warnings: Vec::new(), unused_files: Vec::new() };
+    let plain = |source| Cluster { source, summary: Vec::new(), warnings: Vec::new(), unused_files: Vec::new(), has_autoscaler: false };
     let is_shipped =
         !Path::new(path).is_file() && clustersim_scenario::shipped().iter().any(|shipped| shipped.name == path);
     if is_shipped || (path != "-" && !Path::new(path).exists()) {
@@ -119,9 +122,7 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     dump.check_namespaces();
     dump.check_expected_kinds();
     dump.usage.extend(dump.items.values_mut().flat_map(|item| std::mem::take(&mut item.usage)));
-    if options.mask {
-        state::mask(&mut dump);
-    }
+    let mask = options.mask.then(|| state::mask(&mut dump));
     let clock = Clock::of(dump.items.values().map(|item| item.times));
     let mut state = State::new(&mut dump, clock).map_err(|error| vec![error])?;
     if state.of_kind(Kind::Node).next().is_none() {
@@ -143,7 +144,8 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     health::mark(&mut state);
     health::cross_check(&mut state);
     let (images, behaviours) = (images::list(&mut state), behaviours::all(&mut state, &dump.usage));
-    let summary = summary::lines(&state, &dump, clock, options.verbose);
+    let scaling = autoscaling::recognise(&dump, &mut state, mask, options.verbose);
+    let summary = [summary::lines(&state, &dump, clock, options.verbose), scaling.summary].concat();
     let warnings = [summary::unused_files(&dump, options.verbose), state.notes.lines(options.verbose)].concat();
     let unused_files = dump.unused_files();
     drop(dump);
@@ -153,8 +155,11 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
         description: &summary[0],
         images,
         behaviours,
+        cloud: scaling.cloud,
+        autoscaling: scaling.autoscaling,
     };
     let text = write::scenario(&state, settings, Syntax::of(&file, b"")).into_bytes();
     let file = options.name.clone().unwrap_or_else(|| format!("{shown} (imported)"));
-    Ok(Cluster { source: Source { file, text, folder: Some(".".into()) }, summary, warnings, unused_files })
+    let has_autoscaler = state.knowledge.node_autoscaler.is_some();
+    Ok(Cluster { source: Source { file, text, folder: Some(".".into()) }, summary, warnings, unused_files, has_autoscaler })
 }

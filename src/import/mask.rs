@@ -13,7 +13,7 @@ use clustersim_objects::{Kind, Quantity};
 use serde_json::Value;
 
 use super::clean::items;
-use super::vocabulary::{self, AMOUNTS, KEPT_FIELDS, NODE_CONDITIONS, USERS_MAPS};
+use super::vocabulary::{self, AMOUNTS, KEPT_FIELDS, NODE_CONDITIONS, POOL_FIELDS, USERS_MAPS};
 
 /// Longer numbers are replaced: they identify cloud accounts. Names of Jobs have up to ten digits.
 const LONGEST_NUMBER: usize = 10;
@@ -25,9 +25,15 @@ pub struct Mask {
     /// The number of invented words of each length.
     counts: Map<usize, u64>,
     addresses: Map<Ipv4Addr, Ipv4Addr>,
+    /// Whether the instance types are those of a public cloud. Prices need their names.
+    keeps_types: bool,
 }
 
 impl Mask {
+    pub fn new(keeps_types: bool) -> Mask {
+        Mask { keeps_types, ..Mask::default() }
+    }
+
     pub fn object(&mut self, object: &mut Value) {
         // Other conditions have the names that a cluster's own monitors give them.
         if object["kind"] == "Node"
@@ -37,7 +43,12 @@ impl Mask {
         }
         let gates = object["spec"]["readinessGates"].as_array().into_iter().flatten();
         let gates: Vec<Value> = gates.map(|gate| gate["conditionType"].clone()).collect();
+        let own = POOL_FIELDS.into_iter().filter(|_| object["kind"] == "NodePool");
+        let own: Vec<(&str, Value)> = own.filter_map(|at| Some((at, object.pointer(at)?.clone()))).collect();
         self.value("", object);
+        for (at, value) in own {
+            *object.pointer_mut(at).expect("the names of these fields are not masked") = value;
+        }
         // A condition keeps the name of its readiness gate, even if that looks like a built-in one.
         for condition in items(object, "/status/conditions").filter(|condition| gates.contains(&condition["type"])) {
             condition["type"] = self.text(condition["type"].as_str().unwrap_or_default()).into();
@@ -67,10 +78,32 @@ impl Mask {
                     fields.insert(if is_field { key } else { self.resource(&key) }, amount);
                 }
             }
-            Value::Object(fields) => fields.iter_mut().for_each(|(key, value)| self.value(key, value)),
+            Value::Object(fields) => {
+                // Requirements, taints and tolerations have the key and the values of a label.
+                let key = fields.get("key").and_then(Value::as_str).map(str::to_owned);
+                for (name, value) in fields {
+                    match key.as_ref().filter(|_| name == "value" || name == "values") {
+                        Some(key) => self.label_values(key, value),
+                        None => self.value(name, value),
+                    }
+                }
+            }
             Value::String(text) => *text = self.field(field, text),
             _ => {}
         }
+    }
+
+    fn label_values(&mut self, key: &str, values: &mut Value) {
+        match values {
+            Value::Array(all) => all.iter_mut().for_each(|value| self.label_values(key, value)),
+            Value::String(text) => *text = self.label_value(key, text),
+            _ => self.value("", values),
+        }
+    }
+
+    fn label_value(&mut self, key: &str, value: &str) -> String {
+        let stays = (self.keeps_types && vocabulary::describes_machines(key)) || vocabulary::is_scaling_value(key, value);
+        if stays { value.to_owned() } else { self.text(value) }
     }
 
     /// The value of a field.
@@ -142,12 +175,12 @@ impl Mask {
             self.object(&mut manifest);
             return (key.to_owned(), manifest.to_string().into());
         }
-        (self.text(key), self.text(value).into())
+        (self.text(key), self.label_value(key, value).into())
     }
 
     pub fn text(&mut self, text: &str) -> String {
         let is_known = text == RACK || POOL_LABELS.contains(&text) || vocabulary::is_known_key(text);
-        if is_known || unix_nanos(text).is_some() {
+        if is_known || vocabulary::is_scaling_key(text) || unix_nanos(text).is_some() {
             return text.to_owned();
         }
         if let Some((domain, name)) = text.split_once('/').filter(|(domain, _)| vocabulary::is_known_domain(domain)) {

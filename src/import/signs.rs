@@ -1,5 +1,6 @@
-//! Finds signs that something outside the simulation adds nodes to the cluster.
+//! Finds signs that something adds nodes to the cluster.
 
+use clustersim_simulator::engine::imported::{CLUSTER_AUTOSCALER, KARPENTER};
 use serde_json::Value;
 
 /// Services that manage clusters, by the beginning of a label that they give to nodes.
@@ -30,12 +31,12 @@ impl Signs {
         // OpenShift always runs the operator, even without an autoscaler.
         let runs = |program: &str| kind == "Pod" && name.contains(program) && !name.contains("-operator");
         let node_autoscaler = if kind.ends_with(".karpenter.sh") || has_label("karpenter.sh/") || runs("karpenter") {
-            Some("Karpenter")
+            Some(KARPENTER)
         } else {
             let is_there = runs("cluster-autoscaler")
                 || name == "cluster-autoscaler-status"
                 || kind.ends_with("Autoscaler.autoscaling.openshift.io");
-            is_there.then_some("cluster-autoscaler")
+            is_there.then_some(CLUSTER_AUTOSCALER)
         };
         Signs {
             node_autoscaler,

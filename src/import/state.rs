@@ -150,8 +150,8 @@ impl State {
 }
 
 /// Replaces the names in all objects, files and figures of usage.
-pub fn mask(dump: &mut Dump) {
-    let mut mask = Mask::default();
+pub fn mask(dump: &mut Dump) -> Mask {
+    let mut mask = Mask::new(super::autoscaling::provider(dump).is_some());
     for (_, text) in dump.items.values_mut().filter_map(|item| item.kept.as_mut()) {
         let mut object = tree(text);
         mask.object(&mut object);
@@ -170,6 +170,7 @@ pub fn mask(dump: &mut Dump) {
             *name = mask.text(name);
         }
     }
+    mask
 }
 
 fn tree(text: &str) -> Value {

@@ -56,7 +56,6 @@ pub fn lines(state: &State, dump: &Dump, clock: Clock, verbose: bool) -> Vec<Str
         ("Assumed to be bound, and usable on every node", some_of(volumes, verbose)),
         ("Custom controllers (their pods are restored, their roll-outs are not modelled)", some_of(owners, verbose)),
         ("Finalizers removed (their controllers are not modelled)", some_of(&known.finalizers_removed, verbose)),
-        ("Node autoscaler (not modelled)", known.node_autoscaler.clone().unwrap_or_default()),
     ];
     lines.extend(parts.iter().filter(|(_, text)| !text.is_empty()).map(|(title, text)| format!("{title}: {text}")));
     lines.extend(not_modelled(known, dump, verbose));

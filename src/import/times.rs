@@ -45,7 +45,8 @@ impl Stamps {
     }
 }
 
-fn seconds(value: &Value) -> Option<i64> {
+/// A time in Unix seconds.
+pub fn seconds(value: &Value) -> Option<i64> {
     i64::try_from(unix_nanos(value.as_str()?)? / 1_000_000_000).ok().filter(|seconds| (1..NEVER).contains(seconds))
 }
 

@@ -1,5 +1,6 @@
 //! The words and fields that `--mask` keeps, because they are Kubernetes' own and not a user's.
 
+use clustersim_autoscalers::catalog::{GPU, INSTANCE_TYPE, OLD_INSTANCE_TYPE};
 use clustersim_objects::Kind;
 
 /// Words with a meaning for Kubernetes, in any text.
@@ -75,6 +76,31 @@ pub const AMOUNTS: [&str; 15] = [
     "used",
 ];
 
+/// The domains of node autoscalers and of their providers.
+const SCALING_DOMAINS: &str = "\
+    cloud.google.com cluster-autoscaler.kubernetes.io eks.amazonaws.com karpenter.azure.com karpenter.k8s.aws \
+    karpenter.sh kubernetes.azure.com topology.disk.csi.azure.com topology.ebs.csi.aws.com topology.gke.io \
+    topology.k8s.aws";
+
+/// The words of the labels, annotations and taints that they define.
+const SCALING_WORDS: &str = "\
+    accelerator bandwidth capacity capacityType category count cpu daemonset delay disabled disrupt disrupted do down ds ebs enable \
+    evict eviction family generation gke gpu hash hypervisor id initialized instance local machine manufacturer memory \
+    name network nodepool not nvme pod preemptible registered safe scale scalesetpriority series size sku spot termination to type \
+    unregistered up version volumes zone";
+
+/// Further names that node autoscalers read or write.
+const SCALING_NAMES: [&str; 3] = [GPU, "ToBeDeletedByClusterAutoscaler", "DeletionCandidateOfClusterAutoscaler"];
+
+/// The fields of a NodePool that have only Karpenter's vocabulary, numbers and times.
+pub const POOL_FIELDS: [&str; 5] = [
+    "/apiVersion",
+    "/kind",
+    "/spec/disruption",
+    "/spec/template/spec/expireAfter",
+    "/spec/template/spec/terminationGracePeriod",
+];
+
 pub const NODE_CONDITIONS: [&str; 5] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"];
 
 pub fn is_kept(word: &str) -> bool {
@@ -111,4 +137,27 @@ pub fn is_known_key(key: &str) -> bool {
         let is_users = ["node-role.", "container."].iter().any(|start| domain.starts_with(start));
         is_known_domain(domain) && !is_users && has_only_known_words(name)
     })
+}
+
+/// Whether a node autoscaler or its provider defines this key.
+pub fn is_scaling_key(key: &str) -> bool {
+    let is_in = |list: &str, word: &str| list.split(' ').any(|known| known == word);
+    let is_known =
+        |(domain, name): (&str, &str)| is_in(SCALING_DOMAINS, domain) && name.split('-').all(|it| is_in(SCALING_WORDS, it));
+    SCALING_NAMES.contains(&key) || key.split_once('/').is_some_and(is_known)
+}
+
+/// Whether the values of this key are instance types or their properties.
+pub fn describes_machines(key: &str) -> bool {
+    [INSTANCE_TYPE, OLD_INSTANCE_TYPE].contains(&key)
+        || (["/instance-", "/sku-", "/machine-"].iter().any(|part| key.contains(part)) && is_scaling_key(key))
+}
+
+/// Whether a value of this key is a capacity type or a time that a node autoscaler reads.
+pub fn is_scaling_value(key: &str, value: &str) -> bool {
+    let is_capacity = key.contains("/capacity") || key.ends_with("/scalesetpriority");
+    let is_timed = key.ends_with("/do-not-disrupt") || key.ends_with("-delay");
+    let is_known = (is_capacity && ["spot", "on-demand", "reserved", "SPOT", "ON_DEMAND"].contains(&value))
+        || (is_timed && clustersim_scenario::units::parse_duration(value).is_some());
+    is_known && is_scaling_key(key)
 }

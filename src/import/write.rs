@@ -17,6 +17,8 @@ pub struct Settings<'a> {
     pub description: &'a str,
     pub images: Map<String, Value>,
     pub behaviours: Map<String, Value>,
+    pub cloud: Map<String, Value>,
+    pub autoscaling: Map<String, Value>,
 }
 
 pub fn scenario(state: &State, settings: Settings, syntax: Syntax) -> String {
@@ -26,18 +28,20 @@ pub fn scenario(state: &State, settings: Settings, syntax: Syntax) -> String {
         "controlPlane": { "zones": ["control-plane"] },
         "images": { "list": settings.images },
     });
-    let fields = [
+    let head = [
         ("version", json!(1)),
         ("name", json!(settings.name)),
         ("description", json!(settings.description)),
         ("startTime", json!(state.now)),
         ("duration", json!("10m")),
         ("cluster", cluster),
-        ("behaviours", settings.behaviours.into()),
-        ("imported", json!({ "knowledge": state.knowledge })),
     ];
+    let scaling = [("cloud", settings.cloud), ("autoscaling", settings.autoscaling)].into_iter();
+    let scaling = scaling.filter(|(_, fields)| !fields.is_empty()).map(|(name, fields)| (name, fields.into()));
+    let tail = [("behaviours", settings.behaviours.into()), ("imported", json!({ "knowledge": state.knowledge }))];
+    let fields = head.into_iter().chain(scaling).chain(tail);
     if syntax == Syntax::Json {
-        let mut root: Value = fields.into_iter().collect();
+        let mut root: Value = fields.collect();
         root["imported"]["objects"] = objects(state).into();
         return format!("{root:#}\n");
     }

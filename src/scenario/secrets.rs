@@ -18,11 +18,13 @@ pub use journal::Masks;
 
 /// The annotations whose values a component or `sim whatif` reads. A `/` at the end stands for all
 /// names in the domain.
-const READ_ANNOTATIONS: [&str; 26] = [
+const READ_ANNOTATIONS: [&str; 31] = [
     "batch.kubernetes.io/cronjob-scheduled-timestamp",
     "batch.kubernetes.io/job-completion-index",
     "batch.kubernetes.io/job-index-failure-count",
     "batch.kubernetes.io/job-index-ignored-failure-count",
+    "cluster-autoscaler.kubernetes.io/pod-scale-up-delay",
+    "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
     "clustersim.io/",
     "container.apparmor.security.beta.kubernetes.io/",
     "container.seccomp.security.alpha.kubernetes.io/",
@@ -32,6 +34,9 @@ const READ_ANNOTATIONS: [&str; 26] = [
     "deployment.kubernetes.io/revision",
     "helm.sh/hook",
     "helm.sh/resource-policy",
+    "karpenter.sh/do-not-disrupt",
+    "karpenter.sh/nodepool-hash",
+    "karpenter.sh/nodepool-hash-version",
     "kubernetes.io/config.source",
     "kubernetes.io/service-account.name",
     "meta.helm.sh/release-name",

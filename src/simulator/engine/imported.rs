@@ -10,6 +10,12 @@ use clustersim_objects::{Key, Object};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The names of the node autoscalers in [`Knowledge`].
+pub const CLUSTER_AUTOSCALER: &str = "cluster-autoscaler";
+pub const KARPENTER: &str = "Karpenter";
+/// The name of the ConfigMap of the Cluster Autoscaler's priority expander.
+pub const PRIORITIES: &str = "cluster-autoscaler-priority-expander";
+
 /// The state of a real cluster, from which a run starts.
 #[derive(Clone, Debug, Default)]
 pub struct Imported {
@@ -44,9 +50,22 @@ pub struct Knowledge {
     /// Objects that had finalizers of controllers which are not modelled. Their real deletion may
     /// take longer.
     pub finalizers_removed: Vec<ObjectName>,
-    /// The program that adds and removes nodes, if the dump shows one. It is not modelled.
+    /// The program that adds and removes nodes, if the dump shows one. It is simulated for the
+    /// groups and NodePools that the scenario has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_autoscaler: Option<String>,
+    /// The pools whose nodes no autoscaler manages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fixed_pools: Vec<String>,
+    /// The Cluster Autoscaler's groups of which no node is known, each with its maximum size.
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub unknown_groups: SortedMap<String, u64>,
+    /// The node autoscalers that run outside of the cluster, so that their settings are unknown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hidden_autoscalers: Vec<String>,
+    /// The settings of node autoscalers that are not simulated, or whose values the dump lacks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ignored_settings: Vec<String>,
     /// The service that manages the cluster, such as "GKE". It may add nodes without a trace in the
     /// dump.
     #[serde(skip_serializing_if = "Option::is_none")]

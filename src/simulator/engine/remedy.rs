@@ -45,6 +45,14 @@ pub enum Remedy {
         workload: Key,
     },
     AddNodes,
+    /// Raise the maximum size of a node group.
+    RaiseMaximum {
+        group: Name,
+    },
+    /// Raise the limits of a NodePool.
+    RaiseLimits {
+        pool: Key,
+    },
     RaiseQuota {
         quota: Key,
     },
@@ -77,6 +85,11 @@ impl fmt::Display for Remedy {
             Remedy::CreateStorageClass { class } => {
                 return write!(f, "create the StorageClass {class} first, or name one that exists");
             }
+            Remedy::RaiseMaximum { group } => {
+                let flag = format!("--set autoscaling.clusterAutoscaler.groups.{group}.max=N");
+                return write!(f, "raise the maximum size of the node group {group} first ({flag})");
+            }
+            Remedy::RaiseLimits { pool } => return write!(f, "raise the limits of the NodePool {} first", pool.name()),
             Remedy::SurgeFirst { .. } => "set maxUnavailable: 0 and maxSurge: 1, so that the new pod comes first",
             Remedy::Recreate { .. } => "use the strategy Recreate, so that the old pod releases the volume first",
             Remedy::RollingUpdate { .. } => "use the strategy RollingUpdate, if two versions may run at the same time",

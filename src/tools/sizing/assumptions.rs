@@ -1,6 +1,6 @@
 //! What the number of nodes for an imported cluster takes for granted.
 
-use clustersim_base::SortedSet;
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::{Kind, Object, Pod};
 use clustersim_report::model::path_name;
@@ -9,7 +9,8 @@ use clustersim_scenario::loss::Lose;
 use clustersim_scenario::pools;
 use clustersim_simulator::engine::plan::{NodePlan, Plan};
 
-use super::{Found, Search, groups};
+use super::{Found, Group, Search, groups};
+use crate::whatif::autoscaled::is_autoscaled;
 use crate::whatif::node_changes::sizes_and_zones;
 
 /// The kinds that can change how many nodes the pods need.
@@ -25,9 +26,27 @@ pub struct Assumed {
 }
 
 impl Search<'_> {
+    /// The groups that need more nodes than the Cluster Autoscaler allows them.
+    fn above_maximum(&self, plan: &Plan, found: &Found) -> Vec<String> {
+        let Some(cloud) = &plan.cloud else { return Vec::new() };
+        let above = |(group, more): (&Group, &u64)| {
+            let nodes = plan.first_nodes().filter(|node| node.group == *group.name);
+            let owners: SortedSet<&Name> = nodes.filter_map(|it| Some(cloud.owners.get(&it.shape.name)?.name())).collect();
+            let scaled = cloud.autoscalers.groups.as_ref()?.groups.iter();
+            let scaled = scaled.filter(|it| it.name == *group.name || owners.contains(&it.name));
+            let max = scaled.map(|it| u64::from(it.max)).reduce(|sum, max| sum + max)?;
+            (group.nodes + more > max).then(|| format!("{} may grow beyond its maximum size of {max}", group.name))
+        };
+        self.groups.all.iter().zip(&found.added).filter_map(above).collect()
+    }
+
     /// `plan` has no additional nodes. `complete`: every kind was exported.
     pub fn assumed(&self, plan: &Plan, found: &Found, complete: bool) -> Assumed {
         let mut assumed = Assumed::default();
+        if is_autoscaled(plan) {
+            assumed.assumptions.push("the autoscaler adds and removes no node (sim whatif simulates it)".to_owned());
+            assumed.assumptions.extend(self.above_maximum(plan, found));
+        }
         let Some(imported) = &plan.imported else { return assumed };
         let (knowledge, objects) = (&imported.knowledge, || imported.objects.iter().map(|object| &**object));
         let add = |to: &mut Vec<String>, text: &str, names: SortedSet<String>| {
@@ -89,7 +108,7 @@ impl Search<'_> {
             "no load makes the autoscaler {} add pods (--scale does)",
             scalers.map(|it| path_name(&it.key())).collect(),
         );
-        add(assumptions, "{} adds no node", knowledge.node_autoscaler.iter().cloned().collect());
+        add(assumptions, "{} adds no node", knowledge.node_autoscaler.iter().filter(|_| !is_autoscaled(plan)).cloned().collect());
         if let Some(lose) = self.lose {
             let heads: Vec<&NodePlan> = plan.first_nodes().filter(|node| pools::is_control_plane(node)).collect();
             let zone = |node: &NodePlan| node.shape.labels.get(ZONE).cloned();

@@ -15,6 +15,9 @@ use super::play::Unplayable;
 /// How many pieces of advice may be needed for one finding, as when several budgets block a drain.
 const MOST_STEPS: usize = 3;
 
+/// By how much the maximum size of a node group is raised.
+const MORE_NODES: u32 = 1000;
+
 /// Tries the advice for the gravest finding by itself, in a seed that has the finding.
 pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), Unplayable> {
     let Some(finding) = answer.findings.first().filter(|it| it.class.verdict() <= Verdict::Harm) else { return Ok(()) };
@@ -104,6 +107,12 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
             edit(plan, budget, &|spec| *spec = json!({ "selector": spec["selector"], "maxUnavailable": 1 }));
         }
         Remedy::RaiseQuota { quota } => edit(plan, quota, &|spec| spec["hard"] = json!({})),
+        Remedy::RaiseLimits { pool } => edit(plan, pool, &|spec| spec["limits"] = json!({})),
+        Remedy::RaiseMaximum { group } => {
+            let configs = plan.cloud.iter_mut().flat_map(|cloud| &mut Arc::make_mut(cloud).autoscalers.groups);
+            let groups = configs.flat_map(|config| &mut config.groups);
+            groups.filter(|it| it.name == *group).for_each(|it| it.max += MORE_NODES);
+        }
         Remedy::PreStopSleep { workload } => edit(plan, workload, &|spec| {
             let containers = spec.pointer_mut("/template/spec/containers").and_then(Value::as_array_mut);
             for container in containers.into_iter().flatten() {

@@ -10,6 +10,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
 use super::assumptions::{self, Assumption};
+use super::autoscaled::FleetChange;
 use super::causes::Explanation;
 use super::experiment::Experiment;
 use super::play::Measured;
@@ -132,6 +133,11 @@ impl Finding {
         Finding { accept: self.accept.as_ref().map(|_| name.to_string()), ..self }
     }
 
+    /// Whether the finding is that this workload lacks pods at the end.
+    pub(super) fn lacks_pods_of(&self, workload: &Key) -> bool {
+        [Class::Blocked, Class::MissingReplicas].contains(&self.would_be) && self.subject == workload.to_string()
+    }
+
     /// Whether `--accept NAME` means this finding. The namespace of an object may be left out.
     fn answers_to(&self, name: &str) -> bool {
         self.accept
@@ -154,6 +160,8 @@ pub(super) struct SeedResult {
     pub seed: u64,
     pub findings: Vec<Finding>,
     pub effects: Vec<String>,
+    pub nodes: Option<FleetChange>,
+    pub left_alone: Option<FleetChange>,
     pub unhealthy: Vec<String>,
     pub assumptions: Vec<Assumption>,
     pub took: Duration,
@@ -180,6 +188,9 @@ pub struct SeedVerdict {
     pub simulated_seconds: u64,
     /// Whether nothing changed any more at the end.
     pub steady: bool,
+    /// What happens to the nodes, if the cluster has a node autoscaler.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<FleetChange>,
 }
 
 /// The answer to a question.
@@ -201,6 +212,12 @@ pub struct Answer {
     pub harmed: Vec<String>,
     pub unhealthy_before: Vec<String>,
     pub effects: Vec<String>,
+    /// What happens to the nodes, if the cluster has a node autoscaler.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<FleetChange>,
+    /// What the autoscaler does without a change, if a node comes or goes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_alone: Option<FleetChange>,
     pub assumptions: Vec<String>,
     pub test_traffic: bool,
     pub limit_seconds: u64,
@@ -235,6 +252,7 @@ impl Answer {
             took_seconds: result.took.as_millis().div_ceil(1000),
             simulated_seconds: result.runs[1].end.since(result.runs[1].begin).as_secs(),
             steady: result.is_steady,
+            nodes: result.nodes.clone(),
         });
         let seeds: Vec<SeedVerdict> = seeds.collect();
         let assumed: Vec<Assumption> = results.iter().flat_map(|result| result.assumptions.clone()).collect();
@@ -253,6 +271,8 @@ impl Answer {
             harmed,
             unhealthy_before: shown.unhealthy,
             effects: shown.effects,
+            nodes: shown.nodes,
+            left_alone: shown.left_alone,
             assumptions,
             assumed,
             test_traffic: experiment.has_test_traffic,

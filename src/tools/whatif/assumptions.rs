@@ -7,6 +7,7 @@ use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
 use clustersim_simulator::engine::plan::Action;
 
+use super::autoscaled::is_autoscaled;
 use super::experiment::targets;
 use super::play::WARM_UP;
 use super::{Comparison, span, state};
@@ -28,6 +29,7 @@ impl Comparison<'_> {
 
     fn general(&self) -> Vec<String> {
         let (experiment, mut all) = (self.experiment, self.about_nodes());
+        all.extend(self.about_autoscalers());
         let (traffic, ends) = (&experiment.plan.traffic, self.with.touched.values().any(|it| !it.ended.is_empty()));
         if ends && (traffic.is_empty() || traffic.iter().any(|source| !source.has_capacity)) {
             all.push("the remaining pods can carry the load".to_owned());
@@ -36,7 +38,8 @@ impl Comparison<'_> {
             all.push("no workload has a disruption budget that the dump lacks".to_owned());
         }
         if !self.with.lost_nodes.is_empty() {
-            all.push("lost nodes don't return, and nothing deletes their Node objects".to_owned());
+            let who = if is_autoscaled(&experiment.plan) { "only the autoscaler" } else { "nothing" };
+            all.push(format!("lost nodes don't return, and {who} deletes their Node objects"));
             if experiment.plan.imported.is_some() && self.stopped_control_plane().is_none() {
                 all.push("the control plane keeps working while it has most of its nodes".to_owned());
             }

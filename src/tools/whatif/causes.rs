@@ -1,6 +1,7 @@
 //! Why a workload lacks pods, at the end or for a while, and what to do instead.
 
 use clustersim_base::words::count;
+use clustersim_base::{Duration, Time};
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, RolloutState};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -13,6 +14,7 @@ use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::record::WaitingPods;
 use clustersim_simulator::engine::remedy::Remedy;
 
+use super::autoscaled::is_autoscaled;
 use super::{Comparison, gauges, state};
 
 const LACKS_VOLUMES: &str = "the dump lacks claims or StorageClasses";
@@ -195,6 +197,9 @@ impl Comparison<'_> {
 
     fn unless_pool_grows(&self, workload: &Key, mut why: Explanation) -> Explanation {
         let knowledge = &self.experiment.knowledge;
+        if is_autoscaled(&self.experiment.plan) {
+            return self.without_new_node(workload, why);
+        }
         if !self.helped_by_growth().contains(workload) {
             return why;
         }
@@ -202,7 +207,7 @@ impl Comparison<'_> {
             why.cause.push_str(", unless this node pool grows");
         }
         match &knowledge.node_autoscaler {
-            Some(autoscaler) => why.unsure(&format!("{autoscaler} is not modelled")),
+            Some(autoscaler) => why.unsure(&format!("the limits of {autoscaler} are not known")),
             None => why.instead(Remedy::AddNodes),
         }
     }
@@ -253,6 +258,9 @@ impl Comparison<'_> {
                 path_name(pod)
             )));
         }
+        if let Some(why) = self.why_moved(workload) {
+            return Some(why);
+        }
         if workload.kind() == Kind::Pod {
             return Some(Explanation::new(format!("\"{by}\" ends {name}, and no controller creates it again")));
         }
@@ -292,6 +300,25 @@ impl Comparison<'_> {
             } else {
                 why
             }
+        })
+    }
+
+    /// `None` unless a workload has the fewest pods after an autoscaler has evicted one.
+    fn why_moved(&self, workload: &Key) -> Option<Explanation> {
+        let moves = self.with.watch.moves.get(workload).filter(|_| !self.with.excused.contains(workload))?;
+        // The gauge may fall before the autoscaler has the answer to its eviction.
+        let lowest = self.with.measured.gauges.get(workload).map(|it| it.lowest_since(Time::ZERO).0 + Duration::from_secs(1));
+        let last = moves.iter().rfind(|it| lowest.is_none_or(|lowest| it.at <= lowest))?;
+        let (object, name, workload) = (self.object(workload)?, path_name(workload), workload.clone());
+        let evicts = |pods: String| Explanation::new(format!("the autoscaler evicts {pods} from {}: {}", last.node, last.why));
+        Some(if workload.kind() == Kind::Pod {
+            evicts(format!("{name}, which has no controller,"))
+        } else if object.pods() == 1 {
+            evicts(format!("the only pod of {name}")).instead(Remedy::TwoReplicas { workload })
+        } else if self.has_budget(object) {
+            evicts(format!("pods of {name}"))
+        } else {
+            evicts(format!("pods of {name}")).instead(Remedy::AddBudget { workload })
         })
     }
 

@@ -42,6 +42,8 @@ pub enum Change {
     Uncordon(String),
     Taint(Tainting),
     Lose(Loss),
+    /// Lets the autoscalers remove the nodes that they can do without.
+    Consolidate,
 }
 
 /// The largest clusters that Kubernetes supports have this many pods.
@@ -100,7 +102,7 @@ impl Change {
         | Change::BadImage { object, .. }
         | Change::SetImage { object, .. } = &mut change
             && let (Some(namespace), [word, _]) = (namespace, &object.split('/').collect::<Vec<_>>()[..])
-            && !Kind::built_in().any(|kind| !kind.namespaced() && kind.answers_to(word, &[]))
+            && !Kind::built_in().chain([Kind::node_pool()]).any(|kind| !kind.namespaced() && kind.answers_to(word, &[]))
         {
             *object = format!("{namespace}/{object}");
         }
@@ -122,6 +124,7 @@ impl Change {
             Change::Uncordon(_) => "--uncordon",
             Change::Taint(_) => "--taint",
             Change::Lose(_) => "--lose",
+            Change::Consolidate => "--consolidate",
         }
     }
 }

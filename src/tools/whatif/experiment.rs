@@ -17,6 +17,8 @@ use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPla
 use serde_json::{Value, json};
 
 use super::arrival::Arrival;
+use super::autoscaled::alone::Alone;
+use super::autoscaled::{is_autoscaled, pools};
 use super::bad_image::BadImage;
 use super::change::{Change, find, wrong};
 use super::play::WARM_UP;
@@ -48,6 +50,8 @@ pub struct Question {
     pub manifests: Option<Manifests>,
     /// The longest time from the first change to the end of a run.
     pub limit: Duration,
+    /// Replaces `limit` in a cluster with a node autoscaler.
+    pub autoscaled_limit: Option<Duration>,
     /// The share of a Service's requests that may fail in a minute, from 0 to 1.
     pub max_failed: f64,
     /// Whether a kind without objects in the dump has none in the cluster.
@@ -105,9 +109,10 @@ pub struct Experiment {
 }
 
 impl Experiment {
-    pub fn new(source: &Source, question: Question) -> Result<Experiment, Vec<InputError>> {
+    pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
         let (loaded, added) = load(source, &question)?;
         let Loaded { mut plan, mut warnings, assumptions, .. } = loaded;
+        question.limit = question.autoscaled_limit.filter(|_| is_autoscaled(&plan)).unwrap_or(question.limit);
         warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
         warnings.extend(assumptions);
         warnings.retain(|warning| added.files.iter().any(|file| file.shown == warning.file));
@@ -176,6 +181,24 @@ impl Experiment {
 
     pub(super) fn action(&self, step: u32) -> &Action {
         &self.plan.steps[step as usize].action
+    }
+
+    pub(super) fn consolidates(&self) -> bool {
+        self.question.changes.contains(&Change::Consolidate)
+    }
+
+    /// Whether the runs begin with autoscalers that remove no node. A scenario with faults or steps
+    /// of its own keeps its timing.
+    pub(super) fn keeps_nodes_at_first(&self) -> bool {
+        is_autoscaled(&self.plan) && (self.own_end.is_none() || self.consolidates())
+    }
+
+    /// Whether that lasts until the changes have settled. Nodes that a change brings are empty at
+    /// first, and would be removed at once.
+    pub(super) fn postpones_removals(&self, alone: Option<&Alone>) -> bool {
+        let brings_nodes = |change: &Change| matches!(change, Change::AddNodes { .. } | Change::ReplaceNodes(_));
+        self.keeps_nodes_at_first()
+            && (alone.is_none_or(Alone::removes_nodes) || self.question.changes.iter().any(brings_nodes))
     }
 
     /// Whether the cluster may have objects of this kind that the dump lacks.
@@ -274,6 +297,7 @@ impl Added {
                 | Change::Drain(_)
                 | Change::Cordon(_)
                 | Change::Uncordon(_)
+                | Change::Consolidate
                 | Change::Taint(_) => {}
             }
         }
@@ -353,6 +377,7 @@ fn actions(
             let actions = names(selector)?.into_iter().map(|node| Action::Uncordon { node });
             (format!("uncordon {selector}"), actions.collect())
         }
+        Change::Consolidate => ("consolidate".to_owned(), pools::consolidate(plan)?),
         Change::Taint(tainting) => tainting.actions(plan)?,
         Change::Lose(loss) => (format!("lose {loss}"), Vec::new()),
         Change::Delete(object) => {

@@ -54,6 +54,17 @@ impl Gauge {
         (!levels.is_empty()).then_some(Gauge { levels })
     }
 
+    /// When the fewest pods were first ready from a time on, and their number.
+    pub fn lowest_since(&self, from: Time) -> (Time, u64) {
+        let spans = self.spans(Time::NEVER).filter(|(_, until, _)| *until > from);
+        spans.map(|(at, _, level)| (at, level.ready)).min_by_key(|(_, ready)| *ready).unwrap_or((from, 0))
+    }
+
+    /// Forgets the levels after a time.
+    pub fn level_out(&mut self, from: Time) {
+        self.levels.truncate(self.levels.partition_point(|(at, _)| *at <= from).max(1));
+    }
+
     /// Each level with its beginning and its end.
     pub fn spans(&self, end: Time) -> impl Iterator<Item = (Time, Time, Level)> {
         let ends = self.levels.iter().skip(1).map(|(at, _)| *at).chain([end]);

@@ -15,18 +15,21 @@ use crate::room::Room;
 impl Comparison<'_> {
     /// The workloads, and pods without one, with a Pending pod that would fit on a new node.
     pub(super) fn helped_by_growth(&self) -> &SortedSet<Key> {
-        self.growth.get_or_init(|| {
+        self.growth.get_or_init(|| self.fit_on_copies(&|_| true, &|_| true))
+    }
+
+    /// The same for some workloads, and for copies of some nodes.
+    pub(super) fn fit_on_copies(&self, is_meant: &dyn Fn(&Key) -> bool, grows: &dyn Fn(&Name) -> bool) -> SortedSet<Key> {
             let room = Room::of(self.end, &self.experiment.plan.timings.scheduler);
             let with_copy =
-                |node: &Arc<Object>| [Some(Arc::clone(node)), node.as_node().and_then(|it| self.empty_copy(it))];
+                |node: &Arc<Object>| [Some(Arc::clone(node)), node.as_node().filter(|it| grows(&it.meta.name)).and_then(|it| self.empty_copy(it))];
             let nodes: Vec<Arc<Object>> = room.nodes.iter().flat_map(with_copy).flatten().collect();
             let mut asked = SortedSet::new();
             let pending = state::pods(self.end).filter(|(_, pod)| pod.node.is_none());
             let pending = pending.map(|(key, pod)| (self.end.workload_of_pod(key).unwrap_or(key), pod));
             let fitting =
-                pending.filter(|(owner, pod)| asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
+                pending.filter(|(owner, pod)| is_meant(owner) && asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
             fitting.map(|(owner, _)| owner.clone()).collect()
-        })
     }
 
     /// `None` if the node's zone is lost.

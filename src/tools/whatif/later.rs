@@ -109,7 +109,7 @@ impl Comparison<'_> {
 
     /// The action that makes a workload create a pod, and the workload whose finding tells the
     /// result.
-    fn next_pod(&self, key: &Key, object: &Object) -> Option<(Action, Key)> {
+    pub(super) fn next_pod(&self, key: &Key, object: &Object) -> Option<(Action, Key)> {
         if key.kind() == Kind::CronJob {
             let (template, name) = (object.to_json()["spec"]["jobTemplate"].take(), format!("{}-next", key.name()));
             let job = json!({ "metadata": { "name": name, "namespace": key.namespace() }, "spec": template["spec"] });
@@ -128,7 +128,7 @@ impl Comparison<'_> {
 
     /// The findings if these actions follow the changes, or if they come without the changes. The
     /// error says why that is not known.
-    fn follow_up(&self, what: &str, actions: &[Action], has_changes: bool) -> Result<Vec<Finding>, Box<Finding>> {
+    pub(super) fn follow_up(&self, what: &str, actions: &[Action], has_changes: bool) -> Result<Vec<Finding>, Box<Finding>> {
         if actions.is_empty() {
             return Ok(Vec::new());
         }
@@ -173,9 +173,7 @@ impl Comparison<'_> {
         };
         let anyway = OnceCell::new();
         let found = workloads.into_iter().zip(shown_by).filter_map(|(key, shown_by)| {
-            let is_lacking = |it: &&Finding| {
-                [Class::Blocked, Class::MissingReplicas].contains(&it.would_be) && it.subject == shown_by.to_string()
-            };
+            let is_lacking = |it: &&Finding| it.lacks_pods_of(&shown_by);
             let finding = later.iter().find(is_lacking)?;
             let anyway = || anyway.get_or_init(|| self.follow_up(what, &actions, false).unwrap_or_default());
             if !self.with.written.contains(key) && anyway().iter().any(|it| is_lacking(&it)) {

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use clustersim_base::words::count;
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Key, Kind, Meta, Object, Pod, TaintEffect};
+use clustersim_protocol::wire::api::Propagation;
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
 use clustersim_simulator::engine::plan::Action;
 
 use super::answer::{Class, Finding};
+use super::autoscaled::is_autoscaled;
 use super::causes::Explanation;
 use super::{Comparison, state};
 use crate::room::Room;
@@ -34,7 +36,36 @@ impl Comparison<'_> {
                 .map_or(0, |now| now.saturating_sub(room.unplaced(pods, &open).len())),
         };
         let workloads = state::workloads(self.end).chain(state::all(self.end, Kind::CronJob));
-        workloads.filter_map(|(key, object)| self.without_node(key, object, &closed, &stranded)).collect()
+        let found = workloads.filter_map(|(key, it)| Some((key, self.without_node(key, it, &closed, &stranded)?)));
+        match is_autoscaled(&self.experiment.plan) && !self.experiment.is_trial {
+            true => self.despite_autoscaler(found.collect(), &closed),
+            false => found.map(|(_, finding)| finding).collect(),
+        }
+    }
+
+    /// Creates the later pods in a further run, and keeps the findings about those that get no new
+    /// node either.
+    fn despite_autoscaler(&self, found: Vec<(&Key, Finding)>, closed: &SortedSet<&Name>) -> Vec<Finding> {
+        let test = |key: &Key| -> Option<(Vec<Action>, Key)> {
+            if key.kind() == Kind::CronJob {
+                return self.next_pod(key, self.object(key)?).map(|(action, job)| (vec![action], job));
+            }
+            let pods = self.end.pods(key).filter(|pod| pod.node.as_ref().is_some_and(|node| closed.contains(node)));
+            let keys = pods.map(|pod| Key::pod(key.namespace(), &pod.meta.name));
+            let mut actions: Vec<Action> =
+                keys.map(|key| Action::Delete { key, grace_seconds: Some(0), propagation: Propagation::Background }).collect();
+            actions.extend(actions.is_empty().then(|| Action::Scale { key: key.clone(), replicas: 1 }));
+            key.kind().is_scalable().then(|| (actions, key.clone()))
+        };
+        let actions: Vec<Action> = found.iter().filter_map(|(key, _)| test(key)).flat_map(|it| it.0).collect();
+        let later = self.follow_up("replace a pod", &actions, true).ok();
+        let judged = |(key, finding): (&Key, Finding)| {
+            let Some((later, (_, shown_by))) = later.as_ref().zip(test(key)) else { return Some(finding) };
+            let lacking = later.iter().find(|it| it.lacks_pods_of(&shown_by))?.clone();
+            let (class, remedy) = (lacking.class.max(Class::Latent), lacking.instead.clone().map(Into::into));
+            Some(Finding { class, remedy, cause: lacking.cause, instead: lacking.instead, accept: lacking.accept, ..finding })
+        };
+        found.into_iter().filter_map(judged).collect()
     }
 
     /// The nodes that the changes have cordoned or tainted, and not drained.
@@ -122,7 +153,7 @@ impl Comparison<'_> {
         let taints = self.with.actions().any(|action| matches!(action, Action::Taint(_)));
         match &self.experiment.knowledge.node_autoscaler {
             Some(autoscaler) if cordons || taints => {
-                why.unsure(&format!("{autoscaler} may add a node, and is not modelled"))
+                why.unsure(&format!("{autoscaler} may add a node"))
             }
             _ if taints => why.instead("give it a toleration first, or other nodes that it may use"),
             _ if cordons => why.instead("keep the cordon short, or first give it other nodes that it may use"),

@@ -3,7 +3,7 @@
 use clustersim_base::text::printable;
 
 use super::answer::{Answer, Finding};
-use super::text::{advice, duration, headline, sentence, some, summary};
+use super::text::{advice, duration, headline, node_lists, sentence, some, summary};
 
 /// The workloads in the table. The others are folded.
 const MOST_WORKLOADS: usize = 10;
@@ -35,6 +35,7 @@ pub fn markdown(answer: &Answer, command: &str) -> String {
         blocks.push(format!("| harmed workload | gravest harm | cause |\n| --- | --- | --- |{rows}"));
     }
     blocks.extend((!further.is_empty()).then(|| format!("And {} more: see the details.", further.len())));
+    blocks.extend(node_lists(answer, MOST_WORKLOADS).iter().filter_map(|(title, entries)| list(title, entries)));
     blocks.extend(list("Assumed", &answer.assumptions));
     // The command is one line that begins with a word, so it can't end the block.
     blocks.push(format!("```sh\n{}\n```", printable(command)));

@@ -12,6 +12,7 @@
 //! | `later`, `later_pods` | the harm to the next drain or pod |
 //! | `unknown`, `fields`, `references`, `services`, `webhooks`, `reviewers` | what is not known |
 //! | `causes`, `growth`, [`advice`] | why pods are missing, and what helps |
+//! | [`autoscaled`] | what node autoscalers do, with and without the change |
 //! | [`answer`], `assumptions` | the verdict over all seeds |
 //! | [`text`], [`markdown`], [`picture`] | the outputs |
 //!
@@ -21,6 +22,7 @@ pub mod advice;
 pub mod answer;
 mod arrival;
 mod assumptions;
+pub mod autoscaled;
 mod bad_image;
 mod blocked;
 mod causes;
@@ -81,6 +83,7 @@ struct Comparison<'c> {
     end: &'c Observer,
     ending: Ending,
     without: &'c Measured,
+    alone: Option<&'c autoscaled::alone::Alone>,
     coverage: Coverage<'c>,
     /// Computed when the first Pending pod needs it.
     growth: OnceCell<SortedSet<Key>>,
@@ -92,6 +95,7 @@ impl Comparison<'_> {
         blocked.iter_mut().for_each(|finding| finding.gauges.extend(self.holding_a_drain(&finding.subject)));
         let mut found = [blocked, self.harm(), self.blocking_budgets(), self.later_pods(), self.unknowns()].concat();
         found.extend(self.gaps_in_manifests());
+        found.extend(self.changed_autoscalers());
         self.explain_bad_images(&mut found);
         if !self.experiment.is_trial && found.iter().all(|it| it.class.verdict() > answer::Verdict::Harm) {
             found.extend(self.without_next_pod());

@@ -7,6 +7,8 @@ use clustersim_base::{Duration, FactId, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Object, Phase, Pod, Stored, Uid};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::scaling::Scaling;
+use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::observer::{Changes, Observer};
@@ -14,6 +16,9 @@ use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::recorder::Recorder;
 use clustersim_simulator::host::sim::Run;
 
+use super::autoscaled::alone::Release;
+use super::autoscaled::watch::Watch;
+use super::autoscaled::{Moved, fleet, is_autoscaled};
 use super::experiment::{Experiment, PlannedChange, targets};
 use super::gauges::{Gauges, Readings};
 use super::motion::{self, Motion, Restless};
@@ -35,7 +40,7 @@ const CALM_WITH_RETRIES: Duration = Duration::from_secs(330);
 const SHORTEST: Duration = Duration::from_secs(60);
 
 /// Why there is no answer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum Unplayable {
     /// The API server refused the manifests of the base.
     Base(String),
@@ -58,7 +63,7 @@ pub struct Measured {
 }
 
 /// The pods of one workload that the changes have touched.
-#[derive(Default)]
+#[derive(Clone, Default, PartialEq)]
 pub struct Touched {
     pub created: usize,
     pub ended: SortedSet<Key>,
@@ -112,6 +117,13 @@ pub struct Player<'e> {
     /// Whether the cluster was steady before the first change, and at the end.
     pub was_steady: bool,
     pub is_steady: bool,
+    pub watch: Watch,
+    /// Set once the autoscalers are free, if they have waited for the changes.
+    pub release: Option<Release>,
+    /// The workloads whose pods the autoscalers have evicted. Set at the end.
+    pub moved: Vec<(Key, Moved)>,
+    /// The workloads for whose moves the changes are not blamed.
+    pub excused: SortedSet<Key>,
 }
 
 impl<'e> Player<'e> {
@@ -165,7 +177,15 @@ impl<'e> Player<'e> {
             last_effect: Time::ZERO,
             was_steady: false,
             is_steady: false,
+            watch: Watch::default(),
+            release: None,
+            moved: Vec::new(),
+            excused: SortedSet::new(),
         };
+        if experiment.keeps_nodes_at_first() {
+            player.run.run_until(experiment.plan.start);
+            player.run.keep_nodes(true);
+        }
         player.was_steady = player.settle(CALM, experiment.ready_at + WARM_UP)?;
         if let Some(base) = experiment.base {
             let limit = player.now() + WARM_UP;
@@ -191,6 +211,15 @@ impl<'e> Player<'e> {
         &self.run.engine.recorder
     }
 
+    pub fn rentals(&self) -> &[Rental] {
+        &self.recorder().ledger.rentals
+    }
+
+    /// Whether a machine that an autoscaler has ordered is still to join.
+    pub fn awaits_machines(&self) -> bool {
+        self.rentals().iter().any(|it| it.owner.is_some() && it.is_awaited() && it.returned.is_none())
+    }
+
     /// An object as it was before the first change.
     pub fn old(&self, key: &Key) -> Option<&Object> {
         self.before.get(key).map(|stored| &*stored.object)
@@ -214,15 +243,37 @@ impl<'e> Player<'e> {
         Ok(())
     }
 
+    /// The same until the limit, with autoscalers that may remove nodes. Returns when they first
+    /// came to rest.
+    pub fn leave_to_autoscalers(&mut self) -> Result<Option<Time>, Unplayable> {
+        let limit = self.now() + self.experiment.question.limit;
+        self.run.engine.counting.expect_no_further_faults();
+        self.free_autoscalers();
+        self.run_until(self.experiment.own_end.unwrap_or(Time::ZERO).min(limit))?;
+        let settled = self.settle_with_autoscalers(limit)?.then(|| self.now());
+        // A node may still expire, or the schedule of a budget may end.
+        self.leave_alone(if self.experiment.own_end.is_none() { limit } else { self.now() })?;
+        Ok(settled)
+    }
+
+    fn free_autoscalers(&mut self) {
+        if self.experiment.keeps_nodes_at_first() {
+            self.run.keep_nodes(false);
+        }
+    }
+
     /// Simulates the run with the changes. After a command that fails or does not end, no other
-    /// begins.
-    pub fn make_changes(&mut self) -> Result<(), Unplayable> {
+    /// begins. `postpones`: the autoscalers remove no node until the changes have settled.
+    pub fn make_changes(&mut self, postpones: bool) -> Result<(), Unplayable> {
         let (experiment, begin) = (self.experiment, self.now());
         let limit = begin + experiment.question.limit;
         let time = |change: &PlannedChange| Some(begin + change.loss.as_ref()?.0.at?);
         self.timed = experiment.changes.iter().filter_map(|change| Some((time(change)?, change))).collect();
         let earliest_end = self.timed.iter().map(|(at, _)| *at + TICK).chain(experiment.own_end);
         let earliest_end = earliest_end.fold(begin + SHORTEST, Time::max).min(limit);
+        if !postpones {
+            self.free_autoscalers();
+        }
         let mut goes_on = true;
         for change in experiment.changes.iter().filter(|change| time(change).is_none()) {
             if !goes_on {
@@ -235,8 +286,14 @@ impl<'e> Player<'e> {
             }
             goes_on &= self.settle(CALM, limit)?;
         }
+        if postpones {
+            self.run_until(self.timed.iter().map(|(at, _)| *at + TICK).fold(begin, Time::max))?;
+            self.settle(CALM, limit)?;
+            self.release = Some(Release { at: self.now(), touched: self.touched.clone(), last_effect: self.last_effect });
+            self.free_autoscalers();
+        }
         self.run_until(earliest_end)?;
-        self.is_steady = self.settle(CALM_WITH_RETRIES, limit)?;
+        self.is_steady = self.settle_with_autoscalers(limit)?;
         self.end_measuring();
         Ok(())
     }
@@ -282,6 +339,7 @@ impl<'e> Player<'e> {
     fn end_measuring(&mut self) {
         let (now, observer) = (self.now(), self.run.engine.actors.observer());
         self.measured.end = now;
+        self.moved = fleet::moved(self);
         for (service, requests) in self.run.engine.actors.traffic_services().into_iter().zip(&self.requests) {
             if !requests.is_empty() {
                 requests::add(self.measured.requests.entry(service).or_default(), requests);
@@ -303,8 +361,9 @@ impl<'e> Player<'e> {
         self.last_motion = self.now();
         self.measured.marks.push((self.last_motion, change.description.clone()));
         let Some((_, fault)) = &change.loss else { return };
-        let machines = fault.fault.target().machines().cloned().unwrap_or_default();
-        let nodes = self.experiment.plan.nodes.iter().filter(|node| machines.contains(&node.machine));
+        let resolved = fault.resolved(&self.run.plan, &self.run.engine.actors);
+        let machines = resolved.fault.target().machines().cloned().unwrap_or_default();
+        let nodes = self.run.nodes().filter(|node| machines.contains(&node.machine));
         self.lost_nodes.extend(nodes.map(|node| node.shape.name.clone()));
         self.run.add_fault(control_plane::fault(&self.experiment.plan, fault, &self.lost_nodes));
         self.readings.lose(&self.lost_nodes, self.run.engine.actors.observer());
@@ -357,7 +416,7 @@ impl<'e> Player<'e> {
         let observer = self.run.engine.actors.observer();
         let owners = || state::pods(observer).filter_map(|(key, _)| observer.workload_of_pod(key));
         let has_jobs = owners().any(|owner| owner.kind().is_finite()) && experiment.plan.imported.is_none();
-        let moves = has_jobs || self.restless.motion(observer, &self.lost_nodes, &self.ignored) == Motion::Moving;
+        let moves = has_jobs || self.awaits_machines() || self.restless.motion(observer, &self.lost_nodes, &self.ignored) == Motion::Moving;
         if moves {
             self.last_motion = now;
         }
@@ -372,7 +431,7 @@ impl<'e> Player<'e> {
             let (now, observer) = (self.now(), self.run.engine.actors.observer());
             self.goals.retain(|key| !has_its_pods(observer, key, now));
             let motion = self.restless.motion(observer, &self.lost_nodes, &self.ignored);
-            if motion == Motion::Moving {
+            if motion == Motion::Moving || self.awaits_machines() {
                 self.last_motion = self.last_motion.max(now);
             }
             // The autoscalers of a dump have no metrics.
@@ -385,6 +444,26 @@ impl<'e> Player<'e> {
             let is_calm = now >= self.last_motion + CALM;
             if now >= limit || (is_calm && (now >= self.last_motion + with_retries || !retries())) {
                 return Ok(is_calm);
+            }
+        }
+    }
+
+    /// The same, until the autoscalers have removed the nodes that they don't need.
+    fn settle_with_autoscalers(&mut self, limit: Time) -> Result<bool, Unplayable> {
+        let mut waits_until = self.now();
+        self.watch.last_action = self.last_effect.max(self.release.as_ref().map_or(Time::ZERO, |it| it.at));
+        loop {
+            let is_steady = self.settle(CALM_WITH_RETRIES, limit)?;
+            if !is_autoscaled(&self.experiment.plan) {
+                return Ok(is_steady);
+            }
+            if self.watch.waits(self.observer(), limit) {
+                // A node that is no longer held is checked once more before its removal.
+                waits_until = self.now() + SHORTEST;
+            }
+            let is_quiet = self.watch.is_quiet(self.now());
+            if self.now() >= limit || (is_quiet && self.now() >= waits_until) {
+                return Ok(is_steady && is_quiet);
             }
         }
     }
@@ -434,6 +513,9 @@ impl<'e> Player<'e> {
             }
             return;
         }
+        if let (Subject::Object(key), Some(fact)) = (subject, what.scaling()) {
+            self.watch.note(entry.at, key, fact, &self.owners);
+        }
         let mut end_step = |step: &u32, result: Result<(), Name>| {
             self.steps.get_mut(step).map(|known| known.get_or_insert(result)).is_some()
         };
@@ -482,6 +564,9 @@ impl<'e> Player<'e> {
     /// Whether a pod begins or ends because of the changes, although its chain of causes starts at
     /// a timer, such as that of an autoscaler. A steady dump does nothing else but run CronJobs.
     fn is_reaction(&self, subject: &Subject, what: &What) -> bool {
+        if let Some(Scaling::Removing { .. }) = what.scaling() {
+            return self.experiment.keeps_nodes_at_first();
+        }
         let (Subject::Object(pod), What::Created { .. } | What::DeletionMarked { .. }) = (subject, what) else {
             return false;
         };
@@ -501,6 +586,9 @@ impl<'e> Player<'e> {
                     touched.is_evicted |= drains;
                     touched.ended.insert(pod.clone());
                 }
+            }
+            What::Scaling(fact) if matches!(**fact, Scaling::Evicted { .. }) => {
+                self.touched_with(pod).into_iter().for_each(|touched| touched.is_evicted = true);
             }
             What::Nominated { victims, .. } => {
                 for victim in victims {

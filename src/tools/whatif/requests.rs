@@ -55,6 +55,13 @@ pub fn end_after_failures(plan: &mut Plan, with: &Measured) {
     }
 }
 
+/// Removes the test traffic from a run whose requests are not judged, unless it has an effect.
+pub fn end_needless(experiment: &super::experiment::Experiment, plan: &mut Plan) {
+    if experiment.has_test_traffic && !plan.behaviours.values().any(needs_all_requests) {
+        plan.traffic.clear();
+    }
+}
+
 /// Whether requests affect the containers, or fail at random times.
 fn needs_all_requests(behaviour: &Behaviour) -> bool {
     let usage = &behaviour.usage;

@@ -47,21 +47,25 @@ pub fn answers(
 
 fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<SeedResult, Unplayable> {
     let plan = Plan { seed, ..experiment.plan.clone() };
-    let (with, start) = Player::simulate(experiment, &plan, &|player| {
+    let alone = shared.alone(experiment, &plan)?;
+    let (mut with, start) = Player::simulate(experiment, &plan, &|player| {
         let start = unchanged::Start::of(experiment, player);
-        player.make_changes().map(|()| start)
+        player.make_changes(experiment.postpones_removals(alone)).map(|()| start)
     })?;
+    alone.iter().for_each(|alone| alone.excuse(&mut with));
     let without = start.measure(experiment, plan, &with.measured, shared)?;
     let (end, recorder) = (with.observer(), with.recorder());
     let ending = ending::of(with.now(), end, recorder.facts(), recorder.event_objects.all());
     let coverage = Coverage::of(&with);
     let comparison =
-        Comparison { experiment, seed, coverage, with: &with, end, ending, without: &without, growth: OnceCell::new() };
+        Comparison { experiment, seed, coverage, with: &with, end, ending, without: &without, alone, growth: OnceCell::new() };
     let findings = comparison.findings();
     Ok(SeedResult {
         seed,
         findings,
         effects: comparison.effects(),
+        nodes: comparison.fleet_change(),
+        left_alone: alone.and_then(|alone| alone.change.clone()),
         unhealthy: with.unhealthy.clone(),
         assumptions: comparison.assumptions(),
         took: with.last_effect.since(with.measured.begin),

@@ -6,6 +6,7 @@ use clustersim_base::words::count;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::answer::{Answer, Finding, SeedVerdict, Verdict};
+use super::autoscaled::FleetChange;
 use super::span;
 use crate::sweep::plan::quoted;
 
@@ -30,8 +31,22 @@ pub(super) fn headline(answer: &Answer) -> String {
             format!("{} ({seeds}): {}", verdict.to_uppercase(), summary(answer, first))
         }
         Some(first) => format!("{} ({seeds}): {}", verdict.to_uppercase(), first.summary),
-        None => format!("{verdict} in {seeds}"),
+        None => format!("{verdict} in {seeds}{}", about_nodes(answer).map(|it| format!(": {it}")).unwrap_or_default()),
     }
+}
+
+fn about_nodes(answer: &Answer) -> Option<&String> {
+    answer.nodes.as_ref().map(|nodes| &nodes.summary).filter(|summary| !summary.is_empty())
+}
+
+/// The lists about node autoscalers, each with its title.
+pub(super) fn node_lists(answer: &Answer, most: usize) -> Vec<(&'static str, Vec<String>)> {
+    let Some(mut lists) = answer.nodes.as_ref().map(|nodes| nodes.lists(most).to_vec()) else { return Vec::new() };
+    // Without a finding, the headline has the summary.
+    lists[0].1.splice(..0, about_nodes(answer).filter(|_| !answer.judged_and_dips().0.is_empty()).cloned());
+    lists[0].1.extend(FleetChange::spread(&answer.seeds.iter().flat_map(|seed| &seed.nodes).collect::<Vec<_>>()));
+    lists.extend(answer.left_alone.iter().map(|alone| ("Left alone", alone.in_brief(most))));
+    lists
 }
 
 /// The summary of a finding, with its number of seeds unless all have it.
@@ -99,13 +114,13 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
     lines.push(format!("Harmed: {harmed}. Unhealthy before the change: {unhealthy}"));
     let others: Vec<String> = judged.iter().skip(1).map(|finding| sentence(answer, finding)).collect();
     let dips: Vec<String> = dips.iter().map(|finding| summary(answer, finding)).collect();
-    for (title, entries) in [
-        ("Also", some(&others, most)),
+    let last = [
         ("Effects", some(&answer.effects, most)),
         ("Smaller dips", some(&dips, most)),
         ("Time", vec![duration(answer)]),
         ("Assumed", answer.assumptions.clone()),
-    ] {
+    ];
+    for (title, entries) in [("Also", some(&others, most))].into_iter().chain(node_lists(answer, most)).chain(last) {
         let margin = |number: usize| if number == 0 { format!("{title}:") } else { " ".repeat(title.len() + 1) };
         lines.extend(entries.iter().enumerate().map(|(number, entry)| format!("{} {entry}", margin(number))));
     }

@@ -16,6 +16,7 @@ use clustersim_objects::{Key, Kind, Object, Pod, TaintEffect};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan::{Behaviour, Network, Plan};
 
+use super::autoscaled::alone::Alone;
 use super::experiment::Experiment;
 use super::play::{Measured, Player, Unplayable};
 use super::{requests, state};
@@ -26,12 +27,19 @@ const SHARED_TRAFFIC: Duration = Duration::from_secs(180);
 /// A shared run is longer than most others. Fewer questions would not make up for that.
 const LEAST_SHARERS: usize = 4;
 
-/// The run without changes that the questions to a cluster share for one seed.
-pub struct SharedRun(Option<OnceLock<Option<Measured>>>);
+/// The runs without changes that the questions to a cluster share for one seed.
+pub struct SharedRun {
+    unchanged: Option<OnceLock<Option<Measured>>>,
+    alone: OnceLock<Result<Option<Alone>, Unplayable>>,
+}
 
 impl SharedRun {
     pub fn new(questions: usize) -> SharedRun {
-        SharedRun((questions >= LEAST_SHARERS).then(OnceLock::new))
+        SharedRun { unchanged: (questions >= LEAST_SHARERS).then(OnceLock::new), alone: OnceLock::new() }
+    }
+
+    pub fn alone(&self, experiment: &Experiment, plan: &Plan) -> Result<Option<&Alone>, Unplayable> {
+        self.alone.get_or_init(|| Alone::simulate(experiment, plan)).as_ref().map(Option::as_ref).map_err(Clone::clone)
     }
 
     /// `None` if the run can't stand for shorter ones: it does not tell when a pod was lost.
@@ -41,7 +49,7 @@ impl SharedRun {
             plan.traffic.iter_mut().for_each(|source| source.end = begin + SHARED_TRAFFIC);
             simulate(experiment, &plan, begin + experiment.question.limit).ok().filter(|it| it.lost_pods.is_empty())
         };
-        self.0.as_ref()?.get_or_init(simulate).as_ref().filter(|shared| shared.begin == begin)
+        self.unchanged.as_ref()?.get_or_init(simulate).as_ref().filter(|shared| shared.begin == begin)
     }
 }
 

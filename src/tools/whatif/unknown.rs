@@ -8,6 +8,7 @@ use clustersim_simulator::engine::imported::ObjectName;
 use clustersim_simulator::engine::plan::Action;
 
 use super::answer::{Class, Finding};
+use super::autoscaled::pools::has_karpenter;
 use super::causes::Explanation;
 use super::{Comparison, span, state};
 
@@ -26,6 +27,9 @@ impl Comparison<'_> {
         found.extend(self.webhooks());
         found.extend(self.absent_kinds());
         let is_moving = !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none();
+        // An autoscaler that never rests by itself says nothing about changes that have settled.
+        let is_restless = self.alone.is_some_and(|alone| alone.settled.is_none()) && !self.is_about_pools();
+        let is_moving = is_moving && !(is_restless && !self.with.excused.is_empty());
         if is_moving && self.stopped_control_plane().is_none() {
             let summary = format!("the cluster is still changing after {}", span(self.experiment.question.limit));
             let why = Explanation::new("later harm is not known").instead("give it more time with --until");
@@ -49,7 +53,8 @@ impl Comparison<'_> {
         });
         let creates = touched.is_some_and(|it| it.created > 0);
         let has = |field: &str| creates && object.pod_spec().is_some_and(|spec| spec.rest.get(field).is_some());
-        let (summary, cause) = if !Kind::built_in().any(|kind| kind == key.kind()) {
+        let is_simulated = key.kind() == Kind::node_pool() && has_karpenter(&self.experiment.plan);
+        let (summary, cause) = if key.kind().is_custom() && !is_simulated {
             (
                 format!("what the controller of {key} does with the change is not known"),
                 "custom controllers are not modelled",

@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::{By, Each, Survey};
 use crate::whatif::answer::{Answer, Class, FOR_GOOD, Finding, Verdict};
 use crate::whatif::assumptions;
+use crate::whatif::autoscaled::FleetChange;
 
 /// Findings with the same remedy, or of the same class with the same cause or objects.
 #[derive(Debug, Serialize)]
@@ -40,6 +41,9 @@ pub struct Case {
     pub verdict: Verdict,
     pub findings: Vec<Finding>,
     pub harmed: Vec<String>,
+    /// What happens to the nodes, if the cluster has a node autoscaler.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<FleetChange>,
 }
 
 /// The answers to all questions.
@@ -64,6 +68,9 @@ pub struct Ranking {
     pub safe: Vec<String>,
     pub questions: Vec<Case>,
     pub unhealthy_before: Vec<String>,
+    /// What the autoscaler does without a change, if a node comes or goes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_alone: Option<FleetChange>,
     pub assumptions: Vec<String>,
     pub seeds: Vec<u64>,
     /// The answer with the gravest weak point, for the picture.
@@ -125,6 +132,7 @@ impl Ranking {
             verdict: answer.verdict,
             findings: answer.findings.clone(),
             harmed: answer.harmed.clone(),
+            nodes: answer.nodes.clone(),
         };
         let questions: Vec<Case> = answers.iter().enumerate().map(case).collect();
         let skipped = answers.first().map(|answer| answer.skipped.clone()).unwrap_or_default();
@@ -141,6 +149,7 @@ impl Ranking {
             safe: questions.iter().filter(|it| it.verdict == Verdict::NoHarmFound).map(|it| it.name.clone()).collect(),
             questions,
             unhealthy_before: gravest.unhealthy_before.clone(),
+            left_alone: gravest.left_alone.clone(),
             assumptions,
             skipped,
             unused_files: gravest.unused_files.clone(),

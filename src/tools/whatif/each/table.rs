@@ -63,6 +63,12 @@ impl Ranking {
         format!("{} of {} {are} safe to {}{others}", self.safe.len(), self.all(), self.verb().0)
     }
 
+    /// The questions that need new nodes.
+    fn nodes(&self) -> Vec<String> {
+        let all = self.questions.iter().filter_map(|case| Some((&case.name, case.nodes.as_ref()?)));
+        all.filter(|(_, it)| it.needed.nodes > 0).map(|(name, it)| format!("{name}: {}", it.summary)).collect()
+    }
+
     /// The summary of a weak point, and its other parts with their titles.
     fn parts(&self, point: &WeakPoint, most: usize) -> (String, Vec<(&'static str, String)>) {
         let finding = &point.finding;
@@ -131,6 +137,8 @@ pub fn text(ranking: &Ranking, verbose: bool) -> String {
     let joined = |all: &[String]| Vec::from_iter((!all.is_empty()).then(|| some(all, names).join(", ")));
     let safe = if ranking.weak_points.is_empty() { &[][..] } else { &ranking.safe };
     for (title, entries) in [
+        ("Nodes:", some(&ranking.nodes(), rows)),
+        ("Left alone:", ranking.left_alone.iter().flat_map(|alone| alone.in_brief(names)).collect()),
         ("Unhealthy before:", joined(&ranking.unhealthy_before)),
         ("Assumed:", ranking.assumptions.clone()),
         ("Safe:", joined(safe)),
@@ -212,6 +220,8 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
     let more = ranking.weak_points.len().saturating_sub(MOST_ROWS);
     blocks.extend((more > 0).then(|| format!("And {more} more: `--json` has all.")));
     blocks.push(format!("**{}.**", escaped(&ranking.tally())));
+    blocks.extend(list("Nodes", &ranking.nodes()));
+    blocks.extend(ranking.left_alone.as_ref().and_then(|alone| list("Left alone", &alone.in_brief(FEW_NAMES))));
     blocks.extend(list("Assumed", &ranking.assumptions));
     blocks.push(format!("```sh\n{}\n```", printable(command)));
     let details = [

@@ -59,7 +59,7 @@ pub fn of_field(of: &str, field: &str) -> Option<FieldClass> {
 }
 
 /// Annotations that the simulated components read or write, or that only describe an object.
-const HARMLESS: [&str; 17] = [
+const HARMLESS: [&str; 18] = [
     "app.kubernetes.io",
     "argocd.argoproj.io",
     "batch.kubernetes.io",
@@ -70,6 +70,7 @@ const HARMLESS: [&str; 17] = [
     "deployment.kubernetes.io",
     "deprecated.daemonset.template.generation",
     "helm.sh",
+    "karpenter.sh",
     "kubectl.kubernetes.io",
     "kubernetes.io/change-cause",
     "kubernetes.io/description",

@@ -1,0 +1,112 @@
+//! The Karpenter of a dump: its NodePools, its settings, and what its NodeClaims show.
+
+use clustersim_autoscalers::catalog::{NODE_POOL, Provider};
+use clustersim_base::words::count;
+use clustersim_base::{Duration, Order};
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Key, Kind};
+use clustersim_scenario::units::{format_duration, parse_duration};
+use clustersim_simulator::engine::imported::KARPENTER;
+use serde_json::{Map, Value, json};
+
+use super::Recognition;
+use super::clues::{Claim, Clue, Program};
+use crate::notes::some_of;
+
+/// Karpenter gives up on a node after 15 minutes. A longer delay is a condition that was rewritten.
+const LONGEST_DELAY: Duration = Duration::from_secs(900);
+/// The most delays in a scenario.
+const MOST_DELAYS: usize = 50;
+
+/// Turns the value of a variable into that of a field. `None` if it is not valid.
+type Reader = fn(&str) -> Option<Value>;
+
+/// Karpenter's variables with their fields. Each is also a flag, in lower case.
+const VARIABLES: [(&str, &str, Reader); 5] = [
+    ("BATCH_IDLE_DURATION", "batchIdleDuration", span),
+    ("BATCH_MAX_DURATION", "batchMaxDuration", span),
+    ("FEATURE_GATES", "spotToSpotConsolidation", |it| Some(json!(it.contains("SpotToSpotConsolidation=true")))),
+    ("INTERRUPTION_QUEUE", "interruptionQueue", |it| Some(json!(!it.is_empty()))),
+    ("PREFERENCE_POLICY", "preferencePolicy", |it| ["Respect", "Ignore"].contains(&it).then(|| json!(it))),
+];
+
+fn span(text: &str) -> Option<Value> {
+    parse_duration(text).map(|span| json!(format_duration(span)))
+}
+
+pub fn is_node_pool(api_version: &str, kind: &str) -> bool {
+    kind == "NodePool" && api_version.starts_with("karpenter.sh/")
+}
+
+impl Recognition<'_> {
+    pub(super) fn karpenter(&mut self) {
+        let described = |(key, pool): (&Key, &clustersim_objects::Object)| {
+            let nodes = self.state.nodes().filter(|it| it.meta.label(NODE_POOL).is_some_and(|it| it == key.name()));
+            let policy = pool.to_json().at("spec.disruption.consolidationPolicy").as_str().map(|it| format!(", {it}"));
+            format!("{} ({}{})", key.name(), count(nodes.count(), "node"), policy.unwrap_or_default())
+        };
+        let pools: Vec<String> = self.state.of_kind(Kind::node_pool()).map(described).collect();
+        if pools.is_empty() {
+            return;
+        }
+        self.found.summary.push(format!("Karpenter, NodePools: {}", some_of(pools, self.verbose)));
+        let clues = || self.clues.iter().copied();
+        let programs = clues().filter_map(|it| if let Clue::Karpenter(it) = it { Some(it) } else { None });
+        let program = programs.min_by_key(|program| program.rank());
+        let claims: Vec<&Claim> = clues().filter_map(|it| if let Clue::Claim(it) = it { Some(it) } else { None }).collect();
+        let mut fields = program.map(|program| self.variables(program)).unwrap_or_default();
+        self.state.knowledge.hidden_autoscalers.extend(program.is_none().then(|| KARPENTER.to_owned()));
+        let lifetimes: Map<String, Value> = claims.iter().filter_map(|claim| self.own_lifetime(claim)).collect();
+        fields.extend((!lifetimes.is_empty()).then(|| ("expireAfter".to_owned(), lifetimes.into())));
+        self.join_delay(&claims);
+        // On EKS, only a Cluster Autoscaler in the cluster would scale the other nodes.
+        if self.provider == Some(Provider::Eks) && program.is_some() && self.found.autoscaling.is_empty() {
+            self.note_fixed_pools(&[]);
+        }
+        self.found.autoscaling.insert("karpenter".into(), fields.into());
+    }
+
+    fn variables(&mut self, program: &Program) -> Map<String, Value> {
+        let (mut fields, flags) = (Map::from_iter(self.deployment(program)), program.flags());
+        fields.insert("interruptionQueue".into(), json!(program.variable("INTERRUPTION_QUEUE").is_some()));
+        for (name, field, read) in VARIABLES {
+            let flag = flags.iter().rfind(|(flag, _)| *flag == name.to_lowercase().replace('_', "-"));
+            let Some(text) = flag.map(|(_, value)| Some(value.as_str())).or(program.variable(name)) else { continue };
+            match text.and_then(read) {
+                Some(value) => drop(fields.insert(field.into(), value)),
+                None => self.ignore(name),
+            }
+        }
+        if program.container.has("envFrom") {
+            self.ignore("envFrom");
+        }
+        fields
+    }
+
+    /// The lifetime of a claim's node, unless it is that of its NodePool.
+    fn own_lifetime(&mut self, claim: &Claim) -> Option<(String, Value)> {
+        let (node, lifetime) = (self.shown(&claim.node), claim.lifetime?);
+        let pool = self.state.objects.get(&Key::node(&node))?.meta().label(NODE_POOL)?;
+        let pool = self.state.objects.get(&Key::new(Kind::node_pool(), "", pool))?.to_json();
+        let usual = super::clues::lifetime(pool.at("spec.template.spec"));
+        (usual != Some(lifetime)).then(|| (node, json!(format_duration(lifetime))))
+    }
+
+    fn join_delay(&mut self, claims: &[&Claim]) {
+        let delays = claims.iter().filter_map(|claim| claim.delay);
+        let mut delays: Vec<Duration> = delays.filter(|it| Duration::ZERO < *it && *it <= LONGEST_DELAY).collect();
+        delays.order_by_key(|delay| *delay);
+        let (all, kept) = (delays.len(), delays.len().min(MOST_DELAYS));
+        let at = |rank: usize| format_duration(delays[rank]);
+        let (distribution, words) = match all {
+            0 => return,
+            1 => (json!({ "constant": at(0) }), at(0)),
+            _ => {
+                let quantiles: Vec<String> = (0..kept).map(|step| at(step * (all - 1) / (kept - 1))).collect();
+                (json!({ "empirical": quantiles }), format!("{} to {}", at(0), at(all - 1)))
+            }
+        };
+        self.found.cloud.insert("joinDelay".into(), distribution);
+        self.found.summary.push(format!("New nodes take {words}, according to {}", count(all, "NodeClaim")));
+    }
+}

@@ -1,0 +1,93 @@
+//! Follows the facts of the node autoscalers during a run.
+
+use clustersim_base::{Duration, Name, SortedMap, Time};
+use clustersim_autoscalers::catalog::NODE_POOL;
+use clustersim_autoscalers::pools::NodePool;
+use clustersim_objects::{Key, Kind};
+use clustersim_protocol::wire::scaling::{NoNode, Owner, Removal, Scaling, Stay};
+use clustersim_simulator::engine::observer::Observer;
+
+use crate::whatif::state;
+
+/// An autoscaler has settled after this time without an action. The Cluster Autoscaler looks at an
+/// unremovable node again after five minutes, and Karpenter checks for drift as often.
+const QUIET: Duration = Duration::from_secs(330);
+
+/// A pod that an autoscaler has evicted.
+#[derive(Clone, Debug)]
+pub struct Move {
+    pub at: Time,
+    pub node: Name,
+    pub why: Removal,
+}
+
+/// What the autoscalers have done so far.
+#[derive(Clone, Debug, Default)]
+pub struct Watch {
+    /// By workload, or pod without one.
+    pub moves: SortedMap<Key, Vec<Move>>,
+    /// The removals that have begun, each with its number of pods.
+    pub removals: Vec<(Removal, u32)>,
+    /// Why each node stays, and since when.
+    pub stays: SortedMap<Name, (Time, Stay)>,
+    /// Why each Pending pod gets no node.
+    pub no_node: SortedMap<Key, SortedMap<Option<Owner>, NoNode>>,
+    pub last_action: Time,
+}
+
+impl Watch {
+    /// `owners` has the workload of each pod.
+    pub fn note(&mut self, at: Time, about: &Key, fact: &Scaling, owners: &SortedMap<Key, Key>) {
+        match fact {
+            Scaling::Ordered { .. } => self.last_action = at,
+            Scaling::Removing { why, pods } => {
+                self.stays.remove(about.name());
+                self.removals.push((*why, *pods));
+                self.last_action = at;
+            }
+            Scaling::Returned { .. } => {
+                self.stays.remove(about.name());
+                self.last_action = at;
+            }
+            Scaling::Evicted { node, why } => {
+                let moves = self.moves.entry(owners.get(about).unwrap_or(about).clone()).or_default();
+                moves.push(Move { at, node: node.clone(), why: *why });
+                self.last_action = at;
+            }
+            Scaling::Stays(why) => drop(self.stays.insert(about.name().into(), (at, why.clone()))),
+            Scaling::NoNode(reasons) => {
+                // Each autoscaler reports about its own groups or pools.
+                let known = self.no_node.entry(about.clone()).or_default();
+                known.remove(&None);
+                known.extend(reasons.iter().cloned());
+            }
+            Scaling::Awaits { .. } => drop(self.no_node.remove(about)),
+            Scaling::Refused { .. } | Scaling::NeverJoins | Scaling::Interrupted { .. } | Scaling::BacksOff { .. } => {}
+        }
+    }
+
+    /// The number of nodes whose removal has moved pods.
+    pub fn drains(&self) -> usize {
+        self.removals.iter().filter(|(_, pods)| *pods > 0).count()
+    }
+
+    pub fn is_quiet(&self, now: Time) -> bool {
+        now >= self.last_action + QUIET
+    }
+
+    /// Whether a node stays only for a time that ends before `limit`.
+    pub fn waits(&self, observer: &Observer, limit: Time) -> bool {
+        self.stays.iter().any(|(node, (since, why))| next_look(observer, node, why, *since).is_some_and(|at| at < limit))
+    }
+}
+
+/// When the reason for which a node has stayed `since` a time may end by itself.
+pub fn next_look(observer: &Observer, node: &Name, why: &Stay, since: Time) -> Option<Time> {
+    if let Stay::Waits { lasts, .. } = why {
+        return Some(since + *lasts);
+    }
+    (*why == Stay::NodeBudget { allowed: 0 }).then_some(())?;
+    let pool = Key::new(Kind::node_pool(), "", state::node(observer, node)?.meta.label(NODE_POOL)?);
+    let budgets = NodePool::of(state::get(observer, &pool)?)?.budgets;
+    budgets.iter().map(|budget| budget.next_change(since)).filter(|at| *at != Time::NEVER).min()
+}
