@@ -63,6 +63,7 @@ mod verdicts;
 mod webhooks;
 mod whatif;
 mod whatif_admission;
+mod whatif_autoscaled;
 mod whatif_cost;
 mod workloads;
 
