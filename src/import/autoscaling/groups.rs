@@ -3,6 +3,7 @@
 use clustersim_autoscalers::catalog::Provider;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::Kind;
+use clustersim_scenario::Source;
 use clustersim_scenario::file::ClusterAutoscaler;
 use clustersim_scenario::pools::UNLABELLED;
 use clustersim_simulator::engine::imported::{CLUSTER_AUTOSCALER, PRIORITIES};
@@ -134,7 +135,7 @@ impl<'a> Recognition<'a> {
         let version = program.and_then(Program::version).filter(|(major, _)| *major == 1);
         fields.extend(version.map(|(major, minor)| ("version".to_owned(), json!(format!("{major}.{minor}")))));
         for (flag, value) in defaults.iter().copied().chain(flags.iter().map(|(flag, value)| (&**flag, &**value))) {
-            match ClusterAutoscaler::field_of_flag(flag, value) {
+            match ClusterAutoscaler::field_of_flag(flag, value).filter(|(field, value)| is_valid(field, value)) {
                 // A flag with a list can be repeated. It names labels or taints.
                 Some((field, Value::Array(names))) => {
                     let mut all = fields.get(&field).and_then(Value::as_array).cloned().unwrap_or_default();
@@ -166,6 +167,20 @@ impl<'a> Recognition<'a> {
         }
         json!(priorities)
     }
+}
+
+/// Whether a scenario may have this value. A flag must not make the whole cluster unreadable.
+fn is_valid(field: &str, value: &Value) -> bool {
+    let autoscaler = json!({ "groups": { "worker": { "min": 1, "max": 1 } }, field: value });
+    let scenario = json!({
+        "version": 1,
+        "name": "flag",
+        "duration": "1s",
+        "cluster": { "nodes": [{ "name": "worker", "count": 1 }] },
+        "autoscaling": { "clusterAutoscaler": autoscaler },
+    });
+    let source = Source { file: "flag.json".to_owned(), text: scenario.to_string().into_bytes(), folder: None };
+    clustersim_scenario::load(&source, &[]).is_ok()
 }
 
 /// The groups of `--nodes`, and whether the autoscaler has no others.

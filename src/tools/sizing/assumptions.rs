@@ -34,7 +34,7 @@ impl Search<'_> {
             let owners: SortedSet<&Name> = nodes.filter_map(|it| Some(cloud.owners.get(&it.shape.name)?.name())).collect();
             let scaled = cloud.autoscalers.groups.as_ref()?.groups.iter();
             let scaled = scaled.filter(|it| it.name == *group.name || owners.contains(&it.name));
-            let max = scaled.map(|it| u64::from(it.max)).reduce(|sum, max| sum + max)?;
+            let max = scaled.map(|it| it.max as u64).reduce(|sum, max| sum + max)?;
             (group.nodes + more > max).then(|| format!("{} may grow beyond its maximum size of {max}", group.name))
         };
         self.groups.all.iter().zip(&found.added).filter_map(above).collect()

@@ -16,7 +16,7 @@ use super::play::Unplayable;
 const MOST_STEPS: usize = 3;
 
 /// By how much the maximum size of a node group is raised.
-const MORE_NODES: u32 = 1000;
+const MORE_NODES: usize = 1000;
 
 /// Tries the advice for the gravest finding by itself, in a seed that has the finding.
 pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), Unplayable> {

@@ -92,6 +92,8 @@ pub struct Experiment {
     pub plan: Plan,
     /// Warnings about the manifests of the changes.
     pub warnings: Vec<Warning>,
+    /// The parts of imported NodePools that are not simulated as they are written.
+    pub(super) pool_doubts: Vec<String>,
     pub(super) question: Question,
     pub(super) changes: Vec<PlannedChange>,
     /// The number of the step that applies the base.
@@ -114,6 +116,9 @@ impl Experiment {
         let Loaded { mut plan, mut warnings, assumptions, .. } = loaded;
         question.limit = question.autoscaled_limit.filter(|_| is_autoscaled(&plan)).unwrap_or(question.limit);
         warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
+        // Of the imported objects, only NodePools get warnings about their fields.
+        let of_pools = warnings.iter().filter(|it| it.file == source.file && it.path.starts_with("spec."));
+        let pool_doubts = of_pools.map(|warning| warning.message.clone()).collect();
         warnings.extend(assumptions);
         warnings.retain(|warning| added.files.iter().any(|file| file.shown == warning.file));
         // The added steps and faults are at the scenario's end, so they are the last ones.
@@ -151,6 +156,7 @@ impl Experiment {
         Ok(Experiment {
             plan,
             warnings,
+            pool_doubts,
             question,
             changes,
             base,

@@ -71,6 +71,6 @@ fn remedy(owner: Option<&Owner>, why: &NoNode) -> Option<Remedy> {
         NoNode::Unhealthy => "delete the Nodes that are not Ready".into(),
         NoNode::NoOwner => "create a node group or NodePool first".into(),
         NoNode::AutoscalerDown(key) => format!("keep a pod of {} running, with room on another node", path_name(key)).into(),
-        NoNode::Unfit(_) => return None,
+        NoNode::Unfit(_) | NoNode::TooNew { .. } | NoNode::HasRoom(_) => return None,
     })
 }

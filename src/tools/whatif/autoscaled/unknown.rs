@@ -10,6 +10,7 @@ use clustersim_simulator::engine::imported::KARPENTER;
 use clustersim_simulator::engine::plan::{NodePlan, Plan};
 
 use crate::whatif::Comparison;
+use crate::whatif::experiment::Experiment;
 
 const GROUPS: &str = "autoscaling.clusterAutoscaler.groups";
 
@@ -50,7 +51,8 @@ pub fn how_to_give_shape(group: &str, max: u64) -> String {
 }
 
 /// What is assumed about the autoscalers of a dump, each with the way to set it.
-pub fn assumptions(plan: &Plan) -> Vec<String> {
+pub fn assumptions(experiment: &Experiment) -> Vec<String> {
+    let plan = &experiment.plan;
     let (pools, groups, mut all) = (pools_without_limits(plan), groups_without_nodes(plan), Vec::new());
     if let Some(first) = pools.keys().next() {
         let names = listed(pools.keys().map(ToString::to_string));
@@ -75,6 +77,7 @@ pub fn assumptions(plan: &Plan) -> Vec<String> {
     if cloud.autoscalers.pools.is_some() {
         all.push("node classes allow the cluster's zones, and usual sizes (--set cloud.zones, cloud.instanceTypes)".into());
     }
+    all.extend(experiment.pool_doubts.iter().cloned());
     let types = plan.first_nodes().map(|node| offering_of(&node.shape.labels).instance_type);
     let unpriced: SortedSet<Name> = types.filter(|it| !it.is_empty() && cloud.catalog.find(it).is_none()).collect();
     if !unpriced.is_empty() {
@@ -96,7 +99,7 @@ impl Comparison<'_> {
         let has_acted = with.rentals().iter().any(|rental| rental.ordered.is_some() || rental.returned.is_some());
         let is_priced = super::is_autoscaled(plan)
             && (has_acted || self.is_about_pools() || self.alone.is_some_and(|alone| alone.change.is_some()));
-        let mut all = if is_short || is_priced { assumptions(plan) } else { Vec::new() };
+        let mut all = if is_short || is_priced { assumptions(self.experiment) } else { Vec::new() };
         let of_cloud = plan.cloud.iter().filter(|_| is_priced).flat_map(|it| with.recorder().ledger.assumptions(it));
         all.extend(of_cloud.map(Name::to_string));
         if self.experiment.postpones_removals(self.alone) && !self.experiment.consolidates() {
