@@ -33,6 +33,20 @@ impl Provider {
     }
 }
 
+/// The labels that mark a spot node, with their values.
+pub const SPOT_LABELS: [(&str, &str); 5] = [
+    Provider::Eks.spot_label(),
+    Provider::Gke.spot_label(),
+    Provider::Aks.spot_label(),
+    (CAPACITY_TYPE, "spot"),
+    ("cloud.google.com/gke-preemptible", "true"),
+];
+
+/// Whether a label has the same value on all nodes of a zone.
+pub fn is_of_zone(label: &str) -> bool {
+    ["/zone", "/zone-id", "/region"].iter().any(|end| label.ends_with(end))
+}
+
 /// Everything that can be ordered.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
@@ -100,9 +114,7 @@ impl Catalog {
 /// The offering that the labels of a node show.
 pub fn offering_of(labels: &Labels) -> Offering {
     let label = |key: &str| labels.get(key).cloned();
-    let marks = [Provider::Eks, Provider::Gke, Provider::Aks].map(Provider::spot_label).into_iter();
-    let mut marks = marks.chain([(CAPACITY_TYPE, "spot"), ("cloud.google.com/gke-preemptible", "true")]);
-    let is_spot = marks.any(|(key, value)| label(key).is_some_and(|it| it == *value));
+    let is_spot = SPOT_LABELS.into_iter().any(|(key, value)| label(key).is_some_and(|it| it == *value));
     Offering {
         instance_type: label(INSTANCE_TYPE).or_else(|| label(OLD_INSTANCE_TYPE)).unwrap_or_default(),
         zone: label(ZONE).unwrap_or_default(),

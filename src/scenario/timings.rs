@@ -13,7 +13,7 @@ use super::units::{Bytes, Percent, Range, Rate, Span};
 /// longest one is the longest run, 100 years.
 pub const PERIOD: Range = Range::new("1ms", "36525d");
 /// Delays. A delay may be zero.
-const DELAY: Range = Range::new("0s", "36525d");
+pub const DELAY: Range = Range::new("0s", "36525d");
 /// Back-offs of the kubelet. It checks them every 10 s, so a longer back-off would slow down the
 /// simulation.
 const BACKOFF: Range = Range::new("0s", "100d");

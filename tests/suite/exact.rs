@@ -49,7 +49,7 @@ fn outcome(mut record: Record) -> Record {
     record
 }
 
-fn counted(plan: Plan) -> u64 {
+pub fn counted(plan: Plan) -> u64 {
     compare(plan).unwrap_or_else(|difference| panic!("{difference}"))
 }
 

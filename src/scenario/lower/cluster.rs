@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 use clustersim_base::{Duration, Name, SortedMap, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_objects::node::labels;
-use clustersim_objects::{Quantity, Shared, Taint, TaintEffect, validation};
+use clustersim_objects::{Node, Quantity, Shared, Taint, TaintEffect, validation};
 use clustersim_protocol::wire::address::{MachineId, NodeId};
 use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::disk::StallPattern;
 use clustersim_simulator::models::distribution::Distribution;
 use clustersim_simulator::models::presets;
 
+use super::topology::NodeEntry;
 use super::{Lowering, MAX_NODES, at, is_label, short};
 use crate::file::{self, Cluster, Disk, NodeGroup};
 
@@ -211,15 +212,13 @@ impl Lowering<'_> {
         all_labels.extend(group.labels.clone());
         let taints = self.taints(&group.taints, &at(path, "taints"));
         let static_pods = self.static_pods(&group.static_pods, &at(path, "staticPods"));
-        for (key, value) in &group.labels {
-            let path = at(&at(path, "labels"), key);
-            self.label_key(key, &path);
-            self.label_value(value, &path);
-            if let labels::HOSTNAME | labels::ZONE | labels::REGION | labels::RACK = key.as_str() {
-                let message = "each node gets this label from its place".to_owned();
-                self.error(&path, message, |error| error.expecting("name, zones, region and racks instead"));
-            }
-        }
+        self.node_labels(&group.labels, path);
+        let mut node = Node::default();
+        node.meta.labels =
+            Shared::new(all_labels.iter().map(|(key, value)| (Name::new(key), Name::new(value))).collect());
+        node.spec.taints.clone_from(&taints);
+        [node.status.capacity, node.status.allocatable] = [&capacity, &allocatable].map(|it| Shared::new(it.clone()));
+        self.topology.entries.insert(Name::new(&group.name), NodeEntry { node, zones: group.zones.clone() });
         let zones = zones_of(group);
         let group_name = Name::new(&group.name);
         for index in 0..group.count as usize {
@@ -245,6 +244,19 @@ impl Lowering<'_> {
             static_pods.iter().for_each(|pod| self.mirror_pod(pod, &name));
             if let Some(node) = self.topology.nodes.last_mut() {
                 node.shape.static_pods.clone_from(&static_pods);
+            }
+        }
+    }
+
+    /// Checks the field `labels` of a group of nodes.
+    pub fn node_labels(&mut self, written: &SortedMap<String, String>, path: &str) {
+        for (key, value) in written {
+            let path = at(&at(path, "labels"), key);
+            self.label_key(key, &path);
+            self.label_value(value, &path);
+            if let labels::HOSTNAME | labels::ZONE | labels::REGION | labels::RACK = key.as_str() {
+                let message = "each node gets this label from its place".to_owned();
+                self.error(&path, message, |error| error.expecting("name, zones, region and racks instead"));
             }
         }
     }

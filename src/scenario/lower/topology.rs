@@ -25,6 +25,14 @@ pub struct Topology {
     pub node_by_name: SortedMap<Name, NodeId>,
     /// The nodes that the steps so far replace.
     pub replaced: SortedSet<Name>,
+    /// The entries of `cluster.nodes` by name.
+    pub entries: SortedMap<Name, NodeEntry>,
+}
+
+/// What the nodes of an entry of `cluster.nodes` have in common. It may have no nodes.
+pub struct NodeEntry {
+    pub node: clustersim_objects::Node,
+    pub zones: Vec<String>,
 }
 
 /// The processes that a component's name refers to.

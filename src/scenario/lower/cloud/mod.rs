@@ -99,8 +99,7 @@ impl Lowering<'_> {
             });
         }
         let mut owners = SortedMap::new();
-        let groups = scaling.cluster_autoscaler.map(|it| self.node_groups(&it, &catalog, &mut owners));
-        self.owner_names.extend(groups.iter().flat_map(|it| &it.groups).map(|group| group.name.to_string()));
+        let groups = scaling.cluster_autoscaler.map(|it| self.node_groups(&it, cluster, &catalog, &mut owners));
         self.owner_names
             .extend(self.objects.keys().filter(|key| key.kind() == Kind::node_pool()).map(|key| key.name().to_owned()));
         owners.retain(|_, _| uses_groups);
@@ -152,8 +151,7 @@ impl Lowering<'_> {
         let mut zone_labels: SortedMap<Name, Labels> = SortedMap::new();
         let mut models: SortedMap<Name, &NodeShape> = SortedMap::new();
         for node in &self.topology.nodes {
-            let is_of_place = |key: &str| ["/zone", "/zone-id", "/region"].iter().any(|end| key.ends_with(end));
-            let of_place = node.shape.labels.iter().filter(|(key, _)| is_of_place(key));
+            let of_place = node.shape.labels.iter().filter(|(key, _)| catalog::is_of_zone(key));
             let zone = zone_labels.entry(machines[node.machine.0 as usize].zone.clone()).or_default();
             zone.extend(of_place.map(|(key, value)| (key.clone(), value.clone())));
             let model = models.entry(catalog::offering_of(&node.shape.labels).instance_type).or_insert(&node.shape);

@@ -92,7 +92,7 @@ impl ScalingChecks {
                     .iter()
                     .filter(|it| it.owner == rental.owner && it.exists_at(state.now - SLACK) && it.returned.is_none())
                     .count()
-                    > least as usize;
+                    > least;
             is_lost.then(|| format!("{} has neither joined nor been returned within {}", rental.node, timeout.to_go()))
         })
     }

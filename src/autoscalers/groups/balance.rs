@@ -1,0 +1,81 @@
+//! Which groups are similar, and how new nodes are divided among them (upstream
+//! `processors/nodegroupset`).
+
+use clustersim_base::Name;
+use clustersim_objects::pod::ResourceList;
+use clustersim_scheduler::NodeInfo;
+
+use super::{Config, template};
+
+/// The labels with which the providers and their tools name a group or its version.
+const GROUP_LABELS: [&str; 19] = [
+    "agentpool",
+    "aksEngineVersion",
+    "alpha.eksctl.io/nodegroup-name",
+    "beta.kubernetes.io/fluentd-ds-ready",
+    "cloud.google.com/gke-nodepool",
+    "creationSource",
+    "eks.amazonaws.com/nodegroup",
+    "eks.amazonaws.com/nodegroup-image",
+    "eks.amazonaws.com/sourceLaunchTemplateId",
+    "eks.amazonaws.com/sourceLaunchTemplateVersion",
+    "k8s.amazonaws.com/eniConfig",
+    "kops.k8s.io/instancegroup",
+    "kubernetes.azure.com/agentpool",
+    "kubernetes.azure.com/consolidated-additional-properties",
+    "kubernetes.azure.com/node-image-version",
+    "lifecycle",
+    "poolName",
+    "resourceNameSuffix",
+    "alpha.eksctl.io/instance-id",
+];
+
+/// Compares new nodes of two groups, each with the pods of its DaemonSets.
+pub fn are_similar(a: &NodeInfo, b: &NodeInfo, config: &Config) -> bool {
+    if !config.balancing_label.is_empty() {
+        let is_shared = |key: &Name| a.labels().get(key).is_some_and(|value| b.labels().get(key) == Some(value));
+        return config.balancing_label.iter().all(is_shared);
+    }
+    let counts = |(key, _): &(&Name, &Name)| {
+        !template::is_of_place(key)
+            && !GROUP_LABELS.contains(&key.as_str())
+            && !config.balancing_ignore_label.contains(key)
+    };
+    let free = |node: &NodeInfo| {
+        let mut free = node.allocatable.clone();
+        free.add(&node.requested, -1);
+        [free.cpu, free.memory, free.ephemeral].into_iter().chain(free.scalars.into_iter().map(|(_, amount)| amount))
+    };
+    let (first, second) = (&a.node().status, &b.node().status);
+    are_close(&first.capacity, &second.capacity, &|name| {
+        if name == "memory" { config.memory_difference_ratio } else { 0.0 }
+    }) && are_close(&first.allocatable, &second.allocatable, &|_| config.max_allocatable_difference_ratio)
+        && free(a).zip(free(b)).all(|(a, b)| is_close(a, b, config.max_free_difference_ratio))
+        && a.labels().iter().filter(counts).eq(b.labels().iter().filter(counts))
+}
+
+fn are_close(a: &ResourceList, b: &ResourceList, ratio: &dyn Fn(&str) -> f64) -> bool {
+    a.keys().eq(b.keys()) && a.iter().all(|(name, it)| is_close(it.milli_value(), b[name].milli_value(), ratio(name)))
+}
+
+fn is_close(a: i64, b: i64, ratio: f64) -> bool {
+    a == b || a.abs_diff(b) as f64 <= a.max(b) as f64 * ratio
+}
+
+/// The number of machines that a group has, and the most that it may have.
+#[derive(Clone, Copy, Debug)]
+pub struct Size {
+    pub now: usize,
+    pub max: usize,
+}
+
+/// How many of the new nodes each group gets. Each node goes to the smallest group with room.
+pub fn divide(groups: &[Size], nodes: usize) -> Vec<usize> {
+    let mut added = vec![0; groups.len()];
+    for _ in 0..nodes {
+        let open = (0..groups.len()).filter(|&at| groups[at].now + added[at] < groups[at].max);
+        let Some(smallest) = open.min_by_key(|&at| (groups[at].now + added[at], groups[at].now)) else { break };
+        added[smallest] += 1;
+    }
+    added
+}
