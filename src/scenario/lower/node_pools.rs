@@ -1,17 +1,193 @@
-//! Settings.
+//! Lowers `autoscaling.karpenter`, checks NodePools, and names what has no effect in them.
 
-use clustersim_autoscalers::catalog::Catalog;
-use clustersim_autoscalers::pools::Config;
-use clustersim_base::{Name, SortedMap};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use clustersim_autoscalers::catalog::{CAPACITY_TYPE, Catalog, INSTANCE_TYPE, NODE_POOL, Provider};
+use clustersim_autoscalers::pools::{Config, NodePool, Offers, is_of_provider};
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_manifest::{Concern, InputError, Node, Path, Warning, suggestion};
+use clustersim_objects::node::labels::ZONE;
+use clustersim_objects::selector::Operator;
+use clustersim_objects::{Key, Kind, Object, validation};
 use clustersim_protocol::wire::scaling::Owner;
+use serde_json::Value;
 
-impl super::Lowering<'_> {
-    pub fn node_pools(
-        &mut self,
-        written: &crate::file::Karpenter,
-        _: &Catalog,
-        _: &mut SortedMap<Name, Owner>,
-    ) -> Config {
-        Config { deployment: self.autoscaler_deployment(&written.deployment, "autoscaling"), ..Config::default() }
+use super::{Lowering, at};
+use crate::file_node_pools::{Karpenter, PreferencePolicy};
+use crate::node_pool_schema::{self, OLD_VERSION};
+
+const FIELD: &str = "autoscaling.karpenter";
+
+/// A version of a NodePool, and the manifest or patch that gives it.
+pub struct PoolVersion {
+    object: Arc<Object>,
+    file: String,
+    written: Node,
+    path: Path,
+}
+
+impl PoolVersion {
+    fn warning(&self, concern: Concern, field: &str, message: &str) -> Warning {
+        let (place, path) = (self.written.place_of(field), self.path.join(field).as_str().to_owned());
+        let message = format!("NodePool {}: {message}", self.object.meta().name);
+        Warning { concern, file: self.file.clone(), place, path, message }
     }
+}
+
+/// Corrects the reader's warnings about Karpenter's kinds, which it takes for any custom kinds.
+pub fn correct_warnings(warnings: &mut Vec<Warning>) {
+    warnings.retain_mut(|warning| {
+        let (Concern::CustomKind(kind) | Concern::Workload(kind)) = &warning.concern else { return true };
+        if ["NodeClass.karpenter.", "NodeClass.eks."].iter().any(|part| kind.contains(part)) {
+            warning.message = format!("{kind} has no effect: images, disks and kubelet settings of nodes are not modelled");
+        }
+        *kind != Kind::node_pool().qualified_name()
+    });
+}
+
+impl Lowering<'_> {
+    /// Checks an object if it is a NodePool. `written` is its manifest, at `path` of the file.
+    pub fn check_node_pool(&mut self, object: &Arc<Object>, file: &str, written: &Node, path: &Path) {
+        if object.kind() != Kind::node_pool() {
+            return;
+        }
+        let (name, old) = (&object.meta().name, self.last_version(&object.key()));
+        let old = old.filter(|_| !self.deleted_names.contains(name.as_str()));
+        let mut errors = match written.get("apiVersion") {
+            Some(_) => node_pool_schema::errors(file, written, old.as_ref()),
+            // A patch, or an item of a typed list, has only some of the places.
+            None => node_pool_schema::errors(file, &Node::from_json(&object.to_json()), old.as_ref()),
+        };
+        let why = validation::label_value(name).map(|why| format!("nodes have the name as a label: {why}"));
+        errors.extend(why.map(|why| InputError::new(file, None, "metadata.name", why)));
+        for error in errors {
+            let place = error.place.or_else(|| written.place_of(&error.path));
+            self.errors.push(InputError { place, path: path.join(&error.path).as_str().to_owned(), ..error });
+        }
+        let (object, file, written, path) = (object.clone(), file.to_owned(), written.clone(), path.clone());
+        self.pool_versions.push(PoolVersion { object, file, written, path });
+    }
+
+    /// Checks the result of a step's patch, if it is about a NodePool.
+    pub fn check_node_pool_patch(&mut self, key: &Key, fields: &Value, path: &str) {
+        let Some((mut json, written)) = self.last_version(key).zip(self.root.at(path).cloned()) else { return };
+        clustersim_fields::patch::merge(&mut json, fields);
+        if let Ok(object) = Object::from_json_as(key.kind(), json) {
+            self.check_node_pool(&Arc::new(object), &self.place(path).0, &written, &Path::new(path));
+        }
+    }
+
+    /// Notes the NodePools of an imported cluster. A real API server has accepted them.
+    pub fn imported_node_pools(&mut self, objects: &[Arc<Object>]) {
+        for object in objects.iter().filter(|object| object.kind() == Kind::node_pool()) {
+            let (file, written) = (self.source.file.clone(), Node::from_json(&Value::Null));
+            self.pool_versions.push(PoolVersion { object: object.clone(), file, written, path: Path::new("") });
+        }
+    }
+
+    fn last_version(&self, key: &Key) -> Option<Value> {
+        Some(self.pool_versions.iter().rfind(|it| it.object.key() == *key)?.object.to_json())
+    }
+
+    /// Warns of manifests of NodePools in a cluster without Karpenter.
+    pub fn idle_node_pools(&mut self) {
+        let message = format!("it has no effect, because the cluster does not run Karpenter (set {FIELD})");
+        let written = self.pool_versions.iter().find(|it| it.object.meta().uid.is_empty());
+        let concern = Concern::CustomKind(Kind::node_pool().qualified_name());
+        self.warnings.extend(written.map(|it| it.warning(concern, "kind", &message)));
+    }
+
+    pub fn node_pools(&mut self, written: &Karpenter, catalog: &Catalog, owners: &mut SortedMap<Name, Owner>) -> Config {
+        let default = Config::default();
+        let mut config = Config {
+            deployment: self.autoscaler_deployment(&written.deployment, &at(FIELD, "deployment")),
+            batch_idle: written.batch_idle_duration.map_or(default.batch_idle, |span| span.0),
+            batch_max: written.batch_max_duration.map_or(default.batch_max, |span| span.0),
+            spot_to_spot: written.spot_to_spot_consolidation,
+            interruption_queue: written.interruption_queue.unwrap_or(catalog.provider == Provider::Eks),
+            ignores_preferences: written.preference_policy == PreferencePolicy::Ignore,
+            ..default
+        };
+        for (node, lifetime) in &written.expire_after {
+            self.node(node, &at(&at(FIELD, "expireAfter"), node));
+            config.expire_after.insert(Name::new(node), lifetime.0);
+        }
+        let mut seen = SortedSet::new();
+        for version in &self.pool_versions {
+            config.first_pools.entry(version.object.meta().name.clone()).or_insert_with(|| version.object.clone());
+            self.warnings.extend(doubts(version, catalog).into_iter().filter(|it| seen.insert(it.message.clone())));
+        }
+        let mut missing = SortedSet::new();
+        for node in &self.topology.nodes {
+            let Some(pool) = node.shape.labels.get(NODE_POOL) else { continue };
+            owners.entry(node.shape.name.clone()).or_insert_with(|| Owner::Pool(pool.clone()));
+            missing.extend((!config.first_pools.contains_key(pool)).then(|| pool.clone()));
+        }
+        if config.first_pools.is_empty() && !self.is_served {
+            self.warn(Concern::Mistake, FIELD, "there is no NodePool, so Karpenter orders and removes no node".to_owned());
+        }
+        for pool in missing.iter().filter(|_| !config.first_pools.is_empty()) {
+            let near = suggestion(pool, config.first_pools.keys().map(Name::as_str));
+            self.warn(Concern::Mistake, "cluster", format!("there is no NodePool {pool}, so its nodes are left alone{near}"));
+        }
+        config
+    }
+}
+
+/// The parts of a valid NodePool that have no effect, or probably not the intended one.
+fn doubts(version: &PoolVersion, catalog: &Catalog) -> Vec<Warning> {
+    let Some(pool) = NodePool::of(&version.object).map(Rc::new) else { return Vec::new() };
+    let (offers, mut found) = (Offers::new(pool.clone(), catalog, &SortedSet::new()), Vec::new());
+    let mut warn = |concern, field: &str, message: &str| found.push(version.warning(concern, field, message));
+    let field_of = |key: &str| match pool.requirements.iter().position(|it| it.key == *key) {
+        Some(index) => format!("spec.template.spec.requirements[{index}]"),
+        None => "spec.template".to_owned(),
+    };
+    if version.object.to_json()["apiVersion"] == OLD_VERSION {
+        warn(Concern::Other, "apiVersion", "Karpenter 1.1 removed v1beta1; it is read as v1, without kubelet settings");
+    }
+    if pool.is_static {
+        warn(Concern::Other, "spec.replicas", "static pools are not modelled: it orders and consolidates no node");
+    }
+    if let Some(key) = &offers.conflict {
+        let remedy = match key == ZONE {
+            true => format!("the zones are {}; set cloud.zones", catalog.zones.join(", ")),
+            false => "cloud.instanceTypes adds types".to_owned(),
+        };
+        let message = format!("it can order no node: no instance type meets its requirements for {key} ({remedy})");
+        warn(Concern::Mistake, &field_of(key), &message);
+    }
+    for key in offers.own_labels.iter().filter(|key| is_of_provider(key)) {
+        let message = format!("the instance types of this cloud have no label {key}: all are assumed to match");
+        warn(Concern::Other, &field_of(key), &message);
+    }
+    let lists_types = |key: &str| key == INSTANCE_TYPE || key.ends_with("-family");
+    for it in pool.requirements.iter().filter(|it| it.operator == Operator::In && offers.conflict.is_none()) {
+        let is_unknown = |value: &&Name| match it.key.as_str() {
+            CAPACITY_TYPE => !["spot", "on-demand"].contains(&value.as_str()),
+            ZONE => !catalog.zones.contains(value),
+            key => lists_types(key) && !catalog.types.iter().any(|kind| kind.labels.get(key) == Some(value)),
+        };
+        let unknown: Vec<Name> = it.values.iter().filter(is_unknown).cloned().collect();
+        if !unknown.is_empty() && !offers.own_labels.contains(&it.key) {
+            warn(Concern::Other, &field_of(&it.key), &format!("the simulated cloud does not offer {}", unknown.join(", ")));
+        }
+    }
+    if !pool.requirements.iter().any(|it| it.key == CAPACITY_TYPE) && !pool.template.labels.contains_key(CAPACITY_TYPE) {
+        let message = format!("without a requirement for {CAPACITY_TYPE}, it orders spot machines");
+        warn(Concern::Other, "spec.template.spec.requirements", &message);
+    }
+    for (resource, _) in &pool.limits {
+        if resource != "nodes" && !catalog.types.iter().any(|kind| kind.capacity.contains_key(resource)) {
+            warn(Concern::Other, &at("spec.limits", resource), &format!("no instance type has {resource}, so this limit has no effect"));
+        }
+    }
+    for (index, budget) in pool.budgets.iter().enumerate() {
+        if let Err(why) = budget.is_active(0) {
+            let message = format!("Karpenter can't read this schedule, and disrupts no node of the pool: {why}");
+            warn(Concern::Mistake, &format!("spec.disruption.budgets[{index}].schedule"), &message);
+        }
+    }
+    found
 }

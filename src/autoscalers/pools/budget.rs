@@ -1,0 +1,88 @@
+//! The disruption budgets of a NodePool (upstream `pkg/apis/v1/nodepool.go`).
+//!
+//! Points in time are Unix times in seconds, because upstream's tests are from before the epoch of
+//! the simulator.
+
+use clustersim_base::time::EPOCH_UNIX_SECONDS;
+use clustersim_base::{Duration, Name, Time};
+use clustersim_objects::IntOrPercent;
+use clustersim_objects::schedule::{Schedule, Zone};
+use clustersim_protocol::wire::scaling::Removal;
+use serde_json::Value;
+
+use super::pool::{duration, texts};
+
+/// An entry of `spec.disruption.budgets`.
+#[derive(Clone, Debug)]
+pub struct Budget {
+    nodes: IntOrPercent,
+    /// `None`: all reasons.
+    reasons: Option<Vec<Name>>,
+    /// `None` if the budget is always active.
+    window: Option<(Result<Schedule, String>, Duration)>,
+}
+
+/// Upstream's name of a reason.
+pub const fn reason(why: Removal) -> &'static str {
+    match why {
+        Removal::Empty => "Empty",
+        Removal::Underutilized => "Underutilized",
+        Removal::Drifted => "Drifted",
+        Removal::Expired
+        | Removal::Interrupted
+        | Removal::NotReady
+        | Removal::NeverJoined
+        | Removal::Deleted
+        | Removal::Step => "Forceful Termination",
+    }
+}
+
+pub fn unix(at: Time) -> i64 {
+    EPOCH_UNIX_SECONDS + at.since(Time::ZERO).as_secs() as i64
+}
+
+impl Budget {
+    pub fn read(written: &Value) -> Budget {
+        let nodes = written["nodes"].as_str().unwrap_or("10%");
+        let count = written["nodes"].as_i64().or_else(|| nodes.parse().ok());
+        let (schedule, lasts) = (written["schedule"].as_str(), duration(&written["duration"]));
+        Budget {
+            nodes: count.map_or_else(|| IntOrPercent::String(nodes.into()), IntOrPercent::Int),
+            reasons: written["reasons"].is_array().then(|| texts(&written["reasons"])),
+            window: (schedule.is_some() || lasts.is_some())
+                .then(|| (Schedule::parse(schedule.unwrap_or_default(), Zone::UTC), lasts.unwrap_or(Duration::ZERO))),
+        }
+    }
+
+    /// An error if the schedule is not valid.
+    pub fn is_active(&self, now: i64) -> Result<bool, String> {
+        let Some((schedule, lasts)) = &self.window else { return Ok(true) };
+        // For a schedule that never occurs, Go returns the zero time, which is in the past.
+        Ok(schedule.as_ref()?.next_unix(now - lasts.as_secs() as i64).is_none_or(|begins| begins <= now))
+    }
+
+    /// The next time at which the budget may begin or end.
+    pub fn next_change(&self, now: Time) -> Time {
+        let Some((Ok(schedule), lasts)) = &self.window else { return Time::NEVER };
+        let (seconds, lasts) = (unix(now), lasts.as_secs() as i64);
+        let Some(begins) = schedule.next_unix(seconds - lasts) else { return Time::NEVER };
+        let change = if begins <= seconds { begins + lasts } else { begins };
+        now.truncate_to_second() + Duration::from_secs(1) * (change - seconds) as u64
+    }
+}
+
+/// How many of a pool's nodes may be disrupted at once for a reason. `None`: no limit. An error if
+/// any budget is not valid; Karpenter then disrupts no node.
+pub fn allowed(budgets: &[Budget], now: i64, nodes: u64, why: Removal) -> Result<Option<u64>, String> {
+    let mut least = None;
+    for budget in budgets {
+        if !budget.is_active(now)? {
+            continue;
+        }
+        let count = budget.nodes.of(nodes, true).ok_or_else(|| format!("{} is not a number of nodes", budget.nodes))?;
+        if budget.reasons.as_ref().is_none_or(|reasons| reasons.iter().any(|it| it == reason(why))) {
+            least = Some(count.min(least.unwrap_or(count)));
+        }
+    }
+    Ok(least)
+}

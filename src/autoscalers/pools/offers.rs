@@ -1,0 +1,282 @@
+//! The nodes that one NodePool can order: each is a [`Size`] at a [`Site`]. Every label belongs to
+//! one of the two, so a requirement narrows one list and leaves the other alone.
+
+use std::rc::Rc;
+
+use clustersim_base::{Name, Order, SortedSet};
+use clustersim_controllers::daemonset::eligibility::{self, Eligibility};
+use clustersim_objects::node::labels::{OLD_REGION, OLD_ZONE, REGION, ZONE};
+use clustersim_objects::selector::Operator;
+use clustersim_objects::{Labels, Node, PodSpec, Quantity, Requirement, Shared};
+use clustersim_objects::pod::ResourceList;
+use clustersim_protocol::wire::scaling::{CapacityType, Offering, Owner};
+use clustersim_scheduler::Amounts;
+
+use super::pool::{NodePool, exactly, is_of_provider};
+use crate::catalog::{CAPACITY_TYPE, Catalog, INSTANCE_TYPE, InstanceType, NODE_POOL, OLD_INSTANCE_TYPE};
+
+/// Old names of labels, each with its successor. Nodes have both.
+const ALIASES: [(&str, &str); 5] = [
+    (OLD_ZONE, ZONE),
+    (OLD_REGION, REGION),
+    (OLD_INSTANCE_TYPE, INSTANCE_TYPE),
+    ("beta.kubernetes.io/arch", "kubernetes.io/arch"),
+    ("beta.kubernetes.io/os", "kubernetes.io/os"),
+];
+
+/// Beyond this many sites, the further values of a pool's own labels are not offered.
+const SITES_MAX: usize = 4096;
+
+/// An instance type that the pool allows.
+pub struct Size {
+    pub kind: InstanceType,
+    /// The resources and the number of pods that DaemonSets leave.
+    room: Amounts,
+    pods: i64,
+    /// See [`NodePool::usage`].
+    pub(super) usage: Vec<i64>,
+}
+
+/// A zone, a capacity type, and a value for each of the pool's own labels.
+#[derive(Clone)]
+pub struct Site {
+    pub zone: Name,
+    pub capacity_type: CapacityType,
+    pub(super) labels: Labels,
+    /// For each size: whether the zone offers it and it is not sold out.
+    pub(super) available: Vec<bool>,
+}
+
+/// One possible node, by its indexes in [`Offers`].
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Offer {
+    pub size: usize,
+    pub site: usize,
+}
+
+/// A part of the offers: all chosen sizes at all chosen sites.
+#[derive(Clone)]
+pub(super) struct Choice {
+    pub sizes: Vec<bool>,
+    pub sites: Vec<bool>,
+}
+
+/// All that a pool can order.
+pub struct Offers {
+    pub pool: Rc<NodePool>,
+    /// The smallest first.
+    pub sizes: Vec<Size>,
+    /// Spot first.
+    pub sites: Vec<Site>,
+    /// The label whose requirement leaves nothing to order.
+    pub conflict: Option<Name>,
+    /// The labels in requirements that the catalogue does not have. Karpenter chooses their values.
+    pub own_labels: Vec<Name>,
+    labels_of_sizes: SortedSet<Name>,
+    /// More than any pod requests, of each resource that a size has.
+    pub(super) boundless: Shared<ResourceList>,
+}
+
+impl Size {
+    pub(super) fn holds(&self, load: &Amounts, pods: usize) -> bool {
+        let room = &self.room;
+        load.cpu <= room.cpu
+            && load.memory <= room.memory
+            && pods as i64 <= self.pods
+            && load.ephemeral <= room.ephemeral
+            && load.scalars.iter().all(|(name, amount)| *amount <= room.scalar(name))
+    }
+}
+
+impl Choice {
+    pub fn has(&self, offer: Offer) -> bool {
+        self.sizes[offer.size] && self.sites[offer.site]
+    }
+
+    pub fn narrow(&mut self, other: &Choice) {
+        self.sizes.iter_mut().zip(&other.sizes).for_each(|(own, other)| *own &= other);
+        self.sites.iter_mut().zip(&other.sites).for_each(|(own, other)| *own &= other);
+    }
+}
+
+/// Adds the old names of labels.
+pub(super) fn add_aliases(labels: &mut Labels) {
+    for (alias, key) in ALIASES {
+        if let Some(value) = labels.get(key).cloned() {
+            labels.entry(alias.into()).or_insert(value);
+        }
+    }
+}
+
+impl Offers {
+    /// `named` are the labels that pods select, with their values.
+    pub fn new(pool: Rc<NodePool>, catalog: &Catalog, named: &SortedSet<(Name, Name)>) -> Offers {
+        let (mut sizes, mut sites, mut labels_of_sizes) = (Vec::new(), Vec::new(), SortedSet::new());
+        for mut kind in catalog.types.iter().cloned() {
+            add_aliases(&mut kind.labels);
+            labels_of_sizes.extend(kind.labels.keys().cloned());
+            let (room, pods) = (Amounts::of(&kind.allocatable), kind.allocatable.get("pods").map_or(0, |it| it.value()));
+            sizes.push(Size { usage: pool.usage(&kind.capacity), kind, room, pods });
+        }
+        sizes.order_by_key(|size| (size.room.cpu, size.room.memory));
+        for capacity_type in [CapacityType::Spot, CapacityType::OnDemand] {
+            for zone in &catalog.zones {
+                let mut labels = catalog.labels_in(zone);
+                labels.insert(CAPACITY_TYPE.into(), capacity_type.name().into());
+                labels.insert(NODE_POOL.into(), pool.name.clone());
+                labels.insert("karpenter.sh/registered".into(), "true".into());
+                add_aliases(&mut labels);
+                sites.push(Site { zone: zone.clone(), capacity_type, labels, available: Vec::new() });
+            }
+        }
+        let labels_of_sites: SortedSet<Name> = sites.iter().flat_map(|site| site.labels.keys().cloned()).collect();
+        let all: Vec<_> = pool.requirements.iter().cloned().chain(pool.template.labels.iter().map(exactly)).collect();
+        let (mut conflict, mut own_labels) = (None, Vec::new());
+        for requirement in &all {
+            let key = &requirement.key;
+            if labels_of_sizes.contains(key) {
+                sizes.retain(|size| requirement.matches(&size.kind.labels));
+            } else if labels_of_sites.contains(key) {
+                sites.retain(|site| requirement.matches(&site.labels));
+            } else if !own_labels.contains(key) {
+                own_labels.push(key.clone());
+                let (values, most) = (own_values(key, &all, named), (SITES_MAX / sites.len().max(1)).max(1));
+                for site in std::mem::take(&mut sites) {
+                    for label in values.iter().take(most) {
+                        let mut site = site.clone();
+                        site.labels.extend(label.clone());
+                        sites.push(site);
+                    }
+                }
+            }
+            sizes.retain(|size| sites.iter().any(|site| size.kind.zones.contains(&site.zone)));
+            conflict = conflict.or_else(|| sizes.is_empty().then(|| key.clone()));
+        }
+        let mut boundless = ResourceList::new();
+        for resource in sizes.iter().flat_map(|size| size.kind.allocatable.keys()) {
+            boundless.insert(resource.clone(), Quantity::from_units(1 << 50));
+        }
+        let mut offers = Offers { pool, sizes, sites, conflict, own_labels, labels_of_sizes, boundless: boundless.into() };
+        offers.conflict = offers.conflict.clone().or_else(|| offers.too_few_values(&|_| true).map(|it| it.0.clone()));
+        offers.set_available(&|_| true);
+        offers
+    }
+
+    /// Takes the requests of DaemonSets off each size on which they may run.
+    pub(super) fn reserve(&mut self, daemons: &[&PodSpec]) {
+        let needs: Vec<_> = daemons.iter().map(|it| (*it, eligibility::tolerations(it), Amounts::of(&it.requests()))).collect();
+        for size in 0..self.sizes.len() {
+            let mut left: Vec<_> = needs.iter().collect();
+            for site in 0..self.sites.len() {
+                if left.is_empty() {
+                    break;
+                }
+                let node = self.node(Offer { size, site });
+                for (.., requests) in left.extract_if(.., |it| eligibility::eligibility(it.0, &it.1, &node) == Eligibility::Runs) {
+                    self.sizes[size].room.add(requests, -1);
+                    self.sizes[size].pods -= 1;
+                }
+            }
+        }
+    }
+
+    pub(super) fn set_available(&mut self, is_in_stock: &dyn Fn(&Offering) -> bool) {
+        for site in 0..self.sites.len() {
+            let offers = (0..self.sizes.len()).map(|size| Offer { size, site });
+            self.sites[site].available = offers.map(|it| self.exists(it) && is_in_stock(&self.offering(it))).collect();
+        }
+    }
+
+    pub(super) fn owner(&self) -> Owner {
+        Owner::Pool(self.pool.name.clone())
+    }
+
+    /// Whether the zone has the type, even if it is sold out.
+    pub(super) fn exists(&self, offer: Offer) -> bool {
+        self.sizes[offer.size].kind.zones.contains(&self.sites[offer.site].zone)
+    }
+
+    pub(super) fn offering(&self, offer: Offer) -> Offering {
+        let (instance_type, site) = (self.sizes[offer.size].kind.name.clone(), &self.sites[offer.site]);
+        Offering { instance_type, zone: site.zone.clone(), capacity_type: site.capacity_type }
+    }
+
+    /// The Node of an offer, without a name.
+    pub(super) fn node(&self, offer: Offer) -> Node {
+        let (mut node, kind) = (Node::default(), &self.sizes[offer.size].kind);
+        let mut labels = kind.labels.clone();
+        labels.extend(self.sites[offer.site].labels.clone());
+        (node.meta.labels, node.spec.taints) = (labels.into(), self.pool.template.taints.clone());
+        (node.status.capacity, node.status.allocatable) = (kind.capacity.clone(), kind.allocatable.clone());
+        node
+    }
+
+    /// The offers that meet these requirements, or the label that leaves none.
+    pub(super) fn matching(&self, requirements: &[Requirement]) -> Result<Choice, Name> {
+        if let Some(label) = &self.conflict {
+            return Err(label.clone());
+        }
+        let mut choice = Choice { sizes: vec![true; self.sizes.len()], sites: vec![true; self.sites.len()] };
+        for requirement in requirements {
+            self.keep(&mut choice, &requirement.key, &|labels| requirement.matches(labels));
+            if !choice.sizes.contains(&true) || !choice.sites.contains(&true) {
+                return Err(requirement.key.clone());
+            }
+        }
+        Ok(choice)
+    }
+
+    /// Keeps only the offers that agree with this one on a label.
+    pub(super) fn pin(&self, choice: &mut Choice, key: &str, offer: Offer) {
+        let value = self.sizes[offer.size].kind.labels.get(key).or_else(|| self.sites[offer.site].labels.get(key));
+        self.keep(choice, key, &|labels| labels.get(key) == value);
+    }
+
+    fn keep(&self, choice: &mut Choice, key: &str, matches: &dyn Fn(&Labels) -> bool) {
+        if self.labels_of_sizes.contains(key) {
+            choice.sizes.iter_mut().zip(&self.sizes).for_each(|(is, size)| *is = *is && matches(&size.kind.labels));
+        } else {
+            choice.sites.iter_mut().zip(&self.sites).for_each(|(is, site)| *is = *is && matches(&site.labels));
+        }
+    }
+
+    /// The first `minValues` that these sizes don't meet.
+    pub(super) fn too_few_values(&self, has: &dyn Fn(usize) -> bool) -> Option<&(Name, usize)> {
+        self.pool.min_values.iter().filter(|(key, _)| !self.own_labels.contains(key)).find(|(key, least)| {
+            let sizes = self.sizes.iter().enumerate().rev().filter(|(at, _)| has(*at)).map(|(_, it)| &it.kind.labels);
+            let mut values = self.sites.iter().map(|site| &site.labels).chain(sizes).filter_map(|it| it.get(key));
+            let mut seen = SortedSet::new();
+            !values.any(|value| seen.insert(value) && seen.len() >= *least)
+        })
+    }
+}
+
+/// The possible values of one of a pool's own labels, each as a set of at most one label. Without a
+/// list of values, they are a default and those that pods select.
+fn own_values(key: &Name, all: &[Requirement], named: &SortedSet<(Name, Name)>) -> Vec<Labels> {
+    let own: Vec<&Requirement> = all.iter().filter(|it| it.key == *key).collect();
+    let mut values = vec![None];
+    for requirement in &own {
+        let bound = requirement.values.first().and_then(|it| it.parse::<i64>().ok()).unwrap_or(0);
+        match requirement.operator {
+            Operator::In => values.extend(requirement.values.iter().cloned().map(Some)),
+            Operator::Gt => values.push(Some(bound.saturating_add(1).to_string().into())),
+            Operator::Lt => values.push(Some(bound.saturating_sub(1).to_string().into())),
+            Operator::Exists => values.push(Some("any".into())),
+            Operator::NotIn | Operator::DoesNotExist => {}
+        }
+    }
+    values.extend(named.iter().filter(|it| it.0 == *key).map(|it| Some(it.1.clone())));
+    let mut found = Vec::new();
+    for value in values {
+        let label = value.map(|value| (key.clone(), value));
+        // A provider's label that no pod selects needs only one value.
+        let is_needed = found.is_empty() || !is_of_provider(key) || label.as_ref().is_some_and(|it| named.contains(it));
+        let mut labels = Labels::new();
+        labels.extend(label);
+        if is_needed && own.iter().all(|it| it.matches(&labels)) && !found.contains(&labels) {
+            found.push(labels);
+        }
+    }
+    found
+}

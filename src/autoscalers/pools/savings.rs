@@ -1,0 +1,97 @@
+//! Whether a consolidation pays (upstream `disruption/{consolidation,balanced}.go`).
+
+use clustersim_base::{Name, Order};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::scaling::{CapacityType, Price, Stay};
+
+use super::claim::Claim;
+use super::events::Setting;
+use super::offers::Offers;
+use super::fleet::Member;
+use super::market::Mover;
+
+/// The cheaper types that the replacement of one spot node needs.
+const SPOT_TYPES: usize = 15;
+
+/// The least score that the policy `Balanced` accepts.
+const SCORE_NEEDED: f64 = 0.5;
+
+/// A node that nothing protects.
+#[derive(Clone, Copy)]
+pub struct Candidate<'a> {
+    pub name: &'a Name,
+    pub member: &'a Member,
+    /// Its indexes in the fleet, among the pools, and among the hosts.
+    pub rank: usize,
+    pub pool: usize,
+    pub host: usize,
+    pub weight: Weight,
+    pub movers: &'a [Mover],
+}
+
+/// Dollars per hour beside a cost of disruption.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Weight {
+    pub dollars: f64,
+    pub cost: f64,
+}
+
+impl Weight {
+    /// Consolidation tries the nodes with the highest ratio first.
+    pub fn ratio(self) -> f64 {
+        self.dollars / self.cost
+    }
+}
+
+impl std::ops::AddAssign for Weight {
+    fn add_assign(&mut self, other: Weight) {
+        self.dollars += other.dollars;
+        self.cost += other.cost;
+    }
+}
+
+/// The policy `Balanced`: compares the share of the pool's price that a move saves with the share
+/// of the pool that it disrupts.
+pub fn balance(moved: Weight, pool: Weight) -> Result<(), Stay> {
+    let score = if moved.dollars > 0.0 { (moved.dollars / pool.dollars) / (moved.cost / pool.cost) } else { 0.0 };
+    // Half the price for the same pods is exactly the threshold, and must survive rounding.
+    if score >= SCORE_NEEDED - 1e-9 {
+        return Ok(());
+    }
+    let needed = (100.0 * SCORE_NEEDED) as u32;
+    Err(Stay::SavesTooLittle { score: ((100.0 * score).round() as u32).min(needed - 1), needed })
+}
+
+/// Narrows a claim to the offers that are worth replacing these nodes by. `pod` is one of its pods.
+pub fn keep_cheaper(claim: &mut Claim, offers: &Offers, nodes: &[Candidate], pod: &Key, spot_to_spot: bool) -> Result<(), Stay> {
+    let machines = || nodes.iter().map(|node| &node.member.instance);
+    // A replacement that was chosen by its spot price must not fall back to on-demand.
+    let stays_spot = claim.insist_on_spot(offers) && machines().all(|it| it.offering.capacity_type == CapacityType::Spot);
+    if stays_spot && !spot_to_spot {
+        return Err(Setting::SpotToSpot.stay());
+    }
+    let price = machines().map(|node| node.price).sum::<Option<Price>>().ok_or(Stay::UnknownPrice)?;
+    let mut cheaper = claim.keep_below(offers, price);
+    if nodes.len() > 1 {
+        // To replace several nodes by one of them is to delete the others.
+        let is_offered = |name: &Name| claim.sizes(offers).any(|(size, ..)| offers.sizes[size].kind.name == *name);
+        let same = machines().filter(|it| is_offered(&it.offering.instance_type)).filter_map(|it| it.price).min();
+        cheaper = claim.keep_below(offers, same.unwrap_or(price));
+    }
+    if cheaper == 0 {
+        return Err(Stay::NoCheaperNode { pod: pod.clone(), price });
+    }
+    if let Some((key, least)) = offers.too_few_values(&|size| claim.choice.sizes[size]) {
+        return Err(Stay::Setting(format!("minValues: {least} for {key}").into()));
+    }
+    if stays_spot && nodes.len() == 1 {
+        if cheaper < SPOT_TYPES {
+            return Err(Stay::FewSpotTypes { cheaper: cheaper as u32, needed: SPOT_TYPES as u32 });
+        }
+        // A type beyond the cheapest ones would be replaced again at once.
+        let mut prices: Vec<Price> = claim.sizes(offers).map(|(.., price)| price).collect();
+        prices.order();
+        claim.keep_below(offers, Price(prices[SPOT_TYPES - 1].0 + 1));
+    }
+    Ok(())
+}

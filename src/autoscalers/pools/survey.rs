@@ -1,0 +1,392 @@
+//! One pass of the disruption controller: finds the next nodes to remove, and the reason why each
+//! other node stays (upstream `pkg/controllers/disruption`). It changes nothing but the [`Fit`] and
+//! returns all that it finds.
+
+use std::mem::discriminant;
+
+use clustersim_base::planted::{Bug, Planted};
+use clustersim_base::{Duration, Name, Order, SortedSet, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::client::Cache;
+use clustersim_protocol::wire::scaling::{Removal, Stay};
+
+use super::budget;
+use super::claim::Claim;
+use super::events::Setting;
+use super::fleet::{Fleet, Member};
+use super::hosts::Hosts;
+use super::market::{Market, Mover};
+use super::packing::{Place, Purpose, Trial};
+use super::pods::NODE_COST;
+use super::pool::Consolidation;
+use super::savings::{self, Candidate, Weight};
+use crate::Fit;
+
+/// The most nodes that one consolidation replaces.
+const NODES_MAX: usize = 100;
+
+/// The ways to find nodes, in the order in which a pass tries them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Method {
+    Empty,
+    Drift,
+    Several,
+    Single,
+}
+
+impl Method {
+    pub const ALL: [Method; 4] = [Method::Empty, Method::Drift, Method::Several, Method::Single];
+
+    pub fn removal(self) -> Removal {
+        match self {
+            Method::Empty => Removal::Empty,
+            Method::Drift => Removal::Drifted,
+            Method::Several | Method::Single => Removal::Underutilized,
+        }
+    }
+}
+
+/// Nodes to remove, and their replacements.
+pub struct Command {
+    pub method: Method,
+    pub nodes: Vec<Name>,
+    pub claims: Vec<Claim>,
+    /// Where their pods would go.
+    pub moves: Vec<(Key, Target)>,
+}
+
+pub enum Target {
+    Node(Name),
+    Claim(usize),
+}
+
+/// The cluster during a pass.
+pub struct Survey<'a> {
+    pub now: Time,
+    pub market: &'a Market,
+    pub fleet: &'a Fleet,
+    pub cache: &'a Cache,
+    pub fit: &'a mut Fit,
+    pub hosts: Hosts,
+    /// See [`Trial`].
+    pub left: Vec<Vec<i64>>,
+    pub draw: usize,
+    pub spot_to_spot: bool,
+    pub planted: Planted,
+    pub found: Findings,
+}
+
+/// What a pass finds besides its command.
+pub struct Findings {
+    /// Why each node stays, in the order of the fleet. `None` if the pass has not come to it.
+    pub stays: Vec<Option<Stay>>,
+    /// The new values of [`Member::verdict`].
+    pub verdicts: Vec<(Name, Option<Stay>)>,
+    /// When the passing of time alone may change the result.
+    pub holds_until: Time,
+}
+
+/// The nodes that each method may remove, in its order, and the figures of each pool.
+#[derive(Default)]
+pub struct Candidates<'a> {
+    empty: Vec<Candidate<'a>>,
+    drifted: Vec<Candidate<'a>>,
+    used: Vec<Candidate<'a>>,
+    pools: Vec<Tally>,
+}
+
+#[derive(Clone, Default)]
+struct Tally {
+    initialized: u64,
+    /// The initialised nodes that are not Ready, or go.
+    disrupted: u64,
+    weight: Weight,
+}
+
+/// A pool's budget for one reason.
+#[derive(Clone, Copy)]
+struct Allowance {
+    all: u64,
+    left: u64,
+}
+
+impl<'a> Survey<'a> {
+    /// `expected` are the hosts on which pods are expected, and `exhausted` the
+    /// PodDisruptionBudgets that allow no disruption.
+    pub fn candidates(&mut self, expected: &SortedSet<usize>, exhausted: &SortedSet<Key>) -> Candidates<'a> {
+        let mut all = Candidates { pools: vec![Tally::default(); self.market.pools.len()], ..Candidates::default() };
+        for (rank, (name, member)) in self.fleet.iter().enumerate() {
+            if member.is_settling(self.market, self.now) {
+                self.wake_at(member.consolidatable_at(self.market));
+            }
+            let stay = self.classify((rank, name, member), expected, exhausted, &mut all).err();
+            self.found.stays.push(stay);
+        }
+        for nodes in [&mut all.empty, &mut all.used] {
+            nodes.order_by(|one, other| other.weight.ratio().total_cmp(&one.weight.ratio()));
+        }
+        all.drifted.order_by_key(|it| (!it.movers.is_empty(), it.member.drifted.map(|(since, _)| since)));
+        all
+    }
+
+    fn classify(
+        &mut self,
+        (rank, name, member): (usize, &'a Name, &'a Member),
+        expected: &SortedSet<usize>,
+        exhausted: &SortedSet<Key>,
+        all: &mut Candidates<'a>,
+    ) -> Result<(), Stay> {
+        let pool = member.pool.ok_or_else(|| Setting::NoPool.stay())?;
+        member.initialized.ok_or(Stay::NotInitialized)?;
+        let (tally, settings) = (&mut all.pools[pool], &self.market.pools[pool].pool);
+        tally.initialized += 1;
+        tally.disrupted += u64::from(member.is_going() || !member.is_ready);
+        let Some((host, tenants)) = self.hosts.position(name).zip(member.tenants.as_ref()) else { return Ok(()) };
+        let weight = Weight { dollars: member.instance.price.unwrap_or_default().dollars(), cost: tenants.cost };
+        tally.weight += weight;
+        if member.is_protected || settings.is_static {
+            return Err(if member.is_protected { Setting::Annotation } else { Setting::Static }.stay());
+        }
+        let candidate = Candidate { name, member, rank, pool, host, weight, movers: &tenants.movers };
+        let blocker = tenants.blocker(self.now, exhausted);
+        let is_nominated = self.now < member.nominated_until || expected.contains(&host);
+        self.wake_at(member.nominated_until);
+        if member.drifted.is_some() && !is_nominated && (blocker.is_none() || member.grace_period().is_some()) {
+            all.drifted.push(candidate);
+        }
+        if let Some((stay, until)) = blocker {
+            self.wake_at(until);
+            return Err(stay);
+        }
+        if is_nominated {
+            return Err(Stay::Nominated);
+        }
+        let lasts: Duration = settings.consolidate_after.ok_or_else(|| Setting::Never.stay())?;
+        let is_empty = tenants.cost <= NODE_COST;
+        if !is_empty && settings.policy == Consolidation::WhenEmpty {
+            return Err(Setting::WhenEmpty.stay());
+        }
+        if self.now < member.consolidatable_at(self.market) {
+            return Err(Stay::Waits { setting: "consolidateAfter".into(), lasts });
+        }
+        if is_empty { &mut all.empty } else { &mut all.used }.push(candidate);
+        Ok(())
+    }
+
+    fn wake_at(&mut self, at: Time) {
+        if at > self.now {
+            self.found.holds_until = self.found.holds_until.min(at);
+        }
+    }
+
+    fn allowances(&self, all: &Candidates, method: Method) -> Vec<Allowance> {
+        let allowance = |(pool, tally): (usize, &Tally)| {
+            let budgets = &self.market.pools[pool].pool.budgets;
+            let allowed = budget::allowed(budgets, budget::unix(self.now), tally.initialized, method.removal());
+            let all = allowed.unwrap_or(Some(0)).filter(|_| !self.planted.has(Bug::NodeBudgetIgnored)).unwrap_or(u64::MAX);
+            Allowance { all, left: all.saturating_sub(tally.disrupted) }
+        };
+        all.pools.iter().enumerate().map(allowance).collect()
+    }
+
+    fn wake_for_budgets(&mut self, pool: usize) {
+        self.market.pools[pool].pool.budgets.iter().for_each(|budget| self.wake_at(budget.next_change(self.now)));
+    }
+
+    /// The first nodes that the budgets allow together.
+    fn within_budgets(&mut self, nodes: &[Candidate<'a>], allowances: &[Allowance]) -> Vec<Candidate<'a>> {
+        let (mut counts, mut allowed) = (vec![0; allowances.len()], Vec::new());
+        for node in nodes {
+            if counts[node.pool] < allowances[node.pool].left {
+                allowed.push(*node);
+            } else if counts[node.pool] == allowances[node.pool].left {
+                self.wake_for_budgets(node.pool);
+            }
+            counts[node.pool] += 1;
+        }
+        allowed
+    }
+
+    pub fn find(&mut self, all: &Candidates<'a>, method: Method) -> Option<Command> {
+        let allowances = self.allowances(all, method);
+        let over_budget = |node: &Candidate| Stay::NodeBudget { allowed: allowances[node.pool].all as u32 };
+        let nodes = all.of(method);
+        let allowed = self.within_budgets(nodes, &allowances);
+        match method {
+            Method::Empty => {
+                nodes.iter().for_each(|node| self.found.stays[node.rank] = Some(over_budget(node)));
+                (!allowed.is_empty()).then(|| deletion(method, &allowed))
+            }
+            Method::Drift => {
+                nodes.iter().for_each(|node| self.found.stays[node.rank] = Some(over_budget(node)));
+                nodes.iter().filter(|node| allowances[node.pool].left > 0).find_map(|node| {
+                    let result = self.simulate(method, &[*node], Purpose::Provisioning);
+                    result.map_err(|kept| self.found.stays[node.rank] = Some(kept.stay())).ok()
+                })
+            }
+            Method::Several => self.several(all, &allowed[..allowed.len().min(NODES_MAX)]),
+            Method::Single => in_turns(nodes, allowances.len()).into_iter().find_map(|node| {
+                let stay = match self.single(all, node, allowances[node.pool].left > 0) {
+                    Ok(Some(command)) => return Some(command),
+                    Ok(None) => over_budget(&node),
+                    Err(stay) => stay,
+                };
+                self.found.stays[node.rank].get_or_insert(stay);
+                None
+            }),
+        }
+    }
+
+    /// Bisects for the most nodes from the start of the list that can go together.
+    fn several(&mut self, all: &Candidates, nodes: &[Candidate]) -> Option<Command> {
+        let (mut least, mut most, mut best) = (2, nodes.len(), None);
+        while least <= most {
+            let count = usize::midpoint(least, most);
+            let mut consolidate = |purpose| self.consolidate(all, Method::Several, &nodes[..count], purpose).ok();
+            match consolidate(Purpose::Estimate).and_then(|_| consolidate(Purpose::Consolidation)) {
+                Some(command) => (best, least) = (Some(command), count + 1),
+                None => most = count - 1,
+            }
+        }
+        best
+    }
+
+    /// `None` if only the budget keeps the node. A verdict holds while the estimate confirms it.
+    fn single(&mut self, all: &Candidates, node: Candidate, is_allowed: bool) -> Result<Option<Command>, Stay> {
+        match (self.consolidate(all, Method::Single, &[node], Purpose::Estimate), &node.member.verdict) {
+            (Err(Kept::ForNow(_)), Some(verdict)) => return Err(verdict.clone()),
+            (Err(Kept::By(stay)), Some(verdict)) if discriminant(&stay) == discriminant(verdict) => {
+                return Err(verdict.clone());
+            }
+            (Ok(_), None) if !is_allowed => return Ok(None),
+            _ => {}
+        }
+        let result = self.consolidate(all, Method::Single, &[node], Purpose::Consolidation);
+        let verdict = if let Err(Kept::By(stay)) = &result { Some(stay.clone()) } else { None };
+        self.found.verdicts.push((node.name.clone(), verdict));
+        result.map(|command| is_allowed.then_some(command)).map_err(Kept::stay)
+    }
+
+    fn consolidate(&mut self, all: &Candidates, method: Method, nodes: &[Candidate], purpose: Purpose) -> Result<Command, Kept> {
+        let mut command = self.simulate(method, nodes, purpose)?;
+        let homeless = command.moves.iter().find(|(_, target)| matches!(target, Target::Claim(_)));
+        let price = match (&mut command.claims[..], homeless) {
+            ([claim], Some((pod, _))) => {
+                let offers = &self.market.pools[claim.pool];
+                savings::keep_cheaper(claim, offers, nodes, pod, self.spot_to_spot).map_err(Kept::By)?;
+                claim.sizes(offers).map(|(.., price)| price).min().unwrap_or_default().dollars()
+            }
+            ([], _) => 0.0,
+            (claims, _) => return Err(Kept::By(Stay::SeveralReplacements { nodes: claims.len() as u32 })),
+        };
+        let saved_share = 1.0 - price / nodes.iter().map(|node| node.weight.dollars).sum::<f64>();
+        for node in nodes.iter().filter(|node| self.market.pools[node.pool].pool.policy == Consolidation::Balanced) {
+            node.member.instance.price.ok_or(Kept::By(Stay::UnknownPrice))?;
+            let mut moved = Weight::default();
+            nodes.iter().filter(|other| other.pool == node.pool).for_each(|other| moved += other.weight);
+            moved.dollars *= saved_share;
+            savings::balance(moved, all.pools[node.pool].weight).map_err(Kept::By)?;
+        }
+        Ok(command)
+    }
+
+    /// Finds places for the pods of these nodes. An estimate lists only the first pod that needs a
+    /// new node.
+    fn simulate(&mut self, method: Method, nodes: &[Candidate], purpose: Purpose) -> Result<Command, Kept> {
+        let (mark, mut left, mut pods) = (self.fit.mark(), self.left.clone(), Vec::<&Mover>::new());
+        let is_full = purpose != Purpose::Estimate;
+        for node in nodes {
+            self.hosts.close(node.host);
+            left[node.pool].iter_mut().zip(&node.member.usage).for_each(|(left, used)| *left = left.saturating_add(*used));
+            pods.extend(node.movers);
+            if is_full {
+                self.fit.remove_node(node.name);
+            }
+        }
+        if nodes.len() > 1 {
+            pods.order_by(|one, other| one.order(other));
+        }
+        let (market, cache, draw) = (self.market, self.cache, self.draw);
+        let packing = Trial { purpose, market, cache, hosts: &mut self.hosts, fit: self.fit, left, draw }.pack(&pods, &[]);
+        self.hosts.undo();
+        self.fit.undo(mark);
+        let mut moves = Vec::new();
+        for (pod, place) in pods.iter().map(|pod| &pod.info.key).zip(packing.places) {
+            let no_room = |reasons: String| Stay::NoRoom { pod: pod.clone(), reasons: reasons.into() };
+            match place {
+                Place::Nowhere(reasons) => return Err(Kept::By(no_room(super::events::listed(&reasons)))),
+                Place::Host(at) if !self.hosts.all[at].is_initialized => {
+                    return Err(Kept::ForNow(no_room("the node with room is not initialized".to_owned())));
+                }
+                Place::Host(at) if is_full => moves.push((pod.clone(), Target::Node(self.hosts.all[at].name.clone()))),
+                Place::Claim(at) if is_full || moves.is_empty() => moves.push((pod.clone(), Target::Claim(at))),
+                Place::Host(_) | Place::Claim(_) => {}
+            }
+        }
+        Ok(Command { claims: packing.claims, moves, ..deletion(method, nodes) })
+    }
+
+    /// Checks a consolidation again after its wait (upstream `validation.go`). Empty nodes are
+    /// judged one by one.
+    pub fn validate(&mut self, all: &Candidates<'a>, earlier: &Command) -> Option<Command> {
+        let method = earlier.method;
+        let names: SortedSet<&Name> = earlier.nodes.iter().collect();
+        let nodes: Vec<Candidate> = all.of(method).iter().filter(|node| names.contains(node.name)).copied().collect();
+        let nodes = self.within_budgets(&nodes, &self.allowances(all, method));
+        if method == Method::Empty || nodes.len() < names.len() {
+            return (method == Method::Empty && !nodes.is_empty()).then(|| deletion(method, &nodes));
+        }
+        let mut command = self.simulate(method, &nodes, Purpose::Consolidation).ok()?;
+        match (&earlier.claims[..], &mut command.claims[..]) {
+            ([], []) => Some(command),
+            ([old], [new]) if old.pool == new.pool => {
+                let offers = &self.market.pools[new.pool];
+                let was_spot = old.clone().insist_on_spot(offers);
+                let is_alike = new.insist_on_spot(offers) == was_spot;
+                new.choice.sizes.iter_mut().zip(&old.choice.sizes).for_each(|(new, old)| *new &= old);
+                let wanted = old.choice.sizes.iter().filter(|is| **is).count();
+                (is_alike && new.sizes(offers).count() == wanted).then_some(command)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Why a simulation does not remove its nodes.
+enum Kept {
+    By(Stay),
+    /// The result depends on a node that is still starting.
+    ForNow(Stay),
+}
+
+impl Kept {
+    fn stay(self) -> Stay {
+        let (Kept::By(stay) | Kept::ForNow(stay)) = self;
+        stay
+    }
+}
+
+impl<'a> Candidates<'a> {
+    fn of(&self, method: Method) -> &[Candidate<'a>] {
+        match method {
+            Method::Empty => &self.empty,
+            Method::Drift => &self.drifted,
+            Method::Several | Method::Single => &self.used,
+        }
+    }
+}
+
+fn deletion(method: Method, nodes: &[Candidate]) -> Command {
+    Command { method, nodes: nodes.iter().map(|node| node.name.clone()).collect(), claims: Vec::new(), moves: Vec::new() }
+}
+
+/// The first node of each pool, then the second of each, and so on.
+fn in_turns<'a>(nodes: &[Candidate<'a>], pools: usize) -> Vec<Candidate<'a>> {
+    let (mut counts, mut turns) = (vec![0; pools], Vec::with_capacity(nodes.len()));
+    for node in nodes {
+        counts[node.pool] += 1;
+        turns.push((counts[node.pool], *node));
+    }
+    turns.order_by_key(|(turn, _)| *turn);
+    turns.into_iter().map(|(_, node)| node).collect()
+}
