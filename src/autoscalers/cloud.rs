@@ -21,6 +21,11 @@ pub trait Cloud {
     /// and becomes the cause of `out`.
     fn order(&mut self, now: Time, order: Order, out: &mut Outbox) -> Result<Name, Refusal>;
 
+    /// Why an order would be refused, if the cloud can tell. Nothing is recorded.
+    fn would_refuse(&self, _order: &Order) -> Option<Refusal> {
+        None
+    }
+
     /// Turns a machine off for good. Does nothing if it has been returned.
     fn give_back(&mut self, now: Time, node: &str, why: Removal, out: &mut Outbox);
 

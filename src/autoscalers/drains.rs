@@ -42,8 +42,8 @@ pub enum PodRule {
     Leave,
     /// The pod is evicted when those of all lower waves are gone.
     Evict { wave: u8 },
-    /// The drain waits in this wave until the pod ends by itself.
-    Await { wave: u8, blocker: Blocker },
+    /// The drain waits in this wave until the pod ends by itself, or evicts it at `until`.
+    Await { wave: u8, blocker: Blocker, until: Time },
 }
 
 struct Draining {
@@ -211,9 +211,11 @@ impl Draining {
         let with_rule = |(key, pod)| match (rules.rule)(pod) {
             PodRule::Leave => None,
             PodRule::Evict { wave } => Some((wave, key, pod, None)),
-            PodRule::Await { wave, blocker } => Some((wave, key, pod, Some(blocker))),
+            PodRule::Await { wave, blocker, until } => {
+                Some((wave, key, pod, (now < until).then_some((blocker, until))))
+            }
         };
-        let pods: Vec<(u8, &Key, &Pod, Option<Blocker>)> = pods.filter_map(with_rule).collect();
+        let pods: Vec<(u8, &Key, &Pod, Option<_>)> = pods.filter_map(with_rule).collect();
         let Some(first) = pods.iter().map(|(wave, ..)| *wave).min().filter(|_| now < rules.forced_by) else {
             let is_answered = self.asked.values().all(|asked| *asked != Asked::Open);
             return if is_answered { Err(Ended::Empty(self.why)) } else { Ok(Time::NEVER) };
@@ -250,7 +252,8 @@ impl Draining {
                 continue;
             }
             next = next.min(due).min(if wave == first { rules.gives_up } else { Time::NEVER });
-            if let Some(blocker) = blocker {
+            if let Some((blocker, until)) = blocker {
+                next = next.min(until);
                 self.note(node, (key, &pod.meta.uid), blocker, notes, out);
             }
         }

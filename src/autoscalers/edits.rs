@@ -21,14 +21,29 @@ pub enum NodeEdit {
     Untaint(Name),
     Cordon(bool),
     Label(Name, Name),
+    Annotate(Name, Name),
+    /// Adds (true) or removes a finalizer.
+    Finalizer(Name, bool),
 }
 
 impl NodeEdit {
+    pub fn changes(&self, node: &Node) -> bool {
+        let mut new = node.clone();
+        self.apply(&mut new);
+        new != *node
+    }
+
     fn apply(&self, node: &mut Node) {
         match self {
             NodeEdit::Taint(taint) if node.taint(&taint.key, taint.effect).is_some() => {}
             NodeEdit::Taint(taint) => node.spec.taints.push(taint.clone()),
             NodeEdit::Untaint(key) => node.spec.taints.retain(|taint| taint.key != *key),
+            NodeEdit::Annotate(key, value) => {
+                node.meta.annotations.update(|all| drop(all.insert(key.clone(), value.clone())))
+            }
+            NodeEdit::Finalizer(name, true) if node.meta.finalizers.contains(name) || node.meta.is_deleting() => {}
+            NodeEdit::Finalizer(name, true) => node.meta.finalizers.push(name.clone()),
+            NodeEdit::Finalizer(name, false) => node.meta.finalizers.retain(|it| it != name),
             NodeEdit::Cordon(cordoned) => node.spec.unschedulable = *cordoned,
             NodeEdit::Label(key, value) => node.meta.labels.update(|all| drop(all.insert(key.clone(), value.clone()))),
         }
@@ -93,7 +108,7 @@ impl Edits {
             && let Some((_, node)) = self.due.pop_first()
         {
             let key = Key::node(&node);
-            let (verb, call) = match self.deletes(&node) {
+            let (verb, call) = match self.deletes(&node) && self.open[&node].0.is_empty() {
                 true => (Verb::Delete { key, options: DeleteOptions::default() }, Call::Delete),
                 false => (Verb::Get { key, fresh: true }, Call::Read),
             };
@@ -113,6 +128,8 @@ impl Edits {
         let (edits, cause) = self.open.get_mut(&node).expect("an edit is open until its answer");
         let mut next = now;
         match (call, result) {
+            // One of the edits may remove a finalizer.
+            (Call::Delete, Ok(_)) if !edits.is_empty() => {}
             (Call::Delete, Ok(_)) | (_, Err(ApiError { reason: Reason::NotFound, .. })) => {
                 return drop(self.open.remove(&node));
             }

@@ -35,7 +35,8 @@ const DOMAINS: [(&str, &str); 2] = [
 
 /// The schema of a whole manifest. `is_old`: that of v1beta1.
 fn schema(is_old: bool) -> Value {
-    let object = |required: &[&str], fields: Value| json!({"type": "object", "required": required, "properties": fields});
+    let object =
+        |required: &[&str], fields: Value| json!({"type": "object", "required": required, "properties": fields});
     let list = |most: Option<u32>, items: Value| json!({"type": "array", "maxItems": most, "items": items});
     let map = |values: Value| json!({"type": "object", "additionalProperties": values});
     let like = |pattern: &str| json!({"type": "string", "pattern": pattern});
@@ -112,12 +113,15 @@ pub fn errors(file: &str, manifest: &Node, old: Option<&Value>) -> Vec<InputErro
         let mut error = check.error(&problem.field, problem.message);
         if let Some((entry, around)) = locate(manifest, &schema, &problem.field) {
             let words = elements(&around["properties"][&entry.key]["enum"]).filter_map(|(_, word)| word.as_str());
-            error = InputError { place: entry.node.place, ..error }.suggesting(entry.node.as_str().unwrap_or(""), words);
+            error =
+                InputError { place: entry.node.place, ..error }.suggesting(entry.node.as_str().unwrap_or(""), words);
         }
         check.found.push(error);
     }
     check.rules(&json["spec"]);
-    old.filter(|old| old["apiVersion"] == VERSION).into_iter().for_each(|old| check.changes(&json["spec"], &old["spec"]));
+    old.filter(|old| old["apiVersion"] == VERSION)
+        .into_iter()
+        .for_each(|old| check.changes(&json["spec"], &old["spec"]));
     check.found
 }
 
@@ -163,18 +167,28 @@ impl Check<'_> {
             let (path, operator) = (format!("spec.template.spec.requirements[{index}]"), &it["operator"]);
             self.label(&format!("{path}.key"), it["key"].as_str().unwrap_or_default());
             let count = elements(&it["values"]).count() as u64;
-            self.refuse(operator == "In" && count == 0, &path, "requirements with operator 'In' must have a value defined");
+            self.refuse(
+                operator == "In" && count == 0,
+                &path,
+                "requirements with operator 'In' must have a value defined",
+            );
             let is_number = it["values"][0].as_str().is_none_or(|it| it.parse::<i64>().is_ok_and(|it| it >= 0));
             let rule = "requirements operator 'Gt', 'Lt', 'Gte', or 'Lte' must have a single positive integer value";
-            self.refuse(["Gt", "Lt", "Gte", "Lte"].iter().any(|it| operator == it) && !(count == 1 && is_number), &path, rule);
-            let rule = "requirements with 'minValues' must have at least that many values specified in the 'values' field";
+            self.refuse(
+                ["Gt", "Lt", "Gte", "Lte"].iter().any(|it| operator == it) && !(count == 1 && is_number),
+                &path,
+                rule,
+            );
+            let rule =
+                "requirements with 'minValues' must have at least that many values specified in the 'values' field";
             self.refuse(operator == "In" && it["minValues"].as_u64() > Some(count), &path, rule);
         }
         for (key, _) in template["metadata"]["labels"].as_object().into_iter().flatten() {
             self.label(Path::new("spec.template.metadata.labels").key(key).as_str(), key);
         }
         for field in ["group", "kind", "name"] {
-            let (path, rule) = (format!("spec.template.spec.nodeClassRef.{field}"), format!("{field} may not be empty"));
+            let (path, rule) =
+                (format!("spec.template.spec.nodeClassRef.{field}"), format!("{field} may not be empty"));
             self.refuse(template["spec"]["nodeClassRef"][field] == "", &path, &rule);
         }
         for (index, budget) in elements(&spec["disruption"]["budgets"]) {
@@ -192,7 +206,8 @@ impl Check<'_> {
         if ["karpenter.sh/nodepool", "kubernetes.io/hostname"].contains(&key) {
             return self.refuse(true, path, &format!("label \"{key}\" is restricted"));
         }
-        for (domain, names) in DOMAINS.iter().filter(|it| key.split('/').next().is_some_and(|own| own.ends_with(it.0))) {
+        for (domain, names) in DOMAINS.iter().filter(|it| key.split('/').next().is_some_and(|own| own.ends_with(it.0)))
+        {
             let allowed: Vec<String> = names.split(' ').map(|name| format!("{domain}/{name}")).collect();
             if !allowed.iter().any(|it| it == key) {
                 let error = self.error(path, format!("Invalid value: label domain \"{domain}\" is restricted"));
@@ -204,10 +219,12 @@ impl Check<'_> {
     fn changes(&mut self, new: &Value, old: &Value) {
         for field in ["group", "kind"] {
             let [new, old] = [new, old].map(|spec| spec["template"]["spec"]["nodeClassRef"][field].as_str());
-            let (path, rule) = (format!("spec.template.spec.nodeClassRef.{field}"), format!("nodeClassRef.{field} is immutable"));
+            let (path, rule) =
+                (format!("spec.template.spec.nodeClassRef.{field}"), format!("nodeClassRef.{field} is immutable"));
             self.refuse(new.zip(old).is_some_and(|(new, old)| new != old), &path, &rule);
         }
-        let rule = "Cannot transition NodePool between static (replicas set) and dynamic (replicas unset) provisioning modes";
+        let rule =
+            "Cannot transition NodePool between static (replicas set) and dynamic (replicas unset) provisioning modes";
         self.refuse(new["replicas"].is_null() != old["replicas"].is_null(), "spec.replicas", rule);
     }
 }

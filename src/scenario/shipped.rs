@@ -33,6 +33,8 @@ shipped! {
     "rack-failure": "a rack loses power: how much spreading pods over racks helps",
     "no-anti-affinity": "all replicas are on one failing node, next to a workload that is spread",
     "drain": "two nodes are drained at the same time under a PodDisruptionBudget",
+    "consolidation-churn": "Karpenter moves the same two pods twice for every Job, and each move is an outage",
+    "spot-interruption": "half of the spot nodes get two minutes: Karpenter drains at once, and a budget is too slow",
     "preemption": "a high-priority workload preempts other pods, but respects a PodDisruptionBudget",
     "bad-rollout": "a rollout to an image that does not exist: it stops, and is rolled back",
     "quota-rollout": "a ResourceQuota has no room for the extra pods of a rollout, which stops",

@@ -30,6 +30,7 @@ mod manifests;
 mod manual;
 mod memory;
 mod minimize;
+mod node_pools;
 mod node_troubles;
 mod obstacles;
 mod openb;

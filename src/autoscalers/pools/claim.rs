@@ -45,7 +45,9 @@ impl Claim {
                 && accepted.sizes[size]
                 && self.sites(offers, size).any(|site| accepted.sites[site])
         };
-        (self.smallest..offers.sizes.len()).find(|size| suits(*size)).filter(|_| offers.too_few_values(&suits).is_none())
+        (self.smallest..offers.sizes.len())
+            .find(|size| suits(*size))
+            .filter(|_| offers.too_few_values(&suits).is_none())
     }
 
     /// Adds a pod. `size` is the result of [`Claim::size_with`].

@@ -20,19 +20,24 @@ pub enum Setting {
 
 impl Setting {
     pub fn stay(self) -> Stay {
-        Stay::Setting(match self {
-            Setting::Annotation => "karpenter.sh/do-not-disrupt: \"true\"",
-            Setting::NoPool => "karpenter.sh/nodepool, which names no NodePool,",
-            Setting::Never => "consolidateAfter: Never",
-            Setting::Static => "replicas",
-            Setting::WhenEmpty => "consolidationPolicy: WhenEmpty",
-            Setting::SpotToSpot => "spotToSpotConsolidation: false",
-        }.into())
+        Stay::Setting(
+            match self {
+                Setting::Annotation => "karpenter.sh/do-not-disrupt: \"true\"",
+                Setting::NoPool => "karpenter.sh/nodepool, which names no NodePool,",
+                Setting::Never => "consolidateAfter: Never",
+                Setting::Static => "replicas",
+                Setting::WhenEmpty => "consolidationPolicy: WhenEmpty",
+                Setting::SpotToSpot => "spotToSpotConsolidation: false",
+            }
+            .into(),
+        )
     }
 
     fn event(self, pool: &str) -> Option<(&'static str, String)> {
         Some(match self {
-            Setting::Annotation => (BLOCKED, format!("Disruption is blocked through the \"{DO_NOT_DISRUPT}\" annotation")),
+            Setting::Annotation => {
+                (BLOCKED, format!("Disruption is blocked through the \"{DO_NOT_DISRUPT}\" annotation"))
+            }
             Setting::NoPool => (BLOCKED, format!("NodePool not found (NodePool={pool})")),
             Setting::Never => (KEPT, format!("NodePool \"{pool}\" has consolidation disabled")),
             Setting::Static => return None,
@@ -61,7 +66,8 @@ pub fn warning(about: &Key, reason: &str, message: String, cx: &mut Context<'_>)
 
 /// Why no pool has a node for a pod.
 pub fn listed(reasons: &[(Option<Owner>, NoNode)]) -> String {
-    let text = |(owner, why): &(Option<Owner>, NoNode)| owner.as_ref().map_or(why.to_string(), |it| format!("{it}: {why}"));
+    let text =
+        |(owner, why): &(Option<Owner>, NoNode)| owner.as_ref().map_or(why.to_string(), |it| format!("{it}: {why}"));
     reasons.iter().map(text).collect::<Vec<_>>().join("; ")
 }
 
@@ -71,7 +77,9 @@ pub fn stays(node: &str, pool: &str, why: &Stay, cx: &mut Context<'_>) {
     let (reason, message) = match why {
         Stay::Setting(_) => {
             let all = [Setting::Annotation, Setting::NoPool, Setting::Never, Setting::WhenEmpty, Setting::SpotToSpot];
-            let Some(event) = all.into_iter().find(|it| it.stay() == *why).and_then(|it| it.event(pool)) else { return };
+            let Some(event) = all.into_iter().find(|it| it.stay() == *why).and_then(|it| it.event(pool)) else {
+                return;
+            };
             event
         }
         Stay::Pod { blocker: Blocker::Budget(budget), .. } => {

@@ -17,7 +17,8 @@ use crate::{Context, Instance};
 pub const UNREGISTERED: &str = "karpenter.sh/unregistered";
 
 /// The taints that a node loses as it starts (upstream `KnownEphemeralTaints`).
-const EPHEMERAL_TAINTS: [&str; 4] = [NOT_READY, UNREACHABLE, "node.cloudprovider.kubernetes.io/uninitialized", UNREGISTERED];
+const EPHEMERAL_TAINTS: [&str; 4] =
+    [NOT_READY, UNREACHABLE, "node.cloudprovider.kubernetes.io/uninitialized", UNREGISTERED];
 
 /// The members by the names of their nodes.
 pub type Fleet = SortedMap<Name, Member>;
@@ -77,7 +78,8 @@ impl Member {
             initialized: None,
             last_pod_event: None,
             nominated_until: Time::ZERO,
-            drifted: None, is_outdated: false,
+            drifted: None,
+            is_outdated: false,
             tenants: None,
             verdict: None,
             reported: None,
@@ -100,7 +102,8 @@ impl Member {
     }
 
     pub fn consolidatable_at(&self, market: &Market) -> Time {
-        self.pool.map_or(Time::NEVER, |at| market.pools[at].pool.consolidatable_at(self.initialized, self.last_pod_event))
+        self.pool
+            .map_or(Time::NEVER, |at| market.pools[at].pool.consolidatable_at(self.initialized, self.last_pod_event))
     }
 
     /// Whether its `consolidateAfter` is running.

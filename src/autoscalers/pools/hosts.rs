@@ -65,7 +65,11 @@ impl Hosts {
         let host = |(name, is_initialized, is_settling): (&Name, bool, bool)| {
             let node = cx.fit.node(name)?;
             let (all, used) = (&node.allocatable, &node.requested);
-            let left = Room((all.cpu - used.cpu).max(0), (all.memory - used.memory).max(0), node.allowed_pods - node.pod_count);
+            let left = Room(
+                (all.cpu - used.cpu).max(0),
+                (all.memory - used.memory).max(0),
+                node.allowed_pods - node.pod_count,
+            );
             Some(Host { name: name.clone(), is_initialized, is_settling, slot: node.slot, left })
         };
         let all: Vec<Host> = names.into_iter().filter_map(host).collect();
@@ -78,7 +82,14 @@ impl Hosts {
     }
 
     /// The first host that all filters accept. `pod` has the spec of the attempt.
-    pub fn first(&mut self, pod: &PodInfo, attempt: &Attempt, wish: Option<usize>, spares_settling: bool, fit: &Fit) -> Option<usize> {
+    pub fn first(
+        &mut self,
+        pod: &PodInfo,
+        attempt: &Attempt,
+        wish: Option<usize>,
+        spares_settling: bool,
+        fit: &Fit,
+    ) -> Option<usize> {
         let roomy = self.roomy.entry(attempt.id).or_insert_with(|| with_room(&self.rooms, attempt));
         let hosts = wish.into_iter().chain(roomy.iter().map(|(at, _)| *at as usize));
         let mut hosts = hosts.filter(|at| self.all[*at].is_open(attempt, spares_settling)).peekable();

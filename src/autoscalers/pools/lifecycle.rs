@@ -55,8 +55,7 @@ impl Karpenter {
         member.last_pod_event = pods.map(|pod| pod.status.start_time.unwrap_or(cx.now).min(cx.now)).max();
         let hashes = first.as_ref().and_then(|pool| pool.meta().annotation(HASH)).zip(node.meta.annotation(HASH));
         member.is_outdated = hashes.is_some_and(|(of_pool, of_node)| of_pool != of_node);
-        // Only an imported pool has a uid here. If it is gone, a step has deleted it.
-        if member.pool.is_none() && first.is_some_and(|pool| !pool.meta().uid.is_empty()) {
+        if member.pool.is_none() && first.is_some() {
             self.remove_soon(name, Removal::Deleted, cx);
         }
         // As after a restart, an unfinished command is forgotten.
@@ -99,7 +98,10 @@ impl Karpenter {
             edits.extend(annotations.map(|(key, value)| NodeEdit::Annotate(key.clone(), value.clone())));
             edits.into_iter().filter(|edit| edit.changes(node)).for_each(|edit| cx.edit(name, edit));
         }
-        if member.initialized.is_none() && member.is_ready && !node.spec.taints.iter().any(|it| member.is_startup_taint(it)) {
+        if member.initialized.is_none()
+            && member.is_ready
+            && !node.spec.taints.iter().any(|it| member.is_startup_taint(it))
+        {
             member.initialized = Some(cx.now);
             cx.edit(name, NodeEdit::Label(INITIALIZED.into(), "true".into()));
             self.timers.insert((cx.now, Timer::Replacements, Name::default()), Cause::NONE);

@@ -78,7 +78,8 @@ impl Attempt {
     }
 
     pub fn untolerated<'a>(&self, taints: &'a [Taint]) -> Option<&'a Taint> {
-        let mut taints = taints.iter().filter(|it| self.minds_soft_taints || it.effect != TaintEffect::PreferNoSchedule);
+        let mut taints =
+            taints.iter().filter(|it| self.minds_soft_taints || it.effect != TaintEffect::PreferNoSchedule);
         taints.find(|taint| !self.spec.tolerations.iter().any(|it| it.tolerates(taint)))
     }
 
@@ -98,7 +99,9 @@ impl Attempt {
         }
         self.choices.push(match self.untolerated(&offers.pool.template.taints) {
             _ if offers.pool.is_static => Err(NoNode::Limit("the replicas of a static NodePool".into())),
-            Some(it) => Err(NoNode::Unfit(format!("node(s) had untolerated taint {{{}: {}}}", it.key, it.value).into())),
+            Some(it) => {
+                Err(NoNode::Unfit(format!("node(s) had untolerated taint {{{}: {}}}", it.key, it.value).into()))
+            }
             None => choice,
         });
     }

@@ -60,8 +60,8 @@ pub struct Config {
     pub interruption_queue: bool,
     pub ignores_preferences: bool,
     pub expire_after: SortedMap<Name, Duration>,
-    /// The first version of each NodePool, to which the nodes at the start belong. A step may
-    /// change it before Karpenter has listed it.
+    /// The NodePools with which the run begins. A step may change or delete them before Karpenter
+    /// has listed them.
     pub first_pools: SortedMap<Name, Arc<Object>>,
 }
 
@@ -121,9 +121,16 @@ impl Karpenter {
             fleet: Fleet::new(),
             orders: 0,
             exhausted: SortedSet::new(),
-            timers: SortedMap::new(), kept: None,
+            timers: SortedMap::new(),
+            kept: None,
             provisioning: Provisioning::default(),
-            disruption: Disruption { due: Time::NEVER, phase: Time::ZERO, proposed: None, cause: Cause::NONE, replacing: Vec::new() },
+            disruption: Disruption {
+                due: Time::NEVER,
+                phase: Time::ZERO,
+                proposed: None,
+                cause: Cause::NONE,
+                replacing: Vec::new(),
+            },
         }
     }
 
@@ -133,7 +140,8 @@ impl Karpenter {
             self.kept.get_or_insert_default();
             self.disruption.proposed = None;
         } else if let Some(expired) = self.kept.take() {
-            self.timers.extend(expired.into_iter().map(|(node, cause)| ((now, Timer::Remove(Removal::Expired), node), cause)));
+            self.timers
+                .extend(expired.into_iter().map(|(node, cause)| ((now, Timer::Remove(Removal::Expired), node), cause)));
             self.disruption.wake(now);
         }
     }

@@ -6,9 +6,9 @@ use std::rc::Rc;
 use clustersim_base::{Name, Order, SortedSet};
 use clustersim_controllers::daemonset::eligibility::{self, Eligibility};
 use clustersim_objects::node::labels::{OLD_REGION, OLD_ZONE, REGION, ZONE};
+use clustersim_objects::pod::ResourceList;
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{Labels, Node, PodSpec, Quantity, Requirement, Shared};
-use clustersim_objects::pod::ResourceList;
 use clustersim_protocol::wire::scaling::{CapacityType, Offering, Owner};
 use clustersim_scheduler::Amounts;
 
@@ -115,7 +115,8 @@ impl Offers {
         for mut kind in catalog.types.iter().cloned() {
             add_aliases(&mut kind.labels);
             labels_of_sizes.extend(kind.labels.keys().cloned());
-            let (room, pods) = (Amounts::of(&kind.allocatable), kind.allocatable.get("pods").map_or(0, |it| it.value()));
+            let (room, pods) =
+                (Amounts::of(&kind.allocatable), kind.allocatable.get("pods").map_or(0, |it| it.value()));
             sizes.push(Size { usage: pool.usage(&kind.capacity), kind, room, pods });
         }
         sizes.order_by_key(|size| (size.room.cpu, size.room.memory));
@@ -156,7 +157,8 @@ impl Offers {
         for resource in sizes.iter().flat_map(|size| size.kind.allocatable.keys()) {
             boundless.insert(resource.clone(), Quantity::from_units(1 << 50));
         }
-        let mut offers = Offers { pool, sizes, sites, conflict, own_labels, labels_of_sizes, boundless: boundless.into() };
+        let mut offers =
+            Offers { pool, sizes, sites, conflict, own_labels, labels_of_sizes, boundless: Shared::new(boundless) };
         offers.conflict = offers.conflict.clone().or_else(|| offers.too_few_values(&|_| true).map(|it| it.0.clone()));
         offers.set_available(&|_| true);
         offers
@@ -164,7 +166,8 @@ impl Offers {
 
     /// Takes the requests of DaemonSets off each size on which they may run.
     pub(super) fn reserve(&mut self, daemons: &[&PodSpec]) {
-        let needs: Vec<_> = daemons.iter().map(|it| (*it, eligibility::tolerations(it), Amounts::of(&it.requests()))).collect();
+        let needs: Vec<_> =
+            daemons.iter().map(|it| (*it, eligibility::tolerations(it), Amounts::of(&it.requests()))).collect();
         for size in 0..self.sizes.len() {
             let mut left: Vec<_> = needs.iter().collect();
             for site in 0..self.sites.len() {
@@ -172,7 +175,9 @@ impl Offers {
                     break;
                 }
                 let node = self.node(Offer { size, site });
-                for (.., requests) in left.extract_if(.., |it| eligibility::eligibility(it.0, &it.1, &node) == Eligibility::Runs) {
+                for (.., requests) in
+                    left.extract_if(.., |it| eligibility::eligibility(it.0, &it.1, &node) == Eligibility::Runs)
+                {
                     self.sizes[size].room.add(requests, -1);
                     self.sizes[size].pods -= 1;
                 }
@@ -206,7 +211,7 @@ impl Offers {
         let (mut node, kind) = (Node::default(), &self.sizes[offer.size].kind);
         let mut labels = kind.labels.clone();
         labels.extend(self.sites[offer.site].labels.clone());
-        (node.meta.labels, node.spec.taints) = (labels.into(), self.pool.template.taints.clone());
+        (node.meta.labels, node.spec.taints) = (Shared::new(labels), self.pool.template.taints.clone());
         (node.status.capacity, node.status.allocatable) = (kind.capacity.clone(), kind.allocatable.clone());
         node
     }

@@ -94,7 +94,11 @@ impl Trial<'_> {
 impl Packer<'_> {
     fn place(&mut self, pod: &Mover, wish: Option<usize>) -> Place {
         if self.trial.purpose == Purpose::Estimate {
-            return pod.attempts.iter().find_map(|it| self.estimate(&pod.info, it)).unwrap_or(Place::Nowhere(Vec::new()));
+            return pod
+                .attempts
+                .iter()
+                .find_map(|it| self.estimate(&pod.info, it))
+                .unwrap_or(Place::Nowhere(Vec::new()));
         }
         let place = pod.attempts.iter().find_map(|attempt| self.attempt(&pod.info, attempt, wish));
         place.unwrap_or_else(|| Place::Nowhere(self.reasons(pod)))
@@ -179,7 +183,13 @@ impl Packer<'_> {
     }
 
     /// The offers that remain for a pod if its claim shows this one, and the smallest size of them.
-    fn narrowed(&self, claim: &Claim, attempt: &Attempt, open: &[(usize, Offer)], shown: Offer) -> Option<(Choice, usize)> {
+    fn narrowed(
+        &self,
+        claim: &Claim,
+        attempt: &Attempt,
+        open: &[(usize, Offer)],
+        shown: Offer,
+    ) -> Option<(Choice, usize)> {
         let offers = &self.trial.market.pools[claim.pool];
         let mut choice = at_open_sites(attempt.choices[claim.pool].as_ref().ok()?, claim.pool, open);
         choice.sites[shown.site] = true;
@@ -208,13 +218,20 @@ impl Packer<'_> {
 
     /// The first claim from a rank on that takes the pod as it is, or may take it if it shows
     /// another offer.
-    fn next_claim(&self, from: usize, pod: &PodInfo, attempt: &Attempt, open: &[(usize, Offer)]) -> Option<(usize, Offer, (Choice, usize))> {
+    fn next_claim(
+        &self,
+        from: usize,
+        pod: &PodInfo,
+        attempt: &Attempt,
+        open: &[(usize, Offer)],
+    ) -> Option<(usize, Offer, (Choice, usize))> {
         let filters = self.trial.fit.filters(pod).ok()?;
         self.order.iter().enumerate().skip(from).find_map(|(rank, at)| {
             let claim = &self.claims[*at];
             let accepted = attempt.choices[claim.pool].as_ref().ok()?;
             claim.size_with(&self.trial.market.pools[claim.pool], &attempt.requests, accepted)?;
-            let mut domains = open.iter().filter(|it| it.0 == claim.pool && claim.choice.sites[it.1.site]).map(|it| it.1);
+            let mut domains =
+                open.iter().filter(|it| it.0 == claim.pool && claim.choice.sites[it.1.site]).map(|it| it.1);
             if filters.accept(self.node(&self.names[*at])) {
                 if let Some(narrowed) = self.narrowed(claim, attempt, open, claim.shown) {
                     return Some((rank, claim.shown, narrowed));
@@ -262,8 +279,10 @@ impl Packer<'_> {
         let pod = attempt.of(&pod.info, self.trial.fit);
         let open = self.open_domains(&pod, attempt);
         let reason = |pool: usize, accepted: &Choice| {
-            let why = |choice: &Choice| claim::why_none(market, pool, &self.trial.left[pool], &attempt.requests, choice);
-            let mut probes = attempt.domains.iter().filter(|it| it.0 == pool).map(|it| self.node(&self.probes[it])).peekable();
+            let why =
+                |choice: &Choice| claim::why_none(market, pool, &self.trial.left[pool], &attempt.requests, choice);
+            let mut probes =
+                attempt.domains.iter().filter(|it| it.0 == pool).map(|it| self.node(&self.probes[it])).peekable();
             if open.iter().any(|it| it.0 == pool) || probes.peek().is_none() || why(accepted) == NoNode::TooLarge {
                 return why(&at_open_sites(accepted, pool, &open));
             }

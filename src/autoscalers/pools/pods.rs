@@ -65,15 +65,22 @@ pub fn can_leave(pod: &Pod, cx: &Context<'_>) -> bool {
             || budget.spec.min_available == Some(IntOrPercent::String("100%".into()))
     };
     let budgets = guarding(pod, cx);
-    protection(pod).is_none_or(|(_, until)| until <= cx.now) && budgets.len() < 2 && !budgets.iter().any(|it| never_allows(it.1))
+    protection(pod).is_none_or(|(_, until)| until <= cx.now)
+        && budgets.len() < 2
+        && !budgets.iter().any(|it| never_allows(it.1))
 }
 
 /// The budgets that the eviction of a pod has to pass.
 fn guarding<'a>(pod: &Pod, cx: &Context<'a>) -> Vec<(&'a Key, &'a PodDisruptionBudget)> {
     let budgets = cx.budgets.of(pod, cx.cache);
     let always = Some(UnhealthyPodEvictionPolicy::AlwaysAllow);
-    let is_exempt = matches!(budgets[..], [(_, it)] if it.spec.unhealthy_pod_eviction_policy == always && !pod.is_ready());
-    if budgets.is_empty() || is_exempt || !pod.is_active() || is_mirror(pod) || tolerates_drain(pod) { Vec::new() } else { budgets }
+    let is_exempt =
+        matches!(budgets[..], [(_, it)] if it.spec.unhealthy_pod_eviction_policy == always && !pod.is_ready());
+    if budgets.is_empty() || is_exempt || !pod.is_active() || is_mirror(pod) || tolerates_drain(pod) {
+        Vec::new()
+    } else {
+        budgets
+    }
 }
 
 /// Whether a change of a pod on a node matters for its [`Tenants`].
@@ -112,7 +119,9 @@ impl Tenants {
                 }
                 _ => {}
             }
-            if let Some((blocker, until)) = protection.filter(|new| tenants.protected.as_ref().is_none_or(|it| it.1 < new.1)) {
+            if let Some((blocker, until)) =
+                protection.filter(|new| tenants.protected.as_ref().is_none_or(|it| it.1 < new.1))
+            {
                 tenants.protected = Some((Stay::Pod { pod: key.clone(), blocker }, until));
             }
         }

@@ -61,7 +61,8 @@ fn strict(spec: &PodSpec) -> Shared<PodSpec> {
             pods.required.extend(pods.preferred.drain(..).map(|it| it.pod_affinity_term));
         }
         if let Some(nodes) = &mut affinity.node_affinity {
-            let mut term = nodes.required.take().map(|it| it.node_selector_terms.into_iter().next().unwrap_or_default());
+            let mut term =
+                nodes.required.take().map(|it| it.node_selector_terms.into_iter().next().unwrap_or_default());
             if let Some(preferred) = nodes.preferred.drain(..).next() {
                 term.get_or_insert_default().match_expressions.extend(preferred.preference.match_expressions);
             }

@@ -58,7 +58,12 @@ impl Provisioning {
 impl Karpenter {
     /// Places the Pending pods and those of the nodes that go, and takes them off again. Returns
     /// each pod with its cause. A pod keeps the node on which it is expected, if it still fits.
-    pub(super) fn pack_waiting(&self, hosts: &mut Hosts, draw: usize, cx: &mut Context<'_>) -> (Vec<(Mover, Cause)>, Packing) {
+    pub(super) fn pack_waiting(
+        &self,
+        hosts: &mut Hosts,
+        draw: usize,
+        cx: &mut Context<'_>,
+    ) -> (Vec<(Mover, Cause)>, Packing) {
         let mut waiting = Vec::new();
         for (key, cause) in cx.pending {
             let stored = cx.cache.get(key).filter(|_| preempts_on(key, cx).is_none());
@@ -76,7 +81,15 @@ impl Karpenter {
         all.order_by(|one, other| one.0.is_none().cmp(&other.0.is_none()).then_with(|| one.1.0.order(&other.1.0)));
         let (wishes, waiting): (Vec<_>, Vec<_>) = all.into_iter().unzip();
         let (mark, left) = (cx.fit.mark(), limits_left(&self.fleet, &self.market, cx.planted));
-        let trial = Trial { purpose: Purpose::Provisioning, market: &self.market, cache: cx.cache, hosts, fit: cx.fit, left, draw };
+        let trial = Trial {
+            purpose: Purpose::Provisioning,
+            market: &self.market,
+            cache: cx.cache,
+            hosts,
+            fit: cx.fit,
+            left,
+            draw,
+        };
         let packing = trial.pack(&waiting.iter().map(|(pod, _)| pod).collect::<Vec<_>>(), &wishes);
         hosts.undo();
         cx.fit.undo(mark);
@@ -109,7 +122,7 @@ impl Karpenter {
         for (pod, cause) in cx.pending {
             if let Some(node) = preempts_on(pod, cx) {
                 cx.out.because(*cause);
-                cx.awaits(pod, node);
+                cx.no_node(pod, vec![(None, NoNode::HasRoom(node.clone()))]);
             }
         }
         // The orders have taken less of the limits than they might have, or have been refused.
@@ -123,7 +136,11 @@ impl Karpenter {
         match node {
             Ok(node) => {
                 self.nominate(pod, &node, cx.now);
-                if is_pending && cx.awaits(pod, &node) {
+                let is_new = match self.fleet.get(&node).is_some_and(|member| member.initialized.is_none()) {
+                    true => is_pending && cx.awaits(pod, &node),
+                    false => is_pending && cx.no_node(pod, vec![(None, NoNode::HasRoom(node.clone()))]),
+                };
+                if is_new {
                     let kind = if cx.cache.node(&node).is_some() { "node" } else { "nodeclaim" };
                     events::normal(pod, "Nominated", format!("Pod should schedule on: {kind}/{node}"), cx);
                 }

@@ -6,9 +6,9 @@ use clustersim_protocol::wire::scaling::{CapacityType, Price, Stay};
 
 use super::claim::Claim;
 use super::events::Setting;
-use super::offers::Offers;
 use super::fleet::Member;
 use super::market::Mover;
+use super::offers::Offers;
 
 /// The cheaper types that the replacement of one spot node needs.
 const SPOT_TYPES: usize = 15;
@@ -63,10 +63,17 @@ pub fn balance(moved: Weight, pool: Weight) -> Result<(), Stay> {
 }
 
 /// Narrows a claim to the offers that are worth replacing these nodes by. `pod` is one of its pods.
-pub fn keep_cheaper(claim: &mut Claim, offers: &Offers, nodes: &[Candidate], pod: &Key, spot_to_spot: bool) -> Result<(), Stay> {
+pub fn keep_cheaper(
+    claim: &mut Claim,
+    offers: &Offers,
+    nodes: &[Candidate],
+    pod: &Key,
+    spot_to_spot: bool,
+) -> Result<(), Stay> {
     let machines = || nodes.iter().map(|node| &node.member.instance);
     // A replacement that was chosen by its spot price must not fall back to on-demand.
-    let stays_spot = claim.insist_on_spot(offers) && machines().all(|it| it.offering.capacity_type == CapacityType::Spot);
+    let stays_spot =
+        claim.insist_on_spot(offers) && machines().all(|it| it.offering.capacity_type == CapacityType::Spot);
     if stays_spot && !spot_to_spot {
         return Err(Setting::SpotToSpot.stay());
     }

@@ -183,7 +183,8 @@ impl<'a> Survey<'a> {
         let allowance = |(pool, tally): (usize, &Tally)| {
             let budgets = &self.market.pools[pool].pool.budgets;
             let allowed = budget::allowed(budgets, budget::unix(self.now), tally.initialized, method.removal());
-            let all = allowed.unwrap_or(Some(0)).filter(|_| !self.planted.has(Bug::NodeBudgetIgnored)).unwrap_or(u64::MAX);
+            let all =
+                allowed.unwrap_or(Some(0)).filter(|_| !self.planted.has(Bug::NodeBudgetIgnored)).unwrap_or(u64::MAX);
             Allowance { all, left: all.saturating_sub(tally.disrupted) }
         };
         all.pools.iter().enumerate().map(allowance).collect()
@@ -267,7 +268,13 @@ impl<'a> Survey<'a> {
         result.map(|command| is_allowed.then_some(command)).map_err(Kept::stay)
     }
 
-    fn consolidate(&mut self, all: &Candidates, method: Method, nodes: &[Candidate], purpose: Purpose) -> Result<Command, Kept> {
+    fn consolidate(
+        &mut self,
+        all: &Candidates,
+        method: Method,
+        nodes: &[Candidate],
+        purpose: Purpose,
+    ) -> Result<Command, Kept> {
         let mut command = self.simulate(method, nodes, purpose)?;
         let homeless = command.moves.iter().find(|(_, target)| matches!(target, Target::Claim(_)));
         let price = match (&mut command.claims[..], homeless) {
@@ -297,7 +304,10 @@ impl<'a> Survey<'a> {
         let is_full = purpose != Purpose::Estimate;
         for node in nodes {
             self.hosts.close(node.host);
-            left[node.pool].iter_mut().zip(&node.member.usage).for_each(|(left, used)| *left = left.saturating_add(*used));
+            left[node.pool]
+                .iter_mut()
+                .zip(&node.member.usage)
+                .for_each(|(left, used)| *left = left.saturating_add(*used));
             pods.extend(node.movers);
             if is_full {
                 self.fit.remove_node(node.name);
@@ -307,7 +317,8 @@ impl<'a> Survey<'a> {
             pods.order_by(|one, other| one.order(other));
         }
         let (market, cache, draw) = (self.market, self.cache, self.draw);
-        let packing = Trial { purpose, market, cache, hosts: &mut self.hosts, fit: self.fit, left, draw }.pack(&pods, &[]);
+        let packing =
+            Trial { purpose, market, cache, hosts: &mut self.hosts, fit: self.fit, left, draw }.pack(&pods, &[]);
         self.hosts.undo();
         self.fit.undo(mark);
         let mut moves = Vec::new();
@@ -377,7 +388,12 @@ impl<'a> Candidates<'a> {
 }
 
 fn deletion(method: Method, nodes: &[Candidate]) -> Command {
-    Command { method, nodes: nodes.iter().map(|node| node.name.clone()).collect(), claims: Vec::new(), moves: Vec::new() }
+    Command {
+        method,
+        nodes: nodes.iter().map(|node| node.name.clone()).collect(),
+        claims: Vec::new(),
+        moves: Vec::new(),
+    }
 }
 
 /// The first node of each pool, then the second of each, and so on.

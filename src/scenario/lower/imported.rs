@@ -77,6 +77,7 @@ impl Lowering<'_> {
         let least = &mut timings.kubelet.least_memory_limit;
         *least = limits.map(|limit| limit.value()).filter(|bytes| *bytes >= LITTLE_MEMORY).fold(*least, i64::min);
         timings.controllers.imported_at = Some(self.start);
+        self.first_node_pools(&objects);
         Imported { objects, knowledge: written.knowledge.clone() }
     }
 

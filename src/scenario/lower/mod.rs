@@ -88,6 +88,8 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         places: SortedMap::new(),
         missing_namespaces: SortedMap::new(),
         partly_modelled: 0,
+        pool_versions: Vec::new(),
+        first_pools: SortedMap::new(),
         references: Vec::new(),
         deleted_names: SortedSet::new(),
         rejected_names: SortedSet::new(),
@@ -157,6 +159,10 @@ pub struct Lowering<'a> {
     missing_namespaces: SortedMap<String, InputError>,
     /// The number of objects with fields that have no effect.
     partly_modelled: usize,
+    /// All versions of all NodePools, the oldest first.
+    pool_versions: Vec<node_pools::PoolVersion>,
+    /// The NodePools with which the run begins.
+    first_pools: SortedMap<Name, Arc<Object>>,
     /// The ConfigMaps and Secrets that pods refer to, each with the warning for the case that no
     /// manifest creates it.
     references: Vec<(Key, Warning)>,

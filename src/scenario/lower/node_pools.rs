@@ -40,7 +40,8 @@ pub fn correct_warnings(warnings: &mut Vec<Warning>) {
     warnings.retain_mut(|warning| {
         let (Concern::CustomKind(kind) | Concern::Workload(kind)) = &warning.concern else { return true };
         if ["NodeClass.karpenter.", "NodeClass.eks."].iter().any(|part| kind.contains(part)) {
-            warning.message = format!("{kind} has no effect: images, disks and kubelet settings of nodes are not modelled");
+            warning.message =
+                format!("{kind} has no effect: images, disks and kubelet settings of nodes are not modelled");
         }
         *kind != Kind::node_pool().qualified_name()
     });
@@ -78,9 +79,11 @@ impl Lowering<'_> {
         }
     }
 
-    /// Notes the NodePools of an imported cluster. A real API server has accepted them.
-    pub fn imported_node_pools(&mut self, objects: &[Arc<Object>]) {
+    /// Notes the NodePools among the objects with which the run begins. Imported ones are not
+    /// checked, because a real API server has accepted them.
+    pub fn first_node_pools(&mut self, objects: &[Arc<Object>]) {
         for object in objects.iter().filter(|object| object.kind() == Kind::node_pool()) {
+            self.first_pools.insert(object.meta().name.clone(), object.clone());
             let (file, written) = (self.source.file.clone(), Node::from_json(&Value::Null));
             self.pool_versions.push(PoolVersion { object: object.clone(), file, written, path: Path::new("") });
         }
@@ -98,7 +101,12 @@ impl Lowering<'_> {
         self.warnings.extend(written.map(|it| it.warning(concern, "kind", &message)));
     }
 
-    pub fn node_pools(&mut self, written: &Karpenter, catalog: &Catalog, owners: &mut SortedMap<Name, Owner>) -> Config {
+    pub fn node_pools(
+        &mut self,
+        written: &Karpenter,
+        catalog: &Catalog,
+        owners: &mut SortedMap<Name, Owner>,
+    ) -> Config {
         let default = Config::default();
         let mut config = Config {
             deployment: self.autoscaler_deployment(&written.deployment, &at(FIELD, "deployment")),
@@ -107,29 +115,38 @@ impl Lowering<'_> {
             spot_to_spot: written.spot_to_spot_consolidation,
             interruption_queue: written.interruption_queue.unwrap_or(catalog.provider == Provider::Eks),
             ignores_preferences: written.preference_policy == PreferencePolicy::Ignore,
+            first_pools: std::mem::take(&mut self.first_pools),
             ..default
         };
         for (node, lifetime) in &written.expire_after {
             self.node(node, &at(&at(FIELD, "expireAfter"), node));
             config.expire_after.insert(Name::new(node), lifetime.0);
         }
-        let mut seen = SortedSet::new();
+        let (mut seen, mut names) = (SortedSet::new(), SortedSet::new());
         for version in &self.pool_versions {
-            config.first_pools.entry(version.object.meta().name.clone()).or_insert_with(|| version.object.clone());
+            names.insert(version.object.meta().name.clone());
             self.warnings.extend(doubts(version, catalog).into_iter().filter(|it| seen.insert(it.message.clone())));
         }
         let mut missing = SortedSet::new();
         for node in &self.topology.nodes {
             let Some(pool) = node.shape.labels.get(NODE_POOL) else { continue };
             owners.entry(node.shape.name.clone()).or_insert_with(|| Owner::Pool(pool.clone()));
-            missing.extend((!config.first_pools.contains_key(pool)).then(|| pool.clone()));
+            missing.extend((!names.contains(pool)).then(|| pool.clone()));
         }
-        if config.first_pools.is_empty() && !self.is_served {
-            self.warn(Concern::Mistake, FIELD, "there is no NodePool, so Karpenter orders and removes no node".to_owned());
+        if names.is_empty() && !self.is_served {
+            self.warn(
+                Concern::Mistake,
+                FIELD,
+                "there is no NodePool, so Karpenter orders and removes no node".to_owned(),
+            );
         }
-        for pool in missing.iter().filter(|_| !config.first_pools.is_empty()) {
-            let near = suggestion(pool, config.first_pools.keys().map(Name::as_str));
-            self.warn(Concern::Mistake, "cluster", format!("there is no NodePool {pool}, so its nodes are left alone{near}"));
+        for pool in missing.iter().filter(|_| !names.is_empty()) {
+            let near = suggestion(pool, names.iter().map(Name::as_str));
+            self.warn(
+                Concern::Mistake,
+                "cluster",
+                format!("there is no NodePool {pool}, so its nodes are left alone{near}"),
+            );
         }
         config
     }
@@ -171,16 +188,25 @@ fn doubts(version: &PoolVersion, catalog: &Catalog) -> Vec<Warning> {
         };
         let unknown: Vec<Name> = it.values.iter().filter(is_unknown).cloned().collect();
         if !unknown.is_empty() && !offers.own_labels.contains(&it.key) {
-            warn(Concern::Other, &field_of(&it.key), &format!("the simulated cloud does not offer {}", unknown.join(", ")));
+            warn(
+                Concern::Other,
+                &field_of(&it.key),
+                &format!("the simulated cloud does not offer {}", unknown.join(", ")),
+            );
         }
     }
-    if !pool.requirements.iter().any(|it| it.key == CAPACITY_TYPE) && !pool.template.labels.contains_key(CAPACITY_TYPE) {
+    if !pool.requirements.iter().any(|it| it.key == CAPACITY_TYPE) && !pool.template.labels.contains_key(CAPACITY_TYPE)
+    {
         let message = format!("without a requirement for {CAPACITY_TYPE}, it orders spot machines");
         warn(Concern::Other, "spec.template.spec.requirements", &message);
     }
     for (resource, _) in &pool.limits {
         if resource != "nodes" && !catalog.types.iter().any(|kind| kind.capacity.contains_key(resource)) {
-            warn(Concern::Other, &at("spec.limits", resource), &format!("no instance type has {resource}, so this limit has no effect"));
+            warn(
+                Concern::Other,
+                &at("spec.limits", resource),
+                &format!("no instance type has {resource}, so this limit has no effect"),
+            );
         }
     }
     for (index, budget) in pool.budgets.iter().enumerate() {

@@ -151,6 +151,7 @@ impl Lowering<'_> {
         }
         if let Some(patch) = &step.patch {
             let key = self.object_key(&patch.kind, &patch.name, &patch.namespace, &at(path, "patch"))?;
+            self.check_node_pool_patch(&key, &patch.fields.0, &format!("{path}.patch.fields"));
             return Some((format!("patch {key}"), Action::Patch { key, fields: patch.fields.0.clone() }));
         }
         if let Some(name) = &step.cordon {
@@ -200,7 +201,7 @@ impl Lowering<'_> {
 
     /// The key of an object that a step names.
     fn object_key(&mut self, kind: &str, name: &str, namespace: &Option<String>, path: &str) -> Option<Key> {
-        let Some(kind) = Kind::from_name(kind) else {
+        let Some(kind) = Kind::from_name(kind).or_else(|| (kind == "NodePool").then(Kind::node_pool)) else {
             let message = format!("\"{}\" is not a kind of Kubernetes 1.34", short(kind));
             self.error(&at(path, "kind"), message, |error| error.suggesting(kind, Kind::built_in().map(Kind::name)));
             return None;
@@ -211,7 +212,7 @@ impl Lowering<'_> {
         }
         let key = Key::new(kind, namespace.as_deref().unwrap_or("default"), name);
         // A component may create an object of another kind before the step.
-        if kind.is_only_from_users() && !self.objects.contains_key(&key) {
+        if (kind.is_only_from_users() || kind.is_custom()) && !self.objects.contains_key(&key) {
             let known: Vec<String> =
                 self.objects.keys().filter(|key| key.kind() == kind).map(|key| key.name().to_owned()).collect();
             let elsewhere = self.objects.keys().find(|known| known.kind() == kind && known.name() == name).cloned();

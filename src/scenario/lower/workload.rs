@@ -31,6 +31,9 @@ fn place_in(document: &Node, base: &str, path: &str) -> Option<Place> {
 impl Lowering<'_> {
     pub fn workload(&mut self, scenario: &Scenario) -> Vec<Arc<Object>> {
         let objects = self.manifests(&scenario.workload, "workload");
+        if scenario.imported.is_none() && scenario.initial == file::Initial::Running {
+            self.first_node_pools(&objects);
+        }
         self.pods = objects.iter().map(|object| object.pods()).fold(0, u64::saturating_add);
         if self.pods > MAX_PODS {
             let message = format!("{} pods are beyond the limit", self.pods);
@@ -112,6 +115,7 @@ impl Lowering<'_> {
         let path = Path::new(path_of_document);
         let read = clustersim_manifest::objects_of(&mut self.used_kinds, file, node, &path, &mut self.errors);
         let mut placed = Manifests { warnings: read.warnings, ..Manifests::default() };
+        super::node_pools::correct_warnings(&mut placed.warnings);
         // Static pods have other names in the API: see `mirror_pod`.
         let is_static = path_of_document.starts_with("cluster");
         for (object, (path, place)) in read.objects.into_iter().zip(read.places) {
@@ -128,6 +132,9 @@ impl Lowering<'_> {
                         let message = format!("the image \"{}\" of {key} has a space in its name", short(image));
                         self.errors.push(clustersim_manifest::InputError::new(file, place, path.as_str(), message));
                     }
+                    let inner =
+                        path.as_str().strip_prefix(path_of_document).unwrap_or_default().trim_start_matches('.');
+                    self.check_node_pool(&object, file, node.at(inner).unwrap_or(node), &path);
                     self.homeless(&key, file, place, &path);
                     self.places.insert(key.clone(), (file.to_owned(), place));
                     self.refer(&object, file, node, path_of_document, &path);

@@ -8,7 +8,8 @@ fn budgets(list: Value) -> Value {
 
 #[test]
 fn empty_nodes_go_as_fast_as_the_budget_allows() {
-    let played = run(&[budgets(json!([{"nodes": "50%"}, {"nodes": "0", "reasons": ["Drifted"]}]))], running(5, "s", false));
+    let played =
+        run(&[budgets(json!([{"nodes": "50%"}, {"nodes": "0", "reasons": ["Drifted"]}]))], running(5, "s", false));
     let drains = played.drains(Removal::Empty);
     assert_eq!(drains.chunk_by(|one, other| one == other).map(<[u64]>::len).collect::<Vec<_>>(), [3, 1, 1]);
     assert!(matches!(drains[0], 15..=26));
@@ -17,7 +18,8 @@ fn empty_nodes_go_as_fast_as_the_budget_allows() {
 #[test]
 fn a_scheduled_budget_holds_until_its_window_ends() {
     let more = with(running(1, "l", false), json!({"startTime": "2026-01-05T09:05:00Z", "duration": "8m"}));
-    let played = run(&[budgets(json!([{"nodes": "0", "schedule": "0 9 * * mon-fri", "duration": "10m"}])), web(1, "1")], more);
+    let played =
+        run(&[budgets(json!([{"nodes": "0", "schedule": "0 9 * * mon-fri", "duration": "10m"}])), web(1, "1")], more);
     assert_eq!(played.times(|it| *it == Scaling::Stays(Stay::NodeBudget { allowed: 0 })).len(), 1);
     assert!(matches!(played.orders()[..], [315..=325]));
 }
@@ -25,7 +27,8 @@ fn a_scheduled_budget_holds_until_its_window_ends() {
 #[test]
 fn a_node_that_is_not_ready_uses_the_budget() {
     let more = json!({"faults": [{"at": "1s", "powerLoss": {"nodes": ["old-1"]}}]});
-    let played = run(&[pool("main", disrupting(json!({"consolidateAfter": "2m"})))], with(running(2, "s", false), more));
+    let played =
+        run(&[pool("main", disrupting(json!({"consolidateAfter": "2m"})))], with(running(2, "s", false), more));
     assert_eq!((played.returns(), played.stay("old-2")), (vec![], &Stay::NodeBudget { allowed: 1 }));
 }
 
@@ -41,8 +44,13 @@ fn consolidate_after_counts_from_the_last_change_of_a_pod() {
 fn a_pod_that_comes_during_the_validation_keeps_its_node() {
     let more = json!({"steps": [{"at": "14s", "scale": {"workload": "web", "replicas": 7}}]});
     let played = run(&[pool("main", json!({})), web(1, "1")], with(running(1, "l", false), more));
-    assert_eq!((played.times(|it| matches!(it, Scaling::Stays(Stay::Waits { .. }))).len(), played.orders()), (1, vec![]));
-    assert!(matches!(played.stay("old-1"), Stay::NoCheaperNode { .. }) && played.has_event("replace with a cheaper node"));
+    assert_eq!(
+        (played.times(|it| matches!(it, Scaling::Stays(Stay::Waits { .. }))).len(), played.orders()),
+        (1, vec![])
+    );
+    assert!(
+        matches!(played.stay("old-1"), Stay::NoCheaperNode { .. }) && played.has_event("replace with a cheaper node")
+    );
 }
 
 #[test]
@@ -55,7 +63,12 @@ fn several_nodes_become_one_unless_balanced_finds_the_saving_too_small() {
     assert_eq!(played.types(), ["l"]);
     assert!(played.evictions().len() == 4 && played.evictions()[0] >= played.orders()[0] + 40);
     assert_eq!(play("Balanced").types(), ["s"; 4]);
-    let balanced = |cpu| run(&[pool("main", disrupting(json!({"consolidationPolicy": "Balanced"}))), web(1, cpu)], running(1, "l", false));
+    let balanced = |cpu| {
+        run(
+            &[pool("main", disrupting(json!({"consolidationPolicy": "Balanced"}))), web(1, cpu)],
+            running(1, "l", false),
+        )
+    };
     assert_eq!(balanced("3").stay("old-1"), &Stay::SavesTooLittle { score: 47, needed: 50 });
     assert_eq!(balanced("1").types(), ["s"]);
 }
@@ -65,14 +78,18 @@ fn spot_replaces_spot_only_with_the_gate_and_fifteen_cheaper_types() {
     let play = |more| run(&[pool("main", requiring(&[])), web(1, "1")], more);
     let gate = json!({"autoscaling": {"karpenter": {"spotToSpotConsolidation": true}}});
     assert!(play(running(1, "l", true)).has_event("SpotToSpotConsolidation is disabled"));
-    assert_eq!(play(with(running(1, "l", true), gate.clone())).stay("old-1"), &Stay::FewSpotTypes { cheaper: 2, needed: 15 });
+    assert_eq!(
+        play(with(running(1, "l", true), gate.clone())).stay("old-1"),
+        &Stay::FewSpotTypes { cheaper: 2, needed: 15 }
+    );
     assert_eq!(play(with(with(running(1, "m5.4xlarge", true), gate), shipped_types())).orders().len(), 1);
 }
 
 #[test]
 fn do_not_disrupt_keeps_a_node_for_its_time() {
     let marked = |value| json!({"metadata": {"annotations": {"karpenter.sh/do-not-disrupt": value}}});
-    let play = |value| run(&[pool("main", json!({})), app("web", 1, ["1", "1Gi"], marked(value))], running(1, "l", false));
+    let play =
+        |value| run(&[pool("main", json!({})), app("web", 1, ["1", "1Gi"], marked(value))], running(1, "l", false));
     assert!(matches!(play("true").stay("old-1"), Stay::Pod { .. }));
     assert!(matches!(play("2m").orders()[..], [130..=150]));
     let played = run(&[pool("main", json!({"template": marked("true")}))], running(1, "l", false));
@@ -83,14 +100,15 @@ fn do_not_disrupt_keeps_a_node_for_its_time() {
 fn a_node_stays_if_its_replacement_never_joins() {
     let more = json!({"duration": "18m", "faults": [{"at": "0s", "for": "1m", "neverJoins": {}}]});
     let played = run(&[pool("main", json!({})), web(1, "1")], with(running(1, "l", false), more));
-    assert!(matches!(played.evictions()[..], [900..]));
+    assert!(matches!(played.evictions()[..], [900..1080]));
     assert_eq!(played.types(), ["s"]);
 }
 
 #[test]
 fn a_node_without_a_price_is_deleted_but_not_replaced() {
     let group = json!({"name": "old", "count": 2, "labels": {"karpenter.sh/nodepool": "main"}});
-    let played = run(&[pool("main", json!({})), web(2, "100m")], json!({"initial": "running", "cluster": {"nodes": [group]}}));
+    let played =
+        run(&[pool("main", json!({})), web(2, "100m")], json!({"initial": "running", "cluster": {"nodes": [group]}}));
     assert_eq!((played.returns().len(), played.stay("old-2")), (1, &Stay::UnknownPrice));
 }
 

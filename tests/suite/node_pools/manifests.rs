@@ -57,7 +57,10 @@ fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
 fn steps_about_pools_are_checked() {
     let other_class = pool("main", json!({"template": {"spec": {"nodeClassRef": {"kind": "Other"}}}}));
     for (step, path) in [
-        (json!({"patch": {"kind": "NodePool", "name": "main", "fields": {"spec": {"weight": 101}}}}), "patch.fields.spec.weight"),
+        (
+            json!({"patch": {"kind": "NodePool", "name": "main", "fields": {"spec": {"weight": 101}}}}),
+            "patch.fields.spec.weight",
+        ),
         (json!({"delete": {"kind": "NodePool", "name": "mian"}}), "delete.name"),
         (json!({"apply": [{"manifest": other_class}]}), "apply[0].manifest.spec.template.spec.nodeClassRef.kind"),
     ] {
@@ -72,10 +75,19 @@ fn what_has_no_effect_is_named() {
     let warnings = |manifest| format!("{:?}", load(&scenario(&[manifest], json!({})), &[]).unwrap().warnings);
     assert_eq!(warnings(pool("main", json!({}))), "[]");
     let needs = |key, values| pool("main", requiring(&[one_of(key, values)]));
-    let old = pool("main", json!({"template": {"spec": {"nodeClassRef": null}}, "disruption": {"consolidationPolicy": "WhenUnderutilized"}}));
-    let old = with(old, json!({"apiVersion": "karpenter.sh/v1beta1", "spec": {"template": {"spec": {"nodeClassRef": {"name": "a"}}}}}));
+    let old = pool(
+        "main",
+        json!({"template": {"spec": {"nodeClassRef": null}}, "disruption": {"consolidationPolicy": "WhenUnderutilized"}}),
+    );
+    let old = with(
+        old,
+        json!({"apiVersion": "karpenter.sh/v1beta1", "spec": {"template": {"spec": {"nodeClassRef": {"name": "a"}}}}}),
+    );
     for (manifest, words) in [
-        (json!({"apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": {"name": "a"}}), "images, disks"),
+        (
+            json!({"apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": {"name": "a"}}),
+            "images, disks",
+        ),
         (needs("karpenter.k8s.aws/instance-local-nvme", &["100"]), "all are assumed to match"),
         (needs(ZONE, &["us-west-2a"]), "the zones are a, b, c"),
         (needs(INSTANCE_TYPE, &["x"]), "can order no node"),

@@ -8,6 +8,7 @@ mod termination;
 mod upstream_cases;
 
 use clustersim_protocol::wire::scaling::{NoNode, Removal, Scaling, Stay};
+use clustersim_protocol::wire::fact::What;
 use clustersim_scenario::{Source, load};
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};
@@ -47,7 +48,10 @@ fn disrupting(settings: Value) -> Value {
 /// A pool of on-demand machines, with changes of its spec.
 fn pool(name: &str, spec: Value) -> Value {
     let class = json!({"group": "karpenter.k8s.aws", "kind": "EC2NodeClass", "name": "default"});
-    let base = with(requiring(&[one_of(CAPACITY_TYPE, &["on-demand"])]), json!({"template": {"spec": {"nodeClassRef": class}}}));
+    let base = with(
+        requiring(&[one_of(CAPACITY_TYPE, &["on-demand"])]),
+        json!({"template": {"spec": {"nodeClassRef": class}}}),
+    );
     json!({"apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": {"name": name}, "spec": with(base, spec)})
 }
 
@@ -147,7 +151,8 @@ impl Played {
     /// The sorted offerings of the machines at a time: `spot m in a`.
     fn machines_at(&self, second: u64) -> Vec<String> {
         let at = self.0.scenario.start + clustersim_base::Duration::from_secs(second);
-        let mut all: Vec<_> = self.0.rentals.iter().filter(|it| it.exists_at(at)).map(|it| it.offering.to_string()).collect();
+        let mut all: Vec<_> =
+            self.0.rentals.iter().filter(|it| it.exists_at(at)).map(|it| it.offering.to_string()).collect();
         all.sort();
         all
     }
@@ -175,8 +180,7 @@ impl Played {
 
     /// When pods of a workload became ready.
     fn ready(&self, workload: &str) -> Vec<u64> {
-        use clustersim_protocol::wire::fact::What::PodReady;
-        let ready = self.0.facts.iter().filter(|it| matches!(it.fact.what, PodReady { ready: true, .. }));
+        let ready = self.0.facts.iter().filter(|it| matches!(it.fact.what, What::PodReady { ready: true, .. }));
         ready.filter(|it| object_name(it).starts_with(workload)).map(|it| self.second(it)).collect()
     }
 

@@ -22,7 +22,8 @@ fn spread(key: &str, when: &str) -> Value {
 
 #[test]
 fn a_batch_closes_after_a_quiet_second_or_after_ten() {
-    let step = |n: u32| json!({"at": format!("{}ms", 30_000 + 700 * n), "scale": {"workload": "web", "replicas": n + 1}});
+    let step =
+        |n: u32| json!({"at": format!("{}ms", 30_000 + 700 * n), "scale": {"workload": "web", "replicas": n + 1}});
     let played = run(&[kept(json!({})), web(0, "500m")], json!({"steps": (0..20).map(step).collect::<Vec<_>>()}));
     assert_eq!(played.orders(), [40, 44]);
     assert_eq!(played.types(), ["l", "s"]);
@@ -42,9 +43,19 @@ fn only_the_daemon_sets_of_a_node_take_its_room() {
 fn the_requirements_of_pool_and_pod_choose_the_type() {
     let bound = |name, operator, value| json!({"key": format!("karpenter.k8s.aws/instance-{name}"), "operator": operator, "values": [value]});
     let category = one_of("karpenter.k8s.aws/instance-category", &["m", "r"]);
-    let spec = requiring(&[category, bound("generation", "Gte", "7"), bound("cpu", "Gt", "2"), bound("cpu", "Lt", "9")]);
-    let on = |name, arch, kind| small(name, 1, json!({"nodeSelector": {"kubernetes.io/arch": arch, CAPACITY_TYPE: kind}}));
-    let played = run(&[kept(spec), on("web-a", "amd64", "on-demand"), on("web-b", "arm64", "spot"), app("big", 1, ["9", "1Gi"], json!({}))], shipped_types());
+    let spec =
+        requiring(&[category, bound("generation", "Gte", "7"), bound("cpu", "Gt", "2"), bound("cpu", "Lt", "9")]);
+    let on =
+        |name, arch, kind| small(name, 1, json!({"nodeSelector": {"kubernetes.io/arch": arch, CAPACITY_TYPE: kind}}));
+    let played = run(
+        &[
+            kept(spec),
+            on("web-a", "amd64", "on-demand"),
+            on("web-b", "arm64", "spot"),
+            app("big", 1, ["9", "1Gi"], json!({})),
+        ],
+        shipped_types(),
+    );
     assert_eq!(played.types(), ["m7i.xlarge", "spot m7g.xlarge"]);
     assert_eq!((played.ready("web").len(), played.no_node("big")), (2, &NoNode::TooLarge));
 }
@@ -61,7 +72,8 @@ fn min_values_keep_a_claim_small() {
 fn a_label_with_exists_takes_the_value_that_a_pod_selects() {
     let of = |name, key: &str, value| small(name, 2, json!({"nodeSelector": {key: value}}));
     let spec = requiring(&[json!({"key": "team", "operator": "Exists"})]);
-    let played = run(&[kept(spec), of("web-a", "team", "a"), of("web-b", "team", "b"), of("odd", "disk", "ssd")], json!({}));
+    let played =
+        run(&[kept(spec), of("web-a", "team", "a"), of("web-b", "team", "b"), of("odd", "disk", "ssd")], json!({}));
     assert_eq!((played.orders().len(), played.ready("web").len()), (2, 4));
     assert_eq!(played.no_node("odd"), &NoNode::Requirement("disk".into()));
 }
@@ -69,7 +81,11 @@ fn a_label_with_exists_takes_the_value_that_a_pod_selects() {
 #[test]
 fn the_heaviest_tolerated_pool_grows_up_to_its_limit() {
     let tainted = json!({"weight": 90, "template": {"spec": {"taints": [{"key": "gpu", "effect": "NoSchedule"}]}}});
-    let pools = [pool("gpu", tainted), pool("first", json!({"weight": 50, "limits": {"cpu": 17}})), kept(json!({"limits": {"nodes": 1}}))];
+    let pools = [
+        pool("gpu", tainted),
+        pool("first", json!({"weight": 50, "limits": {"cpu": 17}})),
+        kept(json!({"limits": {"nodes": 1}})),
+    ];
     let played = run(&[&pools[..], &[web(4, "7")]].concat(), json!({}));
     assert_eq!(played.0.rentals.iter().map(|it| &*it.node).collect::<Vec<_>>(), ["first-1", "first-2", "main-1"]);
     assert!(["untolerated taint {gpu: }", "limits.cpu: 17", "limits.nodes: 1"].iter().all(|it| played.has_event(it)));
@@ -77,7 +93,8 @@ fn the_heaviest_tolerated_pool_grows_up_to_its_limit() {
 
 #[test]
 fn spread_counts_the_domains_that_have_no_node_yet() {
-    let played = run(&[pool("main", json!({})), small("web", 3, spread(ZONE, "DoNotSchedule"))], json!({"duration": "50s"}));
+    let played =
+        run(&[pool("main", json!({})), small("web", 3, spread(ZONE, "DoNotSchedule"))], json!({"duration": "50s"}));
     assert_eq!(played.machines_at(50), ["s in a", "s in b", "s in c"]);
     let played = run(&[kept(requiring(&[])), small("web", 4, spread(CAPACITY_TYPE, "DoNotSchedule"))], json!({}));
     assert_eq!(played.types(), ["s", "spot s"]);
@@ -95,9 +112,11 @@ fn affinities_share_and_separate_new_nodes() {
 
 #[test]
 fn preferences_count_until_they_cannot_be_met() {
-    let prefer = |weight, kind| json!({"weight": weight, "preference": {"matchExpressions": [one_of(INSTANCE_TYPE, &[kind])]}});
+    let prefer =
+        |weight, kind| json!({"weight": weight, "preference": {"matchExpressions": [one_of(INSTANCE_TYPE, &[kind])]}});
     let affinity = json!({"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [prefer(1, "l"), prefer(9, "x"), prefer(5, "m")]}});
-    let manifests = [kept(json!({})), small("web", 2, with(spread(HOSTNAME, "ScheduleAnyway"), json!({"affinity": affinity})))];
+    let manifests =
+        [kept(json!({})), small("web", 2, with(spread(HOSTNAME, "ScheduleAnyway"), json!({"affinity": affinity})))];
     assert_eq!(run(&manifests, json!({})).types(), ["m", "m"]);
     assert_eq!(run(&manifests, json!({"autoscaling": {"karpenter": {"preferencePolicy": "Ignore"}}})).types(), ["s"]);
 }
@@ -110,7 +129,8 @@ fn a_volume_moves_the_claim_to_its_zone() {
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [one_of(ZONE, &[zone])]}]}}}});
         let claim = json!({"kind": "PersistentVolumeClaim", "spec": {"resources": {"requests": {"storage": "1Gi"}}}});
         let db = small("db", 1, json!({"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}));
-        let played = run(&[kept(json!({})), with(common.clone(), volume), with(common, claim), db, web(1, "1")], json!({}));
+        let played =
+            run(&[kept(json!({})), with(common.clone(), volume), with(common, claim), db, web(1, "1")], json!({}));
         assert_eq!((played.machines_at(299), played.ready("db").len()), (vec![format!("s in {zone}")], 1));
     }
 }
@@ -138,6 +158,9 @@ fn a_machine_that_never_joins_is_replaced_after_fifteen_minutes() {
 fn a_node_with_a_startup_taint_is_awaited() {
     let spec = json!({"template": {"spec": {"startupTaints": [{"key": "network", "effect": "NoSchedule"}]}}});
     let agent = daemon("agent", "100m", json!({"spec": {"tolerations": [{"operator": "Exists"}]}}));
-    let played = run(&[pool("main", spec), agent, web(1, "1")], json!({"behaviours": {"agent": {"readyAfter": {"constant": "2m"}}}}));
-    assert!(matches!((&played.orders()[..], &played.ready("web")[..]), ([_], [160..])));
+    let played = run(
+        &[pool("main", spec), agent, web(1, "1")],
+        json!({"behaviours": {"agent": {"readyAfter": {"constant": "2m"}}}}),
+    );
+    assert!(matches!((&played.orders()[..], &played.ready("web")[..]), ([_], [160..200])));
 }

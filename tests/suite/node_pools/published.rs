@@ -8,8 +8,10 @@ use super::*;
 #[test]
 fn the_workshop_gets_the_right_size_at_each_step() {
     let kind = |name, memory, price| json!({"name": name, "allocatableCpu": "1930m", "allocatableMemory": memory, "price": price});
-    let types = [kind("c5.large", "3114Mi", 0.085), kind("m5.large", "6903Mi", 0.096), kind("r5.large", "14481Mi", 0.126)];
-    let steps = [("5m", 12), ("10m", 5), ("15m", 1)].map(|(at, to)| json!({"at": at, "scale": {"workload": "web", "replicas": to}}));
+    let types =
+        [kind("c5.large", "3114Mi", 0.085), kind("m5.large", "6903Mi", 0.096), kind("r5.large", "14481Mi", 0.126)];
+    let steps = [("5m", 12), ("10m", 5), ("15m", 1)]
+        .map(|(at, to)| json!({"at": at, "scale": {"workload": "web", "replicas": to}}));
     let play = |spec| {
         let more = json!({"duration": "20m", "cloud": {"instanceTypes": types}, "steps": steps});
         run(&[pool("main", spec), app("web", 5, ["0", "1Gi"], json!({}))], more)
@@ -60,11 +62,16 @@ fn a_thousand_pods_run_within_two_minutes_on_well_used_nodes() {
             "allocatableCpu": format!("{}m", 1000 * cpu - 100), "allocatableMemory": format!("{}Mi", 1024 * gib - 10),
             "price": 0.025 * f64::from(cpu) + 0.001 * 1.074 * f64::from(gib)})
     };
-    let apps = [app("web-a", 500, ["900m", "3100Mi"], json!({})), app("web-b", 500, ["3500m", "28Gi"], json!({})), pool("main", json!({}))];
+    let apps = [
+        app("web-a", 500, ["900m", "3100Mi"], json!({})),
+        app("web-b", 500, ["3500m", "28Gi"], json!({})),
+        pool("main", json!({})),
+    ];
     let cloud = json!({"instanceTypes": sizes.map(kind).collect::<Vec<_>>(), "joinDelay": {"constant": "2s"}});
     let played = run(&apps, json!({"duration": "2m", "cloud": cloud}));
     assert!(played.ready("web").len() - played.evictions().len() >= 1000);
-    let sum = |part| played.types().iter().map(|it| it.split('x').nth(part).unwrap().parse::<f64>().unwrap()).sum::<f64>();
+    let sum =
+        |part| played.types().iter().map(|it| it.split('x').nth(part).unwrap().parse::<f64>().unwrap()).sum::<f64>();
     let (cpu, memory) = (2200.0 / sum(0), 15_514.0 / sum(1));
     println!("{} nodes, cpu {cpu:.2}, memory {memory:.2}", played.types().len());
     assert!(cpu > 0.53 && memory > 0.65);

@@ -24,7 +24,10 @@ fn a_changed_template_replaces_the_nodes_one_by_one() {
 #[test]
 fn only_requirements_that_exclude_a_node_make_it_drift() {
     for (types, wanted) in [(["s", "m"], "s"), (["m", "l"], "m")] {
-        let spec = with(requiring(&[one_of(INSTANCE_TYPE, &types), one_of(CAPACITY_TYPE, &["on-demand"])]), json!({"weight": 5}));
+        let spec = with(
+            requiring(&[one_of(INSTANCE_TYPE, &types), one_of(CAPACITY_TYPE, &["on-demand"])]),
+            json!({"weight": 5}),
+        );
         let played = run(&[pool("main", json!({})), web(1, "1")], with(running(1, "s", false), patch("30s", spec)));
         assert_eq!((played.types(), played.orders().len()), (vec![wanted.to_owned()], usize::from(wanted == "m")));
     }
@@ -32,7 +35,8 @@ fn only_requirements_that_exclude_a_node_make_it_drift() {
 
 #[test]
 fn expiry_ignores_budgets_and_does_not_wait_for_new_nodes() {
-    let spec = with(disrupting(json!({"budgets": [{"nodes": "0"}]})), json!({"template": {"spec": {"expireAfter": "3m"}}}));
+    let spec =
+        with(disrupting(json!({"budgets": [{"nodes": "0"}]})), json!({"template": {"spec": {"expireAfter": "3m"}}}));
     let own = json!({"autoscaling": {"karpenter": {"expireAfter": {"old-3": "4m"}}}});
     let played = run(&[pool("main", spec), web(3, "1500m")], with(running(3, "s", false), own));
     assert_eq!((played.evictions(), played.orders()), (vec![180, 180, 240], vec![181, 241]));
@@ -40,7 +44,12 @@ fn expiry_ignores_budgets_and_does_not_wait_for_new_nodes() {
 
 #[test]
 fn the_termination_grace_period_overrides_a_pod_disruption_budget() {
-    let play = |spec| run(&[pool("main", spec), web(1, "1"), min_available()], with(running(1, "s", false), patch("10s", relabelled())));
+    let play = |spec| {
+        run(
+            &[pool("main", spec), web(1, "1"), min_available()],
+            with(running(1, "s", false), patch("10s", relabelled())),
+        )
+    };
     assert!(play(json!({})).orders().is_empty());
     let played = play(json!({"template": {"spec": {"terminationGracePeriod": "2m"}}}));
     // The pod gets its own 30 s before the end.
@@ -55,7 +64,13 @@ fn a_deleted_node_is_drained_in_waves() {
         "behaviours": {"web": {"stopsAfter": {"constant": "20s"}}}});
     let played = run(&[pool("main", json!({})), web(1, "1"), critical], with(running(1, "s", false), more));
     assert!(matches!((&played.evictions()[..], &played.orders()[..]), ([60, 80..=84], [61])));
-    assert!(played.0.facts.iter().any(|it| object_name(it) == "old-1" && it.fact.what.name() == "Removed" && played.second(it) >= 80));
+    assert!(
+        played
+            .0
+            .facts
+            .iter()
+            .any(|it| object_name(it) == "old-1" && matches!(it.fact.what, What::Removed { .. }) && played.second(it) >= 80)
+    );
 }
 
 #[test]

@@ -26,13 +26,15 @@ fn read(budget: &Value) -> Budget {
 }
 
 fn allowed(case: &Value) -> Result<(), String> {
-    let (budgets, want): (Vec<Budget>, _) = (case["budgets"].as_array().unwrap().iter().map(read).collect(), &case["want"]);
+    let (budgets, want): (Vec<Budget>, _) =
+        (case["budgets"].as_array().unwrap().iter().map(read).collect(), &case["want"]);
     for why in [Removal::Empty, Removal::Underutilized, Removal::Drifted] {
         let result = budget::allowed(&budgets, now(case), case["nodes"].as_u64().unwrap(), why);
         if want.get("error").is_some() || want.get("allowed").is_none() {
             expect("error", result.is_err(), want["error"].clone())?;
         }
-        let wanted = if want["allowed"].is_object() { want["allowed"].get(budget::reason(why)) } else { want.get("allowed") };
+        let wanted =
+            if want["allowed"].is_object() { want["allowed"].get(budget::reason(why)) } else { want.get("allowed") };
         if let Some(wanted) = wanted {
             expect(budget::reason(why), result.unwrap_or(Some(0)), wanted.clone())?;
         }
@@ -49,10 +51,12 @@ fn active(case: &Value) -> Result<(), String> {
 fn consolidatable(case: &Value) -> Result<(), String> {
     // Upstream's value for Never is an unset duration.
     let after = if case["consolidateAfter"].is_null() { "Never".into() } else { span(&case["consolidateAfter"]) };
-    let pool = NodePool::read("pool", &json!({"disruption": {"consolidateAfter": after}, "replicas": case["replicas"]}));
+    let pool =
+        NodePool::read("pool", &json!({"disruption": {"consolidateAfter": after}, "replicas": case["replicas"]}));
     let now = Time::from_secs(1_000_000);
     let ago = |field: &str| case[field].as_f64().map(|seconds| now - Duration::from_secs_f64(seconds));
-    let initialized = case.get("initialized").is_none_or(|it| it == true).then(|| ago("initializedAgo").unwrap_or(Time::ZERO));
+    let initialized =
+        case.get("initialized").is_none_or(|it| it == true).then(|| ago("initializedAgo").unwrap_or(Time::ZERO));
     let from = pool.consolidatable_at(initialized, ago("lastPodEventAgo"));
     expect("consolidatable", from <= now, case["want"]["consolidatable"].clone())
 }

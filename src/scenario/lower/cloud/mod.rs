@@ -79,6 +79,9 @@ impl Lowering<'_> {
         let (written, scaling) =
             (scenario.cloud.clone().unwrap_or_default(), scenario.autoscaling.clone().unwrap_or_default());
         let has_pools = scenario.imported.is_none() && self.objects.keys().any(|key| key.kind() == Kind::node_pool());
+        if scaling.karpenter.is_none() && !has_pools {
+            self.idle_node_pools();
+        }
         let Some(types) = self.types.take().or_else(|| has_pools.then(|| self.instance_types(&written))) else {
             return;
         };

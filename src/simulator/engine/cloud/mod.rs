@@ -181,23 +181,25 @@ impl SimCloud {
         }
     }
 
-    /// Decides about an order, and records a refusal.
-    fn admit(&self, by: Address, wanted: &Instance, group: &Name, out: &mut Outbox) -> Result<(), Refusal> {
-        let (settings, offering) = (self.settings(), &wanted.offering);
+    /// Why an order is refused, and the fault behind that.
+    fn refusal(&self, offering: &Offering, node: &Node, group: &Name) -> Option<(Refusal, Option<Cause>)> {
+        let settings = self.settings();
         let is_over_limit = settings.max_machines.is_some_and(|most| self.instances.len() as u64 >= most)
-            || settings.max_cores.is_some_and(|most| self.cores + cores_of(&wanted.node) > most)
+            || settings.max_cores.is_some_and(|most| self.cores + cores_of(node) > most)
             || self.table.node_count() >= MOST_NODES;
         let is_elsewhere = settings.catalog.zones.contains(&offering.zone)
             && settings.catalog.find(&offering.instance_type).is_some_and(|it| !it.zones.contains(&offering.zone));
-        let why = match self.trouble(faults::Effect::Refuses, offering, group) {
-            Some(fault) => {
-                out.because(fault);
-                Refusal::NoCapacity
-            }
-            None if is_elsewhere => Refusal::NoCapacity,
-            None if is_over_limit => Refusal::Quota,
-            None => return Ok(()),
-        };
+        match self.trouble(faults::Effect::Refuses, offering, group) {
+            None if !is_elsewhere => is_over_limit.then_some((Refusal::Quota, None)),
+            fault => Some((Refusal::NoCapacity, fault)),
+        }
+    }
+
+    /// Decides about an order, and records a refusal.
+    fn admit(&self, by: Address, wanted: &Instance, group: &Name, out: &mut Outbox) -> Result<(), Refusal> {
+        let offering = &wanted.offering;
+        let Some((why, fault)) = self.refusal(offering, &wanted.node, group) else { return Ok(()) };
+        out.because(fault.unwrap_or(out.cause()));
         let what = Scaling::Refused { owner: wanted.owner.clone(), offering: offering.clone(), why };
         out.record(Fact { subject: Subject::Actor(by), what: What::Scaling(Box::new(what)) });
         Err(why)
@@ -310,6 +312,10 @@ impl Cloud for SimCloud {
         let takes = delay.sample(&mut Seed(self.plan.seed).stream(&format!("provisioning of {name}")));
         self.launch(id, instance, need, takes, out);
         Ok(name)
+    }
+
+    fn would_refuse(&self, order: &Order) -> Option<Refusal> {
+        self.refusal(&order.offering, &order.template, order.owner.name()).map(|(why, _)| why)
     }
 
     fn give_back(&mut self, now: Time, node: &str, why: Removal, out: &mut Outbox) {

@@ -37,6 +37,7 @@ pub struct State<'a> {
 /// Each check returns the violation that it has found.
 #[derive(Default)]
 pub struct ScalingChecks {
+    pools: pools::PoolChecks,
     /// The last reason for which the drain of each node began.
     removals: SortedMap<Name, Removal>,
     /// No rental before this one is awaited.
@@ -47,7 +48,7 @@ pub struct ScalingChecks {
 
 impl ScalingChecks {
     pub fn fact(&mut self, node: &str, fact: &Scaling, state: &State) -> Option<String> {
-        let mut found = groups::check(node, fact, state).or_else(|| pools::check(node, fact, state));
+        let mut found = groups::check(node, fact, state).or_else(|| self.pools.check(node, fact, state));
         if let Scaling::Removing { why, .. } = fact {
             self.removals.insert(node.into(), *why);
         } else if let Scaling::Returned { why } = fact {

@@ -59,12 +59,14 @@ impl PoolChecks {
         let is_new = self.going.insert(node.into(), (why, drains)).is_none();
         let owner = state.ledger.rental(node)?.owner.as_ref().filter(|_| is_new && why.is_voluntary())?;
         let (pool, mut nodes, mut going) = (pool_of(owner, state)?, 0, 0);
-        for rental in state.ledger.rentals.iter().filter(|it| it.returned.is_none() && it.owner.as_ref() == Some(owner)) {
+        for rental in state.ledger.rentals.iter().filter(|it| it.returned.is_none() && it.owner.as_ref() == Some(owner))
+        {
             nodes += u64::from(!rental.is_awaited());
             going += u64::from(self.going.get(&rental.node).is_some_and(|(why, _)| why.is_voluntary()));
         }
         let allowed = budget::allowed(&pool.budgets, budget::unix(state.now), nodes, why).unwrap_or(Some(0))?;
-        (going > allowed).then(|| format!("with {node}, {owner} disrupts {going} nodes, but its budgets allow {allowed}"))
+        (going > allowed)
+            .then(|| format!("with {node}, {owner} disrupts {going} nodes, but its budgets allow {allowed}"))
     }
 }
 
