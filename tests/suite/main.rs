@@ -31,6 +31,7 @@ mod manual;
 mod memory;
 mod minimize;
 mod node_groups;
+mod node_pools;
 mod node_troubles;
 mod obstacles;
 mod openb;
