@@ -39,6 +39,7 @@ pub struct Autoscaler {
     session: Session<Token>,
     policies: Vec<Running>,
     has_started: bool,
+    keeps_nodes: bool,
     fit: Fit,
     budgets: Budgets,
     pending: SortedMap<Key, Cause>,
@@ -79,6 +80,7 @@ impl Autoscaler {
             session: Session::new(session, stream),
             policies,
             has_started: false,
+            keeps_nodes: false,
             fit: Fit::default(),
             budgets: Budgets::default(),
             pending: SortedMap::new(),
@@ -107,6 +109,12 @@ impl Autoscaler {
     /// Whether every autoscaler runs and reaches the API.
     pub fn is_working(&self) -> bool {
         self.has_started && self.session.is_connected() && self.policies.iter().all(|it| it.is_up)
+    }
+
+    /// See [`Policy::keep_nodes`].
+    pub fn keep_nodes(&mut self, keeps: bool, now: Time) {
+        self.keeps_nodes = keeps;
+        self.policies.iter_mut().filter(|_| self.has_started).for_each(|it| it.policy.keep_nodes(keeps, now));
     }
 
     pub fn deadline(&self) -> Time {
@@ -138,6 +146,9 @@ impl Autoscaler {
                     self.has_started = true;
                     out.because(Cause::NONE);
                     self.call(now, cloud, out, &|it, cx| it.policy.start(cx));
+                    if self.keeps_nodes {
+                        self.keep_nodes(true, now);
+                    }
                     self.call(now, cloud, out, &Running::follow_deployment);
                 }
                 SessionOutput::Answer { token: Token::Edit(node, call), result, .. } => {

@@ -62,6 +62,9 @@ pub trait Policy {
     /// Called when the cache is first complete, before any other call with a context.
     fn start(&mut self, cx: &mut Context<'_>);
 
+    /// While `keeps` is true, no scale-down, consolidation, drift or expiry begins.
+    fn keep_nodes(&mut self, keeps: bool, now: Time);
+
     /// When [`Policy::run`] has something to do. Must be O(1).
     fn deadline(&self) -> Time;
 

@@ -109,7 +109,8 @@ fn about_autoscalers(source: &Source) -> Vec<String> {
     let is_small = plan.nodes.len() <= MOST_SIMULATED_NODES || !autoscaled::is_autoscaled(plan);
     let simulated = is_small.then(|| experiment.left_alone().ok()).flatten();
     let (alone, assumed) = simulated.unwrap_or((vec!["not simulated here; sim whatif tells".to_owned()], Vec::new()));
-    let assumed = autoscaled::assumptions(&experiment).into_iter().chain(assumed).map(|line| format!("Assumed: {line}"));
+    let assumed =
+        autoscaled::assumptions(&experiment).into_iter().chain(assumed).map(|line| format!("Assumed: {line}"));
     (!alone.is_empty()).then(|| format!("Left alone: {}", alone.join("; "))).into_iter().chain(assumed).collect()
 }
 

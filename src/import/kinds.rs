@@ -39,7 +39,10 @@ kubectl get $kind -o yaml; done >> dump.yaml";
 /// wrap a long one, and it could no longer be pasted.
 pub fn export_command() -> String {
     let lines: Vec<String> = IMPORTANT.map(|(_, name, _)| name).chunks(9).map(|names| names.join(",")).collect();
-    format!("kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass -A -o yaml > dump.yaml\n{AUTOSCALERS}", lines.join(",\\\n"))
+    format!(
+        "kubectl get {},\\\nrc,csinodes,csidrivers,sa,runtimeclass -A -o yaml > dump.yaml\n{AUTOSCALERS}",
+        lines.join(",\\\n")
+    )
 }
 
 pub fn is_important(kind: Kind) -> bool {

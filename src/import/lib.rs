@@ -76,7 +76,13 @@ pub struct Cluster {
 
 /// Reads a cluster that is given as a dump, a scenario file or the name of a shipped scenario.
 pub fn cluster(path: &str, options: &Options) -> Result<Cluster, Vec<InputError>> {
-    let plain = |source| Cluster { source, summary: Vec::new(), warnings: Vec::new(), unused_files: Vec::new(), has_autoscaler: false };
+    let plain = |source| Cluster {
+        source,
+        summary: Vec::new(),
+        warnings: Vec::new(),
+        unused_files: Vec::new(),
+        has_autoscaler: false,
+    };
     let is_shipped =
         !Path::new(path).is_file() && clustersim_scenario::shipped().iter().any(|shipped| shipped.name == path);
     if is_shipped || (path != "-" && !Path::new(path).exists()) {
@@ -161,5 +167,11 @@ fn convert(mut dump: Dump, shown: &str, options: &Options) -> Result<Cluster, Ve
     let text = write::scenario(&state, settings, Syntax::of(&file, b"")).into_bytes();
     let file = options.name.clone().unwrap_or_else(|| format!("{shown} (imported)"));
     let has_autoscaler = state.knowledge.node_autoscaler.is_some();
-    Ok(Cluster { source: Source { file, text, folder: Some(".".into()) }, summary, warnings, unused_files, has_autoscaler })
+    Ok(Cluster {
+        source: Source { file, text, folder: Some(".".into()) },
+        summary,
+        warnings,
+        unused_files,
+        has_autoscaler,
+    })
 }

@@ -102,7 +102,8 @@ impl Mask {
     }
 
     fn label_value(&mut self, key: &str, value: &str) -> String {
-        let stays = (self.keeps_types && vocabulary::describes_machines(key)) || vocabulary::is_scaling_value(key, value);
+        let stays =
+            (self.keeps_types && vocabulary::describes_machines(key)) || vocabulary::is_scaling_value(key, value);
         if stays { value.to_owned() } else { self.text(value) }
     }
 

@@ -142,8 +142,9 @@ pub fn is_known_key(key: &str) -> bool {
 /// Whether a node autoscaler or its provider defines this key.
 pub fn is_scaling_key(key: &str) -> bool {
     let is_in = |list: &str, word: &str| list.split(' ').any(|known| known == word);
-    let is_known =
-        |(domain, name): (&str, &str)| is_in(SCALING_DOMAINS, domain) && name.split('-').all(|it| is_in(SCALING_WORDS, it));
+    let is_known = |(domain, name): (&str, &str)| {
+        is_in(SCALING_DOMAINS, domain) && name.split('-').all(|it| is_in(SCALING_WORDS, it))
+    };
     SCALING_NAMES.contains(&key) || key.split_once('/').is_some_and(is_known)
 }
 

@@ -110,7 +110,9 @@ fn karpenter_gets_its_settings_and_the_delays_of_the_cluster() {
 
 #[test]
 fn flags_with_values_that_cannot_be_simulated_are_named_and_left_out() {
-    for flag in ["--expander=grpc", "--cores-total=$(SECRET)", "--scan-interval=0s", "--scale-down-utilization-threshold=7"] {
+    for flag in
+        ["--expander=grpc", "--cores-total=$(SECRET)", "--scan-interval=0s", "--scale-down-utilization-threshold=7"]
+    {
         let scenario = imported(&dump(EKS, &[("--expander=priority,least-waste", flag)]), false);
         assert_has(&scenario["imported"]["knowledge"]["ignoredSettings"], flag.split('=').next().unwrap());
     }
@@ -157,7 +159,8 @@ fn the_runs_wait_for_slow_nodes_and_for_the_scale_down() {
 #[test]
 fn a_limit_is_named_with_a_remedy_that_was_tried() {
     let small = dump(POOLS, &[("cpu: '48'", "cpu: '16'")]);
-    for (dump, cause) in [(dump(AKS, &[]), "node group apps: it has its maximum size of 4"), (small, "limits.cpu: 16")] {
+    for (dump, cause) in [(dump(AKS, &[]), "node group apps: it has its maximum size of 4"), (small, "limits.cpu: 16")]
+    {
         let answer = ask(&dump, "--scale shop/deployment/api=15");
         assert_first(&answer, "blocked", cause);
         assert!(answer["findings"][0]["verdictWithAdvice"].is_string(), "{answer:#}");
@@ -171,7 +174,10 @@ fn unknown_limits_and_machines_leave_the_answer_unsure_until_they_are_set() {
         (dump(EKS, &[]), 33, "gpu", r#"{"min":0,"max":4,"instanceType":"m5.xlarge"}"#),
     ];
     for (dump, replicas, group, value) in cases {
-        let (scale, path) = (format!("--scale shop/deployment/api={replicas}"), format!("autoscaling.clusterAutoscaler.groups.{group}"));
+        let (scale, path) = (
+            format!("--scale shop/deployment/api={replicas}"),
+            format!("autoscaling.clusterAutoscaler.groups.{group}"),
+        );
         let answer = ask(&dump, &scale);
         assert_first(&answer, "unknown", "Pending");
         assert_has(&answer["assumptions"], &path);
@@ -181,7 +187,8 @@ fn unknown_limits_and_machines_leave_the_answer_unsure_until_they_are_set() {
 
 #[test]
 fn consolidation_gives_the_same_answer_whether_or_not_the_pool_consolidates_today() {
-    let answers = [&[][..], &[WHEN_EMPTY]].map(|it| ask(&imported(&dump(POOLS, it), false).to_string(), "--consolidate"));
+    let answers =
+        [&[][..], &[WHEN_EMPTY]].map(|it| ask(&imported(&dump(POOLS, it), false).to_string(), "--consolidate"));
     for answer in &answers {
         assert_first(answer, "noEndpoint", "the autoscaler evicts the only pod of shop/search");
         assert!(moved(answer).contains(&"shop/reports") && !moved(answer).contains(&"shop/ledger"));
@@ -240,12 +247,16 @@ fn a_cordon_does_harm_only_if_no_node_can_come() {
 
 #[test]
 fn stopping_the_autoscaler_is_harm() {
-    assert_has(&ask(&dump(EKS, &[]), "--scale kube-system/deployment/cluster-autoscaler=0")["findings"], "no node is added");
+    assert_has(
+        &ask(&dump(EKS, &[]), "--scale kube-system/deployment/cluster-autoscaler=0")["findings"],
+        "no node is added",
+    );
 }
 
 #[test]
 fn plan_counts_the_nodes_that_the_autoscaler_would_add() {
-    let output = sim("plan ../dumps/aks-groups.yaml.gz --complete --seed 1 --scale shop/deployment/api=15 --group apps", &[]);
+    let output =
+        sim("plan ../dumps/aks-groups.yaml.gz --complete --seed 1 --scale shop/deployment/api=15 --group apps", &[]);
     for part in ["apps: 3 more needed, 5 in all", "beyond its maximum size of 4"] {
         assert!(printed(&output).contains(part), "{}", printed(&output));
     }

@@ -99,12 +99,6 @@ impl ClusterAutoscaler {
         }
     }
 
-    /// While `keeps` is true, no removal begins. Groups still grow.
-    pub fn keep_nodes(&mut self, keeps: bool, now: Time) {
-        self.keeps_nodes = keeps;
-        self.schedule.look_at(now);
-    }
-
     /// Gives all nodes the same reason to stay. Their waits begin anew afterwards.
     fn keep_all(&mut self, why: &Stay, cx: &mut Context<'_>) {
         for (name, member) in self.members.iter_mut().filter(|(_, member)| !member.is_going()) {
@@ -175,6 +169,11 @@ impl Policy for ClusterAutoscaler {
             cx.out.because(Cause::NONE);
             self.resume(node, cx);
         }
+    }
+
+    fn keep_nodes(&mut self, keeps: bool, now: Time) {
+        self.keeps_nodes = keeps;
+        self.schedule.look_at(now);
     }
 
     fn deadline(&self) -> Time {

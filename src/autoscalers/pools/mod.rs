@@ -37,7 +37,7 @@ use disruption::Disruption;
 use fleet::Fleet;
 use market::Market;
 pub use offers::Offers;
-pub use pool::{NodePool, is_of_provider};
+pub use pool::{Consolidation, NodePool, is_of_provider};
 use provisioning::Provisioning;
 pub use savings::{Weight, balance};
 
@@ -131,18 +131,6 @@ impl Karpenter {
                 cause: Cause::NONE,
                 replacing: Vec::new(),
             },
-        }
-    }
-
-    /// While `keeps` is true, no consolidation, drift or expiry begins.
-    pub fn keep_nodes(&mut self, keeps: bool, now: Time) {
-        if keeps {
-            self.kept.get_or_insert_default();
-            self.disruption.proposed = None;
-        } else if let Some(expired) = self.kept.take() {
-            self.timers
-                .extend(expired.into_iter().map(|(node, cause)| ((now, Timer::Remove(Removal::Expired), node), cause)));
-            self.disruption.wake(now);
         }
     }
 
@@ -317,6 +305,17 @@ impl Policy for Karpenter {
         self.disruption.cause = pools.filter(|cause| *cause != Cause::NONE).last().unwrap_or(Cause::NONE);
         if !cx.pending.is_empty() {
             self.provisioning.trigger(cx.now, &self.config);
+        }
+    }
+
+    fn keep_nodes(&mut self, keeps: bool, now: Time) {
+        if keeps {
+            self.kept.get_or_insert_default();
+            self.disruption.proposed = None;
+        } else if let Some(expired) = self.kept.take() {
+            self.timers
+                .extend(expired.into_iter().map(|(node, cause)| ((now, Timer::Remove(Removal::Expired), node), cause)));
+            self.disruption.wake(now);
         }
     }
 

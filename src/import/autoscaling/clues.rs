@@ -117,7 +117,8 @@ fn program(object: &Value, spec: &Value, deployment: Option<&str>) -> Option<Clu
         let image = container["image"].as_str()?;
         let (path, last) = image.rsplit_once('/').unwrap_or(("", image));
         let name = last.split([':', '@']).next()?;
-        let runs = |program: &str| name == program || container["command"][0].as_str().is_some_and(|it| it.ends_with(program));
+        let runs =
+            |program: &str| name == program || container["command"][0].as_str().is_some_and(|it| it.ends_with(program));
         let is_karpenter = ["karpenter", "karpenter-controller"].contains(&name)
             || (name == "controller" && path.ends_with("karpenter"))
             || container.list("env").iter().any(|variable| variable["name"] == "KARPENTER_SERVICE");

@@ -53,7 +53,8 @@ impl Recognition<'_> {
         let clues = || self.clues.iter().copied();
         let programs = clues().filter_map(|it| if let Clue::Karpenter(it) = it { Some(it) } else { None });
         let program = programs.min_by_key(|program| program.rank());
-        let claims: Vec<&Claim> = clues().filter_map(|it| if let Clue::Claim(it) = it { Some(it) } else { None }).collect();
+        let claims: Vec<&Claim> =
+            clues().filter_map(|it| if let Clue::Claim(it) = it { Some(it) } else { None }).collect();
         let mut fields = program.map(|program| self.variables(program)).unwrap_or_default();
         self.state.knowledge.hidden_autoscalers.extend(program.is_none().then(|| KARPENTER.to_owned()));
         let lifetimes: Map<String, Value> = claims.iter().filter_map(|claim| self.own_lifetime(claim)).collect();

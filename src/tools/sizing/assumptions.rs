@@ -31,7 +31,8 @@ impl Search<'_> {
         let Some(cloud) = &plan.cloud else { return Vec::new() };
         let above = |(group, more): (&Group, &u64)| {
             let nodes = plan.first_nodes().filter(|node| node.group == *group.name);
-            let owners: SortedSet<&Name> = nodes.filter_map(|it| Some(cloud.owners.get(&it.shape.name)?.name())).collect();
+            let owners: SortedSet<&Name> =
+                nodes.filter_map(|it| Some(cloud.owners.get(&it.shape.name)?.name())).collect();
             let scaled = cloud.autoscalers.groups.as_ref()?.groups.iter();
             let scaled = scaled.filter(|it| it.name == *group.name || owners.contains(&it.name));
             let max = scaled.map(|it| it.max as u64).reduce(|sum, max| sum + max)?;
@@ -108,7 +109,11 @@ impl Search<'_> {
             "no load makes the autoscaler {} add pods (--scale does)",
             scalers.map(|it| path_name(&it.key())).collect(),
         );
-        add(assumptions, "{} adds no node", knowledge.node_autoscaler.iter().filter(|_| !is_autoscaled(plan)).cloned().collect());
+        add(
+            assumptions,
+            "{} adds no node",
+            knowledge.node_autoscaler.iter().filter(|_| !is_autoscaled(plan)).cloned().collect(),
+        );
         if let Some(lose) = self.lose {
             let heads: Vec<&NodePlan> = plan.first_nodes().filter(|node| pools::is_control_plane(node)).collect();
             let zone = |node: &NodePlan| node.shape.labels.get(ZONE).cloned();

@@ -307,10 +307,12 @@ impl Comparison<'_> {
     fn why_moved(&self, workload: &Key) -> Option<Explanation> {
         let moves = self.with.watch.moves.get(workload).filter(|_| !self.with.excused.contains(workload))?;
         // The gauge may fall before the autoscaler has the answer to its eviction.
-        let lowest = self.with.measured.gauges.get(workload).map(|it| it.lowest_since(Time::ZERO).0 + Duration::from_secs(1));
+        let lowest =
+            self.with.measured.gauges.get(workload).map(|it| it.lowest_since(Time::ZERO).0 + Duration::from_secs(1));
         let last = moves.iter().rfind(|it| lowest.is_none_or(|lowest| it.at <= lowest))?;
         let (object, name, workload) = (self.object(workload)?, path_name(workload), workload.clone());
-        let evicts = |pods: String| Explanation::new(format!("the autoscaler evicts {pods} from {}: {}", last.node, last.why));
+        let evicts =
+            |pods: String| Explanation::new(format!("the autoscaler evicts {pods} from {}: {}", last.node, last.why));
         Some(if workload.kind() == Kind::Pod {
             evicts(format!("{name}, which has no controller,"))
         } else if object.pods() == 1 {

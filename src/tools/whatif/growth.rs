@@ -19,17 +19,25 @@ impl Comparison<'_> {
     }
 
     /// The same for some workloads, and for copies of some nodes.
-    pub(super) fn fit_on_copies(&self, is_meant: &dyn Fn(&Key) -> bool, grows: &dyn Fn(&Name) -> bool) -> SortedSet<Key> {
-            let room = Room::of(self.end, &self.experiment.plan.timings.scheduler);
-            let with_copy =
-                |node: &Arc<Object>| [Some(Arc::clone(node)), node.as_node().filter(|it| grows(&it.meta.name)).and_then(|it| self.empty_copy(it))];
-            let nodes: Vec<Arc<Object>> = room.nodes.iter().flat_map(with_copy).flatten().collect();
-            let mut asked = SortedSet::new();
-            let pending = state::pods(self.end).filter(|(_, pod)| pod.node.is_none());
-            let pending = pending.map(|(key, pod)| (self.end.workload_of_pod(key).unwrap_or(key), pod));
-            let fitting =
-                pending.filter(|(owner, pod)| is_meant(owner) && asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
-            fitting.map(|(owner, _)| owner.clone()).collect()
+    pub(super) fn fit_on_copies(
+        &self,
+        is_meant: &dyn Fn(&Key) -> bool,
+        grows: &dyn Fn(&Name) -> bool,
+    ) -> SortedSet<Key> {
+        let room = Room::of(self.end, &self.experiment.plan.timings.scheduler);
+        let with_copy = |node: &Arc<Object>| {
+            [
+                Some(Arc::clone(node)),
+                node.as_node().filter(|it| grows(&it.meta.name)).and_then(|it| self.empty_copy(it)),
+            ]
+        };
+        let nodes: Vec<Arc<Object>> = room.nodes.iter().flat_map(with_copy).flatten().collect();
+        let mut asked = SortedSet::new();
+        let pending = state::pods(self.end).filter(|(_, pod)| pod.node.is_none());
+        let pending = pending.map(|(key, pod)| (self.end.workload_of_pod(key).unwrap_or(key), pod));
+        let fitting = pending
+            .filter(|(owner, pod)| is_meant(owner) && asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
+        fitting.map(|(owner, _)| owner.clone()).collect()
     }
 
     /// `None` if the node's zone is lost.

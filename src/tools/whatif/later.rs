@@ -128,7 +128,12 @@ impl Comparison<'_> {
 
     /// The findings if these actions follow the changes, or if they come without the changes. The
     /// error says why that is not known.
-    pub(super) fn follow_up(&self, what: &str, actions: &[Action], has_changes: bool) -> Result<Vec<Finding>, Box<Finding>> {
+    pub(super) fn follow_up(
+        &self,
+        what: &str,
+        actions: &[Action],
+        has_changes: bool,
+    ) -> Result<Vec<Finding>, Box<Finding>> {
         if actions.is_empty() {
             return Ok(Vec::new());
         }

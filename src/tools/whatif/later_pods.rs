@@ -52,8 +52,9 @@ impl Comparison<'_> {
             }
             let pods = self.end.pods(key).filter(|pod| pod.node.as_ref().is_some_and(|node| closed.contains(node)));
             let keys = pods.map(|pod| Key::pod(key.namespace(), &pod.meta.name));
-            let mut actions: Vec<Action> =
-                keys.map(|key| Action::Delete { key, grace_seconds: Some(0), propagation: Propagation::Background }).collect();
+            let mut actions: Vec<Action> = keys
+                .map(|key| Action::Delete { key, grace_seconds: Some(0), propagation: Propagation::Background })
+                .collect();
             actions.extend(actions.is_empty().then(|| Action::Scale { key: key.clone(), replicas: 1 }));
             key.kind().is_scalable().then(|| (actions, key.clone()))
         };
@@ -63,7 +64,14 @@ impl Comparison<'_> {
             let Some((later, (_, shown_by))) = later.as_ref().zip(test(key)) else { return Some(finding) };
             let lacking = later.iter().find(|it| it.lacks_pods_of(&shown_by))?.clone();
             let (class, remedy) = (lacking.class.max(Class::Latent), lacking.instead.clone().map(Into::into));
-            Some(Finding { class, remedy, cause: lacking.cause, instead: lacking.instead, accept: lacking.accept, ..finding })
+            Some(Finding {
+                class,
+                remedy,
+                cause: lacking.cause,
+                instead: lacking.instead,
+                accept: lacking.accept,
+                ..finding
+            })
         };
         found.into_iter().filter_map(judged).collect()
     }
@@ -152,9 +160,7 @@ impl Comparison<'_> {
         let cordons = self.with.actions().any(|action| matches!(action, Action::Cordon { .. }));
         let taints = self.with.actions().any(|action| matches!(action, Action::Taint(_)));
         match &self.experiment.knowledge.node_autoscaler {
-            Some(autoscaler) if cordons || taints => {
-                why.unsure(&format!("{autoscaler} may add a node"))
-            }
+            Some(autoscaler) if cordons || taints => why.unsure(&format!("{autoscaler} may add a node")),
             _ if taints => why.instead("give it a toleration first, or other nodes that it may use"),
             _ if cordons => why.instead("keep the cordon short, or first give it other nodes that it may use"),
             _ => why.instead("choose a larger node size"),

@@ -8,9 +8,9 @@ use clustersim_objects::{Key, Kind, Object, Phase, Pod, Stored, Uid};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::Scaling;
-use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::observer::{Changes, Observer};
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::recorder::Recorder;
@@ -289,7 +289,8 @@ impl<'e> Player<'e> {
         if postpones {
             self.run_until(self.timed.iter().map(|(at, _)| *at + TICK).fold(begin, Time::max))?;
             self.settle(CALM, limit)?;
-            self.release = Some(Release { at: self.now(), touched: self.touched.clone(), last_effect: self.last_effect });
+            self.release =
+                Some(Release { at: self.now(), touched: self.touched.clone(), last_effect: self.last_effect });
             self.free_autoscalers();
         }
         self.run_until(earliest_end)?;
@@ -416,7 +417,9 @@ impl<'e> Player<'e> {
         let observer = self.run.engine.actors.observer();
         let owners = || state::pods(observer).filter_map(|(key, _)| observer.workload_of_pod(key));
         let has_jobs = owners().any(|owner| owner.kind().is_finite()) && experiment.plan.imported.is_none();
-        let moves = has_jobs || self.awaits_machines() || self.restless.motion(observer, &self.lost_nodes, &self.ignored) == Motion::Moving;
+        let moves = has_jobs
+            || self.awaits_machines()
+            || self.restless.motion(observer, &self.lost_nodes, &self.ignored) == Motion::Moving;
         if moves {
             self.last_motion = now;
         }

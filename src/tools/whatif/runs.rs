@@ -57,8 +57,17 @@ fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<See
     let (end, recorder) = (with.observer(), with.recorder());
     let ending = ending::of(with.now(), end, recorder.facts(), recorder.event_objects.all());
     let coverage = Coverage::of(&with);
-    let comparison =
-        Comparison { experiment, seed, coverage, with: &with, end, ending, without: &without, alone, growth: OnceCell::new() };
+    let comparison = Comparison {
+        experiment,
+        seed,
+        coverage,
+        with: &with,
+        end,
+        ending,
+        without: &without,
+        alone,
+        growth: OnceCell::new(),
+    };
     let findings = comparison.findings();
     Ok(SeedResult {
         seed,

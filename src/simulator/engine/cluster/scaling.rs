@@ -20,6 +20,10 @@ impl Cluster {
         recorder.add_machine_name(name.clone());
     }
 
+    pub(crate) fn keep_nodes(&mut self, keeps: bool, now: Time) {
+        self.autoscaler.as_mut().expect("the autoscaler starts with the run").keep_nodes(keeps, now);
+    }
+
     pub(super) fn autoscaler_deadline(&self) -> Time {
         match &self.autoscaler {
             Some(autoscaler) if autoscaler.has_started() && self.cloud.has_events() => Time::ZERO,

@@ -117,6 +117,13 @@ impl Run {
         self.engine.rearm(clustersim_protocol::wire::Address::Operator);
     }
 
+    /// While `keeps` is true, the autoscalers only add nodes. The run must have begun.
+    pub fn keep_nodes(&mut self, keeps: bool) {
+        let now = self.engine.now();
+        self.engine.actors.keep_nodes(keeps, now);
+        self.engine.rearm(clustersim_protocol::wire::Address::Autoscaler);
+    }
+
     /// All nodes that the run has had or that its steps will bring, in the order of their ids.
     pub fn nodes(&self) -> impl Iterator<Item = &NodePlan> {
         self.engine.actors.cloud.table.nodes()

@@ -111,13 +111,15 @@ impl Alone {
 fn is_exposed(workload: &Key, with: &Player) -> bool {
     let (old, new) = (with.old(workload), state::get(with.observer(), workload));
     let protection = |object: &Object| {
-        let meta = object.workload().map_or(object.meta(), |it| &it.template.meta);
+        let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
         let is_read = |key: &Name| key.starts_with("karpenter.sh/") || key.starts_with("cluster-autoscaler.");
-        meta.annotations.iter().filter(|it| is_read(it.0)).map(|it| (it.0.clone(), it.1.clone())).collect::<Vec<_>>()
+        annotations.iter().filter(|it| is_read(it.0)).map(|it| (it.0.clone(), it.1.clone())).collect::<Vec<_>>()
     };
     with.written.iter().any(|key| match old.zip(new) {
         Some((old, new)) if key == workload => new.pods() < old.pods() || protection(old) != protection(new),
-        _ if key.kind() == Kind::PodDisruptionBudget => with.old(key).zip(old).is_some_and(|it| state::covers(it.0, it.1)),
+        _ if key.kind() == Kind::PodDisruptionBudget => {
+            with.old(key).zip(old).is_some_and(|it| state::covers(it.0, it.1))
+        }
         _ => key.kind() == Kind::node_pool(),
     })
 }

@@ -95,7 +95,12 @@ impl Fleet {
         let mut unpriced: Vec<Name> =
             all().filter(|it| it.price.is_none()).map(|it| it.offering.instance_type.clone()).collect();
         unpriced.order();
-        Fleet { nodes: all().count(), dollars_per_hour: unpriced.is_empty().then(|| priced.dollars()), priced, unpriced }
+        Fleet {
+            nodes: all().count(),
+            dollars_per_hour: unpriced.is_empty().then(|| priced.dollars()),
+            priced,
+            unpriced,
+        }
     }
 
     /// Nodes without a price cancel out if both have the same ones.
@@ -129,7 +134,10 @@ pub(in crate::whatif) fn moved(run: &Player) -> Vec<(Key, Moved)> {
         let spans = run.measured.gauges.get(key).into_iter().flat_map(|gauge| gauge.spans(run.measured.end));
         let down = spans.filter(|(from, _, level)| level.ready == 0 && *from + Duration::from_secs(1) >= moves[0].at);
         let down_seconds = seconds(down.fold(Duration::ZERO, |sum, (from, until, _)| sum + until.since(from)));
-        all.push((key.clone(), Moved { workload: path_name(key), pods: moves.len(), due_to_change: false, down_seconds }));
+        all.push((
+            key.clone(),
+            Moved { workload: path_name(key), pods: moves.len(), due_to_change: false, down_seconds },
+        ));
     }
     all.order_by_key(|(_, moved)| std::cmp::Reverse((moved.down_seconds, moved.pods)));
     all
@@ -179,7 +187,8 @@ impl FleetChange {
 impl Comparison<'_> {
     /// `None` without an autoscaler.
     pub(in crate::whatif) fn fleet_change(&self) -> Option<FleetChange> {
-        let (with, begin) = super::is_autoscaled(&self.experiment.plan).then_some((self.with, self.with.measured.begin))?;
+        let (with, begin) =
+            super::is_autoscaled(&self.experiment.plan).then_some((self.with, self.with.measured.begin))?;
         let without = self.alone.map(|alone| {
             let end = alone.settled.unwrap_or(Time::ZERO).max(alone.measured.begin + with.now().since(begin));
             Fleet::of(&alone.rentals, &|rental| rental.exists_at(end))
@@ -193,10 +202,12 @@ impl Comparison<'_> {
         };
         // Later orders are for pods that the autoscaler has moved.
         let first_move = |pod: &Key| Some(with.watch.moves.get(with.owners.get(pod)?)?[0].at);
-        let is_of_change = |pod: &Key, at: Time| at >= begin && is_touched(pod) && first_move(pod).is_none_or(|it| at < it);
-        change.needed = Fleet::of(with.rentals(), &|rental| {
-            matches!(&rental.ordered, Some((at, Need::Pods { first, .. })) if is_of_change(first, *at))
-        });
+        let is_of_change =
+            |pod: &Key, at: Time| at >= begin && is_touched(pod) && first_move(pod).is_none_or(|it| at < it);
+        change.needed = Fleet::of(
+            with.rentals(),
+            &|rental| matches!(&rental.ordered, Some((at, Need::Pods { first, .. })) if is_of_change(first, *at)),
+        );
         let (mut waiting, mut last) = (SortedSet::new(), begin);
         for entry in with.recorder().facts() {
             let (Subject::Object(pod), what) = (&entry.fact.subject, &entry.fact.what) else { continue };

@@ -22,7 +22,7 @@ impl Comparison<'_> {
             let cause = format!("{}; new nodes are on their way", why.cause);
             return Explanation::new(cause).instead(Remedy::MoreTime);
         }
-        if let Some((doubt, instead)) = self.doubt(workload, &reasons) {
+        if let Some((doubt, instead)) = self.unknown_source(workload, &reasons) {
             return why.unsure(&doubt).instead(instead);
         }
         let remedies = reasons.iter().filter_map(|(owner, why)| remedy(owner.as_ref(), why));
@@ -32,7 +32,7 @@ impl Comparison<'_> {
     }
 
     /// Why the real cluster may get a node all the same, and how to find out.
-    fn doubt(&self, workload: &Key, reasons: &[(Option<Owner>, NoNode)]) -> Option<(String, String)> {
+    fn unknown_source(&self, workload: &Key, reasons: &[(Option<Owner>, NoNode)]) -> Option<(String, String)> {
         let plan = Some(&self.experiment.plan).filter(|plan| plan.imported.is_some())?;
         let pools = unknown::pools_without_limits(plan);
         let helps = |nodes: &Vec<_>| self.fit_on_copies(&|it| it == workload, &|node| nodes.contains(&node)).len() == 1;
@@ -70,7 +70,9 @@ fn remedy(owner: Option<&Owner>, why: &NoNode) -> Option<Remedy> {
         NoNode::Expendable { cutoff } => format!("give the pods a priority of at least {cutoff}").into(),
         NoNode::Unhealthy => "delete the Nodes that are not Ready".into(),
         NoNode::NoOwner => "create a node group or NodePool first".into(),
-        NoNode::AutoscalerDown(key) => format!("keep a pod of {} running, with room on another node", path_name(key)).into(),
+        NoNode::AutoscalerDown(key) => {
+            format!("keep a pod of {} running, with room on another node", path_name(key)).into()
+        }
         NoNode::Unfit(_) | NoNode::TooNew { .. } | NoNode::HasRoom(_) => return None,
     })
 }

@@ -29,9 +29,11 @@ pub fn consolidate(plan: &Plan) -> Result<Vec<Action>, InputError> {
         let error = wrong("the cluster has no NodePools, and no node groups with known limits".to_owned());
         return Err(error.expecting("a dump with the objects of its autoscaler; sim import --help has the command"));
     }
-    let pools: SortedMap<Key, NodePool> = plan.manifests().filter_map(|it| NodePool::of(it).map(|pool| (it.key(), pool))).collect();
+    let pools: SortedMap<Key, NodePool> =
+        plan.manifests().filter_map(|it| NodePool::of(it).map(|pool| (it.key(), pool))).collect();
     let patch = |(key, pool): (Key, NodePool)| {
-        let policy = (pool.policy == Consolidation::WhenEmpty).then_some(("consolidationPolicy", "WhenEmptyOrUnderutilized"));
+        let policy =
+            (pool.policy == Consolidation::WhenEmpty).then_some(("consolidationPolicy", "WhenEmptyOrUnderutilized"));
         let after = pool.consolidate_after.is_none().then_some(("consolidateAfter", "0s"));
         let fields: serde_json::Value = policy.into_iter().chain(after).collect();
         policy.or(after).map(|_| Action::Patch { key, fields: json!({ "spec": { "disruption": fields } }) })
@@ -61,10 +63,13 @@ impl Comparison<'_> {
         for key in pools.filter(|_| has_karpenter(&self.experiment.plan)) {
             let [old, new] = [self.with.old(key), state::get(self.end, key)].map(|it| it.and_then(NodePool::of));
             let nodes = state::all(self.end, Kind::Node).filter_map(|(_, node)| node.as_node());
-            let nodes: Vec<&Node> = nodes.filter(|it| it.meta.label(NODE_POOL).is_some_and(|it| it == key.name())).collect();
+            let nodes: Vec<&Node> =
+                nodes.filter(|it| it.meta.label(NODE_POOL).is_some_and(|it| it == key.name())).collect();
             let is_outdated = |node: &&Node| match (&old, &new) {
                 (_, None) => true,
-                (Some(old), Some(new)) => self.with.old(&Key::node(&node.meta.name)).is_some() && new.has_drifted(old, &node.meta.labels),
+                (Some(old), Some(new)) => {
+                    self.with.old(&Key::node(&node.meta.name)).is_some() && new.has_drifted(old, &node.meta.labels)
+                }
                 (None, Some(_)) => false,
             };
             found.extend(self.outdated(key, &nodes.iter().copied().filter(is_outdated).collect::<Vec<_>>()));
@@ -72,7 +77,8 @@ impl Comparison<'_> {
             found.extend(unknown_template(key, old.as_ref(), &new));
             let Some(old) = old else { continue };
             if let Some(resource) = exhausted(&new, &nodes).filter(|_| exhausted(&old, &nodes).is_none()) {
-                let cause = format!("another node like its {} would exceed limits.{resource}", count(nodes.len(), "node"));
+                let cause =
+                    format!("another node like its {} would exceed limits.{resource}", count(nodes.len(), "node"));
                 let why = Explanation::new(cause).instead("leave room for one more node");
                 found.push(Finding::new(Class::Latent, key, format!("{key} can't grow from now on"), why));
             }
@@ -90,7 +96,9 @@ impl Comparison<'_> {
         let cause = stay.map(|(node, why)| format!("{node} stays: {why}")).unwrap_or_default();
         let instead = match stay.map(|(_, why)| why) {
             _ if !self.with.is_steady => Some(Remedy::MoreTime),
-            Some(Stay::Pod { blocker: Blocker::Budget(budget), .. }) => Some(Remedy::RelaxBudget { budget: budget.clone() }),
+            Some(Stay::Pod { blocker: Blocker::Budget(budget), .. }) => {
+                Some(Remedy::RelaxBudget { budget: budget.clone() })
+            }
             Some(Stay::Pod { .. }) => Some("move that pod yourself".into()),
             Some(Stay::NoRoom { .. }) => Some("let the NodePool allow a new node for that pod".into()),
             Some(Stay::NodeBudget { .. }) => Some("let the budgets of the NodePool allow a disruption".into()),
@@ -104,11 +112,13 @@ impl Comparison<'_> {
         let is_deferred = |(node, (_, why)): &(&Name, &(_, Stay))| {
             let pool = state::node(self.end, node).and_then(|node| node.meta.label(NODE_POOL));
             let pool = pool.map(|name| Key::new(Kind::node_pool(), "", name));
-            let is_asked = self.experiment.consolidates() || pool.as_ref().is_some_and(|it| self.with.written.contains(it));
+            let is_asked =
+                self.experiment.consolidates() || pool.as_ref().is_some_and(|it| self.with.written.contains(it));
             is_asked && next_look(self.end, node, why, self.with.now()).is_some()
         };
         let (node, (_, why)) = self.with.watch.stays.iter().find(is_deferred).filter(|_| self.with.is_steady)?;
-        let summary = format!("the autoscaler may remove nodes after the limit of {}", span(self.experiment.question.limit));
+        let summary =
+            format!("the autoscaler may remove nodes after the limit of {}", span(self.experiment.question.limit));
         let why = Explanation::new(format!("{node} stays: {why}")).instead("give it more time with --until");
         Some(Finding::new(Class::Unknown, "later-removals", summary, why))
     }
@@ -122,12 +132,20 @@ impl Comparison<'_> {
         let (old, new) = (self.with.old(key), state::get(self.end, key));
         if runs_one && new.is_none_or(|it| it.pods() == 0) && old.is_some_and(|it| it.pods() > 0) {
             let why = Explanation::new(format!("{key} runs the autoscaler, and has no pod any more"));
-            return Some(Finding::new(Class::Latent, key, "no node is added from now on".to_owned(), why).of(key, &[key]));
+            return Some(
+                Finding::new(Class::Latent, key, "no node is added from now on".to_owned(), why).of(key, &[key]),
+            );
         }
         let variables = |it: Option<&Object>| {
-            it.map(Object::to_json).unwrap_or_default().list("spec.template.spec.containers").iter().map(|it| it["env"].clone()).collect::<Vec<_>>()
+            it.map(Object::to_json)
+                .unwrap_or_default()
+                .list("spec.template.spec.containers")
+                .iter()
+                .map(|it| it["env"].clone())
+                .collect::<Vec<_>>()
         };
-        let why = Explanation::new("the simulated autoscaler keeps its settings").instead("try them with --set autoscaling.PATH=VALUE");
+        let why = Explanation::new("the simulated autoscaler keeps its settings")
+            .instead("try them with --set autoscaling.PATH=VALUE");
         (key.name() == PRIORITIES || (runs_one && variables(old) != variables(new)))
             .then(|| Finding::new(Class::Unknown, key, format!("what the change of {key} does is not known"), why))
     }

@@ -56,13 +56,20 @@ pub fn assumptions(experiment: &Experiment) -> Vec<String> {
     let (pools, groups, mut all) = (pools_without_limits(plan), groups_without_nodes(plan), Vec::new());
     if let Some(first) = pools.keys().next() {
         let names = listed(pools.keys().map(ToString::to_string));
-        all.push(format!("no autoscaler resizes {names}, whose limits are unknown ({})", how_to_give_limits(plan, first)));
+        all.push(format!(
+            "no autoscaler resizes {names}, whose limits are unknown ({})",
+            how_to_give_limits(plan, first)
+        ));
     }
     if let Some((first, max)) = groups.first() {
         let names = listed(groups.iter().map(|(name, _)| name.to_string()));
-        all.push(format!("no node comes from {names}, whose machines are unknown ({})", how_to_give_shape(first, *max)));
+        all.push(format!(
+            "no node comes from {names}, whose machines are unknown ({})",
+            how_to_give_shape(first, *max)
+        ));
     }
-    let Some((imported, cloud)) = plan.imported.as_ref().zip(plan.cloud.as_ref()).filter(|_| super::is_autoscaled(plan))
+    let Some((imported, cloud)) =
+        plan.imported.as_ref().zip(plan.cloud.as_ref()).filter(|_| super::is_autoscaled(plan))
     else {
         return all;
     };
@@ -75,7 +82,9 @@ pub fn assumptions(experiment: &Experiment) -> Vec<String> {
         all.push(format!("the autoscaler acts as without {names} (sim schema autoscaling lists what --set takes)"));
     }
     if cloud.autoscalers.pools.is_some() {
-        all.push("node classes allow the cluster's zones, and usual sizes (--set cloud.zones, cloud.instanceTypes)".into());
+        all.push(
+            "node classes allow the cluster's zones, and usual sizes (--set cloud.zones, cloud.instanceTypes)".into(),
+        );
     }
     all.extend(experiment.pool_doubts.iter().cloned());
     let types = plan.first_nodes().map(|node| offering_of(&node.shape.labels).instance_type);

@@ -1,8 +1,8 @@
 //! Follows the facts of the node autoscalers during a run.
 
-use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_autoscalers::catalog::NODE_POOL;
 use clustersim_autoscalers::pools::NodePool;
+use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{NoNode, Owner, Removal, Scaling, Stay};
 use clustersim_simulator::engine::observer::Observer;
@@ -77,7 +77,9 @@ impl Watch {
 
     /// Whether a node stays only for a time that ends before `limit`.
     pub fn waits(&self, observer: &Observer, limit: Time) -> bool {
-        self.stays.iter().any(|(node, (since, why))| next_look(observer, node, why, *since).is_some_and(|at| at < limit))
+        self.stays
+            .iter()
+            .any(|(node, (since, why))| next_look(observer, node, why, *since).is_some_and(|at| at < limit))
     }
 }
 

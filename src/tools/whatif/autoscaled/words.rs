@@ -129,7 +129,8 @@ impl FleetChange {
 
     /// How far several seeds differ in new nodes and cost. `None` if they agree.
     pub(in crate::whatif) fn spread(all: &[&FleetChange]) -> Option<String> {
-        let (nodes, costs) = (all.iter().map(|it| it.after.nodes), all.iter().filter_map(|it| it.more_dollars_per_hour));
+        let (nodes, costs) =
+            (all.iter().map(|it| it.after.nodes), all.iter().filter_map(|it| it.more_dollars_per_hour));
         let (fewest, most) = (nodes.clone().min()?, nodes.max()?);
         let (least, highest) = (more(costs.clone().reduce(f64::min)), more(costs.reduce(f64::max)));
         let nodes = (fewest != most).then(|| format!("{fewest} to {most} nodes"));
