@@ -119,7 +119,7 @@ fn flags_with_values_that_cannot_be_simulated_are_named_and_left_out() {
 }
 
 #[test]
-fn a_masked_cluster_has_no_names_and_the_same_savings() {
+fn a_masked_cluster_has_no_names_and_keeps_its_prices_and_policies() {
     for name in [POOLS, EKS, GKE, AKS] {
         let masked = imported(&dump(name, &[]), true).to_string();
         for word in ["acme", "general", "legacy", "shop", "central1", "dedicated"] {
@@ -127,7 +127,9 @@ fn a_masked_cluster_has_no_names_and_the_same_savings() {
         }
         if [POOLS, GKE].contains(&name) {
             let [masked, plain] = [masked, dump(name, &[])].map(|it| ask(&it, "--consolidate")["nodes"].take());
-            assert!(masked["after"] == plain["after"] && plain["after"] != plain["before"], "{masked:#}{plain:#}");
+            assert_eq!(masked["before"], plain["before"]);
+            assert_eq!(list(&masked["moved"]).len(), list(&plain["moved"]).len(), "{masked:#}");
+            assert_has(&masked["summary"], "saves $");
         }
     }
 }
@@ -251,6 +253,32 @@ fn stopping_the_autoscaler_is_harm() {
         &ask(&dump(EKS, &[]), "--scale kube-system/deployment/cluster-autoscaler=0")["findings"],
         "no node is added",
     );
+}
+
+#[test]
+fn no_unknown_group_helps_while_the_autoscaler_is_down() {
+    assert_first(&ask(&dump(EKS, &[]), "--drain system"), "missingReplicas", "cluster-autoscaler has no ready pod");
+}
+
+#[test]
+fn pods_that_are_being_moved_at_the_limit_are_not_missing() {
+    let answer = ask(&dump(POOLS, &[]), "--scale shop/deployment/api=5 --until 3m");
+    assert_eq!(answer["harmed"], json!([]), "{answer:#}");
+}
+
+#[test]
+fn savings_are_unknown_without_prices() {
+    let answer = ask(&dump(POOLS, &[("m5.xlarge", "m5.unlisted")]), "--consolidate");
+    assert_eq!(answer["nodes"]["moreDollarsPerHour"], Value::Null);
+    assert_has(&answer["findings"], "cloud.prices");
+}
+
+#[test]
+fn a_node_that_expires_soon_is_not_blamed_on_the_change() {
+    let soon = r#"--set autoscaling.karpenter.expireAfter={"ip-10-0-1-16.ec2.internal":"73h47m"}"#;
+    let answer = ask(&dump(POOLS, &[WHEN_EMPTY]), &format!("--restart shop/deployment/search {soon}"));
+    assert_eq!(answer["verdict"], "noHarmFound", "{answer:#}");
+    assert_has(&answer["leftAlone"]["removed"], "expired");
 }
 
 #[test]

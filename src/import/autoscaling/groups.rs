@@ -1,6 +1,7 @@
 //! The Cluster Autoscaler of a dump: its node groups, their nodes, and its flags.
 
 use clustersim_autoscalers::catalog::Provider;
+use clustersim_base::words::count;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::Kind;
 use clustersim_scenario::Source;
@@ -67,8 +68,15 @@ impl<'a> Recognition<'a> {
         let written: Map<String, Value> = groups.iter().filter_map(|group| self.written(group, &groups)).collect();
         if !written.is_empty() {
             let groups = groups.iter().filter(|group| written.contains_key(&group.name));
-            let groups =
-                groups.map(|it| format!("{} ({} of {} to {})", it.name, it.nodes.len(), it.listed.min, it.listed.max));
+            let groups = groups.map(|it| {
+                format!(
+                    "{} ({}, limits {} to {})",
+                    it.name,
+                    count(it.nodes.len(), "node"),
+                    it.listed.min,
+                    it.listed.max
+                )
+            });
             self.found.summary.push(format!("Cluster Autoscaler, node groups: {}", some_of(groups, self.verbose)));
         }
         fields.insert("groups".into(), written.into());

@@ -202,9 +202,11 @@ impl Experiment {
     /// Whether that lasts until the changes have settled. Nodes that a change brings are empty at
     /// first, and would be removed at once.
     pub(super) fn postpones_removals(&self, alone: Option<&Alone>) -> bool {
-        let brings_nodes = |change: &Change| matches!(change, Change::AddNodes { .. } | Change::ReplaceNodes(_));
-        self.keeps_nodes_at_first()
-            && (alone.is_none_or(Alone::removes_nodes) || self.question.changes.iter().any(brings_nodes))
+        self.keeps_nodes_at_first() && (alone.is_none_or(Alone::removes_nodes) || self.brings_nodes())
+    }
+
+    pub(super) fn brings_nodes(&self) -> bool {
+        self.question.changes.iter().any(|change| matches!(change, Change::AddNodes { .. } | Change::ReplaceNodes(_)))
     }
 
     /// Whether the cluster may have objects of this kind that the dump lacks.

@@ -243,16 +243,19 @@ impl<'e> Player<'e> {
         Ok(())
     }
 
-    /// The same until the limit, with autoscalers that may remove nodes. Returns when they first
-    /// came to rest.
-    pub fn leave_to_autoscalers(&mut self) -> Result<Option<Time>, Unplayable> {
+    /// The same with autoscalers that may remove nodes, until they are at rest after
+    /// `earliest_end`. Returns when they first came to rest.
+    pub fn leave_to_autoscalers(&mut self, earliest_end: Time) -> Result<Option<Time>, Unplayable> {
         let limit = self.now() + self.experiment.question.limit;
         self.run.engine.counting.expect_no_further_faults();
         self.free_autoscalers();
         self.run_until(self.experiment.own_end.unwrap_or(Time::ZERO).min(limit))?;
         let settled = self.settle_with_autoscalers(limit)?.then(|| self.now());
-        // A node may still expire, or the schedule of a budget may end.
-        self.leave_alone(if self.experiment.own_end.is_none() { limit } else { self.now() })?;
+        if self.now() < earliest_end.min(limit) {
+            self.run_until(earliest_end.min(limit))?;
+            self.settle_with_autoscalers(limit)?;
+        }
+        self.end_measuring();
         Ok(settled)
     }
 
@@ -454,7 +457,8 @@ impl<'e> Player<'e> {
     /// The same, until the autoscalers have removed the nodes that they don't need.
     fn settle_with_autoscalers(&mut self, limit: Time) -> Result<bool, Unplayable> {
         let mut waits_until = self.now();
-        self.watch.last_action = self.last_effect.max(self.release.as_ref().map_or(Time::ZERO, |it| it.at));
+        self.watch.last_action =
+            self.watch.last_action.max(self.last_effect).max(self.release.as_ref().map_or(Time::ZERO, |it| it.at));
         loop {
             let is_steady = self.settle(CALM_WITH_RETRIES, limit)?;
             if !is_autoscaled(&self.experiment.plan) {
@@ -465,10 +469,24 @@ impl<'e> Player<'e> {
                 waits_until = self.now() + SHORTEST;
             }
             let is_quiet = self.watch.is_quiet(self.now());
-            if self.now() >= limit || (is_quiet && self.now() >= waits_until) {
-                return Ok(is_steady && is_quiet);
+            if is_quiet && self.now() >= waits_until.min(limit) {
+                return Ok(is_steady);
+            }
+            if self.now() >= limit {
+                let is_idle = self.watch.removals.is_empty() && self.now() >= self.watch.last_action + SHORTEST;
+                self.finish_moves(limit + WARM_UP)?;
+                return Ok(is_steady && is_idle);
             }
         }
+    }
+
+    /// Lets the pods start that an autoscaler has just evicted. They would count as missing.
+    fn finish_moves(&mut self, limit: Time) -> Result<(), Unplayable> {
+        if !self.watch.moves.is_empty() && self.goals.is_empty() && self.steps.values().all(Option::is_some) {
+            self.run.keep_nodes(true);
+            self.settle(CALM, limit)?;
+        }
+        Ok(())
     }
 
     fn run_until(&mut self, end: Time) -> Result<(), Unplayable> {

@@ -106,7 +106,7 @@ fn has_only_test_traffic(experiment: &Experiment) -> bool {
 }
 
 /// Whether the cluster stays as it is, and answers all requests, unless it is changed.
-fn is_idle(experiment: &Experiment, player: &Player) -> bool {
+pub fn is_idle(experiment: &Experiment, player: &Player) -> bool {
     let (plan, observer) = (&experiment.plan, player.observer());
     let is_quiet = player.was_steady
         && player.unhealthy.is_empty()

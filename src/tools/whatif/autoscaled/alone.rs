@@ -4,18 +4,22 @@
 //! with it until it has settled. So their moves never excuse the harm of the change itself. The
 //! moves that follow count as harm only if the change has brought them about or made them worse.
 
-use clustersim_base::{Name, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::plan::Plan;
 
 use super::FleetChange;
-use super::watch::Watch;
+use super::watch::{Watch, pool_of};
 use crate::whatif::coverage::Coverage;
 use crate::whatif::experiment::Experiment;
 use crate::whatif::gauges::Gauge;
 use crate::whatif::play::{Measured, Player, Touched, Unplayable};
 use crate::whatif::state;
+use crate::whatif::unchanged::is_idle;
+
+/// A cluster that is not idle is left alone at least this long. Few changes take longer to settle.
+const WATCHED: Duration = Duration::from_secs(1800);
 
 /// A run without the changes, in which the autoscalers are free.
 pub struct Alone {
@@ -44,7 +48,9 @@ impl Alone {
         }
         let mut plan = plan.clone();
         crate::whatif::requests::end_needless(experiment, &mut plan);
-        let (player, settled) = Player::simulate(experiment, &plan, &Player::leave_to_autoscalers)?;
+        let (player, settled) = Player::simulate(experiment, &plan, &|player| {
+            player.leave_to_autoscalers(earliest_end(experiment, player))
+        })?;
         let (rentals, change) = (player.rentals().to_vec(), FleetChange::left_alone(experiment, &player));
         let assumptions = plan.cloud.iter().flat_map(|it| player.recorder().ledger.assumptions(it)).cloned().collect();
         Ok(Some(Alone { measured: player.measured, rentals, watch: player.watch, settled, change, assumptions }))
@@ -107,8 +113,21 @@ impl Alone {
     }
 }
 
+/// Until when an autoscaler that is at rest may act again by itself: the last expiry of a node
+/// within the limit, or the time in which Jobs and the like are watched.
+fn earliest_end(experiment: &Experiment, run: &Player) -> Time {
+    let expiry = |(_, node): (&Key, &Object)| {
+        let (config, meta) = (experiment.plan.cloud.as_ref()?.autoscalers.pools.as_ref()?, node.meta());
+        let of_pool = || pool_of(run.observer(), &meta.name)?.template.expire_after;
+        Some(meta.creation_timestamp? + config.expire_after.get(&meta.name).copied().or_else(of_pool)?)
+    };
+    let expiries = state::all(run.observer(), Kind::Node).filter_map(expiry);
+    let watched = if is_idle(experiment, run) { Duration::ZERO } else { WATCHED };
+    expiries.filter(|at| *at < run.now() + experiment.question.limit).fold(run.now() + watched, Time::max)
+}
+
 /// Whether the changes concern what protects a workload from an autoscaler.
-fn is_exposed(workload: &Key, with: &Player) -> bool {
+pub(super) fn is_exposed(workload: &Key, with: &Player) -> bool {
     let (old, new) = (with.old(workload), state::get(with.observer(), workload));
     let protection = |object: &Object| {
         let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);

@@ -1,5 +1,6 @@
 //! Why the autoscalers order no node for a Pending pod, and what helps.
 
+use clustersim_autoscalers::pools::is_of_provider;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{NoNode, Owner, Refusal, Scaling};
 use clustersim_report::model::path_name;
@@ -34,6 +35,11 @@ impl Comparison<'_> {
     /// Why the real cluster may get a node all the same, and how to find out.
     fn unknown_source(&self, workload: &Key, reasons: &[(Option<Owner>, NoNode)]) -> Option<(String, String)> {
         let plan = Some(&self.experiment.plan).filter(|plan| plan.imported.is_some())?;
+        let config = &plan.cloud.as_ref()?.autoscalers;
+        let holds_for_all = |(owner, why): &(Option<Owner>, NoNode)| owner.is_none() && *why != NoNode::NoOwner;
+        if reasons.iter().any(holds_for_all) && config.groups.is_some() != config.pools.is_some() {
+            return None;
+        }
         let pools = unknown::pools_without_limits(plan);
         let helps = |nodes: &Vec<_>| self.fit_on_copies(&|it| it == workload, &|node| nodes.contains(&node)).len() == 1;
         if let Some((pool, _)) = pools.iter().find(|(_, nodes)| helps(nodes)) {
@@ -45,13 +51,12 @@ impl Comparison<'_> {
             return Some((doubt, unknown::how_to_give_shape(group, *max)));
         }
         let lacks_type = |(owner, why): &(Option<Owner>, NoNode)| {
-            let is_of_type = |label: &str| ["/instance-", "/sku-"].iter().any(|part| label.contains(part));
             matches!(owner, Some(Owner::Pool(_)))
-                && (*why == NoNode::TooLarge || matches!(why, NoNode::Requirement(label) if is_of_type(label)))
+                && (*why == NoNode::TooLarge || matches!(why, NoNode::Requirement(label) if is_of_provider(label)))
         };
         reasons.iter().any(lacks_type).then(|| {
             let instead = "request less, or allow other types in the NodePool; --set cloud.prices=FILE adds types";
-            ("the cloud has more instance types than are simulated".to_owned(), instead.to_owned())
+            (unknown::FEW_TYPES.to_owned(), instead.to_owned())
         })
     }
 }

@@ -1,9 +1,9 @@
 //! Changes of the autoscalers themselves: `--consolidate`, NodePools and settings.
 
 use clustersim_autoscalers::catalog::NODE_POOL;
-use clustersim_autoscalers::pools::{Consolidation, NodePool};
+use clustersim_autoscalers::pools::{Consolidation, NodePool, Offers, is_of_provider};
 use clustersim_base::words::count;
-use clustersim_base::{Name, SortedMap};
+use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::InputError;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Node, Object};
@@ -13,6 +13,7 @@ use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::json;
 
+use super::unknown::FEW_TYPES;
 use super::watch::next_look;
 use crate::whatif::answer::{Class, Finding};
 use crate::whatif::causes::Explanation;
@@ -84,6 +85,7 @@ impl Comparison<'_> {
             }
         }
         found.extend(self.deferred_removals());
+        found.extend(self.unknown_prices());
         found
     }
 
@@ -104,7 +106,19 @@ impl Comparison<'_> {
             Some(Stay::NodeBudget { .. }) => Some("let the budgets of the NodePool allow a disruption".into()),
             _ => None,
         };
-        Some(Finding::new(Class::Blocked, pool, summary, Explanation { instead, ..Explanation::new(cause) }))
+        let why = match Explanation::new(cause) {
+            why if self.lacks_types(pool) => why.unsure(FEW_TYPES).instead("add types with --set cloud.prices=FILE"),
+            why => Explanation { instead, ..why },
+        };
+        Some(Finding::new(Class::Blocked, pool, summary, why))
+    }
+
+    /// Whether a NodePool asks for instance types that only the real cloud may have.
+    fn lacks_types(&self, pool: &Key) -> bool {
+        let pool = state::get(self.end, pool).and_then(NodePool::of).zip(self.experiment.plan.cloud.as_ref());
+        let conflict =
+            pool.and_then(|(pool, cloud)| Offers::new(pool.into(), &cloud.catalog, &SortedSet::new()).conflict);
+        conflict.is_some_and(|label| is_of_provider(&label))
     }
 
     /// The nodes whose fate the autoscaler decides only after the end of the run.
@@ -121,6 +135,15 @@ impl Comparison<'_> {
             format!("the autoscaler may remove nodes after the limit of {}", span(self.experiment.question.limit));
         let why = Explanation::new(format!("{node} stays: {why}")).instead("give it more time with --until");
         Some(Finding::new(Class::Unknown, "later-removals", summary, why))
+    }
+
+    /// The real Karpenter knows the prices, and may replace nodes that stay here.
+    fn unknown_prices(&self) -> Option<Finding> {
+        let nodes = self.with.watch.stays.values().filter(|(_, why)| *why == Stay::UnknownPrice).count();
+        let summary = format!("whether Karpenter replaces {} is not known", count(nodes, "node"));
+        let why =
+            Explanation::new("their instance types have no price").instead("give it with --set cloud.prices=FILE");
+        (nodes > 0 && self.is_about_pools()).then(|| Finding::new(Class::Unknown, "prices", summary, why))
     }
 
     /// The simulated autoscalers have the settings of the scenario, whatever their objects become.

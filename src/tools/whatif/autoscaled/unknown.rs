@@ -3,7 +3,7 @@
 use clustersim_autoscalers::catalog::{NODE_POOL, offering_of};
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::Kind;
-use clustersim_protocol::wire::scaling::Owner;
+use clustersim_protocol::wire::scaling::{Owner, Stay};
 use clustersim_report::text::listed;
 use clustersim_scenario::pools::is_control_plane;
 use clustersim_simulator::engine::imported::KARPENTER;
@@ -12,6 +12,7 @@ use clustersim_simulator::engine::plan::{NodePlan, Plan};
 use crate::whatif::Comparison;
 use crate::whatif::experiment::Experiment;
 
+pub const FEW_TYPES: &str = "the cloud has more instance types than are simulated";
 const GROUPS: &str = "autoscaling.clusterAutoscaler.groups";
 
 /// The pools of a dump that may scale in the real cluster and don't here, with their nodes.
@@ -111,6 +112,9 @@ impl Comparison<'_> {
         let mut all = if is_short || is_priced { assumptions(self.experiment) } else { Vec::new() };
         let of_cloud = plan.cloud.iter().filter(|_| is_priced).flat_map(|it| with.recorder().ledger.assumptions(it));
         all.extend(of_cloud.map(Name::to_string));
+        let waiting = with.watch.stays.iter().filter(|(_, (_, why))| matches!(why, Stay::Waits { .. }));
+        let waiting = Some(listed(waiting.map(|(node, _)| node.to_string()))).filter(|names| !names.is_empty());
+        all.extend(waiting.map(|names| format!("no harm comes from a later removal of {names} (--until)")));
         if self.experiment.postpones_removals(self.alone) && !self.experiment.consolidates() {
             all.push("the autoscaler removes no node until the change has settled".to_owned());
         }

@@ -89,7 +89,11 @@ pub fn next_look(observer: &Observer, node: &Name, why: &Stay, since: Time) -> O
         return Some(since + *lasts);
     }
     (*why == Stay::NodeBudget { allowed: 0 }).then_some(())?;
-    let pool = Key::new(Kind::node_pool(), "", state::node(observer, node)?.meta.label(NODE_POOL)?);
-    let budgets = NodePool::of(state::get(observer, &pool)?)?.budgets;
+    let budgets = pool_of(observer, node)?.budgets;
     budgets.iter().map(|budget| budget.next_change(since)).filter(|at| *at != Time::NEVER).min()
+}
+
+pub fn pool_of(observer: &Observer, node: &Name) -> Option<NodePool> {
+    let pool = Key::new(Kind::node_pool(), "", state::node(observer, node)?.meta.label(NODE_POOL)?);
+    NodePool::of(state::get(observer, &pool)?)
 }

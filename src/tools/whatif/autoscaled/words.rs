@@ -129,6 +129,7 @@ impl FleetChange {
 
     /// How far several seeds differ in new nodes and cost. `None` if they agree.
     pub(in crate::whatif) fn spread(all: &[&FleetChange]) -> Option<String> {
+        all.iter().find(|change| !change.summary.is_empty())?;
         let (nodes, costs) =
             (all.iter().map(|it| it.after.nodes), all.iter().filter_map(|it| it.more_dollars_per_hour));
         let (fewest, most) = (nodes.clone().min()?, nodes.max()?);
