@@ -35,6 +35,8 @@ pub mod events;
 pub mod failures;
 pub mod files;
 #[doc(hidden)]
+pub mod fleet;
+#[doc(hidden)]
 pub mod folder;
 mod images;
 mod job_lines;
@@ -90,6 +92,7 @@ use std::path::Path;
 
 pub use clients::Clients;
 use clustersim_base::Order;
+use clustersim_base::words::count;
 use clustersim_simulator::engine::record::{HostResults, Record, Results, Sample};
 pub use files::ReportError;
 pub use model::Model;
@@ -122,6 +125,8 @@ pub struct Report<'r> {
     /// In order of creation.
     pub jobs: Vec<jobs::Job<'r>>,
     pub clients: Clients<'r>,
+    /// `None` if the run had no cloud.
+    pub fleet: Option<fleet::Fleet<'r>>,
 }
 
 /// A file of the output folder.
@@ -146,7 +151,16 @@ pub trait Exporter {
 impl<'r> Report<'r> {
     /// Whether the run had a Kubernetes cluster, and not etcd alone.
     pub fn has_nodes(&self) -> bool {
-        !self.model.nodes.is_empty()
+        !self.model.nodes.is_empty() || self.fleet.is_some()
+    }
+
+    /// `6 nodes`, or `3 to 9 nodes` if a cloud changed their number.
+    pub fn size(&self) -> String {
+        let Some(fleet) = &self.fleet else { return count(self.model.nodes.len(), "node") };
+        match fleet.points.iter().map(|point| point.bill.nodes).min().filter(|least| *least < fleet.peak) {
+            Some(least) => format!("{least} to {} nodes", fleet.peak),
+            None => count(fleet.peak, "node"),
+        }
     }
 
     /// Whether the run had processes of a cluster: Kubernetes, or etcd alone. False if only the
@@ -198,6 +212,7 @@ impl<'r> Report<'r> {
             other_losses,
             jobs,
             clients: Clients::new(record),
+            fleet: fleet::Fleet::of(record),
         }
     }
 }

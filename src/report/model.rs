@@ -32,9 +32,11 @@ pub struct Model<'r> {
     pub failed_requests: Vec<FailedRequests<'r>>,
     /// In the order in which they began.
     pub steps: Vec<Step<'r>>,
-    /// For each fact, the index of the first fact in its chain of causes: a fault, a step, or a
-    /// fact without a cause.
+    /// For each fact, the index of the first fact in its chain of causes: a fault, a step, a
+    /// removal that an autoscaler chose, or a fact without a cause.
     roots: Vec<u32>,
+    /// When an autoscaler first chose to remove a node, or else the start.
+    pub(crate) first_removal: Time,
     /// For each workload, the indexes of its pods.
     pods_by_workload: Vec<Vec<usize>>,
     /// The beginning and the number of each fault, sorted.
@@ -90,6 +92,8 @@ pub struct Node<'r> {
     pub memory_bytes: i64,
     /// Each change of the status of its Ready condition.
     pub ready: Vec<(Time, &'r str)>,
+    /// From its joining to the return of its machine. The whole time in a run without a cloud.
+    pub lifetime: std::ops::Range<Time>,
 }
 
 /// The replica counts of a workload over time.
@@ -228,7 +232,7 @@ impl Node<'_> {
     pub fn not_ready(&self, end: Time) -> Vec<(Time, Time)> {
         let mut spans = Vec::new();
         for (at, &(since, status)) in self.ready.iter().enumerate() {
-            let until = self.ready.get(at + 1).map_or(end, |&(next, _)| next);
+            let until = self.ready.get(at + 1).map_or(end, |&(next, _)| next).min(self.lifetime.end);
             if status != "True" && until > since {
                 spans.push((since, until));
             }
@@ -240,6 +244,15 @@ impl Node<'_> {
 impl<'r> Model<'r> {
     pub fn new(record: &'r Record) -> Model<'r> {
         let scenario = &record.scenario;
+        let rentals: Map<&str, _> = record.rentals.iter().map(|rental| (&*rental.node, rental)).collect();
+        let lifetime = |node: &str| match rentals.get(node) {
+            Some(it) => {
+                let end = it.returned.map_or(Time::NEVER, |(at, _)| at);
+                it.ordered.as_ref().map_or(Time::ZERO, |_| it.joined.unwrap_or(end))..end
+            }
+            None if rentals.is_empty() => Time::ZERO..Time::NEVER,
+            None => Time::NEVER..Time::NEVER,
+        };
         let nodes: Vec<Node> = scenario
             .nodes
             .iter()
@@ -249,6 +262,7 @@ impl<'r> Model<'r> {
                 cpu_milli: node.cpu_milli,
                 memory_bytes: node.memory_bytes,
                 ready: Vec::new(),
+                lifetime: lifetime(&node.name),
             })
             .collect();
         let node_index = nodes.iter().enumerate().map(|(at, node)| (node.name, at)).collect();
@@ -268,6 +282,11 @@ impl<'r> Model<'r> {
             failed_requests: Vec::new(),
             steps: origin::steps(record),
             roots: roots(record),
+            first_removal: record
+                .rentals
+                .first()
+                .and_then(|_| record.facts.iter().find(|entry| origin::is_chosen_removal(&entry.fact.what)))
+                .map_or(scenario.start, |entry| entry.at),
             fault_starts,
             node_index,
         };
@@ -458,7 +477,14 @@ impl<'r> Model<'r> {
 
     fn node_named(&mut self, name: &'r str) -> usize {
         *self.node_index.entry(name).or_insert_with(|| {
-            self.nodes.push(Node { name, zone: "", cpu_milli: 0, memory_bytes: 0, ready: Vec::new() });
+            self.nodes.push(Node {
+                name,
+                zone: "",
+                cpu_milli: 0,
+                memory_bytes: 0,
+                ready: Vec::new(),
+                lifetime: Time::ZERO..Time::NEVER,
+            });
             self.nodes.len() - 1
         })
     }
@@ -519,7 +545,7 @@ fn roots(record: &Record) -> Vec<u32> {
         let begins = matches!(
             entry.fact.what,
             What::FaultInjected { .. } | What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. }
-        );
+        ) || origin::is_chosen_removal(&entry.fact.what);
         let cause = entry.cause.filter(|_| !begins).and_then(|id| {
             // A cause has a lower id than its effect.
             record.facts[..index].binary_search_by_key(&id, |earlier| earlier.id).ok()

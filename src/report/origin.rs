@@ -3,6 +3,7 @@
 use clustersim_base::{SortedMap, Time};
 use clustersim_clients::operator::WORKLOAD;
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::{FaultInfo, Record};
 
@@ -17,6 +18,8 @@ pub enum Origin {
     Fault(usize),
     /// The number of a step in the plan, from 0.
     Step(u32),
+    /// The removals of nodes that an autoscaler chose, all together.
+    Autoscaler,
     /// The record names no fault and no step.
     Unknown,
 }
@@ -29,6 +32,12 @@ pub struct Step<'r> {
     pub began: Time,
     /// When it ended, successfully or not. `None` if it had not ended when the run ended.
     pub ended: Option<Time>,
+}
+
+/// Whether an autoscaler begins to remove a healthy node. What follows is its doing, even if an
+/// earlier fault or step has made the node unneeded.
+pub fn is_chosen_removal(what: &What) -> bool {
+    matches!(what.scaling(), Some(Scaling::Removing { why, .. }) if why.is_voluntary() || *why == Removal::Expired)
 }
 
 /// The steps that began. Records of the first release have only their ends.
@@ -67,6 +76,7 @@ impl Model<'_> {
             What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. } => {
                 Origin::Step(*step)
             }
+            what if is_chosen_removal(what) => Origin::Autoscaler,
             _ => Origin::Unknown,
         }
     }
@@ -78,7 +88,7 @@ impl Model<'_> {
             Origin::Start | Origin::Unknown => {
                 self.last_fault_by(self.record.facts[fact].at).map_or(Origin::Unknown, Origin::Fault)
             }
-            known @ (Origin::Fault(_) | Origin::Step(_)) => known,
+            known @ (Origin::Fault(_) | Origin::Step(_) | Origin::Autoscaler) => known,
         }
     }
 
@@ -87,6 +97,7 @@ impl Model<'_> {
         match origin {
             Origin::Fault(fault) => self.faults()[fault].at,
             Origin::Step(number) => self.step(number).map_or(self.start, |step| step.began),
+            Origin::Autoscaler => self.first_removal,
             Origin::Start | Origin::Unknown => self.start,
         }
     }
@@ -97,6 +108,7 @@ impl Model<'_> {
             Origin::Start => "before the first answer",
             Origin::Fault(fault) => &self.faults()[fault].description,
             Origin::Step(number) => self.step(number).map_or(APPLY_WORKLOAD, |step| step.description),
+            Origin::Autoscaler => "node removals by the autoscaler",
             Origin::Unknown => "no fault or step behind them",
         }
     }
@@ -111,6 +123,7 @@ impl Model<'_> {
             }
             Origin::Start => "start",
             Origin::Step(_) => "step",
+            Origin::Autoscaler => "autoscaler",
             Origin::Unknown => "unknown",
         };
         (kind, vec![self.description(origin)])

@@ -127,7 +127,7 @@ fn of_steps(model: &Model) -> Vec<Recovery> {
         for pair in of.steps.windows(2) {
             let lost =
                 pair[1].available < pair[0].available && pair[1].available < pair[0].wanted && pair[1].shortfall() > 0;
-            if let (true, origin @ Origin::Step(_)) = (lost, model.origin(pair[1].fact)) {
+            if let (true, origin @ (Origin::Step(_) | Origin::Autoscaler)) = (lost, model.origin(pair[1].fact)) {
                 hurt.entry((origin, workload)).or_insert(pair[1].at);
             }
         }
@@ -167,7 +167,7 @@ impl Recovery {
     pub fn fault(&self) -> Option<usize> {
         match self.origin {
             Origin::Fault(fault) => Some(fault),
-            Origin::Start | Origin::Step(_) | Origin::Unknown => None,
+            Origin::Start | Origin::Step(_) | Origin::Autoscaler | Origin::Unknown => None,
         }
     }
 

@@ -146,7 +146,7 @@ fn origin(model: &Model, origin: Origin, failed: &Failures) -> String {
             "and the Service never answered".to_owned()
         }
         Origin::Start => "before the first answer".to_owned(),
-        Origin::Fault(_) => format!("because of {}", model.description(origin)),
+        Origin::Fault(_) | Origin::Autoscaler => format!("because of {}", model.description(origin)),
         Origin::Step(_) => format!("because of the step \"{}\"", model.description(origin)),
         Origin::Unknown => String::new(),
     }

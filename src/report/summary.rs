@@ -54,6 +54,9 @@ struct Summary<'r> {
     /// Only for runs of a Docker host without Kubernetes.
     #[serde(skip_serializing_if = "Option::is_none")]
     docker: Option<docker::Figures>,
+    /// Only for runs with a cloud.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cost: Option<serde_json::Value>,
 }
 
 /// The results of the operations of etcd clients. Latencies and gaps are in seconds, and `null` if
@@ -234,6 +237,7 @@ pub fn json(report: &Report) -> String {
         workloads: summary_workloads::of(report, &instant),
         study: report.study().map(study::figures),
         docker: report.docker().map(docker::figures),
+        cost: report.fleet.as_ref().map(super::fleet::files::summary),
     };
     let mut text = serde_json::to_string_pretty(&summary).expect("numbers and text can be written");
     text.push('\n');

@@ -16,6 +16,7 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::history::Outcome;
 use clustersim_simulator::engine::record::{Entry, Role};
 
+use super::fleet::files as fleet;
 use super::model::{PodState, path_name};
 use super::sheet::Sheet;
 use super::{Exporter, Recovery, Report, clients, images};
@@ -48,7 +49,7 @@ impl Rows {
 const LOSSES: &str = "fault,target,at,workload,detected,evicted,evicted_last,replaced,ready_again,unavailable_seconds,\
                       down_seconds,service,failed_requests,first_failed,last_failed,worst_second,failed_in_worst_second";
 
-const TABLES: [Table; 12] = [
+const TABLES: [Table; 14] = [
     Table {
         file: "pods.csv",
         header: "namespace,name,uid,workload,node,created,scheduled,started,ready,deleted,restarts,end",
@@ -66,6 +67,13 @@ const TABLES: [Table; 12] = [
         header: LOSSES,
         applies: |report| report.has_cluster(),
         rows: |report, rows| losses(report, &report.recovery, rows),
+    },
+    Table { file: "cost.csv", header: fleet::COST, applies: |report| report.fleet.is_some(), rows: fleet::cost },
+    Table {
+        file: "machines.csv",
+        header: fleet::MACHINES,
+        applies: |report| report.fleet.is_some(),
+        rows: fleet::machines,
     },
     Table {
         file: "disruptions.csv",
@@ -276,7 +284,7 @@ fn nodes(report: &Report, rows: &mut Rows) -> io::Result<()> {
     for sample in report.samples() {
         let time = instant(report, sample.at);
         for ((node, last), &(pods, cpu, memory)) in model.nodes.iter().zip(&mut last).zip(sample.nodes.iter()) {
-            let now = (node.status_at(sample.at), pods, cpu, memory);
+            let now = (if sample.at < node.lifetime.end { node.status_at(sample.at) } else { "" }, pods, cpu, memory);
             if last.replace(now) != Some(now) {
                 let cores = format!("{}.{:03}", cpu / 1000, cpu % 1000);
                 rows.row([&time, node.name, now.0, &pods.to_string(), &cores, &memory.to_string()])?;

@@ -16,8 +16,8 @@ use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
 
 use super::model::{Model, path_name};
 use super::{
-    Report, autoscalers, completeness, docker, images, job_lines, lost_pods, preemptions, recovery_table, requests,
-    restarts, rollouts, shortages, store_lines, study, summary, timeline,
+    Report, autoscalers, completeness, docker, fleet, images, job_lines, lost_pods, preemptions, recovery_table,
+    requests, restarts, rollouts, shortages, store_lines, study, summary, timeline,
 };
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
@@ -53,6 +53,7 @@ pub fn summary(report: &Report, colours: bool) -> String {
     };
     text.push_str(&super::trace_lines::text(model));
     text.push_str(&recovery_table::text(report, &paint));
+    text.push_str(&fleet::text::table(report, &paint));
     if !record.expectations.is_empty() {
         text.push('\n');
         for verdict in &record.expectations {
@@ -118,11 +119,7 @@ fn played(report: &Report, paint: &Paint) -> String {
         "{}  seed {}, {}, {} of virtual time\n",
         paint.with(BOLD, &printable(&scenario.name)),
         scenario.seed,
-        if report.has_nodes() {
-            count(model.nodes.len(), "node")
-        } else {
-            count(scenario.etcd_members.into(), "etcd member")
-        },
+        if report.has_nodes() { report.size() } else { count(scenario.etcd_members.into(), "etcd member") },
         span(summary::duration(report)),
     );
     text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
@@ -192,6 +189,7 @@ fn story(report: &Report) -> Vec<Line> {
     restarts::add(report, &restarts, &mut lines);
     job_lines::add(report, &mut lines);
     autoscalers::add(report, &mut lines);
+    fleet::text::add(report, &mut lines);
     completeness::add(report, &mut lines);
     images::add(report, &mut lines);
     notable_facts(model, &mut lines);

@@ -6,6 +6,7 @@
 
 pub mod axis;
 mod containers;
+mod cost;
 mod etcd;
 mod images;
 pub mod marks;
@@ -31,12 +32,13 @@ struct Picture {
     draw: fn(&Report) -> Canvas,
 }
 
-const PICTURES: [Picture; 9] = [
+const PICTURES: [Picture; 10] = [
     Picture { file: "placement.png", applies: |report| report.has_cluster(), draw: placement::draw },
     Picture { file: "recovery.png", applies: |report| report.has_cluster(), draw: recovery::draw },
     Picture { file: "utilisation.png", applies: |report| report.has_cluster(), draw: utilisation::draw },
     Picture { file: "etcd.png", applies: |report| report.has_cluster(), draw: etcd::draw },
     Picture { file: "traffic.png", applies: |report| report.has_cluster(), draw: traffic::draw },
+    Picture { file: "cost.png", applies: |report| report.fleet.is_some(), draw: cost::draw },
     Picture { file: "images.png", applies: |report| !report.model.record.images.is_empty(), draw: images::draw },
     Picture { file: "docker-containers.png", applies: |report| report.docker().is_some(), draw: containers::draw },
     Picture { file: "clients.png", applies: |report| report.has_clients(), draw: traffic::draw_clients },
@@ -74,7 +76,7 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
     let zones = zones(report).len();
     let mut subtitle = format!("{}  ·  seed {}  ·  ", scenario.name, scenario.seed);
     if report.has_nodes() {
-        subtitle.push_str(&count(model.nodes.len(), "node"));
+        subtitle.push_str(&report.size());
         if zones > 1 {
             subtitle.push_str(&format!(" in {zones} zones"));
         }

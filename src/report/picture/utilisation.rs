@@ -1,7 +1,7 @@
 //! `utilisation.png`: the CPU and memory that pods request, for the cluster and for each node.
 
-use clustersim_base::Order;
 use clustersim_base::words::grouped;
+use clustersim_base::{SortedMap, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, Swatch, WIDTH, palette};
 use clustersim_simulator::engine::record::Sample;
 
@@ -112,7 +112,8 @@ pub fn draw(report: &Report) -> Canvas {
 fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resource) {
     let model = &report.model;
     let samples = report.samples();
-    let capacity = model.nodes.iter().map(resource.capacity).sum::<i64>() as f64 / resource.divisor;
+    let all = allocatable(report, resource, false);
+    let capacity = all.iter().map(|(_, amount)| *amount).fold(0.0, f64::max);
     let requested =
         |sample: &Sample| sample.nodes.iter().map(resource.requested).sum::<i64>() as f64 / resource.divisor;
     let most = round_up(samples.iter().map(requested).fold(capacity, f64::max) * 1.05);
@@ -130,35 +131,37 @@ fn cluster(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resou
         line.extend([(from, y), (until, y)]);
     }
     canvas.line(&line, resource.colour, 2.0);
-    let y = panel.y(capacity, most);
-    canvas.dashes(&[(panel.left, y), (panel.right, y)], palette::TEXT, 1.5);
-    ready_capacity(report, canvas, panel, resource, most);
+    let ready = allocatable(report, resource, true);
+    for (steps, colour) in
+        [(&all, palette::TEXT)].into_iter().chain((ready != all).then_some((&ready, palette::VERMILLION)))
+    {
+        let ends = steps.iter().skip(1).map(|(at, _)| panel.x(*at)).chain([panel.right]);
+        let level =
+            |((at, amount), until): (&(Time, f64), f64)| [panel.x(*at), until].map(|x| (x, panel.y(*amount, most)));
+        canvas.dashes(&steps.iter().zip(ends).flat_map(level).collect::<Vec<_>>(), colour, 1.5);
+    }
     canvas.rect(panel.left, panel.bottom, panel.right, panel.bottom + 1.0, palette::BORDER);
 }
 
-/// Draws the allocatable amount of the nodes that are not known to have failed.
-fn ready_capacity(report: &Report, canvas: &mut Canvas, panel: &Panel, resource: &Resource, most: f64) {
+/// The allocatable amount from each instant on: of all nodes, or of those that are not known to
+/// have failed.
+fn allocatable(report: &Report, resource: &Resource, only_ready: bool) -> Vec<(Time, f64)> {
     let model = &report.model;
-    let mut changes: Vec<(clustersim_base::Time, i64)> = Vec::new();
+    let mut changes: SortedMap<Time, i64> = [(model.start, 0)].into_iter().collect();
     for node in &model.nodes {
-        for (from, until) in node.not_ready(model.end) {
-            changes.extend([(from, -(resource.capacity)(node)), (until, (resource.capacity)(node))]);
+        let (amount, life) = ((resource.capacity)(node), &node.lifetime);
+        let failed = node.not_ready(model.end).into_iter().filter(|_| only_ready);
+        let failed = failed.flat_map(|(from, until)| [(from, -amount), (until, amount)]);
+        for (at, change) in failed.chain([(life.start, amount), (life.end, -amount)]) {
+            *changes.entry(at.max(life.start).max(model.start)).or_default() += change;
         }
     }
-    if changes.is_empty() {
-        return;
-    }
-    changes.order();
-    let mut capacity: i64 = model.nodes.iter().map(resource.capacity).sum();
-    let mut points = vec![(panel.left, panel.y(capacity as f64 / resource.divisor, most))];
-    for (at, change) in changes.into_iter().filter(|&(at, _)| at < model.end) {
-        let x = panel.x(at);
-        points.push((x, points.last().expect("begins with one").1));
-        capacity += change;
-        points.push((x, panel.y(capacity as f64 / resource.divisor, most)));
-    }
-    points.push((panel.right, points.last().expect("begins with one").1));
-    canvas.dashes(&points, palette::VERMILLION, 1.5);
+    let mut sum = 0;
+    let level = |(at, change): (Time, i64)| {
+        sum += change;
+        (at, sum as f64 / resource.divisor)
+    };
+    changes.into_iter().filter(|&(at, _)| at < model.end).map(level).collect()
 }
 
 /// Draws the requested share of a group of nodes over time.
@@ -173,10 +176,11 @@ fn heat_row(
 ) {
     let model = &report.model;
     let samples = report.samples();
-    let capacity: i64 = nodes.iter().map(|&node| (resource.capacity)(&model.nodes[node])).sum();
-    let share = |sample: &Sample| {
+    let colour = |sample: &Sample| {
+        let present = nodes.iter().map(|&node| &model.nodes[node]).filter(|node| node.lifetime.contains(&sample.at));
+        let capacity: i64 = present.map(resource.capacity).sum();
         let requested: i64 = nodes.iter().filter_map(|&node| sample.nodes.get(node)).map(resource.requested).sum();
-        requested as f64 / capacity.max(1) as f64
+        if capacity == 0 { palette::BACKGROUND } else { Colour::heat(requested as f64 / capacity as f64) }
     };
     canvas.rect(panel.left, top, panel.right, top + height - 1.0, Colour::heat(0.0));
     // Reads at most one sample per column.
@@ -184,6 +188,6 @@ fn heat_row(
     for at in (0..samples.len()).step_by(stride) {
         let (from, until) =
             (panel.x(samples[at].at), panel.x(samples.get(at + stride).map_or(model.end, |next| next.at)));
-        canvas.rect(from, top, until, top + height - 1.0, Colour::heat(share(&samples[at])));
+        canvas.rect(from, top, until, top + height - 1.0, colour(&samples[at]));
     }
 }

@@ -78,6 +78,7 @@ pub fn of<'r>(record: &'r Record, topic: &Topic) -> Vec<&'r Entry> {
                                 | What::ContainerExited { .. }
                                 | What::Unschedulable { .. }
                                 | What::Nominated { .. }
+                                | What::Scaling(_)
                         );
                     subject == key || below.contains(subject) && (of_pod || subject.kind() != Kind::Pod)
                 })
@@ -289,6 +290,9 @@ fn group(topic: &Topic, entry: &Entry) -> Option<String> {
     let Subject::Object(subject) = &entry.fact.subject else { return None };
     match &entry.fact.what {
         What::Replicas { .. } | What::Endpoints { .. } => Some(format!("{} {subject}", entry.fact.what.kind())),
+        What::Scaling(it) if matches!(**it, clustersim_protocol::wire::scaling::Scaling::Stays(_)) => {
+            Some(it.kind().to_owned())
+        }
         // Each nomination displaces other pods.
         What::Nominated { .. } => None,
         what if topic.is_none() => Some(format!("{} {} {}", what.kind(), subject.kind(), taint(what))),

@@ -19,6 +19,8 @@ pub enum Source {
     Start,
     /// The number of a step in the scenario, from 0.
     Step(u32),
+    /// The removals of nodes that an autoscaler chose.
+    Autoscaler,
     /// No fault and no step is known.
     Unknown,
 }
@@ -32,6 +34,7 @@ impl Source {
             Source::Drawn(drawn) => drawn.clone(),
             Source::Start => "start".to_owned(),
             Source::Step(step) => format!("step{}", u64::from(*step) + 1),
+            Source::Autoscaler => "autoscaler".to_owned(),
             Source::Unknown => "unknown".to_owned(),
         }
     }
@@ -46,7 +49,8 @@ pub struct Figure {
     pub what: What,
 }
 
-/// The columns of `recovery.csv`. Times count from the beginning of the fault or step.
+/// The columns of `recovery.csv` and `cost.csv`. Times count from the beginning of the fault or
+/// step.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum What {
     Detected,
@@ -57,10 +61,14 @@ pub enum What {
     Unavailable,
     Down,
     FailedRequests,
+    Cost,
+    NodeHours,
+    PodsMoved,
+    Pending,
 }
 
 impl What {
-    pub const ALL: [What; 8] = [
+    pub const ALL: [What; 12] = [
         What::Detected,
         What::Evicted,
         What::EvictedLast,
@@ -69,7 +77,13 @@ impl What {
         What::Unavailable,
         What::Down,
         What::FailedRequests,
+        What::Cost,
+        What::NodeHours,
+        What::PodsMoved,
+        What::Pending,
     ];
+    /// The figures of a run with a cloud.
+    pub const OF_FLEET: [What; 4] = [What::Cost, What::NodeHours, What::PodsMoved, What::Pending];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -81,6 +95,10 @@ impl What {
             What::Unavailable => "unavailable_seconds",
             What::Down => "down_seconds",
             What::FailedRequests => "failed_requests",
+            What::Cost => "cost",
+            What::NodeHours => "node_hours",
+            What::PodsMoved => "pods_moved",
+            What::Pending => "pending_pod_seconds",
         }
     }
 
@@ -94,13 +112,20 @@ impl What {
             What::Unavailable => "missing pods",
             What::Down => "without any pod",
             What::FailedRequests => "failed requests",
+            What::Cost => "cost",
+            What::NodeHours => "node hours",
+            What::PodsMoved => "pods moved",
+            What::Pending => "pods without a node",
         }
     }
 
     pub fn unit(self) -> &'static str {
         match self {
-            What::Unavailable => "pod-seconds",
+            What::Pending | What::Unavailable => "pod-seconds",
             What::FailedRequests => "requests",
+            What::Cost => "dollars",
+            What::NodeHours => "node hours",
+            What::PodsMoved => "pods",
             What::Detected | What::Evicted | What::EvictedLast | What::Replaced | What::ReadyAgain | What::Down => {
                 "seconds"
             }
@@ -109,15 +134,24 @@ impl What {
 
     /// Whether the value is a time that counts from the beginning of the fault or step.
     pub fn is_since_fault(self) -> bool {
-        !matches!(self, What::Unavailable | What::Down | What::FailedRequests)
+        matches!(self, What::Detected | What::Evicted | What::EvictedLast | What::Replaced | What::ReadyAgain)
+    }
+
+    pub fn is_count(self) -> bool {
+        matches!(self, What::FailedRequests | What::PodsMoved)
+    }
+
+    /// The digits after the point in texts.
+    pub fn digits(self) -> usize {
+        if matches!(self, What::Cost | What::NodeHours) { 2 } else { 1 }
     }
 
     /// A value in millionths of the unit, as text: `351.3`, or `22` for requests.
     pub fn shown(self, millionths: u64) -> String {
-        if self == What::FailedRequests && millionths.is_multiple_of(1_000_000) {
+        if self.is_count() && millionths.is_multiple_of(1_000_000) {
             return (millionths / 1_000_000).to_string();
         }
-        format!("{:.1}", millionths as f64 / 1e6)
+        format!("{:.*}", self.digits(), millionths as f64 / 1e6)
     }
 }
 
@@ -135,9 +169,10 @@ impl Figure {
 
     fn is_of(&self, row: &Row) -> bool {
         match &self.source {
-            Source::Fault(fault) => !row.drawn && row.step.is_none() && row.fault == *fault,
+            Source::Fault(fault) => !row.drawn && !row.autoscaler && row.step.is_none() && row.fault == *fault,
             Source::Drawn(drawn) => row.drawn && row.description == *drawn,
             Source::Step(step) => row.step == Some(*step),
+            Source::Autoscaler => row.autoscaler,
             Source::All | Source::Start | Source::Unknown => false,
         }
     }
@@ -149,6 +184,7 @@ impl Figure {
         let row = rows.clone().find(|row| row.workload == self.workload);
         let lost = |of: fn(&Row) -> u64| match row {
             Some(row) => Some(of(row)),
+            None if self.source == Source::Autoscaler => outcome.fleet.map(|_| 0),
             None => rows.clone().next().map(|_| 0),
         };
         match self.what {
@@ -160,6 +196,10 @@ impl Figure {
             What::Unavailable => lost(|row| row.unavailable),
             What::Down => lost(|row| row.down),
             What::FailedRequests => self.failed_requests(outcome),
+            What::Cost => outcome.fleet?.cost,
+            What::NodeHours => Some(outcome.fleet?.node_hours),
+            What::PodsMoved => Some(outcome.fleet?.pods_moved * 1_000_000),
+            What::Pending => Some(outcome.fleet?.pending),
         }
     }
 
@@ -195,17 +235,21 @@ pub fn figures(outcomes: &[Outcome]) -> Vec<Figure> {
     figures
 }
 
-/// The figures about the recovery of workloads.
+/// The figures about the cost of nodes and the recovery of workloads.
 pub fn recovery_figures(outcomes: &[Outcome]) -> Vec<Figure> {
     let mut figures = SortedSet::new();
+    if outcomes.iter().any(|outcome| outcome.fleet.is_some()) {
+        figures.extend(What::OF_FLEET.map(|what| Figure { source: Source::All, workload: None, what }));
+    }
     for row in outcomes.iter().flat_map(|outcome| &outcome.recovery) {
         let source = match row.step {
             Some(step) => Source::Step(step),
+            None if row.autoscaler => Source::Autoscaler,
             None if row.drawn => Source::Drawn(row.description.clone()),
             None => Source::Fault(row.fault),
         };
         let figure = |workload: Option<String>, what| Figure { source: source.clone(), workload, what };
-        if row.drawn {
+        if row.drawn || row.autoscaler {
             if row.workload.is_some() {
                 figures.extend([What::Unavailable, What::Down].map(|what| figure(row.workload.clone(), what)));
             }

@@ -27,6 +27,18 @@ pub struct Outcome {
     /// The results of a run of the scheduler alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub study: Option<Study>,
+    /// Only for a run with a cloud.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fleet: Option<Fleet>,
+}
+
+/// The last row of `cost.csv`. All but `pods_moved` are millionths of their units.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Fleet {
+    pub cost: Option<u64>,
+    pub node_hours: u64,
+    pub pods_moved: u64,
+    pub pending: u64,
 }
 
 /// The result of an expectation.
@@ -50,6 +62,9 @@ pub struct Row {
     /// The number of the step in the scenario, from 0, if the row is that of a step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<u32>,
+    /// Whether the row is that of the removals of nodes by an autoscaler.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub autoscaler: bool,
     pub workload: Option<String>,
     pub detected: Option<u64>,
     pub evicted: Option<u64>,
@@ -88,6 +103,7 @@ impl Outcome {
                 description: description(&report, row.origin),
                 drawn: matches!(source, Source::Drawn(_)),
                 step: if let Source::Step(step) = source { Some(step) } else { None },
+                autoscaler: source == Source::Autoscaler,
                 workload: row.workload.map(|workload| report.model.workload_name(workload)),
                 detected: after(row.detected),
                 evicted: after(row.evicted),
@@ -115,6 +131,12 @@ impl Outcome {
             recovery: added_up(report.recovery.iter().chain(steps).map(row)),
             requests: requests(&report),
             study: record.study.as_ref().map(Study::of),
+            fleet: report.fleet.as_ref().map(|fleet| fleet.total()).map(|total| Fleet {
+                cost: total.cost().map(|dollars| (dollars * 1e6).round() as u64),
+                node_hours: (total.bill.node_hours * 1e6).round() as u64,
+                pods_moved: total.pods_moved,
+                pending: micros(total.pending_time.nanos().into()),
+            }),
         }
     }
 
@@ -122,7 +144,7 @@ impl Outcome {
     pub fn panicked(words: &str) -> Outcome {
         let violations = vec![format!("the simulator panicked: {words}")];
         let (expectations, steps, recovery, requests) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        Outcome { digest: String::new(), violations, expectations, steps, recovery, requests, study: None }
+        Outcome { digest: String::new(), violations, expectations, steps, recovery, requests, study: None, fleet: None }
     }
 
     /// Whether all expectations and invariants held, and all steps ended.
@@ -141,6 +163,7 @@ fn source(report: &Report, origin: Origin) -> Source {
         },
         Origin::Start => Source::Start,
         Origin::Step(step) => Source::Step(step),
+        Origin::Autoscaler => Source::Autoscaler,
         Origin::Unknown => Source::Unknown,
     }
 }

@@ -35,7 +35,7 @@ fn shown(summary: &Summary) -> Vec<usize> {
     let is_sum_of_one = |figure: usize| {
         let of = &first.figures[figure].of;
         let same = first.figures.iter().filter(|other| other.of.what == of.what && other.of.workload == of.workload);
-        of.source == Source::All && same.count() == 2
+        is_requests(figure) && of.source == Source::All && same.count() == 2
     };
     let worth = |figure: &usize| {
         let mut all = summary.variations.iter().filter_map(|part| part.figures[*figure].distribution.as_ref());
@@ -71,6 +71,9 @@ fn caption(figure: &Statistics) -> String {
     let workload = figure.workload.as_ref().map_or_else(String::new, |workload| format!("{}, ", shorten(workload, 40)));
     let (what, cause) = (figure.of.what, shorten(&figure.fault, 60));
     match (&figure.of.source, what) {
+        (Source::All, _) if What::OF_FLEET.contains(&what) => {
+            format!("{} in the whole run, in {}", what.words(), what.unit())
+        }
         (Source::All, _) => format!("{workload}{} (clients)", what.words()),
         (Source::Start, _) => format!("{workload}{} before the first answer (clients)", what.words()),
         (Source::Unknown, _) => format!("{workload}{} with no fault or step behind them (clients)", what.words()),
@@ -220,7 +223,7 @@ impl Scale {
         let spread = (max - min).max(max * 1e-3).max(1e-3);
         // There are no parts of requests.
         let step = round_up(spread / 8.0);
-        let step = if what == What::FailedRequests { step.ceil() } else { step };
+        let step = if what.is_count() { step.ceil() } else { step };
         let low = (min / step).floor() * step;
         let steps = ((max - low) / step).floor() as usize + 1;
         Scale { left: MARGIN + LABELS, right: WIDTH - MARGIN - NUMBERS, low, step, steps }

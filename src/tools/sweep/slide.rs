@@ -149,7 +149,7 @@ pub fn draw(wanted: &Wanted, about: &str, groups: &[Group]) -> Result<Canvas, In
         let link = match lanes[0].source {
             Source::All | Source::Start | Source::Unknown => "",
             Source::Fault(_) | Source::Drawn(_) | Source::Step(_) if what.is_since_fault() => "after ",
-            Source::Fault(_) | Source::Drawn(_) | Source::Step(_) => "because of ",
+            Source::Fault(_) | Source::Drawn(_) | Source::Step(_) | Source::Autoscaler => "because of ",
         };
         subtitle.push(format!("{link}{}", lanes[0].cause));
     }
@@ -187,6 +187,10 @@ fn title(what: What) -> &'static str {
         What::Unavailable => "Missing pods, added up over time",
         What::Down => "Time without any available pod",
         What::FailedRequests => "Failed requests",
+        What::Cost => "Cost of the nodes",
+        What::NodeHours => "Node hours",
+        What::PodsMoved => "Pods that the autoscaler moved",
+        What::Pending => "Pods without a node, added up over time",
     }
 }
 
@@ -233,7 +237,7 @@ fn lanes(wanted: &Wanted, groups: &[Group]) -> Result<Vec<Lane>, InputError> {
 /// Draws the horizontal axis from 0, and returns the position of a value.
 fn axis(canvas: &mut Canvas, what: What, most: f64) -> impl Fn(u64) -> f64 + use<> {
     let step = round_up((most * 1.05 / 5.0).max(0.001));
-    let step = if what == What::FailedRequests { step.ceil() } else { step };
+    let step = if what.is_count() { step.ceil() } else { step };
     let steps = (most * 1.05 / step).ceil().max(1.0);
     let x = move |value: f64| LEFT + (RIGHT - LEFT) * value / (step * steps);
     for tick in 0..=steps as u32 {

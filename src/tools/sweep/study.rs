@@ -167,6 +167,7 @@ mod tests {
             recovery: vec![],
             requests: vec![],
             study: Some(study),
+            fleet: None,
         }
     }
 

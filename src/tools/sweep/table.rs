@@ -4,7 +4,7 @@ use clustersim_base::text::cell;
 use clustersim_report::tables::seconds;
 
 use super::Results;
-use super::figure::{What, figures};
+use super::figure::figures;
 
 /// The columns are the varied fields, `seed`, `digest`, `held`, `expectations_failed`,
 /// `violations`, then each figure: recovery, then failed requests. A figure is empty if it did not
@@ -25,7 +25,7 @@ pub fn csv(results: &Results) -> Vec<u8> {
         row.push(outcome.violations.len().to_string());
         row.extend(figures.iter().map(|figure| match figure.of(outcome) {
             None => String::new(),
-            Some(value) if figure.what == What::FailedRequests => figure.what.shown(value),
+            Some(value) if figure.what.is_count() => figure.what.shown(value),
             Some(micros) => seconds(u128::from(micros) * 1_000),
         }));
         rows.push(row);

@@ -4,15 +4,18 @@ use clustersim_base::text::printable;
 use clustersim_base::words::grouped;
 use clustersim_report::picture::shorten;
 
-use super::figure::What;
+use super::figure::{Source, What};
 use super::study;
-use super::summary::{Part, Summary};
+use super::summary::{Part, Statistics, Summary};
 
 /// The maximum number of failing seeds in the output. `summary.json` has all of them.
 const MOST_FAILING: usize = 20;
 
 /// The maximum number of faults in the output.
 const MOST_FAULTS: usize = 12;
+
+/// The maximum number of figures in the comparison of variations.
+const MOST_COLUMNS: usize = 6;
 
 /// The complete summary, ending in `digest <32 hex>` and a newline.
 pub fn summary(summary: &Summary) -> String {
@@ -59,6 +62,7 @@ pub fn summary(summary: &Summary) -> String {
     let studies: Vec<_> =
         summary.variations.iter().filter_map(|part| Some((values(part), part.study.as_ref()?))).collect();
     text.push_str(&study::text(&studies));
+    text.push_str(&comparison(summary));
     if !summary.failing.is_empty() {
         text.push_str(&format!("\n  {} of {runs} runs failed:\n", grouped(summary.failing.len() as u64)));
     }
@@ -89,9 +93,9 @@ fn table(part: &Part) -> String {
         ["figure", "runs", "min", "median", "95 % interval", "mean", "p95", "p99", "max"].map(str::to_owned).to_vec(),
     ];
     for figure in &part.figures {
-        let is_whole = figure.of.what == What::FailedRequests;
+        let (is_whole, digits) = (figure.of.what.is_count(), figure.of.what.digits());
         let shown = |value: f64| {
-            if is_whole && value.fract() == 0.0 { format!("{value:.0}") } else { format!("{value:.1}") }
+            if is_whole && value.fract() == 0.0 { format!("{value:.0}") } else { format!("{value:.digits$}") }
         };
         let number = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), shown);
         let interval = match (figure.median_low, figure.median_high) {
@@ -108,6 +112,31 @@ fn table(part: &Part) -> String {
         row.extend([figure.mean, figure.p95, figure.p99, figure.max].map(number));
         rows.push(row);
     }
+    aligned(rows)
+}
+
+/// Cost beside disruption, with one row per variation. Empty without a cloud or variations.
+fn comparison(summary: &Summary) -> String {
+    fn totals(part: &Part) -> impl Iterator<Item = &Statistics> {
+        part.figures.iter().filter(|figure| figure.of.source == Source::All).take(MOST_COLUMNS)
+    }
+    let [first, _, ..] = &summary.variations[..] else { return String::new() };
+    if !totals(first).any(|figure| figure.of.what == What::Cost) {
+        return String::new();
+    }
+    let names = totals(first).map(|figure| figure.figure.trim_start_matches("all.").to_owned());
+    let mut rows = vec![["medians".to_owned()].into_iter().chain(names).collect()];
+    for part in &summary.variations {
+        let values = shorten(&printable(&part.values.values().cloned().collect::<Vec<_>>().join(", ")), 60);
+        let median =
+            |it: &Statistics| it.median.map_or("-".to_owned(), |value| it.of.what.shown((value * 1e6).round() as u64));
+        rows.push([values].into_iter().chain(totals(part).map(median)).collect());
+    }
+    format!("\n{}", aligned(rows))
+}
+
+/// A table below its header. Empty if it has no other row.
+fn aligned(rows: Vec<Vec<String>>) -> String {
     if rows.len() == 1 {
         return String::new();
     }

@@ -10,6 +10,7 @@ mod node;
 mod others;
 mod play;
 mod pod;
+mod scaling;
 mod service;
 mod shortage;
 mod trouble;
@@ -34,7 +35,11 @@ use super::words::{self, tenths};
 /// those of [`outages`] at the same time.
 pub fn of(world: &World, topic: &Topic, outages: &[String]) -> Vec<String> {
     match topic {
-        Topic::Object(key) => of_object(world, key).into_iter().chain(outages.iter().cloned()).collect(),
+        Topic::Object(key) => of_object(world, key)
+            .into_iter()
+            .chain(scaling::conclusion(world, key))
+            .chain(outages.iter().cloned())
+            .collect(),
         Topic::Etcd => leaders::etcd(world),
         Topic::Lease(led) => leaders::lease(world, *led),
         Topic::Fault(number) => play::fault(world, *number),
@@ -89,7 +94,12 @@ fn origin<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Entry> {
         matches!(cause.fact.what, What::ContainerExited { .. })
             && matches!(Obstacle::of_fact(&record.facts, cause), Some(Obstacle::Probe { .. }))
     };
-    root.or_else(|| chain.iter().find(|cause| is_event(cause) && !is_killed(cause))).or(chain.first()).copied()
+    let removal = chain.iter().find(|cause| crate::origin::is_chosen_removal(&cause.fact.what));
+    removal
+        .or(root)
+        .or_else(|| chain.iter().find(|cause| is_event(cause) && !is_killed(cause)))
+        .or(chain.first())
+        .copied()
 }
 
 /// `, because of a fault: power loss of worker-3, at 120.0 s`

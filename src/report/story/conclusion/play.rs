@@ -79,6 +79,7 @@ pub fn failed_requests(
             let step = Play::steps(record).into_iter().find(|play| play.number == number);
             step.map(|play| format!("a step: {}", play.description))
         }
+        Origin::Autoscaler => Some(model.description(origin).to_owned()),
         Origin::Start | Origin::Unknown => None,
     };
     let rows = losses.faults.iter().chain(&losses.others).filter_map(|row| Some((row.origin, row.requests?)));

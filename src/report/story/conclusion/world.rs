@@ -17,6 +17,8 @@ pub struct World<'r> {
     pub counts: SortedMap<&'r Key, &'r Entry>,
     /// The changes of each workload's template.
     pub updates: SortedMap<&'r Key, Vec<&'r Entry>>,
+    /// The facts of node autoscalers and the cloud.
+    pub scaling: Vec<&'r Entry>,
     /// The top-level workload of each ReplicaSet and Job that belongs to one.
     owners: SortedMap<&'r Key, &'r Key>,
     /// The events of type Warning, by the object that they are about.
@@ -86,6 +88,12 @@ impl<'r> World<'r> {
             nodes: SortedMap::new(),
             counts: SortedMap::new(),
             updates: SortedMap::new(),
+            scaling: record
+                .facts
+                .iter()
+                .take_while(|entry| entry.at <= at)
+                .filter(|entry| entry.fact.what.scaling().is_some())
+                .collect(),
             owners: SortedMap::new(),
             warnings: SortedMap::new(),
         };

@@ -35,6 +35,12 @@ impl Rental {
         self.ordered.is_some() && self.joined.is_none() && self.returned.is_none()
     }
 
+    /// How many of these machines exist at an instant and have not joined yet.
+    pub fn starting(rentals: &[Rental], at: Time) -> usize {
+        let is_starting = |it: &&Rental| it.ordered.is_some() && it.joined.is_none_or(|joined| at < joined);
+        rentals.iter().filter(|it| it.exists_at(at)).filter(is_starting).count()
+    }
+
     /// The hours that are billed between two instants.
     pub fn hours(&self, from: Time, until: Time) -> f64 {
         let from = self.ordered.as_ref().map_or(from, |(at, _)| from.max(*at));

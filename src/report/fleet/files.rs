@@ -1,0 +1,87 @@
+//! `cost.csv`, `machines.csv`, and the field `cost` of `summary.json`. An unknown cost is an empty
+//! cell or `null`.
+
+use std::io;
+
+use clustersim_base::Time;
+use clustersim_objects::Key;
+use clustersim_protocol::wire::scaling::Scaling;
+use serde_json::{Value, json};
+
+use super::Fleet;
+use crate::Report;
+use crate::model::path_name;
+use crate::tables::{Rows, instant, seconds};
+
+pub const COST: &str =
+    "time,nodes,starting,hourly_cost,cost,node_hours,pods_moved,pending_pods,pending_pod_seconds,failed_requests";
+pub const MACHINES: &str =
+    "node,group,instance_type,zone,capacity_type,price,ordered,joined,returned,hours,cost,came,went,stays";
+
+fn cell(number: Option<f64>) -> String {
+    number.map(|number| format!("{number:.6}")).unwrap_or_default()
+}
+
+pub fn cost(report: &Report, rows: &mut Rows) -> io::Result<()> {
+    report.fleet.iter().flat_map(|fleet| &fleet.points).try_for_each(|point| {
+        rows.row([
+            instant(report, point.at),
+            point.bill.nodes.to_string(),
+            point.starting.to_string(),
+            cell(point.hourly_cost()),
+            cell(point.cost()),
+            cell(Some(point.bill.node_hours)),
+            point.pods_moved.to_string(),
+            point.pending_pods.to_string(),
+            seconds(point.pending_time.nanos().into()),
+            point.failed_requests.to_string(),
+        ])
+    })
+}
+
+pub fn machines(report: &Report, rows: &mut Rows) -> io::Result<()> {
+    let Some(fleet) = &report.fleet else { return Ok(()) };
+    let time = |at: Option<Time>| at.map(|at| instant(report, at)).unwrap_or_default();
+    fleet.rentals.iter().try_for_each(|it| {
+        let (hours, price) = (it.hours(report.model.start, report.model.end), it.price.map(|price| price.dollars()));
+        let reason = fleet.reasons.get(&Key::node(&it.node)).and_then(|entry| entry.fact.what.scaling());
+        rows.row([
+            it.node.to_string(),
+            it.group.to_string(),
+            it.offering.instance_type.to_string(),
+            it.offering.zone.to_string(),
+            it.offering.capacity_type.name().to_owned(),
+            cell(price),
+            time(it.ordered.as_ref().map(|(at, _)| *at)),
+            time(it.joined),
+            time(it.returned.map(|(at, _)| at)),
+            cell(Some(hours)),
+            cell(price.map(|price| price * hours)),
+            it.ordered.as_ref().map(|(_, need)| need.to_string()).unwrap_or_default(),
+            it.returned.map_or("", |(_, why)| why.name()).to_owned(),
+            if let Some(Scaling::Stays(why)) = reason { why.to_string() } else { String::new() },
+        ])
+    })
+}
+
+pub fn summary(fleet: &Fleet) -> Value {
+    let (first, total) = (&fleet.points[0], fleet.total());
+    let round = |number: f64| (number * 1e6).round() / 1e6;
+    let moved =
+        |(key, pods): &(&Key, u64)| json!({ "kind": key.kind().name(), "workload": path_name(key), "pods": pods });
+    json!({
+        "dollars": total.cost().map(round),
+        "hourly_at_start": first.hourly_cost(),
+        "hourly_at_end": total.hourly_cost(),
+        "node_hours": round(total.bill.node_hours),
+        "nodes_at_start": first.bill.nodes,
+        "nodes_at_peak": fleet.peak,
+        "nodes_at_end": total.bill.nodes,
+        "nodes_without_price": total.bill.unpriced,
+        "pods_moved": total.pods_moved,
+        "moved": fleet.moved.iter().map(moved).collect::<Value>(),
+        "pending_pod_seconds": round(total.pending_time.as_secs_f64()),
+        "longest_pending": round(fleet.longest_pending.as_secs_f64()),
+        "failed_requests": total.failed_requests,
+    })
+}

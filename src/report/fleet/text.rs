@@ -1,0 +1,151 @@
+//! The parts of the summary about nodes that came and went, and their cost.
+
+use std::mem::discriminant;
+
+use clustersim_base::text::printable;
+use clustersim_base::words::{count, grouped};
+use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
+use clustersim_objects::Key;
+use clustersim_protocol::wire::scaling::{Need, Price, Scaling, Stay};
+use clustersim_simulator::engine::record::Rental;
+
+use super::Fleet;
+use crate::Report;
+use crate::model::path_name;
+use crate::text::{FAINT, Line, Paint, listed, tenths};
+
+/// Orders or returns for the same kind of reason share a line if they are this close.
+const TOGETHER: Duration = Duration::from_secs(60);
+
+/// The most lines about reasons at the end, of each kind.
+const MOST_REASONS: usize = 3;
+
+/// The table below the story.
+pub fn table(report: &Report, paint: &Paint) -> String {
+    let Some(fleet) = &report.fleet else { return String::new() };
+    let row = |(name, text): (&str, String)| {
+        format!("  {}  {}\n", paint.with(FAINT, &format!("{name:<7}")), printable(&text))
+    };
+    format!("\n{}", fleet.figures(!report.model.traffic.is_empty()).into_iter().map(row).collect::<String>())
+}
+
+impl Fleet<'_> {
+    /// The totals in words, each with its name.
+    pub fn figures(&self, has_traffic: bool) -> Vec<(&'static str, String)> {
+        let (first, total) = (&self.points[0].bill, self.total());
+        let bill = &total.bill;
+        let nodes = format!("{} at the start, {} at most, {} at the end", first.nodes, self.peak, bill.nodes);
+        let cost = match total.cost().map(Price::from_dollars) {
+            Some(cost) => format!("{cost}; {} an hour at the start, {} at the end", first.hourly, bill.hourly),
+            None => {
+                let unpriced =
+                    self.rentals.iter().filter(|it| it.price.is_none()).map(|it| &*it.offering.instance_type);
+                let name =
+                    |it: &str| if it.is_empty() { "nodes without an instanceType".to_owned() } else { it.to_owned() };
+                let types = listed(unpriced.collect::<SortedSet<_>>().into_iter().map(name));
+                format!("unknown: no price for {types}; the others cost {}", Price::from_dollars(bill.dollars))
+            }
+        };
+        let moved = listed(self.moved.iter().map(|(key, pods)| format!("{} of {}", grouped(*pods), path_name(key))));
+        let moved = match self.moved[..] {
+            [] => "no pod".to_owned(),
+            [(key, pods)] => format!("{} of {}", count(pods as usize, "pod"), path_name(key)),
+            _ => format!("{}: {moved}", count(total.pods_moved as usize, "pod")),
+        };
+        let pending = match total.pending_time {
+            Duration::ZERO => "no pod waited for a node".to_owned(),
+            time => format!(
+                "{} pod-seconds, at most {} s for one pod",
+                grouped(time.as_secs()),
+                tenths(self.longest_pending)
+            ),
+        };
+        let nodes = format!("{nodes}; {:.1} node hours", bill.node_hours);
+        let mut figures = vec![("nodes", nodes), ("cost", cost), ("moved", moved), ("pending", pending)];
+        figures.extend(has_traffic.then(|| ("failed", count(total.failed_requests as usize, "request"))));
+        figures.extend(self.stays().into_iter().map(|text| ("stays", text)));
+        figures
+    }
+
+    /// Why nodes were still there at the end. Reasons that a user can remove come first.
+    fn stays(&self) -> Vec<String> {
+        let mut kinds: Vec<(&Key, &Stay, usize)> = Vec::new();
+        for (node, entry) in &self.reasons {
+            let Some(Scaling::Stays(why)) = entry.fact.what.scaling() else { continue };
+            match kinds.iter_mut().find(|(_, other, _)| discriminant(*other) == discriminant(why)) {
+                Some((.., others)) => *others += 1,
+                None => kinds.push((node, why, 0)),
+            }
+        }
+        kinds.order_by_key(|(_, why, _)| !matches!(why, Stay::Pod { .. } | Stay::Setting(_) | Stay::NodeBudget { .. }));
+        let line = |(node, why, others): (&Key, &Stay, usize)| match others {
+            0 => format!("{}: {why}", node.name()),
+            _ => format!("{}: {why} ({others} more like it in machines.csv)", node.name()),
+        };
+        kinds.into_iter().take(MOST_REASONS).map(line).collect()
+    }
+}
+
+/// `web-4`, `3 nodes`
+fn nodes<T>(batch: &[(Time, T, &Rental)]) -> String {
+    if let [(.., one)] = batch { one.node.to_string() } else { count(batch.len(), "node") }
+}
+
+/// Adds lines about orders, returns, refusals, and pods for which no node comes.
+pub fn add(report: &Report, lines: &mut Vec<Line>) {
+    let Some(fleet) = &report.fleet else { return };
+    let orders = fleet.rentals.iter().filter_map(|it| it.ordered.as_ref().map(|(at, need)| (*at, need, it)));
+    let orders: Vec<_> = orders.filter(|(_, need, _)| **need != Need::Step).collect();
+    for batch in
+        orders.chunk_by(|one, next| next.0.since(one.0) < TOGETHER && discriminant(one.1) == discriminant(next.1))
+    {
+        let (at, need, _) = batch[0];
+        let types: SortedSet<&str> =
+            batch.iter().map(|it| &*it.2.offering.instance_type).filter(|it| !it.is_empty()).collect();
+        let types = if types.is_empty() {
+            String::new()
+        } else {
+            format!(" ({})", listed(types.into_iter().map(str::to_owned)))
+        };
+        let ready = match batch.iter().filter(|it| it.2.joined.is_none()).count() {
+            0 => format!(
+                "Ready {} s later",
+                tenths(batch.iter().filter_map(|it| it.2.joined).fold(at, Time::max).since(at))
+            ),
+            _ if batch.len() == 1 => "which did not join".to_owned(),
+            missing => format!("of which {missing} did not join"),
+        };
+        let first = if batch.iter().all(|it| it.1 == need) { ":" } else { "; the first because" };
+        lines.push(Line {
+            at: Some(at),
+            text: format!("{}{types} ordered, {ready}{first} {need}", nodes(batch)),
+            grave: false,
+        });
+    }
+    let mut returns: Vec<_> =
+        fleet.rentals.iter().filter_map(|it| it.returned.map(|(at, why)| (at, why, it))).collect();
+    returns.order_by_key(|(at, why, _)| (*why, *at));
+    for batch in returns.chunk_by(|one, next| one.1 == next.1 && next.0.since(one.0) < TOGETHER) {
+        let (at, why, _) = batch[0];
+        lines.push(Line { at: Some(at), text: format!("{} removed ({})", nodes(batch), why.name()), grave: false });
+    }
+    let refusals = report.model.record.facts.iter().filter_map(|entry| Some((entry.at, entry.fact.what.scaling()?)));
+    let mut refusals = refusals.filter(|(_, it)| matches!(it, Scaling::Refused { .. }));
+    if let Some((at, Scaling::Refused { offering, why, .. })) = refusals.next() {
+        let more = Some(refusals.count())
+            .filter(|more| *more > 0)
+            .map(|more| format!(" ({} in all)", count(more + 1, "refusal")));
+        let text = format!("an order of {offering} is refused: {why}{}", more.unwrap_or_default());
+        lines.push(Line { at: Some(at), text, grave: true });
+    }
+    let mut left: SortedMap<String, Vec<&Key>> = SortedMap::new();
+    for (pod, entry) in &fleet.reasons {
+        if let Some(why @ Scaling::NoNode(_)) = entry.fact.what.scaling() {
+            left.entry(why.to_string()).or_default().push(pod);
+        }
+    }
+    for (why, pods) in left.into_iter().take(MOST_REASONS) {
+        let more = if pods.len() > 1 { format!(" and {} more", pods.len() - 1) } else { String::new() };
+        lines.push(Line::about_the_end(format!("for pod {}{more}, {why}", path_name(pods[0]))));
+    }
+}
