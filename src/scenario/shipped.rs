@@ -28,6 +28,7 @@ shipped! {
     "etcd-leader-loss": "the etcd leader is killed: how long writes fail",
     "control-plane-loss": "an API server and the leading controller manager are killed: traffic goes on",
     "missed-cronjob": "the control plane is down when CronJobs are due: one runs an hour late, one skips the night",
+    "autoscalers-day": "one day of load, to compare the cost and the disruption of both node autoscalers",
     "autoscaler-rollout": "an autoscaler counts the surge pods of a roll-out, and doubles a workload without need",
     "zone-partition": "a zone is disconnected from the control plane while its containers keep running",
     "rack-failure": "a rack loses power: how much spreading pods over racks helps",

@@ -48,7 +48,7 @@ fn ten_idle_minutes_of_a_node_stay_within_their_limits() {
 fn no_count_grows_faster_than_linearly() {
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_sim")).args(["bench", "--growth"]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && text.matches("  ok\n").count() == 8, "{text}");
+    assert!(output.status.success() && text.matches("  ok\n").count() == 10, "{text}");
 }
 
 #[test]

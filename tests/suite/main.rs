@@ -5,6 +5,7 @@
 mod admission;
 mod build;
 mod cli;
+mod cloud;
 mod compose;
 mod cost;
 mod determinism;

@@ -34,6 +34,10 @@ pub enum Size {
     Time,
     /// Deployments with anti-affinity, each with a Service, a budget, an autoscaler and a node
     Workloads,
+    /// Nodes that the Cluster Autoscaler removes and orders again
+    NodeGroups,
+    /// Nodes that Karpenter consolidates and orders again
+    NodePools,
 }
 
 impl Size {
@@ -42,6 +46,7 @@ impl Size {
             Size::Pods | Size::Steps | Size::Objects | Size::Workloads => 100,
             Size::Nodes | Size::EtcdClients | Size::Watchers => 20,
             Size::Time => 300,
+            Size::NodeGroups | Size::NodePools => 5,
         }
     }
 
@@ -72,6 +77,8 @@ impl Size {
             Size::Watchers => store(
                 json!([writers(10), { "count": count, "watch": true, "interval": "1s", "mix": { "serializableGet": 1 } }]),
             ),
+            Size::NodeGroups => Work::autoscaled("clusterAutoscaler", count + 2, 3_600),
+            Size::NodePools => Work::autoscaled("karpenter", count + 2, 3_600),
             Size::Time => Work::idle(20, 300 + more),
             Size::Workloads => Work::idle(count + 2, 60).set("workload", applications(count)),
         }

@@ -28,6 +28,10 @@ pub enum Row {
     Seeds,
     /// the pods of trace, placed by the scheduler alone
     Placement,
+    /// 500 nodes, 10,000 pods shrink and grow for a day under Karpenter
+    Pools,
+    /// the same day under the Cluster Autoscaler
+    Groups,
 }
 
 /// CPU time and memory of a release build on two shared cores.
@@ -52,6 +56,8 @@ impl Row {
         match self {
             Row::Trace => Work::trace(part(1_000), part(100_000), 12_000),
             Row::Placement => Row::Trace.work(shrink).with_scheduler_alone(),
+            Row::Pools => Work::autoscaled("karpenter", part(500), 86_400),
+            Row::Groups => Work::autoscaled("clusterAutoscaler", part(500), 86_400),
             Row::Idle => Work::idle(part(1_000), 3_600),
             Row::Running => Work::cluster(part(5_000)),
             Row::Day => Work::day(part(5_000)),
@@ -63,7 +69,7 @@ impl Row {
     }
 
     /// The figure of the first release, the required one, and the aim.
-    fn references(self) -> [Figure; 3] {
+    fn references(self) -> (Option<Figure>, [Figure; 2]) {
         let figures = match self {
             Row::Trace => [(274.0, Some(1.1)), (40.0, Some(0.7)), (25.0, Some(0.5))],
             Row::Idle => [(12.0, None), (0.7, None), (0.2, None)],
@@ -73,10 +79,12 @@ impl Row {
             Row::Huge => [(1_150.0, Some(28.0)), (400.0, Some(16.0)), (300.0, None)],
             Row::Small => [(0.09, None), (0.05, None), (0.02, None)],
             Row::Seeds => [(690.0, None), (560.0, None), (300.0, None)],
+            Row::Pools | Row::Groups => return (None, [Figure { cpu_seconds: 30.0, gigabytes: None }; 2]),
             // The first release could only simulate the whole cluster.
             Row::Placement => [(274.0, Some(1.1)), (6.0, None), (6.0, None)],
         };
-        figures.map(|(cpu_seconds, gigabytes)| Figure { cpu_seconds, gigabytes })
+        let [first, goals @ ..] = figures.map(|(cpu_seconds, gigabytes)| Figure { cpu_seconds, gigabytes });
+        (Some(first), goals)
     }
 
     fn about(self) -> String {
@@ -88,7 +96,8 @@ impl Row {
 #[derive(Serialize)]
 struct MeasuredRow {
     row: Row,
-    first_release: Figure,
+    /// `None` if that release could not do the work.
+    first_release: Option<Figure>,
     must: Figure,
     aim: Figure,
     /// `None` if the row was left out for lack of memory.
@@ -107,8 +116,8 @@ impl Suite {
     pub fn measure(named: &[Row], shrink: u64, exact: bool) -> Result<Suite, String> {
         let mut rows = Vec::new();
         for &row in if named.is_empty() { Row::value_variants() } else { named } {
-            let [first_release, must, aim] = row.references();
-            let needed = first_release.gigabytes.unwrap_or(0.0) * 1e9 / shrink as f64;
+            let (first_release, [must, aim]) = row.references();
+            let needed = first_release.unwrap_or(must).gigabytes.unwrap_or(0.0) * 1e9 / shrink as f64;
             let fits = crate::memory::available().is_none_or(|available| available as f64 >= needed);
             let mut measured = None;
             if fits || !named.is_empty() {
@@ -131,6 +140,7 @@ impl Suite {
         let mut text =
             "row         first release           must           aim      CPU s  peak GB  M events\n".to_owned();
         for MeasuredRow { row, first_release, must, aim, measured } in &self.rows {
+            let first_release = first_release.map_or("-".to_owned(), |figure| figure.to_string());
             text += &format!("{:<9} {first_release:>15} {must:>14} {aim:>13} ", name_of(row));
             let Some(cost) = measured else {
                 text += &format!("  may not fit into memory: `--suite {}` runs it anyway\n", name_of(row));

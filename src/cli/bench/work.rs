@@ -118,6 +118,33 @@ impl Work {
             .set("steps", (0..rollouts).map(step).collect::<serde_json::Value>())
     }
 
+    /// Twenty pods per node under an autoscaler, as `autoscaling.use` names it. One by one,
+    /// the Deployments lose 60 % of their pods in the first half of the run, and get them back in
+    /// the second.
+    pub fn autoscaled(autoscaler: &str, nodes: u64, seconds: u64) -> Work {
+        let step = |nth: u64| {
+            let scale =
+                json!({ "workload": format!("web-{}", nth % nodes + 1), "replicas": if nth < nodes { 8 } else { 20 } });
+            json!({ "at": format!("{}s", 10 + nth / nodes * seconds / 2 + nth % nodes * seconds / 3 / nodes), "scale": scale })
+        };
+        let labels = json!({ "app": "web-{copy}" });
+        let container =
+            json!({ "name": "web", "image": "web:1", "resources": { "requests": { "cpu": "380m", "memory": "1Gi" } } });
+        let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": [container] } });
+        let spec = json!({ "replicas": 20, "selector": { "matchLabels": labels }, "template": template });
+        let web = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "web-{copy}" }, "spec": spec });
+        Work::shipped("autoscalers-day")
+            .without_faults()
+            .set("duration", format!("{seconds}s"))
+            .set("autoscaling.use", autoscaler)
+            .set("autoscaling.clusterAutoscaler.groups.worker.max", 2 * nodes)
+            .set("cluster.controlPlane", "{}")
+            .set("cluster.nodes[0].count", nodes)
+            .set("cluster.nodes[0].instanceType", "m6i.2xlarge")
+            .set("workload[0]", json!({ "copies": nodes, "manifest": web }))
+            .set("steps", (0..2 * nodes).map(step).collect::<serde_json::Value>())
+    }
+
     /// Pods without a controller arrive at random in the first five sixths of the run. Each runs
     /// for 1 to 15 % of the run's duration.
     pub fn trace(nodes: u64, pods: u64, seconds: u64) -> Work {
