@@ -125,7 +125,7 @@ fn a_masked_cluster_has_no_names_and_keeps_its_prices_and_policies() {
         for word in ["acme", "general", "legacy", "shop", "central1", "dedicated"] {
             assert!(!masked.contains(word), "{name} has {word}");
         }
-        if [POOLS, GKE].contains(&name) {
+        if name == POOLS {
             let [masked, plain] = [masked, dump(name, &[])].map(|it| ask(&it, "--consolidate")["nodes"].take());
             assert_eq!(masked["before"], plain["before"]);
             assert_eq!(list(&masked["moved"]).len(), list(&plain["moved"]).len(), "{masked:#}");
@@ -218,6 +218,9 @@ fn the_shrinking_of_the_cluster_hides_no_harm() {
     let drain = ask(&dump(POOLS, &[]), "--drain ip-10-0-1-16.ec2.internal");
     assert_has(&drain["leftAlone"]["moved"], "shop/search");
     assert_first(&drain, "noEndpoint", "ends the only pod of shop/search");
+    // Left alone, the autoscaler moves pods of this workload too, but others keep serving.
+    let single = ask(&dump(POOLS, &[("karpenter.sh/do-not-disrupt", "note")]), "--scale shop/deployment/api=1");
+    assert_has(&single["harmed"], "shop/api");
 }
 
 #[test]

@@ -10,10 +10,11 @@ use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::plan::Plan;
 
 use super::FleetChange;
-use super::watch::{Watch, pool_of};
+use super::watch::{Drains, Move, Watch, group_of, pool_of};
 use crate::whatif::coverage::Coverage;
 use crate::whatif::experiment::Experiment;
 use crate::whatif::gauges::Gauge;
+use crate::whatif::harm::is_worse;
 use crate::whatif::play::{Measured, Player, Touched, Unplayable};
 use crate::whatif::state;
 use crate::whatif::unchanged::is_idle;
@@ -25,7 +26,8 @@ const WATCHED: Duration = Duration::from_secs(1800);
 pub struct Alone {
     pub measured: Measured,
     pub rentals: Vec<Rental>,
-    pub watch: Watch,
+    watch: Watch,
+    drains: Drains,
     /// When the autoscalers first came to rest.
     pub settled: Option<Time>,
     /// `None` if no node comes or goes.
@@ -53,7 +55,16 @@ impl Alone {
         })?;
         let (rentals, change) = (player.rentals().to_vec(), FleetChange::left_alone(experiment, &player));
         let assumptions = plan.cloud.iter().flat_map(|it| player.recorder().ledger.assumptions(it)).cloned().collect();
-        Ok(Some(Alone { measured: player.measured, rentals, watch: player.watch, settled, change, assumptions }))
+        let drains = player.watch.drains(&player.recorder().ledger);
+        Ok(Some(Alone {
+            drains,
+            measured: player.measured,
+            rentals,
+            watch: player.watch,
+            settled,
+            change,
+            assumptions,
+        }))
     }
 
     pub fn removes_nodes(&self) -> bool {
@@ -63,9 +74,10 @@ impl Alone {
     /// Removes the autoscalers' own moves from what was measured in the run with the changes.
     pub fn excuse(&self, with: &mut Player) {
         let Some(release) = with.release.take().filter(|_| self.removes_nodes()) else { return };
+        let unusual = self.unusual_drains(with);
         let later = with.touched.iter().filter(|(key, now)| release.touched.get(*key) != Some(*now));
         let (own, blamed): (Vec<Key>, Vec<Key>) =
-            later.map(|(key, _)| key.clone()).partition(|key| self.is_own(key, with, release.at));
+            later.map(|(key, _)| key.clone()).partition(|key| self.is_own(key, with, release.at, &unusual));
         let (own, blamed) = (SortedSet::from_iter(own), SortedSet::from_iter(blamed));
         let coverage = Coverage::of(with);
         let is_excused = |(_, object): &(&Key, &Object)| {
@@ -95,22 +107,58 @@ impl Alone {
     }
 
     /// Whether the fate of a workload since the release is none of the changes' doing.
-    fn is_own(&self, workload: &Key, with: &Player, release: Time) -> bool {
+    fn is_own(&self, workload: &Key, with: &Player, release: Time, unusual: &Drains) -> bool {
         let (gauge, usual) = (with.measured.gauges.get(workload), self.measured.gauges.get(workload));
         let lacking = |it: Option<&Gauge>| it.map_or(0, |it| it.last().wanted.saturating_sub(it.last().ready));
         if lacking(gauge).max(lacking(gauge.and_then(|it| it.until(release)).as_ref())) > lacking(usual) {
             return false;
         }
         let moves = with.watch.moves.get(workload).map_or(&[][..], Vec::as_slice);
-        let is_usual = |usual: &Vec<_>| moves.len() <= usual.len();
-        let has_usual_reasons = moves.iter().all(|it| self.watch.removals.iter().any(|(why, _)| *why == it.why));
+        let usual_drains = |it: &Move| self.drains.get(&(group_of(&with.recorder().ledger, &it.node), it.why));
         let lowest = |it: Option<&Gauge>, from| it.map(|gauge| gauge.lowest_since(from).1);
-        let is_no_worse = self.watch.moves.get(workload).is_some_and(is_usual)
+        let is_no_worse = self.watch.moves.get(workload).is_some_and(|usual| moves.len() <= usual.len())
+            && moves.iter().all(|it| usual_drains(it).is_some())
             && lowest(gauge, release) >= lowest(usual, self.measured.begin);
+        if moves.is_empty() {
+            let follows_nodes = workload.kind() == Kind::DaemonSet || with.touched[workload].preempted_for.is_some();
+            return follows_nodes && unusual.is_empty();
+        }
         // Pods that are placed a little differently make the autoscaler choose other nodes.
-        let is_by_chance = with.watch.drains() <= self.watch.drains() && !is_exposed(workload, with);
-        has_usual_reasons && (is_no_worse || is_by_chance)
+        let is_by_chance = |it: &Move| !unusual.contains_key(&(group_of(&with.recorder().ledger, &it.node), it.why));
+        is_no_worse || (moves.iter().all(is_by_chance) && !is_exposed(workload, with))
     }
+
+    /// The drains in the run with the changes that are unlike those of this one.
+    fn unusual_drains(&self, with: &Player) -> Drains {
+        let (mut drains, has_new_demand) = (with.watch.drains(&with.recorder().ledger), changes_demand(with));
+        drains.retain(|kind, count| {
+            self.drains.get(kind).is_none_or(|usual| has_new_demand && is_worse(*count, *usual))
+                || has_new_rules(&Key::new(Kind::node_pool(), "", &kind.0), with)
+        });
+        drains
+    }
+}
+
+/// Whether the changes have altered more of a NodePool than its limits.
+fn has_new_rules(pool: &Key, with: &Player) -> bool {
+    let [old, new] =
+        [with.old(pool), state::get(with.observer(), pool)].map(|it| it.map(Object::to_json).unwrap_or_default());
+    ["disruption", "template", "weight"].iter().any(|field| old["spec"][field] != new["spec"][field])
+}
+
+/// Whether the changes concern which nodes the pods need, or which of them may go.
+pub(super) fn changes_demand(with: &Player) -> bool {
+    let demand = |object: Option<&Object>| {
+        let mut spec = (**object?.pod_spec()?).clone();
+        let requests = spec.requests();
+        (spec.containers, spec.init_containers) = Default::default();
+        Some((object?.pods(), requests, spec))
+    };
+    with.written.iter().any(|key| {
+        [Kind::PodDisruptionBudget, Kind::Node, Kind::node_pool()].contains(&key.kind())
+            || demand(with.old(key)) != demand(state::get(with.observer(), key))
+            || is_exposed(key, with)
+    })
 }
 
 /// Until when an autoscaler that is at rest may act again by itself: the last expiry of a node
@@ -127,7 +175,7 @@ fn earliest_end(experiment: &Experiment, run: &Player) -> Time {
 }
 
 /// Whether the changes concern what protects a workload from an autoscaler.
-pub(super) fn is_exposed(workload: &Key, with: &Player) -> bool {
+fn is_exposed(workload: &Key, with: &Player) -> bool {
     let (old, new) = (with.old(workload), state::get(with.observer(), workload));
     let protection = |object: &Object| {
         let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
@@ -139,7 +187,7 @@ pub(super) fn is_exposed(workload: &Key, with: &Player) -> bool {
         _ if key.kind() == Kind::PodDisruptionBudget => {
             with.old(key).zip(old).is_some_and(|it| state::covers(it.0, it.1))
         }
-        _ => key.kind() == Kind::node_pool(),
+        _ => false,
     })
 }
 

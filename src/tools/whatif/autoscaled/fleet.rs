@@ -2,16 +2,16 @@
 //! the format of `nodes` and `leftAlone` in JSON.
 
 use clustersim_base::{Duration, Name, Order, SortedSet, Time};
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::{CapacityType, Need, Price};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::cloud::bill::Rental;
 use serde::Serialize;
 
+use crate::whatif::Comparison;
 use crate::whatif::experiment::Experiment;
 use crate::whatif::play::Player;
-use crate::whatif::{Comparison, state};
 
 /// The nodes at one instant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -223,23 +223,7 @@ impl Comparison<'_> {
         let is_chance = self.alone.is_some_and(|alone| alone.change.is_some())
             && change.needed.nodes == 0
             && change.moved.iter().all(|moved| !moved.due_to_change)
-            && !self.changes_demand();
+            && !(self.experiment.brings_nodes() || super::alone::changes_demand(with));
         Some(FleetChange { summary: if is_chance { String::new() } else { change.summary_of_change() }, ..change })
-    }
-
-    /// Whether the changes concern how many nodes the pods need, or which of them may go.
-    fn changes_demand(&self) -> bool {
-        let demand = |object: Option<&Object>| {
-            let mut spec = (**object?.pod_spec()?).clone();
-            let requests = spec.requests();
-            (spec.containers, spec.init_containers) = Default::default();
-            Some((object?.pods(), requests, spec))
-        };
-        let differs = |key: &Key| {
-            key.kind() == Kind::PodDisruptionBudget
-                || demand(self.with.old(key)) != demand(state::get(self.end, key))
-                || super::alone::is_exposed(key, self.with)
-        };
-        self.experiment.brings_nodes() || self.with.written.iter().any(differs)
     }
 }

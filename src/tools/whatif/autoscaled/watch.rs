@@ -5,6 +5,7 @@ use clustersim_autoscalers::pools::NodePool;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{NoNode, Owner, Removal, Scaling, Stay};
+use clustersim_simulator::engine::cloud::Ledger;
 use clustersim_simulator::engine::observer::Observer;
 
 use crate::whatif::state;
@@ -12,6 +13,8 @@ use crate::whatif::state;
 /// An autoscaler has settled after this time without an action. The Cluster Autoscaler looks at an
 /// unremovable node again after five minutes, and Karpenter checks for drift as often.
 const QUIET: Duration = Duration::from_secs(330);
+
+pub type Drains = SortedMap<(Name, Removal), u64>;
 
 /// A pod that an autoscaler has evicted.
 #[derive(Clone, Debug)]
@@ -26,8 +29,8 @@ pub struct Move {
 pub struct Watch {
     /// By workload, or pod without one.
     pub moves: SortedMap<Key, Vec<Move>>,
-    /// The removals that have begun, each with its number of pods.
-    pub removals: Vec<(Removal, u32)>,
+    /// The removals that have begun, each with its node and its number of pods.
+    pub removals: Vec<(Name, Removal, u32)>,
     /// Why each node stays, and since when.
     pub stays: SortedMap<Name, (Time, Stay)>,
     /// Why each Pending pod gets no node.
@@ -42,7 +45,7 @@ impl Watch {
             Scaling::Ordered { .. } => self.last_action = at,
             Scaling::Removing { why, pods } => {
                 self.stays.remove(about.name());
-                self.removals.push((*why, *pods));
+                self.removals.push((about.name().into(), *why, *pods));
                 self.last_action = at;
             }
             Scaling::Returned { .. } => {
@@ -66,9 +69,13 @@ impl Watch {
         }
     }
 
-    /// The number of nodes whose removal has moved pods.
-    pub fn drains(&self) -> usize {
-        self.removals.iter().filter(|(_, pods)| *pods > 0).count()
+    /// The number of nodes whose removal has moved pods, by pool and reason.
+    pub fn drains(&self, ledger: &Ledger) -> Drains {
+        let mut drains = Drains::new();
+        for (node, why, _) in self.removals.iter().filter(|(.., pods)| *pods > 0) {
+            *drains.entry((group_of(ledger, node), *why)).or_default() += 1;
+        }
+        drains
     }
 
     pub fn is_quiet(&self, now: Time) -> bool {
@@ -91,6 +98,11 @@ pub fn next_look(observer: &Observer, node: &Name, why: &Stay, since: Time) -> O
     (*why == Stay::NodeBudget { allowed: 0 }).then_some(())?;
     let budgets = pool_of(observer, node)?.budgets;
     budgets.iter().map(|budget| budget.next_change(since)).filter(|at| *at != Time::NEVER).min()
+}
+
+/// The node group or NodePool of a node, which may be gone.
+pub fn group_of(ledger: &Ledger, node: &Name) -> Name {
+    ledger.rental(node).map(|rental| rental.group.clone()).unwrap_or_default()
 }
 
 pub fn pool_of(observer: &Observer, node: &Name) -> Option<NodePool> {
