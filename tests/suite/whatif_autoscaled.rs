@@ -270,6 +270,12 @@ fn pods_that_are_being_moved_at_the_limit_are_not_missing() {
 }
 
 #[test]
+fn a_quota_of_the_cloud_can_be_set() {
+    let answer = ask(&dump(EKS, &[]), "--scale shop/deployment/api=13 --set cloud.maxMachines=5");
+    assert_first(&answer, "blocked", "the cloud's limit is reached");
+}
+
+#[test]
 fn savings_are_unknown_without_prices() {
     let answer = ask(&dump(POOLS, &[("m5.xlarge", "m5.unlisted")]), "--consolidate");
     assert_eq!(answer["nodes"]["moreDollarsPerHour"], Value::Null);

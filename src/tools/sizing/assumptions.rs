@@ -45,7 +45,9 @@ impl Search<'_> {
     pub fn assumed(&self, plan: &Plan, found: &Found, complete: bool) -> Assumed {
         let mut assumed = Assumed::default();
         if is_autoscaled(plan) {
-            assumed.assumptions.push("the autoscaler adds and removes no node (sim whatif simulates it)".to_owned());
+            assumed.assumptions.push(
+                "the autoscaler is off, so new nodes are like the present ones (sim whatif simulates it)".to_owned(),
+            );
             assumed.assumptions.extend(self.above_maximum(plan, found));
         }
         let Some(imported) = &plan.imported else { return assumed };

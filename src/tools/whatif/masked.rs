@@ -34,7 +34,7 @@ impl Comparison<'_> {
             let mut json = old.to_json();
             json["metadata"].take();
             // Other programs annotate templates, too: `kubectl rollout restart`.
-            json.pointer_mut("/spec/template/metadata").map(Value::take);
+            json.pointer_mut("/spec/template/metadata").filter(|_| old.workload().is_some()).map(Value::take);
             json.to_string().contains(REDACTED) || !template_annotations(manifest, old).is_empty()
         };
         self.without_base().into_iter().filter(has_masked_values).map(|(manifest, _)| manifest.key()).collect()

@@ -534,8 +534,8 @@ impl<'e> Player<'e> {
             }
             return;
         }
-        if let (Subject::Object(key), Some(fact)) = (subject, what.scaling()) {
-            self.watch.note(entry.at, key, fact, &self.owners);
+        if let Some(fact) = what.scaling() {
+            self.watch.note(entry.at, subject, fact, &self.owners);
         }
         let mut end_step = |step: &u32, result: Result<(), Name>| {
             self.steps.get_mut(step).map(|known| known.get_or_insert(result)).is_some()

@@ -28,6 +28,8 @@ pub struct Alone {
     pub rentals: Vec<Rental>,
     watch: Watch,
     drains: Drains,
+    /// The nodes that are ordered for each workload.
+    pub orders: SortedMap<Key, Vec<Name>>,
     /// When the autoscalers first came to rest.
     pub settled: Option<Time>,
     /// `None` if no node comes or goes.
@@ -57,6 +59,7 @@ impl Alone {
         let assumptions = plan.cloud.iter().flat_map(|it| player.recorder().ledger.assumptions(it)).cloned().collect();
         let drains = player.watch.drains(&player.recorder().ledger);
         Ok(Some(Alone {
+            orders: super::fleet::orders(&player),
             drains,
             measured: player.measured,
             rentals,

@@ -1,7 +1,7 @@
 //! The nodes that come and go in a run, their cost, and the pods that move. These types are also
 //! the format of `nodes` and `leftAlone` in JSON.
 
-use clustersim_base::{Duration, Name, Order, SortedSet, Time};
+use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::{CapacityType, Need, Price};
@@ -143,6 +143,25 @@ pub(in crate::whatif) fn moved(run: &Player) -> Vec<(Key, Moved)> {
     all
 }
 
+/// Whether the measuring has begun, and no autoscaler has evicted a pod of this pod's workload.
+fn is_unmoved(run: &Player, pod: &Key, at: Time) -> bool {
+    let moves = run.owners.get(pod).and_then(|workload| run.watch.moves.get(workload));
+    at >= run.measured.begin && moves.is_none_or(|moves| at < moves[0].at)
+}
+
+/// The nodes that are ordered for each workload, unless an autoscaler has moved its pods.
+pub(super) fn orders(run: &Player) -> SortedMap<Key, Vec<Name>> {
+    let mut orders: SortedMap<Key, Vec<Name>> = SortedMap::new();
+    for rental in run.rentals() {
+        if let Some((at, Need::Pods { first, .. })) = &rental.ordered
+            && is_unmoved(run, first, *at)
+        {
+            orders.entry(run.owners.get(first).unwrap_or(first).clone()).or_default().push(rental.node.clone());
+        }
+    }
+    orders
+}
+
 impl FleetChange {
     /// Without a summary. By default, `without` is the fleet at `begin`.
     fn of(run: &Player, begin: Time, without: Option<Fleet>) -> FleetChange {
@@ -200,14 +219,13 @@ impl Comparison<'_> {
         let is_touched = |pod: &Key| {
             with.owners.get(pod).is_some_and(|it| it.kind() != Kind::DaemonSet && with.touched.contains_key(it))
         };
-        // Later orders are for pods that the autoscaler has moved.
-        let first_move = |pod: &Key| Some(with.watch.moves.get(with.owners.get(pod)?)?[0].at);
-        let is_of_change =
-            |pod: &Key, at: Time| at >= begin && is_touched(pod) && first_move(pod).is_none_or(|it| at < it);
-        change.needed = Fleet::of(
-            with.rentals(),
-            &|rental| matches!(&rental.ordered, Some((at, Need::Pods { first, .. })) if is_of_change(first, *at)),
-        );
+        let is_of_change = |pod: &Key, at: Time| is_touched(pod) && is_unmoved(with, pod, at);
+        let mut needed = SortedSet::new();
+        for (workload, nodes) in orders(with).into_iter().filter(|(workload, _)| with.touched.contains_key(workload)) {
+            let anyway = self.alone.and_then(|alone| alone.orders.get(&workload)).map_or(0, Vec::len);
+            needed.extend(nodes.into_iter().rev().skip(anyway));
+        }
+        change.needed = Fleet::of(with.rentals(), &|rental| needed.contains(&rental.node));
         let (mut waiting, mut last) = (SortedSet::new(), begin);
         for entry in with.recorder().facts() {
             let (Subject::Object(pod), what) = (&entry.fact.subject, &entry.fact.what) else { continue };

@@ -16,7 +16,10 @@ impl Comparison<'_> {
         let pending = self.end.pods(workload).filter(|pod| pod.node.is_none() && pod.is_active());
         let mut pending = pending.map(|pod| Key::pod(&pod.meta.namespace, &pod.meta.name));
         let known = pending.find_map(|pod| self.with.watch.no_node.get(&pod));
-        let reasons: Vec<(Option<Owner>, NoNode)> = known.cloned().into_iter().flatten().collect();
+        let mut reasons: Vec<(Option<Owner>, NoNode)> = known.cloned().into_iter().flatten().collect();
+        for (owner, why) in reasons.iter_mut().filter(|(_, why)| *why == NoNode::BackedOff) {
+            *why = self.with.watch.refusals.get(owner).map_or(NoNode::BackedOff, |refusal| NoNode::Refused(*refusal));
+        }
         if !reasons.is_empty() {
             why.cause = format!("{}; {}", why.cause, Scaling::NoNode(reasons.clone()));
         } else if self.with.awaits_machines() {
@@ -37,7 +40,8 @@ impl Comparison<'_> {
         let plan = Some(&self.experiment.plan).filter(|plan| plan.imported.is_some())?;
         let config = &plan.cloud.as_ref()?.autoscalers;
         let holds_for_all = |(owner, why): &(Option<Owner>, NoNode)| owner.is_none() && *why != NoNode::NoOwner;
-        if reasons.iter().any(holds_for_all) && config.groups.is_some() != config.pools.is_some() {
+        let has_stopped = reasons.iter().any(holds_for_all) && config.groups.is_some() != config.pools.is_some();
+        if has_stopped || reasons.iter().any(|(_, why)| *why == NoNode::Refused(Refusal::Quota)) {
             return None;
         }
         let pools = unknown::pools_without_limits(plan);

@@ -4,8 +4,9 @@ use clustersim_autoscalers::catalog::NODE_POOL;
 use clustersim_autoscalers::pools::NodePool;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind};
-use clustersim_protocol::wire::scaling::{NoNode, Owner, Removal, Scaling, Stay};
-use clustersim_simulator::engine::cloud::Ledger;
+use clustersim_protocol::wire::fact::Subject;
+use clustersim_protocol::wire::scaling::{NoNode, Owner, Refusal, Removal, Scaling, Stay};
+use clustersim_simulator::engine::cloud::ledger::Ledger;
 use clustersim_simulator::engine::observer::Observer;
 
 use crate::whatif::state;
@@ -35,14 +36,23 @@ pub struct Watch {
     pub stays: SortedMap<Name, (Time, Stay)>,
     /// Why each Pending pod gets no node.
     pub no_node: SortedMap<Key, SortedMap<Option<Owner>, NoNode>>,
+    /// The last refusal for each group since it got a machine.
+    pub refusals: SortedMap<Option<Owner>, Refusal>,
     pub last_action: Time,
 }
 
 impl Watch {
     /// `owners` has the workload of each pod.
-    pub fn note(&mut self, at: Time, about: &Key, fact: &Scaling, owners: &SortedMap<Key, Key>) {
+    pub fn note(&mut self, at: Time, about: &Subject, fact: &Scaling, owners: &SortedMap<Key, Key>) {
+        if let Scaling::Refused { owner, why, .. } = fact {
+            self.refusals.insert(owner.clone(), *why);
+        }
+        let Subject::Object(about) = about else { return };
         match fact {
-            Scaling::Ordered { .. } => self.last_action = at,
+            Scaling::Ordered { owner, .. } => {
+                self.refusals.remove(owner);
+                self.last_action = at;
+            }
             Scaling::Removing { why, pods } => {
                 self.stays.remove(about.name());
                 self.removals.push((about.name().into(), *why, *pods));

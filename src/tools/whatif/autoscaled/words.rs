@@ -91,7 +91,10 @@ impl FleetChange {
             let (nodes, pods) = (count(self.after.nodes, "node"), count(pods, "pod"));
             format!("{}: {nodes}{}, {pods} moved{}", self.cost(), other.unwrap_or_default(), took.unwrap_or_default())
         } else if self.is_asked {
-            "saves nothing and moves no pod".to_owned()
+            format!(
+                "saves nothing and moves no pod{}",
+                if self.is_empty() { "" } else { " beyond what happens anyway" }
+            )
         } else {
             String::new()
         }
