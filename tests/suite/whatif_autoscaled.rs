@@ -41,8 +41,11 @@ fn file(text: &str) -> NamedTempFile {
     file
 }
 
+/// The answer for one seed, since the nodes that an autoscaler chooses differ between seeds.
 fn ask(cluster: &str, line: &str) -> Value {
-    crate::whatif::ask(&format!("--complete {line}"), &[file(cluster).path().to_str().unwrap()])
+    let line = format!("whatif --json --no-output --complete --seed 1 {line}");
+    let output = sim(&line, &[file(cluster).path().to_str().unwrap()]);
+    serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{line}: {}", complaints(&output)))
 }
 
 /// Applies a NodePool of the dump with another value at a JSON pointer.
