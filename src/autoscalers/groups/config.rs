@@ -78,6 +78,8 @@ pub struct Config {
     pub termination_handler: bool,
     /// Whether a node whose utilization equals the threshold can be removed.
     pub removes_at_threshold: bool,
+    /// Leaves out no pass. A test compares the results with and without this.
+    pub polls: bool,
     pub totals: Totals,
     pub scan_interval: Duration,
     pub frequent_loops_enabled: bool,
@@ -131,6 +133,7 @@ impl Config {
             deployment: None,
             termination_handler: false,
             removes_at_threshold: release >= Release(34),
+            polls: false,
             totals: Totals { nodes: 0..=i64::MAX, cores: 0..=320_000, gibibytes: 0..=6_400_000 },
             scan_interval: Duration::from_secs(10),
             frequent_loops_enabled: release >= Release(35),

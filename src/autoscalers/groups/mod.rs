@@ -36,7 +36,7 @@ use members::{History, Member};
 use placer::Placer;
 pub use removal::{DELETION_CANDIDATE, TO_BE_DELETED};
 use schedule::Schedule;
-use unneeded::Verdict;
+use unneeded::{Usage, Verdict};
 
 use crate::{CloudEvent, Context, Notice, Policy};
 
@@ -183,6 +183,10 @@ impl Policy for ClusterAutoscaler {
 
     fn run(&mut self, cx: &mut Context<'_>) {
         self.schedule.begin_pass(cx.now);
+        if self.config.polls {
+            self.note_change(cx.now);
+            self.members.values_mut().for_each(|member| member.usage = Usage::UNKNOWN);
+        }
         self.gone.retain(|node| cx.cache.node(node).is_some());
         self.give_up_on_late_machines(cx);
         if self.is_cluster_healthy(cx) {

@@ -25,6 +25,11 @@ impl Placer {
         self.previous.get(pod)
     }
 
+    /// The pod's last node in this pass.
+    pub fn node_of(&self, pod: &Key) -> Option<&Name> {
+        self.current.get(pod)
+    }
+
     pub fn remember(&mut self, pod: &Key, node: &Name) {
         self.current.insert(pod.clone(), node.clone());
     }

@@ -83,6 +83,12 @@ impl ClusterAutoscaler {
             cx.event(ObjectEvent::normal(node, "ScaleDown", "marked the node as toBeDeleted/unschedulable"));
         }
         (member.phase, member.verdict, member.stay) = (Phase::Removing { is_empty }, Verdict::Open, None);
+        // Expected anywhere else, the pods could end the wait of another unneeded node.
+        for (pod, _) in cx.cache.pods_on(name) {
+            if let Some(node) = self.moves.node_of(pod) {
+                self.arrivals.remember(pod, node);
+            }
+        }
         self.histories[member.group].shrank = Some(cx.now);
         self.schedule.hurry(cx.now);
     }

@@ -77,10 +77,13 @@ impl Member {
         let stay = ineligible(node, cx.now, &config.groups[self.group].options, config).map(Stay::from);
         let ends = node.pods.iter().map(|pod| counts_until(pod.pod()));
         let until = ends.filter(|end| cx.now < *end).fold(Time::NEVER, Time::min);
-        self.usage = match self.usage {
-            Usage::Known { .. } => Usage::Known { stay: stay.clone(), until },
-            Usage::WithGuests => Usage::UNKNOWN,
-        };
+        if let Usage::Known { .. } = std::mem::replace(&mut self.usage, Usage::UNKNOWN) {
+            self.usage = Usage::Known { stay: stay.clone(), until };
+        } else if let Some(Stay::Utilized { .. }) = stay {
+            // The figures of a trial are not recorded.
+            let last = self.stay.clone().filter(|last| matches!(last, Stay::Utilized { .. }));
+            return (last.or(Some(Stay::Nominated)), until);
+        }
         (stay, until)
     }
 }

@@ -238,6 +238,18 @@ impl Lowering<'_> {
         let mut node = self.copied_node(name, written, members)?;
         self.adapt_node(&mut node, written, &path, catalog)?;
         let offering = catalog::offering_of(&node.meta.labels);
+        let is_alike = |&at: &usize| {
+            let labels = &self.topology.nodes[at].shape.labels;
+            catalog::offering_of(labels).instance_type == offering.instance_type
+                && written
+                    .labels
+                    .iter()
+                    .all(|(key, value)| labels.get(key.as_str()).is_some_and(|it| it == value.as_str()))
+        };
+        if !members.is_empty() && !members.iter().any(is_alike) {
+            let message = "new nodes get another type or other labels, but the autoscaler expects the present ones";
+            self.warn(Concern::Other, &path, message.to_owned());
+        }
         let offered = catalog.find(&offering.instance_type).map_or(&catalog.zones, |it| &it.zones);
         let mut zones = self.group_zones(name, written, members, catalog);
         if zones.is_empty() {

@@ -148,3 +148,27 @@ fn no_pass_runs_while_nothing_changes() {
     };
     assert!(events("1s").abs_diff(events("10m")) < 20);
 }
+
+#[test]
+fn a_loop_that_sleeps_decides_like_one_that_polls() {
+    let system = json!({ "manifest": { "metadata": { "namespace": "kube-system" } } });
+    let flags = json!({
+        "frequentLoopsEnabled": false, "maxNodeProvisionTime": "2m", "newPodScaleUpDelay": "25s",
+        "blockingSystemPodDistruptionTimeout": "40m",
+    });
+    let more = json!({
+        "duration": "1h", "workload": [web(3, "3"), merged(deployment("dns", 3, "100m", json!({})), system)],
+        "steps": [scale("1m", 6), scale("20m", 1)],
+        "faults": [
+            { "at": "0s", "for": "2m", "neverJoins": {} },
+            { "at": "3m", "powerLoss": { "nodes": ["worker-3"] } },
+        ],
+    });
+    let [sleeping, polling] = [false, true].map(|polls| {
+        let mut plan = load(3, flags.clone(), more.clone()).unwrap().plan;
+        std::sync::Arc::make_mut(plan.cloud.as_mut().unwrap()).autoscalers.groups.as_mut().unwrap().polls = polls;
+        sim::run(plan, Options::default(), &mut |_| {})
+    });
+    assert_eq!(sleeping.rentals, polling.rentals);
+    assert!(facts(&sleeping, "MachineReturned").len() > 6 && sleeping.counts.events + 200 < polling.counts.events);
+}

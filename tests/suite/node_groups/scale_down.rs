@@ -25,7 +25,9 @@ fn last_reason(record: &Record, node: &str) -> String {
 
 #[test]
 fn an_idle_node_is_tainted_and_drained_after_ten_minutes() {
-    let more = json!({ "duration": "12m", "workload": [web(6, "1")], "steps": [scale("1m", 4)], "expectations": ready_at_end(4) });
+    let more = json!({
+        "duration": "12m", "workload": [web(6, "1")], "steps": [scale("1m", 4)], "expectations": ready_at_end(4),
+    });
     let record = play(2, json!({}), more);
     assert_times(&record, "NodeRemoving", &[(660, 685)]);
     let begins = seconds(&record, "NodeRemoving")[0];
@@ -178,7 +180,8 @@ fn the_taints_of_imported_nodes_continue_their_wait_or_their_removal() {
     };
     let objects = [node("a", TO_BE_DELETED, "NoSchedule"), node("b", DELETION_CANDIDATE, "PreferNoSchedule")];
     let more = json!({
-        "startTime": "2026-01-01T00:00:00Z", "duration": "4m", "cluster": { "nodes": [] }, "imported": { "objects": objects },
+        "startTime": "2026-01-01T00:00:00Z", "duration": "4m", "cluster": { "nodes": [] },
+        "imported": { "objects": objects },
         "steps": [{ "at": "150s", "apply": [web(1, "1")] }], "expectations": ready_at_end(1),
     });
     let record = play(0, json!({ "groups": { "worker": { "nodes": ["a", "b"] } } }), more);

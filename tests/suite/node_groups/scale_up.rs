@@ -197,7 +197,8 @@ fn only_a_termination_handler_uses_the_spot_notice() {
     let faults = json!([{ "at": "20s", "spotInterruption": {} }]);
     let cluster = json!({ "nodes": [{ "count": 1, "spot": true }] });
     let more = json!({
-        "duration": "6m", "cluster": cluster, "workload": [web(1, "3")], "faults": faults, "expectations": ready_at_end(1),
+        "duration": "6m", "cluster": cluster, "workload": [web(1, "3")], "faults": faults,
+        "expectations": ready_at_end(1),
     });
     for (has_handler, evictions) in [(false, &[][..]), (true, &[(20, 21)])] {
         let record = play(1, json!({ "terminationHandler": has_handler }), more.clone());

@@ -79,12 +79,13 @@ fn node(written: &Value) -> Node {
     let usable = resources(&json!({ "cpu": written["allocatableCpu"], "memory": written["allocatableMemory"] }));
     // The format has no fixed name for the mark of a deletion.
     let is_deleted = fields(written).any(|(name, value)| name.to_lowercase().contains("delet") && *value != false);
+    let taint = is_deleted.then(|| json!({ "key": TO_BE_DELETED, "effect": "NoSchedule" }));
     serde_json::from_value(json!({
         "metadata": {
             "labels": written.get("labels").unwrap_or(&json!({})),
             "annotations": { SCALE_DOWN_DISABLED: (written["scaleDownDisabled"] == true).to_string() },
         },
-        "spec": { "taints": if is_deleted { json!([{ "key": TO_BE_DELETED, "effect": "NoSchedule" }]) } else { json!([]) } },
+        "spec": { "taints": taint.as_slice() },
         "status": {
             "capacity": resources(written),
             "allocatable": merged(resources(written), usable),
@@ -114,7 +115,8 @@ fn pod(written: &Value, case: &Value) -> Pod {
     }
     if let Some(spread) = case.get("spread") {
         spec["topologySpreadConstraints"] = json!([{
-            "maxSkew": spread["maxSkew"], "topologyKey": spread["key"], "minDomains": count(&spread["minDomains"]).max(1),
+            "maxSkew": spread["maxSkew"], "topologyKey": spread["key"],
+            "minDomains": count(&spread["minDomains"]).max(1),
             "whenUnsatisfiable": "DoNotSchedule", "labelSelector": { "matchLabels": { "app": "web" } },
         }]);
     }
