@@ -28,6 +28,7 @@ shipped! {
     "etcd-leader-loss": "the etcd leader is killed: how long writes fail",
     "control-plane-loss": "an API server and the leading controller manager are killed: traffic goes on",
     "missed-cronjob": "the control plane is down when CronJobs are due: one runs an hour late, one skips the night",
+    "autoscalers-day": "one day of load, to compare the cost and the disruption of both node autoscalers",
     "autoscaler-rollout": "an autoscaler counts the surge pods of a roll-out, and doubles a workload without need",
     "traffic-triples": "traffic triples: the HPA's pods wait for the Cluster Autoscaler, and requests fail",
     "placeholder-pods": "the same with placeholder pods, which give up their room at once",
