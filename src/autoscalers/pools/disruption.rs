@@ -123,7 +123,7 @@ impl Karpenter {
 
     fn report(&mut self, found: Findings, proposed: &[Name], cx: &mut Context<'_>) {
         for (name, verdict) in found.verdicts {
-            self.fleet.entry(name).and_modify(|member| member.verdict = verdict);
+            self.fleet.entry(name).and_modify(|member| member.verdict = Some(verdict));
         }
         let proposed: SortedSet<&Name> = proposed.iter().collect();
         for ((name, member), stay) in self.fleet.iter_mut().zip(found.stays).filter(|((_, it), _)| !it.is_going()) {

@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Duration, Name, SortedMap, Time};
-use clustersim_objects::Taint;
 use clustersim_objects::node::taints::{NOT_READY, UNREACHABLE};
+use clustersim_objects::{Key, Taint};
 use clustersim_protocol::wire::scaling::Stay;
 
 use super::events;
@@ -56,7 +56,7 @@ pub struct Member {
     pub is_outdated: bool,
     /// `None` after a change of its pods.
     pub tenants: Option<Tenants>,
-    /// Why the last full simulation with its present pods could not remove it.
+    /// Why the last attempt to consolidate it has failed.
     pub verdict: Option<Stay>,
     /// The last recorded reason.
     pub reported: Option<Stay>,
@@ -88,6 +88,12 @@ impl Member {
 
     pub fn is_going(&self) -> bool {
         self.phase != Phase::Stays
+    }
+
+    /// The pod that the verdict names.
+    pub fn blamed_pod(&self) -> Option<&Key> {
+        let Some(Stay::NoRoom { pod, .. } | Stay::NoCheaperNode { pod, .. }) = &self.verdict else { return None };
+        Some(pod)
     }
 
     /// Its `terminationGracePeriod`.

@@ -103,15 +103,23 @@ impl Hosts {
 
     /// The first host for a consolidated pod, if its volumes and the other pods did not matter.
     pub fn first_roughly(&mut self, pod: &PodInfo, attempt: &Attempt, fit: &mut Fit) -> Option<usize> {
-        for (at, is_accepted) in self.roomy.entry(attempt.id).or_insert_with(|| with_room(&self.rooms, attempt)) {
-            let host = &self.all[*at as usize];
-            let ask = || {
+        let roomy = self.roomy.entry(attempt.id).or_insert_with(|| with_room(&self.rooms, attempt));
+        for rank in 0..roomy.len() {
+            let at = roomy[rank].0 as usize;
+            if !self.all[at].is_open(attempt, true) {
+                continue;
+            }
+            if roomy[rank].1.is_none() {
                 let pod = attempt.of(pod, fit);
-                let node = fit.snapshot().nodes().info(host.slot);
-                fit.filters(&pod).ok().is_none_or(|filters| filters.of_node().all(|filter| filter.fits(node)))
-            };
-            if host.is_open(attempt, true) && *is_accepted.get_or_insert_with(ask) {
-                return Some(*at as usize);
+                let filters = fit.filters(&pod);
+                // Preparing the filters costs as much as asking them about dozens of nodes.
+                for (at, is_accepted) in roomy[rank..].iter_mut().take(32) {
+                    let node = fit.snapshot().nodes().info(self.all[*at as usize].slot);
+                    *is_accepted = Some(filters.iter().flat_map(|it| it.of_node()).all(|filter| filter.fits(node)));
+                }
+            }
+            if roomy[rank].1 == Some(true) {
+                return Some(at);
             }
         }
         None

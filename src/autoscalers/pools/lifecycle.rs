@@ -103,6 +103,7 @@ impl Karpenter {
             && !node.spec.taints.iter().any(|it| member.is_startup_taint(it))
         {
             member.initialized = Some(cx.now);
+            self.disruption.cause = member.instance.cause;
             cx.edit(name, NodeEdit::Label(INITIALIZED.into(), "true".into()));
             self.timers.insert((cx.now, Timer::Replacements, Name::default()), Cause::NONE);
         }

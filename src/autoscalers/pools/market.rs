@@ -14,8 +14,8 @@ use clustersim_scheduler::{Amounts, PodInfo};
 use super::offers::{Choice, Offer, Offers};
 use super::pool::NodePool;
 use super::preferences;
-use crate::Fit;
 use crate::catalog::Catalog;
+use crate::{Fit, is_of_daemon_set};
 
 /// How long a refused offering is avoided (aws/karpenter-provider-aws, `UnavailableOfferingsTTL`).
 const SOLD_OUT: Duration = Duration::from_secs(180);
@@ -32,6 +32,8 @@ pub struct Market {
     sold_out: SortedMap<Offering, (Time, Refusal)>,
     /// The labels that pods select, with their values.
     named: SortedSet<(Name, Name)>,
+    /// The requests of the newest pod of each DaemonSet. Admission may have changed them.
+    pub daemon_requests: Map<Name, Amounts>,
     ignores_preferences: bool,
     attempts: RefCell<Map<Shared<PodSpec>, Rc<[Attempt]>>>,
 }
@@ -115,7 +117,11 @@ impl Market {
     /// Reads the NodePools and DaemonSets again. Earlier [`Mover`]s are no longer valid.
     pub fn rebuild(&mut self, cache: &Cache, catalog: &Catalog) {
         let sets = cache.list(Kind::DaemonSet).filter_map(|(_, stored)| stored.object.as_daemon_set());
-        let daemons: Vec<&PodSpec> = sets.map(|set| &*set.spec.template.spec).collect();
+        let mut daemons = Vec::new();
+        for set in sets {
+            let (spec, seen) = (&*set.spec.template.spec, self.daemon_requests.get(&set.meta.uid).cloned());
+            daemons.push((spec, seen.unwrap_or_else(|| Amounts::of(&spec.requests()))));
+        }
         let objects = cache.list(Kind::node_pool()).map(|(_, it)| &it.object).filter(|it| !it.meta().is_deleting());
         let pools = objects.filter_map(|object| NodePool::of(object));
         self.pools = pools.map(|pool| Offers::new(Rc::new(pool), catalog, &self.named)).collect();
@@ -126,8 +132,14 @@ impl Market {
         self.take_stock();
     }
 
-    /// Notes the labels that a pod selects. Returns whether a pool may have new offers for it.
-    pub fn learn(&mut self, spec: &PodSpec) -> bool {
+    /// Notes what a new pod selects or, for a DaemonSet, requests. Returns whether that may change
+    /// the offers.
+    pub fn learn(&mut self, pod: &Pod) -> bool {
+        let spec = &pod.spec;
+        if let Some(set) = pod.meta.controller().filter(|_| is_of_daemon_set(pod)) {
+            let requests = Amounts::of(&spec.requests());
+            return self.daemon_requests.insert(set.uid.clone(), requests.clone()) != Some(requests);
+        }
         let mut is_new = false;
         for requirement in preferences::requirements(spec) {
             let is_own = self.pools.iter().any(|offers| offers.own_labels.contains(&requirement.key));

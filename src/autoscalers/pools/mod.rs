@@ -159,7 +159,7 @@ impl Karpenter {
 
     fn pod_changed(&mut self, key: &Key, old: Option<&Pod>, new: Option<&Pod>, cx: &mut Context<'_>) {
         let Some(pod) = new.or(old) else { return };
-        self.is_stale |= old.is_none() && self.market.learn(&pod.spec);
+        self.is_stale |= old.is_none() && self.market.learn(pod);
         let waits = |it: &Pod| is_unschedulable(it).then(|| (it.status.nominated_node_name.clone(), it.spec.clone()));
         let has_begun_or_ended_waiting = old.and_then(waits) != new.and_then(waits);
         if has_begun_or_ended_waiting && cx.pending.contains_key(key) {
@@ -181,7 +181,10 @@ impl Karpenter {
             self.reconsider(cx);
         }
         let Some(member) = self.fleet.get_mut(node).filter(|_| has_moved || is_edited) else { return };
-        (member.tenants, member.verdict) = (None, None);
+        member.tenants = None;
+        if member.blamed_pod() == Some(key) {
+            member.verdict = None;
+        }
         if is_event && !member.is_going() {
             member.cause = cx.out.cause();
             member.last_pod_event = member.last_pod_event.filter(|at| cx.now < *at + POD_EVENT_PAUSE).or(Some(cx.now));
@@ -262,6 +265,7 @@ impl Policy for Karpenter {
         } else if kind == Kind::node_pool() {
             self.pool_changed(change, cx);
         } else if kind == Kind::DaemonSet && old.and_then(Object::pod_spec) != new.and_then(Object::pod_spec) {
+            self.market.daemon_requests.remove(&change.object().meta().uid);
             self.is_stale = true;
             self.reconsider(cx);
         } else if kind.is_of_volumes() || kind == Kind::Namespace {
@@ -300,7 +304,7 @@ impl Policy for Karpenter {
     fn start(&mut self, cx: &mut Context<'_>) {
         self.disruption.phase = self.stream.instant(cx.now, disruption::PERIOD);
         for pod in cx.cache.list(Kind::Pod).filter_map(|(_, stored)| stored.object.as_pod()) {
-            self.market.learn(&pod.spec);
+            self.market.learn(pod);
         }
         for (key, stored) in cx.cache.list(Kind::PodDisruptionBudget) {
             self.budget_changed(key, None, Some(&stored.object), cx);

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use clustersim_base::{Name, Order, SortedSet};
 use clustersim_controllers::daemonset::eligibility::{self, Eligibility};
-use clustersim_objects::node::labels::{OLD_REGION, OLD_ZONE, REGION, ZONE};
+use clustersim_objects::node::labels::{HOSTNAME, OLD_REGION, OLD_ZONE, RACK, REGION, ZONE};
 use clustersim_objects::pod::ResourceList;
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{Labels, Node, PodSpec, Quantity, Requirement, Shared};
@@ -137,7 +137,7 @@ impl Offers {
             let key = &requirement.key;
             if labels_of_sizes.contains(key) {
                 sizes.retain(|size| requirement.matches(&size.kind.labels));
-            } else if labels_of_sites.contains(key) {
+            } else if labels_of_sites.contains(key) || key == RACK || key == HOSTNAME {
                 sites.retain(|site| requirement.matches(&site.labels));
             } else if !own_labels.contains(key) {
                 own_labels.push(key.clone());
@@ -165,9 +165,9 @@ impl Offers {
     }
 
     /// Takes the requests of DaemonSets off each size on which they may run.
-    pub(super) fn reserve(&mut self, daemons: &[&PodSpec]) {
+    pub(super) fn reserve(&mut self, daemons: &[(&PodSpec, Amounts)]) {
         let needs: Vec<_> =
-            daemons.iter().map(|it| (*it, eligibility::tolerations(it), Amounts::of(&it.requests()))).collect();
+            daemons.iter().map(|(spec, requests)| (*spec, eligibility::tolerations(spec), requests)).collect();
         for size in 0..self.sizes.len() {
             let mut left: Vec<_> = needs.iter().collect();
             for site in 0..self.sites.len() {

@@ -2,8 +2,6 @@
 //! other node stays (upstream `pkg/controllers/disruption`). It changes nothing but the [`Fit`] and
 //! returns all that it finds.
 
-use std::mem::discriminant;
-
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Duration, Name, Order, SortedSet, Time};
 use clustersim_objects::Key;
@@ -16,7 +14,7 @@ use super::events::Setting;
 use super::fleet::{Fleet, Member};
 use super::hosts::Hosts;
 use super::market::{Market, Mover};
-use super::packing::{Place, Purpose, Trial};
+use super::packing::{Packing, Place, Purpose, Trial};
 use super::pods::NODE_COST;
 use super::pool::Consolidation;
 use super::savings::{self, Candidate, Weight};
@@ -81,7 +79,7 @@ pub struct Findings {
     /// Why each node stays, in the order of the fleet. `None` if the pass has not come to it.
     pub stays: Vec<Option<Stay>>,
     /// The new values of [`Member::verdict`].
-    pub verdicts: Vec<(Name, Option<Stay>)>,
+    pub verdicts: Vec<(Name, Stay)>,
     /// When the passing of time alone may change the result.
     pub holds_until: Time,
 }
@@ -221,17 +219,22 @@ impl<'a> Survey<'a> {
             Method::Drift => {
                 nodes.iter().for_each(|node| self.found.stays[node.rank] = Some(over_budget(node)));
                 nodes.iter().filter(|node| allowances[node.pool].left > 0).find_map(|node| {
-                    let result = self.simulate(method, &[*node], Purpose::Provisioning);
+                    let result = self
+                        .simulate(&[*node], Purpose::Provisioning)
+                        .and_then(|it| self.command(method, &[*node], it));
                     result.map_err(|kept| self.found.stays[node.rank] = Some(kept.stay())).ok()
                 })
             }
             Method::Several => self.several(all, &allowed[..allowed.len().min(NODES_MAX)]),
             Method::Single => in_turns(nodes, allowances.len()).into_iter().find_map(|node| {
-                let stay = match self.single(all, node, allowances[node.pool].left > 0) {
-                    Ok(Some(command)) => return Some(command),
-                    Ok(None) => over_budget(&node),
+                let budget = (allowances[node.pool].left == 0).then(|| over_budget(&node));
+                let stay = match self.single(all, node, budget) {
+                    Ok(command) => return Some(command),
                     Err(stay) => stay,
                 };
+                if node.member.verdict.as_ref() != Some(&stay) {
+                    self.found.verdicts.push((node.name.clone(), stay.clone()));
+                }
                 self.found.stays[node.rank].get_or_insert(stay);
                 None
             }),
@@ -252,20 +255,27 @@ impl<'a> Survey<'a> {
         best
     }
 
-    /// `None` if only the budget keeps the node. A verdict holds while the estimate confirms it.
-    fn single(&mut self, all: &Candidates, node: Candidate, is_allowed: bool) -> Result<Option<Command>, Stay> {
-        match (self.consolidate(all, Method::Single, &[node], Purpose::Estimate), &node.member.verdict) {
-            (Err(Kept::ForNow(_)), Some(verdict)) => return Err(verdict.clone()),
-            (Err(Kept::By(stay)), Some(verdict)) if discriminant(&stay) == discriminant(verdict) => {
-                return Err(verdict.clone());
+    /// `budget` is the reason to stay if the pool's budget is used up. Most nodes fail the estimate,
+    /// and need no full simulation.
+    fn single(&mut self, all: &Candidates, node: Candidate, budget: Option<Stay>) -> Result<Command, Stay> {
+        let verdict = &node.member.verdict;
+        let result = match (self.consolidate(all, Method::Single, &[node], Purpose::Estimate), verdict) {
+            (Err(Kept::By(Stay::NoRoom { pod, .. })), Some(old @ Stay::NoRoom { pod: same, .. })) if pod == *same => {
+                return Err(old.clone());
             }
-            (Ok(_), None) if !is_allowed => return Ok(None),
-            _ => {}
+            (Ok(_), Some(old)) if *verdict == budget => return Err(old.clone()),
+            // An estimate does not collect the reasons why a pod has no room.
+            (Ok(_) | Err(Kept::By(Stay::NoRoom { .. })), _) => {
+                self.consolidate(all, Method::Single, &[node], Purpose::Consolidation)
+            }
+            (kept, _) => kept,
+        };
+        match result {
+            Ok(command) => budget.map_or(Ok(command), Err),
+            Err(Kept::By(stay)) => Err(stay),
+            // One starting node must not change the reasons of all others.
+            Err(Kept::ForNow) => Err(verdict.clone().unwrap_or(Stay::Queued)),
         }
-        let result = self.consolidate(all, Method::Single, &[node], Purpose::Consolidation);
-        let verdict = if let Err(Kept::By(stay)) = &result { Some(stay.clone()) } else { None };
-        self.found.verdicts.push((node.name.clone(), verdict));
-        result.map(|command| is_allowed.then_some(command)).map_err(Kept::stay)
     }
 
     fn consolidate(
@@ -275,10 +285,10 @@ impl<'a> Survey<'a> {
         nodes: &[Candidate],
         purpose: Purpose,
     ) -> Result<Command, Kept> {
-        let mut command = self.simulate(method, nodes, purpose)?;
-        let homeless = command.moves.iter().find(|(_, target)| matches!(target, Target::Claim(_)));
-        let price = match (&mut command.claims[..], homeless) {
-            ([claim], Some((pod, _))) => {
+        let mut simulated = self.simulate(nodes, purpose)?;
+        let homeless = simulated.homeless(nodes[0].member.blamed_pod());
+        let price = match (&mut simulated.packing.claims[..], homeless) {
+            ([claim], Some(pod)) => {
                 let offers = &self.market.pools[claim.pool];
                 savings::keep_cheaper(claim, offers, nodes, pod, self.spot_to_spot).map_err(Kept::By)?;
                 claim.sizes(offers).map(|(.., price)| price).min().unwrap_or_default().dollars()
@@ -294,14 +304,12 @@ impl<'a> Survey<'a> {
             moved.dollars *= saved_share;
             savings::balance(moved, all.pools[node.pool].weight).map_err(Kept::By)?;
         }
-        Ok(command)
+        self.command(method, nodes, simulated)
     }
 
-    /// Finds places for the pods of these nodes. An estimate lists only the first pod that needs a
-    /// new node.
-    fn simulate(&mut self, method: Method, nodes: &[Candidate], purpose: Purpose) -> Result<Command, Kept> {
+    /// Finds places for the pods of these nodes.
+    fn simulate<'n>(&mut self, nodes: &[Candidate<'n>], purpose: Purpose) -> Result<Simulated<'n>, Kept> {
         let (mark, mut left, mut pods) = (self.fit.mark(), self.left.clone(), Vec::<&Mover>::new());
-        let is_full = purpose != Purpose::Estimate;
         for node in nodes {
             self.hosts.close(node.host);
             left[node.pool]
@@ -309,7 +317,7 @@ impl<'a> Survey<'a> {
                 .zip(&node.member.usage)
                 .for_each(|(left, used)| *left = left.saturating_add(*used));
             pods.extend(node.movers);
-            if is_full {
+            if purpose != Purpose::Estimate {
                 self.fit.remove_node(node.name);
             }
         }
@@ -321,18 +329,29 @@ impl<'a> Survey<'a> {
             Trial { purpose, market, cache, hosts: &mut self.hosts, fit: self.fit, left, draw }.pack(&pods, &[]);
         self.hosts.undo();
         self.fit.undo(mark);
-        let mut moves = Vec::new();
-        for (pod, place) in pods.iter().map(|pod| &pod.info.key).zip(packing.places) {
-            let no_room = |reasons: String| Stay::NoRoom { pod: pod.clone(), reasons: reasons.into() };
-            match place {
-                Place::Nowhere(reasons) => return Err(Kept::By(no_room(super::events::listed(&reasons)))),
-                Place::Host(at) if !self.hosts.all[at].is_initialized => {
-                    return Err(Kept::ForNow(no_room("the node with room is not initialized".to_owned())));
-                }
-                Place::Host(at) if is_full => moves.push((pod.clone(), Target::Node(self.hosts.all[at].name.clone()))),
-                Place::Claim(at) if is_full || moves.is_empty() => moves.push((pod.clone(), Target::Claim(at))),
-                Place::Host(_) | Place::Claim(_) => {}
+        for (pod, place) in pods.iter().zip(&packing.places) {
+            if let Place::Nowhere(reasons) = place {
+                let reasons = super::events::listed(reasons).into();
+                return Err(Kept::By(Stay::NoRoom { pod: pod.info.key.clone(), reasons }));
             }
+        }
+        Ok(Simulated { pods, packing })
+    }
+
+    fn command(
+        &self,
+        method: Method,
+        nodes: &[Candidate],
+        Simulated { pods, packing }: Simulated,
+    ) -> Result<Command, Kept> {
+        let mut moves = Vec::new();
+        for (pod, place) in pods.iter().zip(packing.places) {
+            let target = match place {
+                Place::Host(at) if self.hosts.all[at].is_initialized => Target::Node(self.hosts.all[at].name.clone()),
+                Place::Claim(at) => Target::Claim(at),
+                Place::Host(_) | Place::Nowhere(_) => return Err(Kept::ForNow),
+            };
+            moves.push((pod.info.key.clone(), target));
         }
         Ok(Command { claims: packing.claims, moves, ..deletion(method, nodes) })
     }
@@ -347,7 +366,8 @@ impl<'a> Survey<'a> {
         if method == Method::Empty || nodes.len() < names.len() {
             return (method == Method::Empty && !nodes.is_empty()).then(|| deletion(method, &nodes));
         }
-        let mut command = self.simulate(method, &nodes, Purpose::Consolidation).ok()?;
+        let mut command =
+            self.simulate(&nodes, Purpose::Consolidation).and_then(|it| self.command(method, &nodes, it)).ok()?;
         match (&earlier.claims[..], &mut command.claims[..]) {
             ([], []) => Some(command),
             ([old], [new]) if old.pool == new.pool => {
@@ -363,17 +383,32 @@ impl<'a> Survey<'a> {
     }
 }
 
+/// The pods of some nodes, each of which has found a place.
+struct Simulated<'a> {
+    pods: Vec<&'a Mover>,
+    packing: Packing,
+}
+
+impl<'a> Simulated<'a> {
+    /// A pod that needs a new node. To keep a recorded reason, this is `last` if possible, and else
+    /// the pod that free room reaches last.
+    fn homeless(&self, last: Option<&Key>) -> Option<&'a Key> {
+        let all = self.pods.iter().zip(&self.packing.places).filter(|(_, place)| matches!(place, Place::Claim(_)));
+        let mut keys = all.rev().map(|(pod, _)| &pod.info.key);
+        keys.clone().find(|key| Some(*key) == last).or_else(|| keys.next())
+    }
+}
+
 /// Why a simulation does not remove its nodes.
 enum Kept {
     By(Stay),
     /// The result depends on a node that is still starting.
-    ForNow(Stay),
+    ForNow,
 }
 
 impl Kept {
     fn stay(self) -> Stay {
-        let (Kept::By(stay) | Kept::ForNow(stay)) = self;
-        stay
+        if let Kept::By(stay) = self { stay } else { Stay::Queued }
     }
 }
 

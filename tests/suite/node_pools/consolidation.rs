@@ -61,7 +61,8 @@ fn several_nodes_become_one_unless_balanced_finds_the_saving_too_small() {
     };
     let played = play("WhenEmptyOrUnderutilized");
     assert_eq!(played.types(), ["l"]);
-    assert!(played.evictions().len() == 4 && played.evictions()[0] >= played.orders()[0] + 40);
+    // Three nodes have no cheaper replacement, so the bisection never tries all four.
+    assert!(played.evictions().len() == 8 && played.evictions()[0] >= played.orders()[0] + 40);
     assert_eq!(play("Balanced").types(), ["s"; 4]);
     let balanced = |cpu| {
         run(

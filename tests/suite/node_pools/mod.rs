@@ -7,8 +7,8 @@ mod published;
 mod termination;
 mod upstream_cases;
 
-use clustersim_protocol::wire::scaling::{NoNode, Removal, Scaling, Stay};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::scaling::{NoNode, Removal, Scaling, Stay};
 use clustersim_scenario::{Source, load};
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};

@@ -40,6 +40,16 @@ fn only_the_daemon_sets_of_a_node_take_its_room() {
 }
 
 #[test]
+fn a_daemon_set_counts_with_the_requests_that_admission_gives_it() {
+    let range = json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "defaults"},
+        "spec": {"limits": [{"type": "Container", "defaultRequest": {"cpu": "500m"}}]}});
+    let agent = daemon("agent", "0", json!({"spec": {"containers": [{"name": "app", "image": "app:1"}]}}));
+    let more = json!({"initial": "empty", "steps": [{"at": "1m", "scale": {"workload": "web", "replicas": 1}}]});
+    let played = run(&[kept(json!({})), range, agent, web(0, "1800m")], with(running(1, "s", false), more));
+    assert_eq!(played.types(), ["m", "s"]);
+}
+
+#[test]
 fn the_requirements_of_pool_and_pod_choose_the_type() {
     let bound = |name, operator, value| json!({"key": format!("karpenter.k8s.aws/instance-{name}"), "operator": operator, "values": [value]});
     let category = one_of("karpenter.k8s.aws/instance-category", &["m", "r"]);

@@ -68,8 +68,10 @@ fn a_thousand_pods_run_within_two_minutes_on_well_used_nodes() {
         pool("main", json!({})),
     ];
     let cloud = json!({"instanceTypes": sizes.map(kind).collect::<Vec<_>>(), "joinDelay": {"constant": "2s"}});
-    let played = run(&apps, json!({"duration": "2m", "cloud": cloud}));
-    assert!(played.ready("web").len() - played.evictions().len() >= 1000);
+    let ready =
+        ["web-a", "web-b"].map(|it| json!({"by": "2m", "pods": {"workload": it, "state": "ready", "atLeast": 500}}));
+    let played = run(&apps, json!({"duration": "2m", "cloud": cloud, "expectations": ready}));
+    assert_eq!(played.0.expectations.iter().filter(|it| it.held).count(), 2);
     let sum =
         |part| played.types().iter().map(|it| it.split('x').nth(part).unwrap().parse::<f64>().unwrap()).sum::<f64>();
     let (cpu, memory) = (2200.0 / sum(0), 15_514.0 / sum(1));

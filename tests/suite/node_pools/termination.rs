@@ -64,13 +64,9 @@ fn a_deleted_node_is_drained_in_waves() {
         "behaviours": {"web": {"stopsAfter": {"constant": "20s"}}}});
     let played = run(&[pool("main", json!({})), web(1, "1"), critical], with(running(1, "s", false), more));
     assert!(matches!((&played.evictions()[..], &played.orders()[..]), ([60, 80..=84], [61])));
-    assert!(
-        played
-            .0
-            .facts
-            .iter()
-            .any(|it| object_name(it) == "old-1" && matches!(it.fact.what, What::Removed { .. }) && played.second(it) >= 80)
-    );
+    assert!(played.0.facts.iter().any(|it| object_name(it) == "old-1"
+        && matches!(it.fact.what, What::Removed { .. })
+        && played.second(it) >= 80));
 }
 
 #[test]
