@@ -54,7 +54,8 @@ fn schema(is_old: bool) -> Value {
     });
     let mut node = json!({
         "requirements": list(Some(100), object(&["key", "operator"], requirement)),
-        "nodeClassRef": object(&["group", "kind", "name"], json!({"group": like("^[^/]*$"), "kind": text, "name": text})),
+        "nodeClassRef": object(&["group", "kind", "name"], json!({"group": like("^[^/]*$"), "kind": text,
+            "name": text})),
         "taints": taints,
         "startupTaints": taints,
         "expireAfter": like(SPAN_OR_NEVER),

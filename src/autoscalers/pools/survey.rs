@@ -255,8 +255,8 @@ impl<'a> Survey<'a> {
         best
     }
 
-    /// `budget` is the reason to stay if the pool's budget is used up. Most nodes fail the estimate,
-    /// and need no full simulation.
+    /// `budget` is the reason to stay if the pool's budget is used up. Most nodes fail the
+    /// estimate, and need no full simulation.
     fn single(&mut self, all: &Candidates, node: Candidate, budget: Option<Stay>) -> Result<Command, Stay> {
         let verdict = &node.member.verdict;
         let result = match (self.consolidate(all, Method::Single, &[node], Purpose::Estimate), verdict) {

@@ -120,6 +120,6 @@ fn a_settled_cluster_never_wakes_karpenter() {
         run(&[pool("main", json!({})), web(1, "1"), app("big", 1, ["99", "1Gi"], json!({}))], more).0.counts.events
     };
     let [with, without] = ["all", "none"].map(|used| events(used, "70m") - events(used, "10m"));
-    // Polling would add 720 events. Those that remain renew the watches.
-    assert!(with < without + 600, "{with} and {without}");
+    // Each loop that polls would add 360 events. Those that remain renew the watches.
+    assert!(with < without + 360, "{with} and {without}");
 }

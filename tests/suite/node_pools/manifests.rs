@@ -77,7 +77,8 @@ fn what_has_no_effect_is_named() {
     let needs = |key, values| pool("main", requiring(&[one_of(key, values)]));
     let old = pool(
         "main",
-        json!({"template": {"spec": {"nodeClassRef": null}}, "disruption": {"consolidationPolicy": "WhenUnderutilized"}}),
+        json!({"template": {"spec": {"nodeClassRef": null}},
+            "disruption": {"consolidationPolicy": "WhenUnderutilized"}}),
     );
     let old = with(
         old,

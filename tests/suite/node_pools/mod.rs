@@ -83,14 +83,18 @@ fn min_available() -> Value {
 /// The part of a scenario that begins with running nodes of the pool `main`.
 fn running(count: u32, instance_type: &str, spot: bool) -> Value {
     let labels = json!({"karpenter.sh/nodepool": "main"});
-    let group = json!({"name": "old", "count": count, "zones": ["a"], "instanceType": instance_type, "spot": spot, "labels": labels});
+    let group = json!({"name": "old", "count": count, "zones": ["a"], "instanceType": instance_type, "spot": spot,
+        "labels": labels});
     json!({"initial": "running", "cluster": {"nodes": [group]}})
 }
 
 /// Five minutes without nodes at first. Machines join after 40 s, and the types `s`, `m` and `l`
 /// have 2, 4 and 8 cores. Larger ones are a little cheaper per core.
 fn scenario(manifests: &[Value], more: Value) -> Source {
-    let kind = |name, cpu: u32, price| json!({"name": name, "cpu": cpu, "allocatableCpu": cpu, "memory": "16Gi", "price": price});
+    let kind = |name, cpu: u32, price| {
+        json!({"name": name, "cpu": cpu, "allocatableCpu": cpu, "memory": "16Gi",
+        "price": price})
+    };
     let base = json!({
         "version": 1, "name": "pools", "duration": "5m",
         "cluster": {"nodes": [{"name": "none", "count": 0}]},

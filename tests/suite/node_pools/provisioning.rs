@@ -51,7 +51,10 @@ fn a_daemon_set_counts_with_the_requests_that_admission_gives_it() {
 
 #[test]
 fn the_requirements_of_pool_and_pod_choose_the_type() {
-    let bound = |name, operator, value| json!({"key": format!("karpenter.k8s.aws/instance-{name}"), "operator": operator, "values": [value]});
+    let bound = |name, operator, value| {
+        json!({"key": format!("karpenter.k8s.aws/instance-{name}"),
+        "operator": operator, "values": [value]})
+    };
     let category = one_of("karpenter.k8s.aws/instance-category", &["m", "r"]);
     let spec =
         requiring(&[category, bound("generation", "Gte", "7"), bound("cpu", "Gt", "2"), bound("cpu", "Lt", "9")]);
@@ -112,7 +115,10 @@ fn spread_counts_the_domains_that_have_no_node_yet() {
 
 #[test]
 fn affinities_share_and_separate_new_nodes() {
-    let near = |kind: &str, key| json!({"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution": [term("web", key)]}}});
+    let near = |kind: &str, key| {
+        json!({"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution":
+        [term("web", key)]}}})
+    };
     let cache = app("cache", 1, ["3", "1Gi"], json!({"spec": near("podAffinity", HOSTNAME)}));
     let played = run(&[kept(json!({})), cache, small("web", 4, near("podAntiAffinity", ZONE))], json!({}));
     assert_eq!(played.types(), ["m", "s", "s"]);
@@ -124,7 +130,8 @@ fn affinities_share_and_separate_new_nodes() {
 fn preferences_count_until_they_cannot_be_met() {
     let prefer =
         |weight, kind| json!({"weight": weight, "preference": {"matchExpressions": [one_of(INSTANCE_TYPE, &[kind])]}});
-    let affinity = json!({"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [prefer(1, "l"), prefer(9, "x"), prefer(5, "m")]}});
+    let affinity = json!({"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution":
+        [prefer(1, "l"), prefer(9, "x"), prefer(5, "m")]}});
     let manifests =
         [kept(json!({})), small("web", 2, with(spread(HOSTNAME, "ScheduleAnyway"), json!({"affinity": affinity})))];
     assert_eq!(run(&manifests, json!({})).types(), ["m", "m"]);
@@ -134,8 +141,10 @@ fn preferences_count_until_they_cannot_be_met() {
 #[test]
 fn a_volume_moves_the_claim_to_its_zone() {
     for zone in ["b", "c"] {
-        let common = json!({"apiVersion": "v1", "metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}});
-        let volume = json!({"kind": "PersistentVolume", "spec": {"capacity": {"storage": "1Gi"}, "local": {"path": "/data"},
+        let common = json!({"apiVersion": "v1", "metadata": {"name": "data"},
+            "spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}});
+        let volume = json!({"kind": "PersistentVolume", "spec": {"capacity": {"storage": "1Gi"},
+            "local": {"path": "/data"},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [one_of(ZONE, &[zone])]}]}}}});
         let claim = json!({"kind": "PersistentVolumeClaim", "spec": {"resources": {"requests": {"storage": "1Gi"}}}});
         let db = small("db", 1, json!({"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}));

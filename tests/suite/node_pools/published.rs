@@ -7,7 +7,10 @@ use super::*;
 /// aws-samples/eks-workshop-v2, issue 491.
 #[test]
 fn the_workshop_gets_the_right_size_at_each_step() {
-    let kind = |name, memory, price| json!({"name": name, "allocatableCpu": "1930m", "allocatableMemory": memory, "price": price});
+    let kind = |name, memory, price| {
+        json!({"name": name, "allocatableCpu": "1930m", "allocatableMemory": memory,
+        "price": price})
+    };
     let types =
         [kind("c5.large", "3114Mi", 0.085), kind("m5.large", "6903Mi", 0.096), kind("r5.large", "14481Mi", 0.126)];
     let steps = [("5m", 12), ("10m", 5), ("15m", 1)]
@@ -68,8 +71,8 @@ fn a_thousand_pods_run_within_two_minutes_on_well_used_nodes() {
         pool("main", json!({})),
     ];
     let cloud = json!({"instanceTypes": sizes.map(kind).collect::<Vec<_>>(), "joinDelay": {"constant": "2s"}});
-    let ready =
-        ["web-a", "web-b"].map(|it| json!({"by": "2m", "pods": {"workload": it, "state": "ready", "atLeast": 500}}));
+    let ready = ["web-a", "web-b"]
+        .map(|it| json!({"eventually": true, "pods": {"workload": it, "state": "ready", "atLeast": 500}}));
     let played = run(&apps, json!({"duration": "2m", "cloud": cloud, "expectations": ready}));
     assert_eq!(played.0.expectations.iter().filter(|it| it.held).count(), 2);
     let sum =
