@@ -61,7 +61,8 @@ fn several_nodes_become_one_unless_balanced_finds_the_saving_too_small() {
     };
     let played = play("WhenEmptyOrUnderutilized");
     assert_eq!(played.types(), ["l"]);
-    assert!(played.evictions().len() == 4 && played.evictions()[0] >= played.orders()[0] + 40);
+    // Three nodes have no cheaper replacement, so the bisection never tries all four.
+    assert!(played.evictions().len() == 8 && played.evictions()[0] >= played.orders()[0] + 40);
     assert_eq!(play("Balanced").types(), ["s"; 4]);
     let balanced = |cpu| {
         run(
@@ -119,6 +120,6 @@ fn a_settled_cluster_never_wakes_karpenter() {
         run(&[pool("main", json!({})), web(1, "1"), app("big", 1, ["99", "1Gi"], json!({}))], more).0.counts.events
     };
     let [with, without] = ["all", "none"].map(|used| events(used, "70m") - events(used, "10m"));
-    // Polling would add 720 events. Those that remain renew the watches.
-    assert!(with < without + 600, "{with} and {without}");
+    // Each loop that polls would add 360 events. Those that remain renew the watches.
+    assert!(with < without + 360, "{with} and {without}");
 }
