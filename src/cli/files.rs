@@ -1,15 +1,17 @@
 //! The options of `sim run` and `sim report` that choose the files of a run.
 
+use std::path::Path;
+
 use clap::Args;
 use clustersim_base::words::grouped;
-use clustersim_report::{LARGE_TABLES, Report, Selection};
+use clustersim_report::{LARGE_TABLES, Report, Selection, page};
 
 /// With more pods, the largest tables have hundreds of megabytes.
 const MOST_PODS: usize = 100_000;
 
 #[derive(Args)]
 pub struct FileOptions {
-    /// Write no pictures.
+    /// Write no pictures, and no report.html.
     #[arg(long)]
     no_plots: bool,
     /// Which tables to write. `auto` leaves out pods.csv and events.csv above 100,000 pods.
@@ -32,6 +34,12 @@ impl FileOptions {
     pub fn select(&self, report: &Report) -> Selection {
         let large_tables = self.tables == "all" || report.is_part() || report.model.pods.len() <= MOST_PODS;
         Selection { plots: !self.no_plots, large_tables, parquet: self.parquet }
+    }
+
+    /// The lines of the summary that say where the files are.
+    pub fn places(&self, report: &Report, folder: &Path) -> String {
+        let page = if self.no_plots { String::new() } else { super::view::line(&folder.join(page::FILE)) };
+        format!("reports in {}\n{page}{}", folder.display(), self.note(report))
     }
 
     /// The line of the summary about tables that are left out. Empty if there are none.

@@ -40,6 +40,7 @@ mod run_progress;
 mod schema;
 mod serve;
 mod sweep;
+mod view;
 mod whatif;
 
 use std::ffi::OsString;
@@ -138,6 +139,7 @@ enum Verb {
     Schema(schema::Schema),
 
     #[command(subcommand_help_heading = "Inspect a run")]
+    View(view::View),
     Explain(explain::Explain),
     Get(get::Get),
     Describe(describe::Describe),
@@ -218,6 +220,7 @@ fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
         Verb::Check(verb) => verb.run(),
         Verb::List(verb) => verb.run(),
         Verb::New(verb) => verb.run(),
+        Verb::View(verb) => verb.run(),
         Verb::Explain(verb) => verb.run(),
         Verb::Get(verb) => verb.run(),
         Verb::Describe(verb) => verb.run(),

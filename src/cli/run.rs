@@ -23,9 +23,9 @@ use super::{Outcome, print_coloured, print_errors, print_out, saved};
 ///
 /// Prints a summary of what happened. Its last line is the digest of the run: runs with the same
 /// digest are the same, fact by fact. The folder gets tables (CSV, times in seconds since the
-/// start), pictures (PNG), summary.json, the scenario with all changes, and the record that `sim
-/// report`, `sim explain` and `sim compare` read. It contains a file INCOMPLETE until everything is
-/// written.
+/// start), pictures (PNG), the page report.html, summary.json, the scenario with all changes, and
+/// the record that `sim report`, `sim explain` and `sim compare` read. It contains a file
+/// INCOMPLETE until everything is written.
 #[derive(Args)]
 #[command(after_help = super::RUN_HELP)]
 pub struct Run {
@@ -140,10 +140,10 @@ impl Run {
                 eprintln!("warning: {warning}");
             }
         }
+        let unsimulated = unsimulated(&loaded);
         // Manifests are expected to become available, which is unknown for these workloads.
-        let is_unsure =
-            loaded.warnings.iter().any(|warning| matches!(warning.concern, clustersim_manifest::Concern::Workload(_)))
-                && self.scenario.as_deref().is_some_and(clustersim_scenario::plain::names_manifests);
+        let is_unsure = !unsimulated.is_empty()
+            && self.scenario.as_deref().is_some_and(clustersim_scenario::plain::names_manifests);
         let mut plan = loaded.plan;
         if let Some(until) = &self.until {
             match clustersim_scenario::units::parse_duration(until) {
@@ -192,7 +192,7 @@ impl Run {
         };
         let mut display = RunProgress::new(plan.length(), shown);
         let mut show = |progress| display.show(progress);
-        let (record, logged) = match &self.audit_log {
+        let (mut record, logged) = match &self.audit_log {
             None => (sim::run(plan, options, &mut show), Ok(())),
             Some(path) => {
                 let (record, audit) = sim::Run::new(plan, options).audited(&mut show);
@@ -201,6 +201,7 @@ impl Run {
             }
         };
         display.finish();
+        record.inventory.unsimulated = unsimulated;
         if let Some(reason) = record.docker.as_ref().and_then(|docker| docker.record.overrun()) {
             eprintln!("error: {reason}");
             return Outcome::BadInput;
@@ -275,7 +276,7 @@ impl Run {
             if let Some(folder) = folder
                 && let Some(place) = text.rfind("digest ")
             {
-                text.insert_str(place, &format!("reports in {}\n{}", folder.display(), self.output.note(report)));
+                text.insert_str(place, &self.output.places(report, folder));
             }
             print_coloured(&text, colour());
         }
@@ -293,6 +294,12 @@ pub(super) fn check_memory(plan: &engine::plan::Plan, is_forced: bool) -> Result
         ))),
         None => Ok(()),
     }
+}
+
+/// The warnings about workloads that are not simulated, without the paths of their files.
+pub(super) fn unsimulated(loaded: &clustersim_scenario::Loaded) -> Vec<clustersim_base::Name> {
+    let all = loaded.warnings.iter().filter(|it| matches!(it.concern, clustersim_manifest::Concern::Workload(_)));
+    all.map(|warning| warning.message.as_str().into()).collect()
 }
 
 pub(super) fn warn_of_credentials(resolved: &str) {

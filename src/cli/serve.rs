@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clustersim_base::Name;
 use clustersim_report::folder::Reserved;
 use clustersim_scenario::{InputError, Loaded, served};
 use clustersim_serve::{Ended, Notice, Options, Pace, Speed};
@@ -25,7 +26,7 @@ Exit status: 0 all expectations and invariants held; 1 some failed; 2 the scenar
 3 the folder can't be written, or the port is taken. If a COMMAND fails, its status is used instead.
 
 Examples:
-  sim serve
+  sim serve --open
   sim serve node-failure --paused
   sim serve dump.tar.gz --speed 60
   sim serve --without scheduler
@@ -51,6 +52,9 @@ pub struct Serve {
     /// `deployment` or `horizontal-pod-autoscaler`. Can be repeated.
     #[arg(long, value_name = "COMPONENT")]
     without: Vec<String>,
+    /// Open the page in a browser. It shows the cluster, and has buttons for faults and the clock.
+    #[arg(long)]
+    open: bool,
     /// The port on 127.0.0.1. Default: a free one.
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
@@ -87,7 +91,7 @@ impl Serve {
 
     fn serve(&self) -> Result<Outcome, Outcome> {
         self.output.check()?;
-        let loaded = self.load().map_err(|errors| print_errors(&errors))?;
+        let (loaded, unsimulated) = self.load().map_err(|errors| print_errors(&errors))?;
         super::run::check_memory(&loaded.plan, self.force)?;
         let default = || Path::new("output").join(format!("{}-serve", loaded.plan.name));
         let folder = self.out.clone().unwrap_or_else(default);
@@ -103,6 +107,8 @@ impl Serve {
             pace: Pace { speed: self.speed, is_paused: self.paused, skips_waits: self.skip_waits },
             folder: folder.clone(),
             command: self.command.clone(),
+            opens_page: self.open,
+            unsimulated,
             checks: engine::Options { check_full: self.check == "full", ..Default::default() },
         };
         let Ended { record, earlier_failures, scenario, status, unsaved } =
@@ -114,7 +120,7 @@ impl Serve {
         // Standard output belongs to the line with the kubeconfig, or to the command.
         if !self.quiet || !record.held() {
             eprint!("{}", clustersim_report::text::summary(&report, false));
-            eprint!("reports in {}\n{}", folder.display(), self.output.note(&report));
+            eprint!("{}", self.output.places(&report, &folder));
         }
         for failure in &earlier_failures {
             eprintln!("error: before a rewind, {failure}");
@@ -130,7 +136,8 @@ impl Serve {
         })
     }
 
-    fn load(&self) -> Result<Loaded, Vec<InputError>> {
+    /// The scenario to serve, and the warnings about its workloads.
+    fn load(&self) -> Result<(Loaded, Vec<Name>), Vec<InputError>> {
         let mut sets = self.set.clone();
         sets.extend(self.seed.map(|seed| format!("seed={seed}")));
         let loaded = self.plain.load_cluster(self.scenario.as_deref(), &sets)?;
@@ -138,19 +145,21 @@ impl Serve {
         for warning in clustersim_scenario::warnings::lines(&loaded, false).iter().filter(|_| !self.quiet) {
             eprintln!("warning: {warning}");
         }
-        Ok(opened)
+        Ok((opened, super::run::unsimulated(&loaded)))
     }
 
     fn show(&self, notice: Notice) {
         match notice {
-            Notice::Ready { kubeconfig, url } if self.command.is_empty() => {
+            Notice::Ready { kubeconfig, url, page } if self.command.is_empty() => {
                 if !self.quiet {
                     eprintln!("serving at {url} until Ctrl-C or sim ctl stop");
+                    eprintln!("page: {page}");
                 }
                 print_out(&format!("{}\n", export(kubeconfig)));
             }
             Notice::Ready { kubeconfig, .. } if !self.quiet => eprintln!("{}", export(kubeconfig)),
             Notice::Ready { .. } => {}
+            Notice::Open(file) => super::view::open(file),
             Notice::Error(text) => eprintln!("error: {text}"),
         }
     }

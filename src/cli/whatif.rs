@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use clap::{ArgMatches, Args, ValueEnum};
 use clustersim_base::text::printable;
 use clustersim_base::{Duration, Order};
-use clustersim_report::files::{make_folder, write_whole};
+use clustersim_report::files::{make_folder, remove, write_whole};
+use clustersim_report::page::{self, Page};
 use clustersim_scenario::InputError;
 use clustersim_scenario::loss::Loss;
 use clustersim_scenario::units::{parse_duration, parse_probability};
@@ -132,9 +133,12 @@ pub struct Whatif {
     /// Append a report in Markdown to this file.
     #[arg(long, value_name = "FILE")]
     markdown: Option<PathBuf>,
-    /// The folder for whatif.png and whatif.json. Default: output/NAME-whatif.
+    /// The folder for report.html, whatif.png and whatif.json. Default: output/NAME-whatif.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// Write no picture, and no report.html.
+    #[arg(long)]
+    no_plots: bool,
     /// Write no folder.
     #[arg(long, conflicts_with = "out")]
     no_output: bool,
@@ -270,11 +274,11 @@ impl Whatif {
     }
 
     fn ask_one(&self, prepared: (Experiment, Seeds), words: &[OsString]) -> Result<Verdict, Outcome> {
-        let answer = play(prepared)?;
+        let answer = play(&prepared.0, prepared.1)?;
         let json = serde_json::to_string_pretty(&answer).expect("an answer is plain data") + "\n";
         print_out(&if self.json { json.clone() } else { text::text(&answer, self.verbose) });
         self.append_report(&|| markdown::markdown(&answer, &command(words)))?;
-        self.write_folder(&answer, &json, "Both runs")?;
+        self.write_folder(&answer, &json, "Both runs", &|| whatif::page::page(&prepared.0, &answer))?;
         Ok(answer.verdict)
     }
 
@@ -312,7 +316,8 @@ impl Whatif {
         let json = serde_json::to_string_pretty(&ranking).expect("a ranking is plain data") + "\n";
         print_out(&if self.json { json.clone() } else { table::text(&ranking, self.verbose) });
         let written = self.append_report(&|| table::markdown(&ranking, &command(words)));
-        let written = written.and_then(|()| self.write_folder(&ranking.gravest, &json, "The gravest case"));
+        let written = written
+            .and_then(|()| self.write_folder(&ranking.gravest, &json, "The gravest case", &|| survey.page(&ranking)));
         if !self.json {
             print_out(&table::last_line(&ranking));
         }
@@ -383,16 +388,30 @@ impl Whatif {
     }
 
     /// `title` introduces the path of the picture.
-    fn write_folder(&self, answer: &Answer, json: &str, title: &str) -> Result<(), Outcome> {
+    fn write_folder(
+        &self,
+        answer: &Answer,
+        json: &str,
+        title: &str,
+        page: &dyn Fn() -> Result<Page, Unplayable>,
+    ) -> Result<(), Outcome> {
         if self.no_output {
             return Ok(());
         }
         let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-whatif", answer.cluster)));
         let written = make_folder(&folder)
             .and_then(|()| write_whole(&folder, "whatif.json", |path| std::fs::write(path, json)))
+            .and_then(|()| [PICTURE, page::FILE].iter().try_for_each(|earlier| remove(&folder, earlier)));
+        saved(written.map(|()| None))?;
+        if self.no_plots {
+            return Ok(());
+        }
+        let html = page().map_err(unplayable)?.html();
+        let written = write_whole(&folder, page::FILE, |path| std::fs::write(path, html))
             .and_then(|()| write_whole(&folder, PICTURE, |path| picture::draw(answer).save(path)));
         saved(written.map(|()| None))?;
         if !self.json {
+            print_out(&super::view::line(&folder.join(page::FILE)));
             print_out(&format!("{title}: {}\n", folder.join(PICTURE).display()));
         }
         Ok(())
@@ -411,13 +430,13 @@ fn fitting(experiment: &Experiment, runs: u64) -> Result<usize, Outcome> {
 }
 
 /// Simulates as many seeds at a time as cores and memory allow.
-fn play((experiment, seeds): (Experiment, Seeds)) -> Result<Answer, Outcome> {
-    let fitting = fitting(&experiment, seeds.count)?;
+fn play(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
+    let fitting = fitting(experiment, seeds.count)?;
     // With one thread per core, the last of five seeds would leave all other cores idle.
     let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(SEEDS as usize).min(fitting);
-    let answer = whatif::answer(&experiment, seeds, jobs).and_then(|mut answer| {
-        advice::try_first(&experiment, &mut answer)?;
-        advice::try_others(&experiment, &mut answer)?;
+    let answer = whatif::answer(experiment, seeds, jobs).and_then(|mut answer| {
+        advice::try_first(experiment, &mut answer)?;
+        advice::try_others(experiment, &mut answer)?;
         Ok(answer)
     });
     answer.map_err(unplayable)

@@ -11,6 +11,7 @@
 //! | [`tables`], [`study`], [`docker`] | the CSV files |
 //! | [`summary`] | `summary.json` |
 //! | [`picture`] | the pictures |
+//! | [`page`] | `report.html` |
 //! | [`text`], [`timeline`], and a module for each family of lines | the summary on the terminal |
 //! | [`story`] | what happened to one object, and why |
 //! | [`saved`] | the record itself |
@@ -47,6 +48,8 @@ mod lost_pods;
 pub mod model;
 #[doc(hidden)]
 pub mod origin;
+#[doc(hidden)]
+pub mod page;
 #[cfg(feature = "parquet")]
 mod parquet;
 #[doc(hidden)]
@@ -211,6 +214,7 @@ pub fn exporters(plots: bool) -> Vec<Box<dyn Exporter>> {
     all.push(Box::new(summary::SummaryFile));
     if plots {
         all.extend(picture::exporters());
+        all.push(Box::new(page::PageFile));
     }
     all
 }
@@ -235,6 +239,7 @@ pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Se
     }
     if !selection.plots {
         // Removes pictures of an earlier run, which would not match the new tables.
+        files::remove(dir, page::FILE)?;
         for exporter in picture::exporters() {
             files::remove(dir, exporter.file())?;
         }

@@ -39,6 +39,8 @@ pub struct Model<'r> {
     pods_by_workload: Vec<Vec<usize>>,
     /// The beginning and the number of each fault, sorted.
     fault_starts: Vec<(Time, usize)>,
+    /// The position in [`Model::faults`] of each fault, by its number in the plan.
+    fault_orders: Map<u32, usize>,
     node_index: Map<&'r str, usize>,
 }
 
@@ -269,6 +271,7 @@ impl<'r> Model<'r> {
             steps: origin::steps(record),
             roots: roots(record),
             fault_starts,
+            fault_orders: Map::default(),
             node_index,
         };
         model.read_facts();
@@ -283,9 +286,15 @@ impl<'r> Model<'r> {
     /// The number of the fault that caused a fact.
     pub fn fault_of(&self, fact: usize) -> Option<usize> {
         match self.root(fact) {
-            What::FaultInjected { fault, .. } => Some(*fault as usize),
+            What::FaultInjected { fault, .. } => Some(self.fault_order(*fault)),
             _ => None,
         }
+    }
+
+    /// The position in [`Model::faults`] of the fault with this number in the plan. They differ if
+    /// a fault was added to a run before a planned one began.
+    pub fn fault_order(&self, number: u32) -> usize {
+        self.fault_orders.get(&number).copied().unwrap_or(number as usize)
     }
 
     pub fn faults(&self) -> &'r [FaultInfo] {
@@ -342,6 +351,7 @@ impl<'r> Model<'r> {
             let what = &entry.fact.what;
             match what {
                 What::Silent { .. } | What::BecameLeader { .. } | What::Leading => self.reactions.push(index),
+                What::FaultInjected { fault, .. } => _ = self.fault_orders.insert(*fault, self.fault_orders.len()),
                 What::Traffic { until, sent, ok, refused, reset, timeout, p50, p99 } => {
                     let at = *until;
                     let bucket = Bucket {

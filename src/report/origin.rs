@@ -57,7 +57,7 @@ impl Model<'_> {
     /// The fault or step that caused a fact.
     pub fn origin(&self, fact: usize) -> Origin {
         match self.root(fact) {
-            What::FaultInjected { fault, .. } => Origin::Fault(*fault as usize),
+            What::FaultInjected { fault, .. } => Origin::Fault(self.fault_order(*fault)),
             // What happens later is not due to the creation of the workload.
             What::StepBegan { description, .. } | What::StepDone { description, .. }
                 if **description == *APPLY_WORKLOAD =>

@@ -190,7 +190,7 @@ fn detected(model: &Model, number: usize, fault: &FaultInfo) -> Option<Time> {
     let reacts = |&&index: &&usize| {
         let entry = &model.record.facts[index];
         match model.root(index) {
-            What::FaultInjected { fault: by, .. } => return *by as usize == number,
+            What::FaultInjected { fault: by, .. } => return model.fault_order(*by) == number,
             What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. } => return false,
             _ => {}
         }

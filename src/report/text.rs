@@ -141,7 +141,7 @@ fn played(report: &Report, paint: &Paint) -> String {
     text
 }
 
-pub(super) struct Paint(bool);
+pub(super) struct Paint(pub bool);
 
 impl Paint {
     fn lines(&self, code: &str, text: &str) -> String {
@@ -181,7 +181,7 @@ pub fn listed(names: impl Iterator<Item = String>) -> String {
     }
 }
 
-fn story(report: &Report) -> Vec<Line> {
+pub(super) fn story(report: &Report) -> Vec<Line> {
     let model = &report.model;
     let mut lines = Vec::new();
     store_lines::add(report, &mut lines);
@@ -366,7 +366,7 @@ pub(super) fn tenths_of(nanos: u128) -> String {
 }
 
 /// `15 min`, `1 h 5 min`, `90 s`.
-fn span(duration: Duration) -> String {
+pub(super) fn span(duration: Duration) -> String {
     let seconds = duration.as_secs();
     match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
         (0, 0, _) => format!("{} s", tenths(duration).trim_end_matches(".0")),

@@ -183,7 +183,7 @@ fn state(fault: &FaultPlan, now: Time) -> State {
     }
 }
 
-fn status(session: &mut Session, faults: Option<Vec<usize>>) -> Value {
+pub(crate) fn status(session: &mut Session, faults: Option<Vec<usize>>) -> Value {
     let is_steady = session.is_steady();
     let (now, pace, run) = (session.now(), session.clock.pace, &session.run);
     let all: Vec<&FaultPlan> = run.engine.faults().collect();

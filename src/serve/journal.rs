@@ -71,6 +71,15 @@ impl Journal {
         self.flush();
     }
 
+    /// The lines that the journal would have if it ended at this time.
+    pub fn lines_until(&mut self, at: Duration) -> io::Result<Vec<String>> {
+        let [shared, _] = self.reader()?.files;
+        let mut lines = [Ok(HEADER.to_owned())].into_iter().chain(shared.lines()).collect::<io::Result<Vec<_>>>()?;
+        let checksum = lines.iter().map(String::as_str).fold(0, journal::checksum);
+        lines.extend(Entry::End { checksum }.line(at));
+        Ok(lines)
+    }
+
     /// Writes the buffered lines, unless that was just done. Returns when to call this again.
     pub fn flush_if_due(&mut self) -> WallDuration {
         let left = self.next_flush.saturating_duration_since(wall_now());

@@ -11,6 +11,7 @@ mod link;
 pub mod logs;
 pub mod metrics;
 pub mod openapi;
+mod page;
 pub mod selectors;
 mod server;
 mod session;

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
+use clustersim_base::Name;
 use clustersim_report::folder;
 use clustersim_scenario::secrets::Masks;
 use clustersim_scenario::{Loaded, served};
@@ -36,13 +37,20 @@ pub struct Options {
     pub folder: PathBuf,
     /// A program and its arguments. If there is one, the server ends with it.
     pub command: Vec<OsString>,
+    /// Whether to write a file that leads a browser to the page.
+    pub opens_page: bool,
+    /// Sentences about the workloads of the input that are not simulated.
+    pub unsimulated: Vec<Name>,
     pub checks: clustersim_simulator::engine::Options,
 }
 
 /// Something that the user should learn while the server runs.
 pub enum Notice<'a> {
     /// The server accepts requests.
-    Ready { kubeconfig: &'a Path, url: &'a str },
+    Ready { kubeconfig: &'a Path, url: &'a str, page: &'a str },
+    /// This file leads a browser to the page. Other users could read the token of the page's
+    /// address in the browser's command line.
+    Open(&'a Path),
     /// A broken invariant, a command that can't start, or a journal that can't be written.
     Error(&'a str),
 }
@@ -73,12 +81,17 @@ pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) 
     fs::write(folder.join("scenario.json"), &scenario).map_err(cannot_write)?;
     let mut session = Session::new(loaded, options.checks, options.pace, journal);
     session.has_command = !options.command.is_empty();
+    (session.saved_scenario, session.unsimulated) = (scenario.clone(), options.unsimulated.clone());
     let (link, status) = (Link::new(session), Rc::new(Cell::new(None)));
     LocalSet::new().block_on(&runtime, async {
         let remote = Remote::default();
         end_on_request(&link, &remote)?;
-        let kubeconfig = Kubeconfig::write(folder.join("kubeconfig"), &listener.kubeconfig())?;
-        notify(Notice::Ready { kubeconfig: &kubeconfig.0, url: &listener.url() });
+        let kubeconfig = PrivateFile::write(folder.join("kubeconfig"), &listener.kubeconfig())?;
+        let page = listener.page_url();
+        notify(Notice::Ready { kubeconfig: &kubeconfig.0, url: &listener.url(), page: &page });
+        let redirect = format!(r#"<!doctype html><meta http-equiv="refresh" content="0;url={page}">"#);
+        let opener = options.opens_page.then(|| PrivateFile::write(folder.join("open.html"), &redirect)).transpose()?;
+        opener.iter().for_each(|file| notify(Notice::Open(&file.0)));
         spawn_local(listener.run(link.clone()));
         if let Some(program) = options.command.first() {
             match Command::start(&options.command, &kubeconfig.0, &remote) {
@@ -97,7 +110,9 @@ pub fn serve(loaded: Loaded, options: &Options, notify: &mut dyn FnMut(Notice)) 
     session.end();
     let unsaved = session.journal.error.map(cannot_write);
     let earlier_failures = session.earlier_failures.iter().cloned().collect();
-    Ok(Ended { record: session.run.finish(), earlier_failures, scenario, status: status.get(), unsaved })
+    let mut record = session.run.finish();
+    record.inventory.unsimulated = session.unsimulated;
+    Ok(Ended { record, earlier_failures, scenario, status: status.get(), unsaved })
 }
 
 /// Runs the simulation until the server stops. This is the main task, so a panic of the simulation
@@ -180,22 +195,22 @@ fn about(what: &str, error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{what}: {error}"))
 }
 
-/// The file with the token. It is removed when this value is dropped.
-struct Kubeconfig(PathBuf);
+/// A file with the token. It is removed when this value is dropped.
+struct PrivateFile(PathBuf);
 
-impl Kubeconfig {
-    fn write(path: PathBuf, text: &str) -> io::Result<Kubeconfig> {
+impl PrivateFile {
+    fn write(path: PathBuf, text: &str) -> io::Result<PrivateFile> {
         // The file of a killed server may have other permissions, or be open in another process.
         _ = fs::remove_file(&path);
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
         let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
-        let kubeconfig = Kubeconfig(path);
-        written.map_err(|error| about(&format!("cannot write {}", kubeconfig.0.display()), error))?;
-        Ok(kubeconfig)
+        let private = PrivateFile(path);
+        written.map_err(|error| about(&format!("cannot write {}", private.0.display()), error))?;
+        Ok(private)
     }
 }
 
-impl Drop for Kubeconfig {
+impl Drop for PrivateFile {
     fn drop(&mut self) {
         _ = fs::remove_file(&self.0);
     }

@@ -9,7 +9,7 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use clustersim_base::{Duration, Revision, SortedMap, SortedSet, Time};
+use clustersim_base::{Duration, Name, Revision, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::api::{Body, Reason, Verb, WatchEvent};
 use clustersim_protocol::wire::{ApiError, ApiResponse};
@@ -52,6 +52,10 @@ pub(crate) struct Session {
     pub has_command: bool,
     /// The failures of the runs that rewinds have replaced.
     pub earlier_failures: SortedSet<String>,
+    /// The text of `scenario.json`, which has no values of Secrets.
+    pub saved_scenario: String,
+    /// Sentences about the workloads of the input that are not simulated.
+    pub unsimulated: Vec<Name>,
     plan: Plan,
     options: Options,
     /// The resolved scenario, against which injected faults are checked.
@@ -91,6 +95,8 @@ impl Session {
             is_stopped: false,
             has_command: false,
             earlier_failures: SortedSet::new(),
+            saved_scenario: String::new(),
+            unsimulated: Vec::new(),
             plan,
             options,
             scenario: resolved,

@@ -78,7 +78,7 @@ fn by_name<'w>(kind: Kind, name: &str, objects: &[&'w Value], missing: &mut Stri
     begins
 }
 
-fn page(kind: Kind, object: &Value, world: &World) -> String {
+pub(crate) fn page(kind: Kind, object: &Value, world: &World) -> String {
     let mut page = Page::default();
     (kind.printer().describe)(object, world, &mut page);
     align(&escaped(&page.text), 0, 2)

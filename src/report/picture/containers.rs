@@ -24,12 +24,24 @@ const MOST_LANES: usize = 60;
 /// The number of commands and faults that are marked and listed.
 const MOST_ACTS: usize = 20;
 
-/// A container, and the times at which its colour changes.
-struct Lane<'r> {
-    name: &'r Name,
+/// In the order of [`LEGEND`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Condition {
+    Serving,
+    NotServing,
+    Restarting,
+    Failed,
+    Done,
+    Idle,
+    NoEngine,
+}
+
+/// A container, and the times at which its condition changes.
+pub struct Lane<'r> {
+    pub name: &'r Name,
     state: Option<&'r ContainerState>,
     serves: bool,
-    changes: Vec<(Time, Option<Colour>)>,
+    pub changes: Vec<(Time, Option<Condition>)>,
 }
 
 pub fn draw(report: &Report) -> Canvas {
@@ -62,9 +74,9 @@ pub fn draw(report: &Report) -> Canvas {
         let middle = top + height * (number as f64 + 0.5);
         canvas.text(panel.left - 10.0, middle, &shorten(lane.name, 34)).size(12.0).right().draw();
         let ends = lane.changes.iter().skip(1).map(|(at, _)| absolute(*at)).chain([end]);
-        for ((from, colour), until) in lane.changes.iter().zip(ends) {
+        for ((from, condition), until) in lane.changes.iter().zip(ends) {
             let (left, right) = (panel.x(absolute(*from)), panel.x(until));
-            if let Some(colour) = colour.filter(|_| left < right) {
+            if let Some(colour) = condition.map(|it| LEGEND[it as usize].0).filter(|_| left < right) {
                 canvas.rect(left, middle - 0.35 * height, right, middle + 0.35 * height, colour);
             }
         }
@@ -74,11 +86,11 @@ pub fn draw(report: &Report) -> Canvas {
 }
 
 /// The host in the subject of a fact. Empty if it has no name.
-fn host(subject: &str) -> &str {
+pub fn host(subject: &str) -> &str {
     subject.split_once('/').map_or("", |(host, _)| host)
 }
 
-fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
+pub fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
     let (mut lanes, mut without_engine) = (Vec::<Lane>::new(), SortedSet::new());
     for HostFact { at, subject, what } in facts {
         // A starting engine changes states before it is ready.
@@ -104,23 +116,24 @@ fn lanes(facts: &[HostFact]) -> Vec<Lane<'_>> {
             | (What::Waits { .. } | What::Skips { .. } | What::Answer { .. } | What::Overrun(_), _) => continue,
         }
         for lane in &mut lanes {
-            let colour = lane.state.map(|state| colour(state, lane.serves, !without_engine.contains(host(lane.name))));
-            if lane.changes.last().is_none_or(|(_, last)| *last != colour) {
-                lane.changes.push((*at, colour));
+            let condition =
+                lane.state.map(|state| condition(state, lane.serves, !without_engine.contains(host(lane.name))));
+            if lane.changes.last().is_none_or(|(_, last)| *last != condition) {
+                lane.changes.push((*at, condition));
             }
         }
     }
     lanes
 }
 
-fn colour(state: &ContainerState, serves: bool, has_engine: bool) -> Colour {
+fn condition(state: &ContainerState, serves: bool, has_engine: bool) -> Condition {
     match state.status {
-        Status::Running | Status::Restarting if !serves && !has_engine => palette::TEXT,
-        Status::Running if serves && state.health != Some(Health::Unhealthy) => palette::GREEN,
-        Status::Running => palette::ORANGE,
-        Status::Restarting => palette::PURPLE,
-        Status::Created | Status::Paused => palette::SKY,
-        Status::Exited | Status::Removing | Status::Dead if state.exit_code == 0 => palette::OTHER,
-        Status::Exited | Status::Removing | Status::Dead => palette::VERMILLION,
+        Status::Running | Status::Restarting if !serves && !has_engine => Condition::NoEngine,
+        Status::Running if serves && state.health != Some(Health::Unhealthy) => Condition::Serving,
+        Status::Running => Condition::NotServing,
+        Status::Restarting => Condition::Restarting,
+        Status::Created | Status::Paused => Condition::Idle,
+        Status::Exited | Status::Removing | Status::Dead if state.exit_code == 0 => Condition::Done,
+        Status::Exited | Status::Removing | Status::Dead => Condition::Failed,
     }
 }

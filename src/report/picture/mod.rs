@@ -5,7 +5,7 @@
 //! their size and then scaled down, which smooths all edges.
 
 pub mod axis;
-mod containers;
+pub(crate) mod containers;
 mod etcd;
 mod images;
 pub mod marks;

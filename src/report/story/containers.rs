@@ -72,7 +72,7 @@ impl<'r> ContainerStories<'r> {
         notes.filter(move |(_, note)| note.container == *container && self.at.is_none_or(|at| note.at <= at))
     }
 
-    fn conclusion(&self, container: &Name) -> String {
+    pub(crate) fn conclusion(&self, container: &Name) -> String {
         let (record, at) = (&self.results.record, self.at.unwrap_or(Time::NEVER));
         if is_image(container) {
             let id = tags_at(&record.tags, at).get(container).map(|(id, _)| format!("has the id {id}"));

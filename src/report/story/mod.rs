@@ -14,6 +14,7 @@ mod conclusion;
 mod considered;
 mod containers;
 mod facts;
+mod narrator;
 mod object;
 mod waiting;
 mod words;
@@ -23,11 +24,12 @@ use clustersim_base::{Duration, FactId, Order, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::{Address, NodeId};
 use clustersim_simulator::engine::record::{Entry, Record};
-pub(crate) use conclusion::{World, never_ran};
+pub(crate) use conclusion::{World, never_ran, origin};
 pub use containers::ContainerStories;
 use facts::Line;
 pub(crate) use facts::is_slice;
-use object::Topic;
+pub(crate) use narrator::Narrator;
+pub(crate) use object::{Led, Topic};
 use words::{Aspect, Ends};
 
 use crate::{images, timeline};
@@ -131,11 +133,18 @@ pub fn causes<'r>(record: &'r Record, entry: &'r Entry) -> Vec<&'r Entry> {
     chain.into_iter().take(end.map_or(usize::MAX, |end| end + 1)).collect()
 }
 
+/// The first of the [`causes`].
+pub(crate) fn cause<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
+    let corrected = images::fault_behind(record, entry).or_else(|| restart_behind(record, entry));
+    corrected.or_else(|| record.fact(entry.cause?)).filter(|_| ran_for(record, entry).is_none())
+}
+
 /// If a container ended by itself or for lack of memory: how long it had run.
 fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
     let What::ContainerExited { container, .. } = &exited.fact.what else { return None };
     let before = record.facts.partition_point(|other| other.id < exited.id);
-    let started = record.facts[..before].iter().rev().find(|started| {
+    let mut since_cause = record.facts[..before].iter().rev().take_while(|it| Some(it.id) > exited.cause);
+    let started = since_cause.find(|started| {
         matches!(&started.fact.what, What::ContainerStarted { container: name, .. } if name == container)
             && started.fact.subject == exited.fact.subject
     })?;
@@ -144,7 +153,7 @@ fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
 }
 
 /// Why a container ended by itself. `None` for all other facts.
-fn own_end(record: &Record, exited: &Entry) -> Option<String> {
+pub(crate) fn own_end(record: &Record, exited: &Entry) -> Option<String> {
     let ran = words::tenths(ran_for(record, exited)?);
     Some(match &exited.fact.what {
         What::ContainerExited { out_of_memory: Some(_), .. } => {

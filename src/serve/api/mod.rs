@@ -25,7 +25,7 @@ use hyper::Method;
 use serde_json::Value;
 
 use crate::http::{self, Content, Failure, Listener, Request, Response, respond};
-use crate::{Link, discovery, metrics, openapi};
+use crate::{Link, discovery, metrics, openapi, page};
 use accept::{Form, Shape};
 use path::Target;
 
@@ -40,6 +40,7 @@ impl Listener {
             streams: Rc::default(),
             max_streams: self.limits.watches,
             encoded: Rc::default(),
+            page: page::Routes::default(),
         });
         self.serve(Box::new(move |request| Box::pin(api.clone().answer(request)))).await;
     }
@@ -55,6 +56,7 @@ struct Api {
     streams: Rc<Cell<usize>>,
     max_streams: usize,
     encoded: Rc<stream::Encoded>,
+    page: page::Routes,
 }
 
 /// The catalog with the custom resources, and the state from which it was made.
@@ -109,6 +111,8 @@ impl Api {
     async fn route(&self, request: &Request) -> Result<Response, Failure> {
         if request.path.starts_with("/sim/v1/") {
             return crate::control::handle(&self.link, request).await;
+        } else if let Some(route) = request.path.strip_prefix(page::PATH) {
+            return self.page.handle(&self.link, route, request).await;
         }
         let segments: Vec<&str> = request.path.trim_matches('/').split('/').collect();
         let (group, version, rest) = match segments[..] {

@@ -13,9 +13,9 @@ use super::failure::Failure;
 use super::listener::MAX_BODY;
 use super::request::{Query, Request, header};
 
-/// Refuses requests without the token, and those that a web page may have sent: with its own
-/// name for the loopback address (DNS rebinding), or from another origin.
-pub fn admit(head: &Parts, port: u16, credentials: &Credentials) -> Result<(), Failure> {
+/// Refuses requests that a foreign web page may have sent: with its own name for the loopback
+/// address (DNS rebinding), or from another origin.
+pub fn check_sender(head: &Parts, port: u16) -> Result<(), Failure> {
     let forbidden = |message: &str| Err(Failure::new(403, "Forbidden", message));
     // A tunnel or `kubectl proxy` may change the port of the Host.
     let is_local = |authority: &str| is_local(authority.rsplit_once(':').map_or(authority, |(host, _)| host));
@@ -29,6 +29,10 @@ pub fn admit(head: &Parts, port: u16, credentials: &Credentials) -> Result<(), F
             return forbidden("requests from another Origin are refused");
         }
     }
+    Ok(())
+}
+
+pub fn check_token(head: &Parts, credentials: &Credentials) -> Result<(), Failure> {
     match header(&head.headers, "authorization").split_once(' ') {
         Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") && credentials.is_token(token) => Ok(()),
         _ => Err(Failure::new(401, "Unauthorized", "Unauthorized")),

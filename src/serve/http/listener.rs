@@ -8,6 +8,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use hyper::Method;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
@@ -22,6 +23,7 @@ use super::request::Request;
 use super::response::Response;
 use super::socket::{Socket, Stream, drain};
 use super::{guard, race};
+use crate::page;
 
 /// The largest body of a request: 3 MiB, as upstream (`MaxRequestBodyBytes`).
 pub const MAX_BODY: usize = 3 << 20;
@@ -104,6 +106,13 @@ impl Listener {
         format!("https://127.0.0.1:{}", self.port)
     }
 
+    /// The address of the page, with the token. It has no TLS, since browsers warn of the
+    /// certificate.
+    pub fn page_url(&self) -> String {
+        let token: String = form_urlencoded::byte_serialize(self.token().as_bytes()).collect();
+        format!("http://127.0.0.1:{}{}#token={token}", self.port, page::PATH)
+    }
+
     /// The text of a kubeconfig for this server. It contains the token.
     pub fn kubeconfig(&self) -> String {
         self.credentials.kubeconfig(&self.url())
@@ -152,8 +161,8 @@ impl Server {
             Box::new(socket)
         };
         let service = hyper::service::service_fn(|request| async move {
-            Ok::<_, Infallible>(match self.accept(request, has_room, is_known).await {
-                Ok(request) => (self.handler)(request).await,
+            Ok::<_, Infallible>(match self.answer(request, has_room, is_known).await {
+                Ok(response) => response,
                 Err(failure) => {
                     let mut response = failure.response();
                     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -169,18 +178,23 @@ impl Server {
         }
     }
 
-    async fn accept(
+    async fn answer(
         &self,
         request: hyper::Request<Incoming>,
         has_room: bool,
         is_known: &Cell<bool>,
-    ) -> Result<Request, Failure> {
+    ) -> Result<Response, Failure> {
         let (head, body) = request.into_parts();
-        guard::admit(&head, self.port, &self.credentials)?;
+        guard::check_sender(&head, self.port)?;
+        // A browser can't send the token before it has the page's scripts.
+        if head.method == Method::GET && head.uri.path() == page::PATH {
+            return Ok(page::shell());
+        }
+        guard::check_token(&head, &self.credentials)?;
         if !has_room {
             return Err(Failure::too_many(format!("too many connections: the limit is {}", self.limits.connections)));
         }
         is_known.set(true);
-        guard::read(head, body, self.limits.transfer).await
+        Ok((self.handler)(guard::read(head, body, self.limits.transfer).await?).await)
     }
 }

@@ -29,6 +29,7 @@ mod faults;
 pub mod host;
 #[doc(hidden)]
 pub mod imported;
+mod inventory;
 mod job_runs;
 #[doc(hidden)]
 pub mod memory;

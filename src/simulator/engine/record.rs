@@ -15,6 +15,8 @@ pub use clustersim_scheduler::study::{Column, Curve, Placement, Results, Unplace
 use serde::{Deserialize, Serialize};
 
 pub use super::event_objects::{EventObject, EventVersion};
+#[doc(hidden)]
+pub use super::inventory::Inventory;
 use super::plan::is_instant;
 pub use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval, ImageTransfer};
 
@@ -61,6 +63,9 @@ pub struct Record {
     /// ports and limits from them. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub objects: Vec<FinalObject>,
+    #[doc(hidden)]
+    #[serde(default)]
+    pub inventory: Inventory,
     /// Pulls, pushes and builds. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub images: ImageLog,

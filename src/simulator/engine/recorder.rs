@@ -260,6 +260,11 @@ impl Recorder {
         }
     }
 
+    /// The faults that have begun.
+    pub fn faults(&self) -> &[FaultInfo] {
+        &self.faults
+    }
+
     pub fn fault_cause(&self, number: usize) -> Cause {
         self.fault_facts.get(number).copied().unwrap_or_default()
     }

@@ -13,7 +13,7 @@
 //! | `unknown`, `fields`, `references`, `services`, `webhooks`, `reviewers` | what is not known |
 //! | `causes`, `growth`, [`advice`] | why pods are missing, and what helps |
 //! | [`answer`], `assumptions` | the verdict over all seeds |
-//! | [`text`], [`markdown`], [`picture`] | the outputs |
+//! | [`text`], [`markdown`], [`picture`], [`page`] | the outputs |
 //!
 //! Invariant: both runs of a seed are equal until the first change begins.
 
@@ -41,6 +41,7 @@ pub mod markdown;
 mod masked;
 mod motion;
 pub mod node_changes;
+pub mod page;
 pub mod picture;
 mod play;
 mod references;

@@ -141,7 +141,7 @@ pub fn draw(answer: &Answer) -> Canvas {
 }
 
 /// The objects with findings, then other workloads that differ. If there are none: any workloads.
-fn rows(answer: &Answer) -> Vec<&Key> {
+pub(super) fn rows(answer: &Answer) -> Vec<&Key> {
     let [without, with] = &answer.runs;
     let found = answer.findings.iter().filter(|it| it.seeds.contains(&answer.shown_seed)).flat_map(|it| &it.gauges);
     let workloads = || with.gauges.keys().filter(|key| key.kind().is_workload());
@@ -153,12 +153,12 @@ fn rows(answer: &Answer) -> Vec<&Key> {
     if keys.is_empty() { workloads().take(MOST_ROWS).collect() } else { keys }
 }
 
-fn target(kind: Kind, level: &Level) -> u64 {
+pub(super) fn target(kind: Kind, level: &Level) -> u64 {
     if kind.is_workload() || kind == Kind::Node { level.wanted } else { level.needed }
 }
 
 /// The failed requests of each second. A Service that never has an endpoint would hide the others.
-fn failures(run: &Measured) -> Vec<u64> {
+pub(super) fn failures(run: &Measured) -> Vec<u64> {
     let served = run.requests.iter().filter(|(key, _)| run.gauges.get(*key).is_some_and(|it| it.last().peak > 0));
     let served: Vec<_> = served.map(|(_, seconds)| seconds).collect();
     let failed = |second: usize| served.iter().filter_map(|all| all.get(second)).map(|it| u64::from(it.failed)).sum();

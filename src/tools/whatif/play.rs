@@ -11,6 +11,7 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::observer::{Changes, Observer};
 use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::recorder::Recorder;
 use clustersim_simulator::host::sim::Run;
 
@@ -189,6 +190,10 @@ impl<'e> Player<'e> {
 
     pub fn recorder(&self) -> &Recorder {
         &self.run.engine.recorder
+    }
+
+    pub fn into_record(self) -> Record {
+        self.run.finish()
     }
 
     /// An object as it was before the first change.

@@ -59,6 +59,14 @@ pub(super) fn advice(finding: &Finding) -> Option<String> {
     Some(format!("{}{}", finding.instead.as_ref()?, result.unwrap_or_default()))
 }
 
+/// The lines below the headline: the cause of a finding, and what to do.
+pub(super) fn explanation(finding: &Finding) -> Vec<String> {
+    let cause = (!finding.cause.is_empty()).then(|| format!("  {}", finding.cause));
+    let instead = advice(finding).map(|instead| format!("Instead: {instead}"));
+    let accept = finding.accept.as_ref().map(|name| format!("If you know that it is safe: --accept {}", quoted(name)));
+    [cause, instead, accept].into_iter().flatten().collect()
+}
+
 /// How long the change takes, and how long the runs lasted.
 pub(super) fn duration(answer: &Answer) -> String {
     let range = |of: fn(&SeedVerdict) -> u64| {
@@ -89,11 +97,7 @@ pub fn text(answer: &Answer, verbose: bool) -> String {
     let (judged, dips) = answer.judged_and_dips();
     let mut lines: Vec<String> = some(&answer.skipped, most).iter().map(|it| format!("Skipped: {it}")).collect();
     lines.push(headline(answer));
-    if let Some(first) = judged.first() {
-        lines.extend((!first.cause.is_empty()).then(|| format!("  {}", first.cause)));
-        lines.extend(advice(first).map(|instead| format!("Instead: {instead}")));
-        lines.extend(first.accept.iter().map(|name| format!("If you know that it is safe: --accept {}", quoted(name))));
-    }
+    lines.extend(judged.first().into_iter().flat_map(explanation));
     let names = |all: &[String]| if all.is_empty() { "none".to_owned() } else { some(all, most).join(", ") };
     let (harmed, unhealthy) = (names(&answer.harmed), names(&answer.unhealthy_before));
     lines.push(format!("Harmed: {harmed}. Unhealthy before the change: {unhealthy}"));

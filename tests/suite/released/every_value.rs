@@ -200,6 +200,7 @@ pub fn every_value() -> Record {
             traffic: vec![Key::new(Kind::Service, "default", "web")],
         },
         facts: every_fact(),
+        inventory: Default::default(),
         history: history(),
         samples: vec![Sample { at: at(1), nodes: vec![(3, 1500, -1), (0, 0, 0)].into(), etcd: etcd.to_vec() }],
         expectations: vec![verdict(true, true), verdict(false, true), verdict(false, false)],

@@ -21,6 +21,7 @@ impl From<Record> for record::Record {
             images: Default::default(),
             scenario: old.scenario.into(),
             facts: all(old.facts),
+            inventory: Default::default(),
             history: old.history.into_iter().map(|(at, event)| (Time::from_nanos(at), event.into())).collect(),
             samples: all(old.samples),
             expectations: all(old.expectations),

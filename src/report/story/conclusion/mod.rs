@@ -71,7 +71,7 @@ fn is_from_outside(entry: &Entry) -> bool {
 
 /// What led to a fact: the fault or step behind it, or else the nearest event that a component
 /// didn't choose, such as the end of a container.
-fn origin<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Entry> {
+pub fn origin<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Entry> {
     let chain = causes(record, entry);
     let is_event = |cause: &&&Entry| {
         matches!(

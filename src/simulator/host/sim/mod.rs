@@ -26,6 +26,7 @@ mod serving;
 mod shared_runtime;
 mod shutdown;
 mod silence;
+mod snapshot;
 mod storage;
 
 use clustersim_base::random::Seed;

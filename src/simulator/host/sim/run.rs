@@ -7,7 +7,7 @@ use clustersim_base::{Duration, Time};
 use super::SimHost;
 use crate::engine::audit::Audit;
 use crate::engine::plan::{FaultPlan, Initial, Plan};
-use crate::engine::record::{Counts, ImageLog, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
+use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
 use crate::engine::run::{Counting, Gate};
 use crate::engine::{self, Cluster, Engine, Options, ending, steps};
 use crate::host::prepare;
@@ -151,17 +151,8 @@ impl Run {
         ending.overloads = engine.host.overloads.values().cloned().collect();
         let whereabouts = engine.whereabouts();
         let mut record = Record {
-            scenario: ScenarioInfo {
-                name: plan.name.clone(),
-                description: plan.description.clone(),
-                seed: plan.seed,
-                start: plan.start,
-                end: now,
-                nodes: plan.nodes.iter().map(node_info).collect(),
-                etcd_members: plan.etcd.len() as u16,
-                faults: Vec::new(),
-                traffic: engine.actors.traffic_services(),
-            },
+            scenario: scenario_info(&plan, &engine.actors, now),
+            inventory: Inventory::of(&plan, engine.actors.observer()),
             expectations,
             unfinished,
             failed_steps,
@@ -181,6 +172,21 @@ impl Run {
         };
         engine.recorder.finish(&mut record);
         record
+    }
+}
+
+/// The recorder adds the faults.
+pub(super) fn scenario_info(plan: &Plan, cluster: &Cluster, now: Time) -> ScenarioInfo {
+    ScenarioInfo {
+        name: plan.name.clone(),
+        description: plan.description.clone(),
+        seed: plan.seed,
+        start: plan.start,
+        end: now,
+        nodes: plan.nodes.iter().map(node_info).collect(),
+        etcd_members: plan.etcd.len() as u16,
+        faults: Vec::new(),
+        traffic: cluster.traffic_services(),
     }
 }
 

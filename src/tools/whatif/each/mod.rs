@@ -3,6 +3,7 @@
 //! This module makes the questions, `ranking` folds their findings, and [`table`] prints them. The
 //! cluster is loaded once: all questions share one plan, which has the steps of all.
 
+mod page;
 mod ranking;
 pub mod table;
 

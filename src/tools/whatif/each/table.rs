@@ -37,7 +37,7 @@ impl Ranking {
     }
 
     /// `BLOCKED (5 seeds): draining each of 5 nodes shows 3 weak points`
-    fn headline(&self) -> String {
+    pub(super) fn headline(&self) -> String {
         let (doing, seeds) = (self.verb().1, count(self.seeds.len(), "seed"));
         let doing = match self.questions.len() {
             1 => format!("{doing} the only {}", self.each.noun()),
@@ -51,7 +51,7 @@ impl Ranking {
     }
 
     /// `2 of 5 nodes are safe to drain (1 blocked, 2 with harm)`
-    fn tally(&self) -> String {
+    pub(super) fn tally(&self) -> String {
         let others = [(Verdict::Blocked, "blocked"), (Verdict::Harm, "with harm"), (Verdict::Unsure, "unsure")];
         let others = others.iter().filter_map(|(verdict, words)| {
             let cases = self.questions.iter().filter(|case| case.verdict == *verdict).count();
@@ -64,7 +64,7 @@ impl Ranking {
     }
 
     /// The summary of a weak point, and its other parts with their titles.
-    fn parts(&self, point: &WeakPoint, most: usize) -> (String, Vec<(&'static str, String)>) {
+    pub(super) fn parts(&self, point: &WeakPoint, most: usize) -> (String, Vec<(&'static str, String)>) {
         let finding = &point.finding;
         let summary = match (finding.seeds.len(), self.seeds.len()) {
             (some, all) if some < all => format!("{} (in {some} of {all} seeds)", finding.summary),

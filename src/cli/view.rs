@@ -1,0 +1,84 @@
+//! `sim view`: writes the page of a saved run, and opens it in a browser.
+
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use clap::Args;
+use clustersim_report::files::{write_to, write_whole};
+use clustersim_report::page::{FILE, Interest, Page};
+use clustersim_report::{Report, folder, saved};
+
+use super::{Outcome, lacking, print_out};
+
+/// Open a saved run in a browser: the verdict, the map, the timeline, and the cause of each fact.
+///
+/// Writes report.html into the folder of the run. The file works offline, and can be passed on. The
+/// variable BROWSER names the program that opens it.
+#[derive(Args)]
+#[command(after_help = "\
+Exit status: 0 the page is written; 2 the folder has no saved run; 3 the page cannot be written.
+
+Examples:
+  sim view output/node-failure-seed1
+  sim view output/node-failure-seed1 --out incident.html --no-open")]
+pub struct View {
+    /// A folder written by `sim run`, `sim serve` or `sim whatif`.
+    run: PathBuf,
+    /// Write the page to this file. Default: report.html in the folder.
+    #[arg(long, short, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Start no browser.
+    #[arg(long)]
+    no_open: bool,
+}
+
+impl View {
+    pub fn run(self) -> Outcome {
+        if let Some(warning) = folder::warning(&self.run) {
+            eprintln!("warning: {warning}");
+        }
+        let (record, own) = (self.run.join(saved::FILE), self.run.join(FILE));
+        let html = match clustersim_report::read(&record) {
+            Ok(record) => Page::new(&Report::new(&record), Interest::default()).html().into_bytes(),
+            // `sim whatif` saves its page, but no record.
+            Err(_) if let (false, Ok(html)) = (record.exists(), std::fs::read(&own)) => html,
+            Err(error) => {
+                eprintln!("error: {error}");
+                return Outcome::BadInput;
+            }
+        };
+        let written = match &self.out {
+            Some(path) => write_to(path, |file| file.write_all(&html)),
+            None => write_whole(&self.run, FILE, |path| std::fs::write(path, &html)),
+        };
+        if let Err(error) = written {
+            return lacking(format!("{error} (--out chooses another file)"));
+        }
+        let path = self.out.unwrap_or(own);
+        print_out(&line(&path));
+        if !self.no_open {
+            open(&path);
+        }
+        Outcome::Held
+    }
+}
+
+/// The line that announces a page.
+pub fn line(page: &Path) -> String {
+    format!("page: {} (it has the names and settings of the cluster's objects)\n", page.display())
+}
+
+/// Starts a browser with a file, without waiting for it. Prints a warning if there is none.
+#[expect(clippy::disallowed_methods, reason = "the environment names the browser; no run depends on it")]
+pub fn open(file: &Path) {
+    let usual = OsString::from(if cfg!(target_os = "macos") { "open" } else { "xdg-open" });
+    let program = std::env::var_os("BROWSER").filter(|program| !program.is_empty()).unwrap_or(usual);
+    let mut command = Command::new(&program);
+    // In a group of its own, the browser survives the Ctrl-C that ends a server.
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
+    if let Err(error) = std::path::absolute(file).and_then(|file| command.arg(file).spawn()) {
+        eprintln!("warning: cannot start {}: {error} (open the page yourself, or set BROWSER)", program.display());
+    }
+}

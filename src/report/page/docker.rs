@@ -1,0 +1,117 @@
+//! The items, facts, lanes and harms of Docker hosts.
+
+use clustersim_base::words::{count, grouped};
+use clustersim_base::{Map, SortedMap, Time};
+use clustersim_containers::docker::host::UpResult;
+use clustersim_simulator::engine::record::HostResults;
+
+use super::harm::{Class, Harm};
+use super::{Curve, Detail, FactNumber, Group, Item, ItemId, Lane, Line, Look, Millis, Page, Tone, facts};
+use crate::Report;
+use crate::picture::containers::{self, Condition};
+use crate::story::ContainerStories;
+
+/// The clock of a host begins at zero.
+fn millis(at: Time) -> Millis {
+    Millis::between(Time::ZERO, at)
+}
+
+pub fn add(report: &Report, results: &HostResults, page: &mut Page) -> Vec<Harm> {
+    let mut acts = Lane { label: "Commands and faults".to_owned(), open: results.acts.len() <= 4, ..Lane::default() };
+    let mut ids: Map<&str, ItemId> = Map::default();
+    let mut hosts: SortedMap<&str, Vec<ItemId>> = SortedMap::new();
+    for lane in containers::lanes(&results.record.facts) {
+        let mut item = Item::new(format!("container/{}", lane.name), "Container", lane.name.to_string());
+        lane.changes.iter().for_each(|(at, condition)| item.enter(millis(*at), condition.map_or(Look::Absent, look)));
+        let stories = ContainerStories::new(&report.model.record.scenario, results, lane.name, None);
+        let conclusion = Vec::from_iter(stories.map(|stories| stories.conclusion(lane.name)));
+        item.detail = Some(Box::new(Detail { conclusion, ..Detail::default() }));
+        let id = ItemId(page.items.len());
+        ids.insert(lane.name, id);
+        hosts.entry(containers::host(lane.name)).or_default().push(id);
+        page.lanes.push(Lane::of(id, &item));
+        page.items.push(item);
+    }
+    let host = |(name, members)| Group { title: format!("Docker host {name}"), item: None, members };
+    page.zones = hosts.into_iter().map(host).collect();
+    for (number, (at, text)) in (1..).zip(&results.acts) {
+        let mut item = Item::new(format!("step/{number}"), "Step", text.clone());
+        item.states = vec![(millis(*at), Look::Step), (Millis(millis(*at).0 + 1), Look::Absent)];
+        acts.children.push(Lane::of(ItemId(page.items.len()), &item));
+        page.items.push(item);
+    }
+    page.lanes.splice(..0, Some(acts).filter(|acts| !acts.children.is_empty()));
+    add_notes(results, &ids, page);
+    let mut harms = Vec::from_iter(failed_up(results, page));
+    harms.extend(first_failure(page));
+    for served in &results.requests {
+        let mut seconds: SortedMap<u64, f64> = SortedMap::new();
+        for (at, failed) in &served.failed {
+            *seconds.entry(millis(*at).0 / 1000 * 1000).or_default() += *failed as f64;
+        }
+        let points = seconds.into_iter().flat_map(|(at, failed)| [(Millis(at), failed), (Millis(at + 1000), 0.0)]);
+        let (label, item) = (format!("Requests to {}", served.container), ids.get(served.container.as_str()).copied());
+        page.lanes.push(Lane { label, item, curves: vec![Curve::failures(points.collect())], ..Lane::default() });
+        if let Some((at, _)) = served.failed.first() {
+            let failed = count(served.failed.iter().map(|(_, failed)| *failed as usize).sum(), "request");
+            harms.push(harm(page, format!("{failed} to {} failed", served.container), item, millis(*at)));
+        }
+    }
+    harms
+}
+
+fn look(condition: Condition) -> Look {
+    match condition {
+        Condition::Serving => Look::Running,
+        Condition::NotServing => Look::NotServing,
+        Condition::Restarting => Look::Restarting,
+        Condition::Failed => Look::Failed,
+        Condition::Done => Look::Completed,
+        Condition::Idle => Look::Idle,
+        Condition::NoEngine => Look::Down,
+    }
+}
+
+fn add_notes(results: &HostResults, ids: &Map<&str, ItemId>, page: &mut Page) {
+    let story = &results.record.story;
+    for (number, note) in story.notes.iter().enumerate().take(facts::MOST_FACTS) {
+        let line = match note.container.is_empty() {
+            true => Line::new(Tone::Busy, note.text.clone()),
+            false => Line::new(Tone::Plain, format!("{} {}", note.container, note.text)),
+        };
+        let (cause, item) = (story.causes(number).next().map(FactNumber), ids.get(note.container.as_str()).copied());
+        page.facts.push(FactNumber(number), cause, item, Line { at: Some(millis(note.at)), ..line });
+    }
+    if story.notes.len() > facts::MOST_FACTS {
+        page.left_out.push(format!("Only the first {} facts are in this page", grouped(facts::MOST_FACTS as u64)));
+    } else if story.is_empty() && !results.record.facts.is_empty() {
+        page.left_out.push("An earlier version saved this run without causes".to_owned());
+    }
+}
+
+/// A harm with the last fact about its item.
+fn harm(page: &Page, sentence: String, item: Option<ItemId>, at: Millis) -> Harm {
+    let earlier = &page.facts.item[..page.facts.at.partition_point(|other| *other <= at)];
+    let fact = earlier.iter().rposition(|other| item.is_none() || *other == item).map(FactNumber);
+    Harm { class: Class::Pods, sentence, why: Vec::new(), fact, at }
+}
+
+fn failed_up(results: &HostResults, page: &Page) -> Option<Harm> {
+    let (sentence, at) = match &results.record.up {
+        UpResult::Started(_) => return None,
+        UpResult::Failed { at, message } => (format!("up failed: {message}"), millis(*at)),
+        UpResult::Waiting { service, dependency } => (format!("{service} still waits for {dependency}"), page.end),
+    };
+    Some(harm(page, sentence, None, at))
+}
+
+/// The first container that failed, or does not serve at the end.
+fn first_failure(page: &Page) -> Option<Harm> {
+    let failures = page.items.iter().enumerate().filter_map(|(id, item)| {
+        let stays = item.states.last().filter(|(_, look)| *look == Look::NotServing);
+        Some((ItemId(id), *item.states.iter().find(|(_, look)| look.style().tone == Tone::Bad).or(stays)?))
+    });
+    let (id, (at, look)) = failures.min_by_key(|(_, (at, _))| *at)?;
+    let happened = if look == Look::NotServing { "is not ready at the end" } else { "stopped running" };
+    Some(harm(page, format!("{} {happened}", page.items[id.0].name), Some(id), at))
+}

@@ -1,0 +1,122 @@
+//! Chooses the facts of a page, and gives each its sentence, cause and tone.
+
+use clustersim_base::words::grouped;
+use clustersim_clients::operator::Drain;
+use clustersim_objects::{Kind, Phase};
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::{Entry, Record};
+
+use super::items::Items;
+use super::{FactNumber, Line, Page, Tone};
+use crate::origin::Origin;
+use crate::story;
+
+/// No further fact is chosen beyond this number, but the chain of the last one is completed.
+pub const MOST_FACTS: usize = 50_000;
+
+pub fn number(record: &Record, entry: &Entry) -> FactNumber {
+    FactNumber(record.facts.partition_point(|other| other.id < entry.id))
+}
+
+/// `opening` is the fact at which the page opens.
+pub fn add(items: &mut Items, opening: Option<FactNumber>, page: &mut Page) {
+    let (model, record) = (items.model, items.model.record);
+    let (wanted, all) = by_importance(items, page.has_all_pods);
+    // The chosen facts have their causes here.
+    let mut chosen: Vec<Option<Option<FactNumber>>> = vec![None; record.facts.len()];
+    let mut count = 0;
+    for first in opening.into_iter().chain(wanted) {
+        let mut next = Some(first).filter(|_| count < MOST_FACTS);
+        while let Some(fact) = next.filter(|fact| chosen[fact.0].is_none()) {
+            next = story::cause(record, &record.facts[fact.0]).map(|it| number(record, it)).filter(|it| *it < fact);
+            chosen[fact.0] = Some(next);
+            count += 1;
+        }
+    }
+    for (position, cause) in chosen.into_iter().enumerate() {
+        let Some(cause) = cause else { continue };
+        let entry = &record.facts[position];
+        let item = match (&entry.fact.what, &entry.fact.subject) {
+            (What::FaultInjected { fault, .. } | What::FaultEnded { fault, .. }, _) => {
+                items.faults.get(model.fault_order(*fault)).copied()
+            }
+            (What::StepBegan { step, .. } | What::StepDone { step, .. } | What::StepFailed { step, .. }, _) => {
+                items.steps.get(step).copied()
+            }
+            (_, Subject::Object(key)) => Some(items.subjects[position].unwrap_or_else(|| items.object(key))),
+            (_, Subject::Actor(_) | Subject::Place(_) | Subject::Run) => items.subjects[position],
+        };
+        let mut text = story::sentence(record, entry);
+        if let Some(why) = cause.is_none().then(|| story::own_end(record, entry)).flatten() {
+            text = format!("{text}, because {why}");
+        }
+        let line = Line { at: Some(items.millis(entry.at)), ..Line::new(tone(&entry.fact.what), text) };
+        page.facts.push(FactNumber(position), cause, item, line);
+    }
+    if count < all {
+        let [others, all] = [all - count, all].map(|facts| grouped(facts as u64));
+        page.left_out.push(format!(
+            "{others} of {all} facts are not in this page. Faults, steps and their effects were chosen first, each \
+             with all its causes. sim explain has the others"
+        ));
+    }
+}
+
+/// The facts to show, the most important first, and the number of all that are not routine.
+fn by_importance(items: &Items, has_all_pods: bool) -> (Vec<FactNumber>, usize) {
+    let (mut ranks, mut all): ([Vec<FactNumber>; 4], _) = (Default::default(), 0);
+    for (position, entry) in items.model.record.facts.iter().enumerate() {
+        let tone = tone(&entry.fact.what);
+        let is_sum = matches!(
+            entry.fact.what,
+            What::Traffic { .. } | What::ResponseTimes { .. } | What::EtcdOperations { .. } | What::Committed { .. }
+        );
+        if is_sum && tone == Tone::Plain {
+            continue;
+        }
+        all += 1;
+        let rank = match (&entry.fact.subject, items.subjects[position]) {
+            _ if matches!(tone, Tone::Fault | Tone::Busy) => 0,
+            (Subject::Object(key), None) if key.kind() == Kind::Pod => continue,
+            _ if is_sum => 2,
+            _ if tone >= Tone::Warn || items.model.origin(position) != Origin::Unknown => 1,
+            (Subject::Object(key), _) if key.kind() != Kind::Pod && !has_all_pods => continue,
+            _ => 3,
+        };
+        ranks[rank].push(FactNumber(position));
+    }
+    (ranks.concat(), all)
+}
+
+/// Facts that are neither good nor bad news are plain.
+pub fn tone(what: &What) -> Tone {
+    match what {
+        What::FaultInjected { .. } => Tone::Fault,
+        What::FaultEnded { .. } | What::StepBegan { .. } | What::StepDone { .. } => Tone::Busy,
+        What::StepFailed { .. }
+        | What::Stopped
+        | What::RefusedToStart { .. }
+        | What::PullFailed { .. }
+        | What::PodReady { ready: false, .. }
+        | What::PodPhase { phase: Phase::Failed, .. }
+        | What::JobFinished { succeeded: false, .. } => Tone::Bad,
+        What::ContainerExited { code, .. } if *code != 0 => Tone::Bad,
+        What::Traffic { sent, ok, .. } | What::EtcdOperations { sent, ok, .. } if ok < sent => Tone::Bad,
+        What::NodeReady { status, .. } if status == "True" => Tone::Good,
+        What::NodeReady { .. } => Tone::Bad,
+        What::Silent { .. }
+        | What::StoppedLeading
+        | What::Unschedulable { .. }
+        | What::ProbeFailed { .. }
+        | What::Hindered { .. }
+        | What::Nominated { .. } => Tone::Warn,
+        What::Decided { text } if Drain::of_refused_eviction(text).is_some() => Tone::Warn,
+        What::Replicas { wanted, available, .. } if available < wanted => Tone::Warn,
+        What::Replicas { .. }
+        | What::PodReady { .. }
+        | What::JobFinished { .. }
+        | What::BecameLeader { .. }
+        | What::Leading => Tone::Good,
+        _ => Tone::Plain,
+    }
+}

@@ -1,0 +1,102 @@
+//! `report.html`, and the page of `sim serve`. Rust computes every judgement and sentence as a
+//! [`Page`]; the scripts in `web/` only draw it.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `data`, `look` | the format |
+//! | `items`, `states`, `truth` | what exists, what the control plane believes, and what is true |
+//! | `facts` | the facts that fit, with their causes |
+//! | `harm`, `answer` | the first harm, the verdict, the figures and the summary |
+//! | `lanes` | the timeline |
+//! | `details`, `describe` | the story, the events and the description of an item |
+//! | `docker` | all of this for Docker hosts |
+//! | `html` | the file |
+
+mod answer;
+mod data;
+mod describe;
+mod details;
+mod docker;
+mod facts;
+mod harm;
+mod html;
+mod items;
+mod lanes;
+mod look;
+mod states;
+mod truth;
+
+use std::io;
+use std::path::Path;
+
+use clustersim_base::Time;
+pub use data::*;
+pub use html::live_html;
+pub use items::fault_id;
+pub use look::{Look, Tone};
+
+use crate::{Exporter, Report};
+
+pub const FILE: &str = "report.html";
+
+/// What the reader of a page cares about.
+#[derive(Clone, Copy, Default)]
+pub struct Interest<'a> {
+    /// Harm that ended before this time is ignored.
+    pub since: Time,
+    /// Harm to these workloads (`NAMESPACE/NAME`) comes first.
+    pub workloads: &'a [String],
+    /// Set if the run goes on: the id of the selected item, which alone gets its details.
+    pub live: Option<&'a str>,
+}
+
+impl Page {
+    pub fn new(report: &Report, interest: Interest) -> Page {
+        let model = &report.model;
+        let mut page = Page {
+            title: model.record.scenario.name.to_string(),
+            end: Millis::between(model.start, model.end),
+            looks: Look::styles(),
+            has_all_pods: true,
+            ..Page::default()
+        };
+        let harms = match report.docker() {
+            Some(results) => docker::add(report, results, &mut page),
+            None if report.has_cluster() => add_cluster(report, interest, &mut page),
+            None => Vec::new(),
+        };
+        answer::add(report, interest, &harms, &mut page);
+        page.fold_quiet_time();
+        page
+    }
+
+    /// The item with this id.
+    pub fn find(&self, id: &str) -> Option<ItemId> {
+        self.items.iter().position(|item| item.id == id).map(ItemId)
+    }
+}
+
+fn add_cluster(report: &Report, interest: Interest, page: &mut Page) -> Vec<harm::Harm> {
+    let mut items = items::Items::new(&report.model, page);
+    states::add(&mut items);
+    truth::add(&mut items);
+    let harms = harm::find(report, &items, interest);
+    facts::add(&mut items, harms.first().and_then(|harm| harm.fact), page);
+    page.components = items.components();
+    page.lanes = lanes::of(report, &items);
+    details::add(&mut items, interest, page);
+    page.items = items.all;
+    harms
+}
+
+pub(crate) struct PageFile;
+
+impl Exporter for PageFile {
+    fn file(&self) -> &'static str {
+        FILE
+    }
+
+    fn export(&self, report: &Report, path: &Path) -> io::Result<()> {
+        std::fs::write(path, Page::new(report, Interest::default()).html())
+    }
+}

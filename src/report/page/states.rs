@@ -1,0 +1,145 @@
+//! The states of pods, nodes and processes over time, as the facts report them.
+
+use std::sync::Arc;
+
+use clustersim_clients::operator::Drain;
+use clustersim_objects::{Change, Kind, Phase};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_simulator::engine::record::Sample;
+
+use super::items::Items;
+use super::{Item, ItemId, Look, Millis};
+use crate::model::PodState;
+
+/// The most loads of nodes that are read from the samples.
+const MOST_LOADS: usize = 200_000;
+
+pub fn add(items: &mut Items) {
+    add_pods(items);
+    let mut nodes = vec![NodeState::default(); items.model.nodes.len()];
+    let mut last = (&Subject::Run, None);
+    for entry in &items.model.record.facts {
+        let (subject, what) = (&entry.fact.subject, &entry.fact.what);
+        if subject != last.0 {
+            last = (subject, items.subject(subject));
+        }
+        items.subjects.push(last.1);
+        let Some(id) = last.1 else { continue };
+        let at = items.millis(entry.at);
+        let look = match subject {
+            Subject::Object(key) if key.kind() == Kind::Pod => {
+                refine_pod(&mut items[id], at, what);
+                None
+            }
+            Subject::Object(_) => nodes.get_mut(id.0).map(|node| node.after(what)),
+            Subject::Actor(address) if items.processes.contains_key(address) => of_process(*address, what),
+            Subject::Actor(_) | Subject::Place(_) | Subject::Run => None,
+        };
+        if let Some(look) = look {
+            items[id].enter(at, look);
+        }
+    }
+    add_loads(items);
+}
+
+fn add_pods(items: &mut Items) {
+    let start = items.model.start;
+    let millis = |at| Millis::between(start, at);
+    for (id, pod) in &items.pods {
+        let item = &mut items.all[id.0];
+        for (at, state) in &pod.states {
+            let look = match state {
+                PodState::Pending => Look::Pending,
+                PodState::Starting => Look::Starting,
+                PodState::Ready => Look::Ready,
+                PodState::NotReady => Look::NotReady,
+                PodState::Terminating => Look::Terminating,
+                PodState::Finished if pod.phase == Phase::Failed => Look::Failed,
+                PodState::Finished => Look::Completed,
+            };
+            item.enter(millis(*at), look);
+        }
+        if let Some(removed) = pod.removed {
+            item.enter(millis(removed), Look::Absent);
+        }
+        item.places.push((millis(pod.created), None));
+        item.places.extend(pod.bound.map(|(at, node)| (millis(at), Some(ItemId(node)))));
+    }
+}
+
+/// Adds a state that says why a pod waits. It lasts until the pod's next state.
+fn refine_pod(pod: &mut Item, at: Millis, what: &What) {
+    let next = pod.states.partition_point(|(since, _)| *since <= at);
+    let Some((_, before)) = pod.states[..next].last() else { return };
+    let look = match (what, before) {
+        (What::Unschedulable { .. }, Look::Pending) => Look::Unschedulable,
+        (What::PullFailed { .. }, Look::Starting | Look::NotReady) => Look::NoImage,
+        (What::Pulled { .. } | What::ContainerStarted { .. }, Look::NoImage) => Look::Starting,
+        (What::ContainerExited { code, .. }, Look::Starting | Look::NotReady) if *code != 0 => Look::Crashing,
+        (What::Decided { text }, Look::Ready) if Drain::of_refused_eviction(text).is_some() => Look::Protected,
+        _ => return,
+    };
+    pod.states.insert(next, (at, look));
+}
+
+#[derive(Clone, Default)]
+struct NodeState {
+    exists: bool,
+    /// `None` until a new node is Ready or lost.
+    is_ready: Option<bool>,
+    is_cordoned: bool,
+}
+
+impl NodeState {
+    fn after(&mut self, what: &What) -> Look {
+        match what {
+            What::Created { .. } => self.exists = true,
+            What::Removed { .. } => *self = NodeState::default(),
+            What::NodeReady { status, .. } => {
+                self.exists = true;
+                self.is_ready = (self.is_ready.is_some() || status != "False").then_some(status == "True");
+            }
+            What::Changed { text, .. } if Change::parse(text) == Change::Cordoned => self.is_cordoned = true,
+            What::Changed { text, .. } if Change::parse(text) == Change::Uncordoned => self.is_cordoned = false,
+            _ => {}
+        }
+        match self.is_ready {
+            _ if !self.exists => Look::Absent,
+            None => Look::NotYetReady,
+            Some(false) => Look::NotReady,
+            Some(true) if self.is_cordoned => Look::Cordoned,
+            Some(true) => Look::Ready,
+        }
+    }
+}
+
+fn of_process(address: Address, what: &What) -> Option<Look> {
+    Some(match what {
+        What::Started if matches!(address, Address::Etcd(_)) => Look::Follower,
+        What::Started | What::StoppedLeading => Look::Running,
+        What::Stopped | What::RefusedToStart { .. } => Look::Down,
+        What::BecameFollower { .. } => Look::Follower,
+        What::BecameCandidate { .. } => Look::Candidate,
+        What::BecameLeader { .. } | What::Leading => Look::Leader,
+        What::LeftCluster => Look::Absent,
+        _ => return None,
+    })
+}
+
+fn add_loads(items: &mut Items) {
+    let model = items.model;
+    let mut changed: Vec<&Sample> = model.record.samples.iter().collect();
+    // The samples of a saved record share nothing.
+    changed.dedup_by(|a, b| Arc::ptr_eq(&a.nodes, &b.nodes) || a.nodes == b.nodes);
+    let percent = |part: i64, whole: i64| (i128::from(part) * 100).checked_div(whole.into()).unwrap_or(0) as u32;
+    for sample in changed.iter().step_by(changed.len() * model.nodes.len() / MOST_LOADS + 1).chain(changed.last()) {
+        let at = items.millis(sample.at);
+        for ((item, node), &(pods, cpu, memory)) in items.all.iter_mut().zip(&model.nodes).zip(&*sample.nodes) {
+            let (cpu, memory) = (percent(cpu, node.cpu_milli), percent(memory, node.memory_bytes));
+            if item.loads.last().is_none_or(|last| (last.1, last.2, last.3) != (pods, cpu, memory)) {
+                item.loads.push((at, pods, cpu, memory));
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! What faults do to nodes, pods and processes, whether the control plane knows it or not.
+
+use clustersim_base::{Map, SortedMap, SortedSet, Time};
+use clustersim_protocol::wire::fact::What;
+
+use super::items::Items;
+use super::{FactNumber, ItemId, Look, Millis, Truth};
+
+/// What a fault does to the programs of its machines.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Programs {
+    Continue,
+    Pause,
+    End,
+}
+
+/// The state of a node under a fault of this kind. A record has the kind only as a name.
+fn effect(kind: &str) -> (&str, Programs) {
+    match kind {
+        "power loss" => ("powered off", Programs::End),
+        "reboot" => ("rebooting", Programs::End),
+        "freeze" => ("frozen", Programs::Pause),
+        "partition" => ("partitioned", Programs::Continue),
+        "kill" => ("kubelet down", Programs::Continue),
+        "pause" => ("process paused", Programs::Continue),
+        other => (other, Programs::Continue),
+    }
+}
+
+pub fn add(items: &mut Items) {
+    let model = items.model;
+    if model.faults().is_empty() {
+        return;
+    }
+    let mut beginnings = Vec::new();
+    let mut starts: Map<ItemId, Vec<Time>> = Map::default();
+    for (number, entry) in model.record.facts.iter().enumerate() {
+        match (&entry.fact.what, items.subjects[number]) {
+            (What::FaultInjected { .. }, _) => beginnings.push(FactNumber(number)),
+            (What::ContainerStarted { .. }, Some(pod)) => starts.entry(pod).or_default().push(entry.at),
+            _ => {}
+        }
+    }
+    let mut pods_of = vec![Vec::new(); model.nodes.len()];
+    for &(id, pod) in &items.pods {
+        pod.bound.into_iter().for_each(|(_, node)| pods_of[node].push((id, pod)));
+    }
+    for (fault, fact) in model.faults().iter().zip(beginnings).filter(|(fault, _)| fault.end(Time::NEVER) > fault.at) {
+        let (text, programs) = effect(&fault.kind);
+        let truth = |look: Look, text: &str, until: Option<Time>| {
+            let until = until.filter(|until| *until <= model.end).map(|until| Millis::between(model.start, until));
+            Truth { from: Millis::between(model.start, fault.at), until, look, text: text.to_owned(), fact }
+        };
+        for node in model.nodes_hit(fault) {
+            items[ItemId(node)].truths.push(truth(Look::Fault, text, fault.until));
+            for &(id, pod) in pods_of[node].iter().filter(|_| programs != Programs::Continue) {
+                if pod.alive_at(fault.at) && pod.started.is_some_and(|started| started <= fault.at) {
+                    let restart = starts.get(&id).into_iter().flatten().copied().find(|at| *at > fault.at);
+                    let runs_again = if programs == Programs::End { restart } else { fault.until };
+                    let until = runs_again.into_iter().chain(pod.removed).min();
+                    items[id].truths.push(truth(Look::Dead, Look::Dead.style().label, until));
+                }
+            }
+        }
+        for (address, id) in &items.processes {
+            let machine = model.record.inventory.processes.iter().find(|(it, _)| it == address).map(|(_, name)| name);
+            let process = &mut items.all[id.0];
+            let is_hit = fault.targets.iter().any(|target| Some(target) == machine || *target == *process.name);
+            // The facts of a process say that it has ended.
+            if is_hit && programs != Programs::End && fault.kind != "kill" {
+                process.truths.push(truth(Look::Fault, text, fault.until));
+            }
+        }
+    }
+}
+
+/// How many of these pods count as ready although they don't run, each number from its time on.
+pub fn dead_but_ready(items: &Items, pods: &[ItemId]) -> Vec<(Millis, f64)> {
+    let mut changes: SortedMap<Millis, f64> = SortedMap::new();
+    for pod in pods.iter().map(|id| &items[*id]).filter(|pod| !pod.truths.is_empty()) {
+        let edges = pod.truths.iter().flat_map(|truth| truth.until.into_iter().chain([truth.from]));
+        let times: SortedSet<Millis> = pod.states.iter().map(|(at, _)| *at).chain(edges).collect();
+        let mut counts = false;
+        for at in times {
+            let state = pod.states[..pod.states.partition_point(|(since, _)| *since <= at)].last();
+            let is_dead = pod.truths.iter().any(|truth| truth.from <= at && truth.until.is_none_or(|until| at < until));
+            if counts != (is_dead && matches!(state, Some((_, Look::Ready | Look::Protected)))) {
+                counts = !counts;
+                *changes.entry(at).or_default() += if counts { 1.0 } else { -1.0 };
+            }
+        }
+    }
+    let mut sum = 0.0;
+    let add = |(at, change)| {
+        sum += change;
+        (at, sum)
+    };
+    changes.into_iter().map(add).collect()
+}

@@ -1,0 +1,76 @@
+// The types of ../data.rs, which describes their fields. tests/page checks real pages against them.
+
+type Millis = number;
+type ItemId = number;
+type FactNumber = number;
+type Look = number;
+type Tone = "plain" | "good" | "busy" | "warn" | "bad" | "fault";
+type Shape =
+  | "dot"
+  | "ring"
+  | "half"
+  | "triangle"
+  | "diamond"
+  | "square"
+  | "cross"
+  | "bar"
+  | "check"
+  | "star"
+  | "bolt"
+  | "pause"
+  | "hourglass"
+  | "down"
+  | "play";
+
+interface Page {
+  title: string;
+  subtitle: string;
+  answer: { tone: Tone; label: string; headline: string; lines: string[]; fact: FactNumber | null; at: Millis };
+  figures: { value: string; label: string; tone: Tone }[];
+  sections: { title: string; lines: Line[]; text: string }[];
+  table: Table | null;
+  leftOut: string[];
+  end: Millis;
+  quiet: [Millis, Millis][];
+  looks: Style[];
+  items: Item[];
+  components: Group[];
+  zones: Group[];
+  hasAllPods: boolean;
+  lanes: Lane[];
+  facts: Facts;
+  actions: Action[];
+}
+
+type Style = { label: string; tone: Tone; shape: Shape };
+type Line = { text: string; tone: Tone; at: Millis | null; fact: FactNumber | null };
+type Table = { title: string; columns: string[]; rows: [Tone, string[][]][] };
+type Truth = { from: Millis; until: Millis | null; look: Look; text: string; fact: FactNumber };
+type Action = { label: string; method: string; path: string; body: string; amount: number | null };
+type Group = { title: string; item: ItemId | null; members: ItemId[] };
+type Lane = { label: string; note: string; item: ItemId | null; curves: Curve[]; children: Lane[]; open: boolean };
+type Curve = { label: string; tone: Tone; stroke: "area" | "line" | "target" | "hatch"; points: [Millis, number][] };
+
+interface Item {
+  id: string;
+  kind: string;
+  name: string;
+  owner?: ItemId;
+  states?: [Millis, Look][];
+  truths?: Truth[];
+  places?: [Millis, ItemId | null][];
+  loads?: [at: Millis, pods: number, cpu: number, memory: number][];
+  detail?: { conclusion: string[]; story: Line[]; events: Line[]; describe: string; note: string; actions: Action[] };
+}
+
+interface Facts {
+  number: FactNumber[];
+  at: Millis[];
+  cause: (FactNumber | null)[];
+  item: (ItemId | null)[];
+  tone: Tone[];
+  text: string[];
+}
+
+/** The fields of `GET /sim/v1/status` that the page reads. */
+type Status = { elapsedSeconds: number; speed: number | "max"; paused: boolean; rewinds: number };

@@ -1,0 +1,70 @@
+// Arranges the panes. On a narrow screen, they become tabs.
+
+import { answer, table } from "sim/answer";
+import { h } from "sim/dom";
+import { inspector, tabs } from "sim/inspector";
+import { help, showHelp } from "sim/keys";
+import { lanes } from "sim/lanes";
+import { liveBar } from "sim/live";
+import { map } from "sim/map";
+import { search } from "sim/search";
+import { badge, icon } from "sim/shapes";
+import { run, state, update } from "sim/state";
+import { transport } from "sim/transport";
+
+export function layout() {
+  const dismiss = !state.outage && h("button.tool", { onclick: () => update({ error: "" }) }, "Dismiss");
+  const problem = state.outage || state.error;
+  const alert = problem && h("div.alert.bad", { role: "alert" }, problem, dismiss);
+  if (!run) return h("div.app", {}, alert);
+  const hasTime = run.page.lanes.length > 0;
+  return h(
+    "div.app",
+    { "data-pane": state.pane, class: state.status && "live" },
+    header(),
+    answer(),
+    state.status && liveBar(),
+    hasTime &&
+      h(
+        "nav",
+        {},
+        tabs(["Details", "Cluster", "Timeline"], state.pane, (pane) => update({ pane })),
+      ),
+    h(
+      "main",
+      {},
+      hasTime &&
+        h("div.stage", {}, cluster(), h("section.pane.timeline", { "aria-label": "Timeline" }, transport(), lanes())),
+      inspector(),
+    ),
+    help(),
+    alert,
+  );
+}
+
+function header() {
+  const theme = {
+    "aria-label": "Dark colours",
+    "aria-pressed": state.isDark,
+    onclick: () => update({ isDark: !state.isDark }),
+  };
+  return h(
+    "header.top",
+    {},
+    h("h1", {}, h("span", {}, "clustersim / "), run.page.title),
+    state.status &&
+      badge(state.outage ? { label: "offline", tone: "bad" } : { label: "live", tone: "good", shape: "dot" }),
+    h("p", { title: run.page.subtitle }, run.page.subtitle),
+    search(),
+    h("button.tool", theme, icon({ tone: "plain", shape: "half" })),
+    h("button.tool", { "aria-label": "Help", onclick: showHelp }, "?"),
+  );
+}
+
+function cluster() {
+  const data = run.page.table;
+  const shown = state.showsTable ? data : null;
+  const choice =
+    data && tabs([data.title, "Map"], shown?.title ?? "Map", (name) => update({ showsTable: name !== "Map" }));
+  return h("section.pane.cluster", { "aria-label": "Cluster" }, choice, shown ? table(shown) : map());
+}

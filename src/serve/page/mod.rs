@@ -1,0 +1,129 @@
+//! The routes of the live page. They are not a stable interface.
+//!
+//! | request | answer |
+//! | --- | --- |
+//! | `GET /sim/page` | the page without any data. Only this route needs no token |
+//! | `GET /sim/page/data?version=N&selected=ID` | the clock, and the page unless it has that version |
+//! | `GET /sim/page/scenario` | a scenario that repeats the run so far |
+//! | `POST /sim/page/drain?node=NAME` | begins a drain |
+//!
+//! The page polls, and gets the whole run in the format of `report.html`. So a slow page skips
+//! versions, and a rewind needs no special case.
+
+mod actions;
+mod drain;
+
+use std::cell::RefCell;
+
+use clustersim_base::{Duration, Name, Time};
+use clustersim_report::Report;
+use clustersim_report::page::{Interest, Page, live_html};
+use hyper::header::{HeaderValue, X_FRAME_OPTIONS};
+use serde_json::{Value, json};
+
+use crate::clock::{WallTime, wall_now};
+use crate::http::{self, Content, Failure, Request, Response, respond};
+use crate::session::Session;
+use crate::{Link, control};
+
+pub const PATH: &str = "/sim/page";
+
+/// After computing a page, the server keeps it for so many times as long. Its only thread also
+/// runs the simulation.
+const REST: u32 = 3;
+/// Without new facts, a page is computed again after this much virtual time.
+const STALE: Duration = Duration::from_secs(1);
+const MOST_SAMPLES: usize = 2_000;
+
+#[derive(Default)]
+pub struct Routes {
+    latest: RefCell<Option<Computed>>,
+    drains: drain::Drains,
+}
+
+struct Computed {
+    version: u64,
+    inputs: Inputs,
+    at: Time,
+    kept_until: WallTime,
+    json: String,
+}
+
+/// A page changes with these, and with time.
+#[derive(PartialEq)]
+struct Inputs {
+    epoch: u64,
+    selected: String,
+    facts: usize,
+    is_broken: bool,
+    drains: Vec<Name>,
+}
+
+pub fn shell() -> Response {
+    let mut response = respond(200, "text/html; charset=utf-8", Content::Whole(live_html().into()));
+    response.headers_mut().insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+    response
+}
+
+impl Routes {
+    /// `route` is the part of the path after [`PATH`].
+    pub async fn handle(&self, link: &Link, route: &str, request: &Request) -> Result<Response, Failure> {
+        let text = match (request.method.as_str(), route) {
+            ("GET", "/data") => link.change(|session| self.data(session, request)),
+            ("GET", "/scenario") => link.change(scenario)?,
+            ("POST", "/drain") => {
+                self.drains.begin(link, Name::new(request.query.text("node"))).await?;
+                return Ok(http::json(202, &json!({})));
+            }
+            (_, "/data" | "/scenario" | "/drain") => return Err(Failure::wrong_method()),
+            _ => return Err(Failure::no_route()),
+        };
+        Ok(respond(200, "application/json", Content::Whole(text.into())))
+    }
+
+    fn data(&self, session: &mut Session, request: &Request) -> String {
+        let inputs = Inputs {
+            epoch: session.epoch,
+            selected: request.query.text("selected").to_owned(),
+            facts: session.run.engine.recorder.facts().len(),
+            is_broken: session.violation().is_some(),
+            drains: self.drains.nodes(session.epoch),
+        };
+        let mut latest = self.latest.borrow_mut();
+        let version = latest.as_ref().map_or(1, |latest| latest.version + 1);
+        latest.take_if(|latest| {
+            let has_changed = latest.inputs != inputs || session.now() >= latest.at + STALE;
+            latest.inputs.epoch != inputs.epoch || (has_changed && wall_now() >= latest.kept_until)
+        });
+        let latest = latest.get_or_insert_with(|| {
+            let began = wall_now();
+            let json = page(session, &inputs).json();
+            let took = wall_now() - began;
+            Computed { version, inputs, at: session.now(), kept_until: wall_now() + took * REST, json }
+        });
+        // Another tab may have asked for another item.
+        let is_news = request.query.text("version") != latest.version.to_string()
+            && request.query.text("selected") == latest.inputs.selected;
+        let page = if is_news { &latest.json } else { "null" };
+        format!(r#"{{"status":{},"version":{},"page":{page}}}"#, control::status(session, None), latest.version)
+    }
+}
+
+fn page(session: &Session, inputs: &Inputs) -> Page {
+    let mut record = session.run.snapshot(MOST_SAMPLES);
+    record.inventory.unsimulated.clone_from(&session.unsimulated);
+    record.unfinished.extend(inputs.drains.iter().map(|node| drain::as_step(&session.run, node)));
+    let mut page = Page::new(&Report::new(&record), Interest { live: Some(&inputs.selected), ..Interest::default() });
+    page.answer.lines.extend(session.earlier_failures.iter().take(1).map(|it| format!("Before a rewind, {it}")));
+    actions::add(&session.run, &inputs.selected, &mut page);
+    page
+}
+
+/// The saved scenario, with the lines of the journal in place of its file.
+fn scenario(session: &mut Session) -> Result<String, Failure> {
+    let lines = session.journal.lines_until(session.elapsed());
+    let lines = lines.map_err(|error| Failure::new(409, "Conflict", format!("the journal is incomplete: {error}")))?;
+    let mut scenario: Value = session.saved_scenario.parse().expect("a saved scenario is JSON");
+    scenario["served"] = json!({ "without": scenario["served"]["without"], "lines": lines });
+    Ok(format!("{scenario:#}\n"))
+}

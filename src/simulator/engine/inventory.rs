@@ -1,0 +1,73 @@
+//! The parts of a cluster that no fact lists. The page of a run shows them.
+
+use std::sync::Arc;
+
+use clustersim_base::Name;
+use clustersim_objects::{Kind, Object, Stored};
+use clustersim_protocol::wire::{Address, Member, Replica, Server};
+use serde::{Deserialize, Serialize};
+
+use super::observer::Observer;
+use super::plan::Plan;
+use super::record::FinalObject;
+
+/// Empty in records of earlier versions and of real runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Inventory {
+    /// The processes of the control plane, each with the name of its machine.
+    pub processes: Vec<(Address, Name)>,
+    /// Nodes, pods, and the objects that act on them, as they were at the end. Empty if the cluster
+    /// has more than [`Inventory::MOST_OBJECTS`].
+    pub objects: Vec<FinalObject>,
+    /// Sentences about workloads of the input that were not simulated. The command that has read
+    /// the input adds them.
+    pub unsimulated: Vec<Name>,
+}
+
+impl Inventory {
+    pub const MOST_OBJECTS: usize = 2_000;
+
+    pub(crate) fn of(plan: &Plan, observer: &Observer) -> Inventory {
+        let components: [fn(u16) -> Address; 4] = [
+            |number| Address::Etcd(Member(number)),
+            |number| Address::Api(Server(number)),
+            |number| Address::Manager(Replica(number)),
+            |number| Address::Scheduler(Replica(number)),
+        ];
+        let place = |address| Some((address, plan.machines[plan.machine_of(address)?.0 as usize].name.clone()));
+        let processes = components.into_iter().flat_map(|address| (1..=u16::MAX).map(address).map_while(place));
+        let is_kept = |stored: &Stored| is_listed(stored.key.kind());
+        let is_small = observer.truth().unordered().filter(|it| is_kept(it)).nth(Inventory::MOST_OBJECTS).is_none();
+        let objects = if is_small { observer.truth().select(is_kept) } else { Vec::new() };
+        let objects = objects.into_iter().map(without_heartbeats).collect();
+        Inventory { processes: processes.collect(), objects, unsimulated: Vec::new() }
+    }
+}
+
+/// Other kinds, such as Secrets, ConfigMaps and custom resources, may hold credentials.
+fn is_listed(kind: Kind) -> bool {
+    let others = [
+        Kind::Pod,
+        Kind::Node,
+        Kind::Service,
+        Kind::EndpointSlice,
+        Kind::PodDisruptionBudget,
+        Kind::HorizontalPodAutoscaler,
+        Kind::ResourceQuota,
+        Kind::PersistentVolumeClaim,
+    ];
+    kind.is_workload() || others.contains(&kind)
+}
+
+/// A stored Node has old times if its heartbeats were counted, and a record must not show whether
+/// they were.
+fn without_heartbeats(stored: &Stored) -> FinalObject {
+    let mut object = Arc::clone(&stored.object);
+    if stored.key.kind() == Kind::Node
+        && let Object::Node(node) = Arc::make_mut(&mut object)
+    {
+        node.status.conditions.iter_mut().for_each(|condition| condition.last_heartbeat_time = None);
+    }
+    FinalObject(object)
+}

@@ -1,0 +1,40 @@
+//! The record of a run that goes on.
+
+use super::Run;
+use crate::engine::record::{Inventory, Record, Verdict};
+use crate::engine::{ending, steps};
+
+impl Run {
+    /// Copies what has happened so far. It has only the expectations that have failed, the latest
+    /// sample and `samples` earlier ones, and no log of images.
+    pub fn snapshot(&self, samples: usize) -> Record {
+        let (now, recorder, observer) = (self.engine.now(), &self.engine.recorder, self.engine.actors.observer());
+        let (facts, events) = (recorder.facts(), recorder.event_objects.all());
+        let failed = |description: &str| Verdict {
+            description: description.into(),
+            held: false,
+            reached: true,
+            seen: Default::default(),
+            formerly: Default::default(),
+        };
+        let earlier = recorder.samples.iter().step_by(recorder.samples.len() / samples.max(1) + 1);
+        let mut scenario = super::run::scenario_info(&self.plan, &self.engine.actors, now);
+        scenario.faults = recorder.faults().to_vec();
+        Record {
+            scenario,
+            facts: facts.to_vec(),
+            events: events.to_vec(),
+            samples: earlier.chain(recorder.samples.last()).cloned().collect(),
+            expectations: self.engine.actors.expectations.failed().map(failed).collect(),
+            digest: recorder.outcome_digest(),
+            violations: recorder.violations.iter().map(|violation| violation.as_str().into()).collect(),
+            unfinished: steps::unfinished(&self.plan, now, observer, facts),
+            failed_steps: steps::failed(&self.plan, facts),
+            assumptions: self.engine.host.unknown_capacities(now),
+            ending: ending::of(now, observer, facts, events),
+            objects: observer.settings(),
+            inventory: Inventory::of(&self.plan, observer),
+            ..Record::default()
+        }
+    }
+}
