@@ -35,6 +35,7 @@ mod obstacles;
 mod openb;
 mod oracle;
 mod output;
+mod page;
 mod paper;
 mod plain;
 mod planted;

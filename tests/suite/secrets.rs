@@ -34,6 +34,8 @@ fn contents(folder: &Path) -> Vec<(String, String)> {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() {
             found.extend(contents(&path));
+        } else if name.ends_with(".html") {
+            found.push((name, crate::page::unpacked(&path)));
         } else if !name.ends_with(".png") {
             let bytes = fs::read(&path).unwrap();
             let bytes = zstd::decode_all(&bytes[..]).unwrap_or(bytes);
@@ -61,6 +63,7 @@ fn no_output_has_a_value_of_a_secret() {
             "get out/run/scenario.json secrets --at 30s -o yaml",
             "describe out/run/scenario.json secrets --at 3s",
             "explain out/run secret/login",
+            "view out/run --no-open",
         ],
         &["run in/listed.yaml --no-plots --until 40s --out out/plain", "check in/scenario.yaml"],
         &["sweep in/scenario.yaml --seeds 1..3 --out out/sweep"],

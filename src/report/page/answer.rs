@@ -91,15 +91,22 @@ fn verdict(report: &Report, interest: Interest, harms: &[Harm], checks: &[Line],
     let record = report.model.record;
     let checked = |tone: Tone| checks.iter().filter(move |line| line.tone == tone).map(|line| line.text.clone());
     let mut lines = Vec::from_iter(checked(Tone::Bad).chain(checked(Tone::Warn)).next());
-    if let Some(first) = harms.first().filter(|first| first.class != Class::Step || lines.is_empty()) {
-        lines.push(first.sentence.clone());
+    if let Some(first) = harms.first() {
+        lines.extend((first.class != Class::Step || lines.is_empty()).then(|| first.sentence.clone()));
         lines.extend(first.why.iter().cloned());
     }
     // A fault by itself is no harm.
     let is_fault = |at: Time| record.scenario.faults.iter().any(|fault| fault.at == at);
     let grave = story.iter().filter(|line| line.grave && line.at.is_none_or(|at| harms.is_empty() && !is_fault(at)));
-    let grave = grave.filter(|_| interest.live.is_none() || harms.is_empty()).map(|line| line.text.clone());
-    let others = harms.iter().skip(1).filter(|harm| harm.class == Class::Pods).map(|harm| harm.sentence.clone());
+    let counts = report.model.workloads.iter().filter(|it| !it.key.kind().is_finite()).filter_map(|it| it.steps.last());
+    let missing = counts.map(|last| last.shortfall() as usize).sum::<usize>();
+    // The summary takes the present for the end, at which no pod may be starting.
+    let grave = grave.filter(|_| interest.live.is_none() || missing == 0).map(|line| line.text.clone());
+    let others = harms
+        .iter()
+        .skip(1)
+        .filter(|harm| matches!(harm.class, Class::Workloads | Class::Pods))
+        .map(|harm| harm.sentence.clone());
     for other in grave.chain(others).take(MOST_OTHERS) {
         lines.push(if lines.is_empty() { other } else { format!("Also: {other}") });
     }
@@ -111,6 +118,10 @@ fn verdict(report: &Report, interest: Interest, harms: &[Harm], checks: &[Line],
         (false, _) => (Tone::Bad, "Failed"),
         (true, true) => (Tone::Warn, "Disrupted"),
         (true, false) if !lines.is_empty() => (Tone::Warn, "Unsure"),
+        (true, false) if missing > 0 => {
+            lines.push(format!("Waiting for {} to become available", count(missing, "new pod")));
+            (Tone::Busy, "Starting")
+        }
         (true, false) if !report.has_cluster() => (Tone::Plain, "Finished"),
         (true, false) if interest.live.is_some() => (Tone::Good, "No harm so far"),
         (true, false) => (Tone::Good, "No harm found"),
@@ -130,7 +141,8 @@ fn without_harm(report: &Report) -> &'static str {
         (None, Some(_)) => "No container exited with an error, and no request failed",
         (None, None) if !report.has_nodes() => "No member of etcd stopped, and no operation failed",
         (None, None) if report.model.pods.is_empty() => "The cluster has no pods",
-        (None, None) => "No workload was short of pods after its start",
+        (None, None) if report.model.workloads.is_empty() => "No pod failed or was stuck",
+        (None, None) => "Each workload got its pods, and kept them available",
     }
 }
 

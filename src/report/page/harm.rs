@@ -1,7 +1,7 @@
 //! Finds what went wrong in a run, and the facts whose causes explain it.
 
 use clustersim_base::words::count;
-use clustersim_base::{Duration, Order, Time};
+use clustersim_base::{Duration, Time};
 use clustersim_clients::operator::Drain;
 use clustersim_protocol::wire::fact::What;
 
@@ -10,18 +10,23 @@ use super::{FactNumber, Interest, ItemId, Look, Millis, Tone, details, facts};
 use crate::Report;
 use crate::model::{Bucket, Workload, path_name};
 use crate::origin::Origin;
-use crate::story::{self, Narrator, Topic};
+use crate::story::{self, Narrator};
 use crate::text::{span, tenths};
 
 /// A shortage that ends sooner is no harm.
 const BRIEF: Duration = Duration::from_secs(1);
+/// A workload may take this long to grow.
+const SLOW: Duration = Duration::from_secs(60);
+/// A pod may be stuck for this long, if it recovers.
+const PASSING: Duration = Duration::from_secs(10);
 
 /// A page opens at the first harm of the first class that the run has.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Class {
     Step,
-    Pods,
+    Workloads,
     Requests,
+    Pods,
     Machines,
 }
 
@@ -50,10 +55,9 @@ pub fn find(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
     let mut harms = Vec::from_iter(blocked_step(items));
     harms.extend(of_workloads(items, interest));
     harms.extend(of_requests(report, items, interest));
-    let has_shortage = harms.iter().any(|harm| harm.class == Class::Pods);
+    let has_shortage = harms.iter().any(|harm| harm.class == Class::Workloads);
     harms.extend(of_pods(items, interest).filter(|_| !has_shortage));
     harms.extend(of_machines(items, interest));
-    harms.order_by_key(|harm| harm.class);
     harms
 }
 
@@ -83,15 +87,29 @@ fn blocked_step(items: &Items) -> Option<Harm> {
             && pod.is_none_or(|pod| !matches!(items[pod].last_look(), Look::Absent | Look::Terminating))
     });
     let failure = || facts.iter().position(|entry| matches!(entry.fact.what, What::StepFailed { .. }));
-    Some(at_fact(items, Class::Step, refusal.or_else(failure)?, None))
+    let fact = refusal.or_else(failure)?;
+    let budget = conclusion(items, items.subjects[fact], facts[fact].at).pop();
+    Some(Harm { why: Vec::from_iter(budget), ..at_fact(items, Class::Step, fact, None) })
 }
 
-fn shortages(number: usize, workload: &Workload) -> Vec<Shortage> {
+/// What `sim explain` concludes about an item at this time. Empty for a large run.
+fn conclusion(items: &Items, id: Option<ItemId>, at: Time) -> Vec<String> {
+    let record = items.model.record;
+    let topic = id.and_then(|id| items.topics[id.0].as_ref()).filter(|_| record.facts.len() <= details::MOST_FACTS);
+    topic.map(|topic| Narrator::new(record, at).conclusion(topic)).unwrap_or_default()
+}
+
+/// `now` is set if the run goes on.
+fn shortages(number: usize, workload: &Workload, now: Option<Time>) -> Vec<Shortage> {
     let (mut found, mut whole) = (Vec::<Shortage>::new(), 0);
-    let last_whole = workload.steps.iter().rposition(|step| step.shortfall() == 0);
-    for (position, step) in workload.steps.iter().enumerate() {
-        // To start or to grow is no shortage, unless it never ends.
-        if step.shortfall() == 0 || Some(position) > last_whole {
+    let complete: Vec<Time> = workload.steps.iter().filter(|step| step.shortfall() == 0).map(|step| step.at).collect();
+    for step in &workload.steps {
+        // A start is no shortage unless it never ends, and growth is none unless it is slow.
+        let is_late = match complete.get(complete.partition_point(|at| *at < step.at)) {
+            Some(reached) => whole > 0 && reached.since(step.at) > SLOW,
+            None => now.is_none_or(|now| now.since(step.at) > SLOW),
+        };
+        if step.shortfall() == 0 || is_late {
             whole = step.wanted;
         }
         let worst = (step.wanted.min(whole).saturating_sub(step.available), step.wanted);
@@ -109,13 +127,17 @@ fn shortages(number: usize, workload: &Workload) -> Vec<Shortage> {
 }
 
 pub fn was_short(workload: &Workload) -> bool {
-    !shortages(0, workload).is_empty()
+    !shortages(0, workload, None).is_empty()
 }
 
-/// The first shortage, and the worst if that is another. A live page begins with the latest.
+/// The first shortage, and the worst if that is far worse. A live page begins with the latest.
 fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
     let model = items.model;
-    let all = model.workloads.iter().enumerate().flat_map(|(number, workload)| shortages(number, workload));
+    let all = model
+        .workloads
+        .iter()
+        .enumerate()
+        .flat_map(|(number, workload)| shortages(number, workload, interest.live.map(|_| model.end)));
     let all: Vec<Shortage> = all.filter(|it| it.until.is_none_or(|until| until > interest.since)).collect();
     let is_other = |it: &Shortage| !interest.workloads.contains(&model.workload_name(it.workload));
     let first = match interest.live {
@@ -132,28 +154,37 @@ fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
                 let when = if interest.live.is_some() { "" } else { " at the end" };
                 format!("{name} lacks {} of {wanted}{when}, and is short since {since} s", last.shortfall())
             }
-            None => {
-                let wanted = count(wanted as usize, "pod");
-                format!("{name} was short of up to {missing} of {wanted} for {}", span(length(it)))
-            }
+            None if wanted == 1 => format!("{name} was without its only pod for {}", span(length(it))),
+            None if missing == 1 => format!("{name} lacked 1 of {wanted} pods for {}", span(length(it))),
+            None => format!("{name} lacked up to {missing} of {wanted} pods for {}", span(length(it))),
         }
     };
-    let mut harm = at_fact(items, Class::Pods, first.fact, Some(sentence(first)));
+    let mut harm = at_fact(items, Class::Workloads, first.fact, Some(sentence(first)));
     let middle = first.until.map_or(model.end, |_| first.from + length(first).scale(1, 2));
     if let Some(fact) = obstacle(items, first).filter(|_| model.fault_of(first.fact).is_none()) {
-        harm.fact = Some(FactNumber(fact));
-        harm.at = items.millis(model.record.facts[fact].at);
+        let earlier = std::mem::replace(&mut harm, at_fact(items, Class::Workloads, fact, Some(sentence(first))));
+        // A step may be behind the shortage, and a fault behind the obstacle.
+        let root = story::causes(model.record, &model.record.facts[fact]).pop();
+        if !root.is_some_and(|root| matches!(root.fact.what, What::FaultInjected { .. })) {
+            harm.why = earlier.why;
+        }
     }
     // By then, the other pods with the same fate have followed.
     harm.at = Millis(harm.at.0 + 1000).min(items.millis(middle)).max(harm.at);
-    if model.record.facts.len() <= details::MOST_FACTS {
-        let topic = Topic::Object(model.workloads[first.workload].key.clone());
-        let state = Narrator::new(model.record, middle).conclusion(&topic).into_iter().next();
-        harm.why.extend(state.map(|state| format!("At {} s: {state}", tenths(middle.since(model.start)))));
-    }
-    let weight = |it: &Shortage| (it.until.is_none(), u128::from(it.worst.0) * u128::from(length(it).nanos()));
-    let worst = all.iter().max_by_key(|it| weight(it)).filter(|worst| weight(worst) > weight(first));
-    [harm].into_iter().chain(worst.map(|it| at_fact(items, Class::Pods, it.fact, Some(sentence(it))))).collect()
+    // If a node was lost, its story says why its pods are not replaced at once.
+    let causes = story::causes(model.record, &model.record.facts[first.fact]);
+    let node = causes.iter().find(|cause| matches!(cause.fact.what, What::NodeReady { .. }));
+    let node = node.and_then(|cause| items.subjects[facts::number(model.record, cause).0]);
+    let of_node = node.zip(conclusion(items, node, middle).into_iter().nth(1));
+    let state = conclusion(items, Some(items.workload(first.workload)), middle).into_iter().next();
+    let when = if first.until.is_some() { "Halfway through: " } else { "" };
+    harm.why.extend(state.map(|state| format!("{when}{state}")));
+    harm.why.extend(of_node.map(|(node, line)| format!("{}: {line}", items[node].name)));
+    // The summary has a line about each shortage that lasts until the end.
+    let weight = |it: &Shortage| u128::from(it.worst.0) * u128::from(length(it).nanos());
+    let others = all.iter().filter(|it| it.until.is_some() || interest.live.is_some());
+    let worst = others.max_by_key(|it| weight(it)).filter(|worst| weight(worst) > 2 * weight(first));
+    [harm].into_iter().chain(worst.map(|it| at_fact(items, Class::Workloads, it.fact, Some(sentence(it))))).collect()
 }
 
 /// The first fact during a shortage that keeps one of the workload's pods from starting.
@@ -175,10 +206,16 @@ fn of_pods(items: &Items, interest: Interest) -> Option<Harm> {
         let why = vec![format!("Because {}", story::reason(record, &record.facts[first.0]))];
         return Some(Harm { why, ..at_fact(items, Class::Pods, first.0, Some(format!("{dead} stopped running"))) });
     }
-    let stuck = pods().filter_map(|(id, pod)| Some((id, *pod.states.last()?)));
     let is_stuck = |look: Look| look.style().tone == Tone::Bad || look == Look::Unschedulable;
-    let (id, (at, _)) = stuck.filter(|(_, (_, look))| is_stuck(*look)).min_by_key(|(_, (at, _))| *at)?;
-    Some(at_fact(items, Class::Pods, fact_about(items, id, at)?, None))
+    let stuck = pods().filter_map(|(id, pod)| {
+        let lengths = pod.states.windows(2).map(|pair| pair[1].0.0.saturating_sub(pair[0].0.0)).chain([u64::MAX]);
+        let mut states = pod.states.iter().zip(lengths);
+        Some((states.find(|((_, look), length)| is_stuck(*look) && *length > PASSING.as_millis())?.0.0, id))
+    });
+    let (at, id) = stuck.min()?;
+    let fact = fact_about(items, id, at)?;
+    let why = conclusion(items, Some(id), items.model.record.facts[fact].at);
+    Some(Harm { why, ..at_fact(items, Class::Pods, fact, None) })
 }
 
 fn of_requests(report: &Report, items: &Items, interest: Interest) -> Option<Harm> {

@@ -126,7 +126,7 @@ impl<'m, 'r> Items<'m, 'r> {
 
     /// `None` outside of the control plane.
     fn process(&mut self, address: Address) -> Option<ItemId> {
-        // A spare member of etcd appears with its first role.
+        // A member of etcd appears with its first role.
         let (kind, topic, look) = match address {
             Address::Etcd(_) => ("etcd", Some(Topic::Etcd), Look::Absent),
             Address::Api(_) => ("API server", None, Look::Running),

@@ -1,6 +1,6 @@
 //! The lanes of the timeline, and the quiet spans between their changes.
 
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Map, Order, SortedSet};
 
 use super::items::Items;
@@ -11,7 +11,7 @@ use crate::model::{Bucket, Replicas};
 /// The most lanes of a group.
 const MOST_LANES: usize = 200;
 /// A group with at most so many lanes is open at first, or has no heading.
-const FEW: usize = 4;
+const FEW: usize = 5;
 const MOST_POINTS: usize = 4_000;
 
 pub fn of(report: &Report, items: &Items) -> Vec<Lane> {
@@ -55,8 +55,8 @@ fn troubled_first(items: &Items, label: &str, all: Vec<ItemId>) -> Vec<Lane> {
     let (troubled, others): (Vec<ItemId>, Vec<ItemId>) = all.into_iter().partition(|id| items[*id].is_troubled());
     let of =
         |label: &str, ids: &[ItemId]| group(label, ids.len(), &mut ids.iter().map(|id| Lane::of(*id, &items[*id])));
-    let mut lanes = flat(of(&format!("{label}, affected"), &troubled));
-    let label = if troubled.is_empty() { label.to_owned() } else { format!("{label}, unaffected") };
+    let mut lanes = flat(of(&format!("{label} in trouble"), &troubled));
+    let label = if troubled.is_empty() { label.to_owned() } else { format!("{label}, others") };
     lanes.extend((!others.is_empty()).then(|| of(&label, &others)));
     lanes
 }
@@ -99,15 +99,15 @@ fn workloads(items: &Items) -> Vec<Lane> {
             children = children.remove(0).children;
         }
         let open = model.workloads.len() == 1 && children.len() <= FEW + 1;
-        Lane { curves, children, open, note: count(pods_of(number).len(), "pod"), ..Lane::of(id, &items[id]) }
+        Lane { curves, children, open, note: items[id].kind.to_owned(), ..Lane::of(id, &items[id]) }
     };
     let (troubled, others): (Vec<usize>, Vec<usize>) = (0..model.workloads.len()).partition(|number| {
         harm::was_short(&model.workloads[*number]) || pods_of(*number).iter().any(|pod| items[*pod].is_troubled())
     });
     let of = |label: &str, numbers: &[usize]| group(label, numbers.len(), &mut numbers.iter().map(lane));
-    let mut lanes = flat(Lane { open: true, ..of("Workloads, affected", &troubled) });
-    lanes.extend(flat(of("Workloads, unaffected", &others)));
-    lanes.extend(troubled_first(items, "Other pods", pods.get(&None).cloned().unwrap_or_default()));
+    let mut lanes = flat(Lane { open: true, ..of("Workloads in trouble", &troubled) });
+    lanes.extend(flat(of(if troubled.is_empty() { "Workloads" } else { "Workloads, others" }, &others)));
+    lanes.extend(troubled_first(items, "Bare pods", pods.get(&None).cloned().unwrap_or_default()));
     lanes
 }
 
@@ -163,8 +163,8 @@ impl Page {
         times.retain(|at| *at <= self.end);
         times.dedup();
         times.order();
-        let least = (self.end.0 / 25).max(60_000);
-        let margin = (least / 8).min(30_000);
+        let least = (self.end.0 / 40).max(25_000);
+        let margin = (least / 5).min(30_000);
         let gaps = times.windows(2).filter(|pair| pair[1].0 - pair[0].0 >= least);
         self.quiet = gaps.map(|pair| (Millis(pair[0].0 + margin), Millis(pair[1].0 - margin))).collect();
     }

@@ -84,6 +84,7 @@ looks! {
     Leader         "leader"            Busy   Star;
     Follower       "follower"          Good   Dot;
     Candidate      "candidate"         Busy   Half;
+    Removed        "removed"           Plain  Bar;
     Idle           "created or paused" Busy   Pause;
     NotServing     "not ready"         Warn   Triangle;
     Restarting     "restarting"        Bad    Diamond;

@@ -6,11 +6,11 @@ use clustersim_clients::operator::Drain;
 use clustersim_objects::{Change, Kind, Phase};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::record::Sample;
+use clustersim_simulator::engine::record::{Role, Sample};
 
 use super::items::Items;
 use super::{Item, ItemId, Look, Millis};
-use crate::model::PodState;
+use crate::model::{Model, PodState};
 
 /// The most loads of nodes that are read from the samples.
 const MOST_LOADS: usize = 200_000;
@@ -29,17 +29,20 @@ pub fn add(items: &mut Items) {
         let at = items.millis(entry.at);
         let look = match subject {
             Subject::Object(key) if key.kind() == Kind::Pod => {
-                refine_pod(&mut items[id], at, what);
+                refine_pod(items.model, &mut items[id], at, what);
                 None
             }
             Subject::Object(_) => nodes.get_mut(id.0).map(|node| node.after(what)),
-            Subject::Actor(address) if items.processes.contains_key(address) => of_process(*address, what),
+            Subject::Actor(address) if items.processes.contains_key(address) => {
+                of_process(*address, items[id].last_look(), what)
+            }
             Subject::Actor(_) | Subject::Place(_) | Subject::Run => None,
         };
         if let Some(look) = look {
             items[id].enter(at, look);
         }
     }
+    add_first_roles(items);
     add_loads(items);
 }
 
@@ -69,7 +72,7 @@ fn add_pods(items: &mut Items) {
 }
 
 /// Adds a state that says why a pod waits. It lasts until the pod's next state.
-fn refine_pod(pod: &mut Item, at: Millis, what: &What) {
+fn refine_pod(model: &Model, pod: &mut Item, at: Millis, what: &What) {
     let next = pod.states.partition_point(|(since, _)| *since <= at);
     let Some((_, before)) = pod.states[..next].last() else { return };
     let look = match (what, before) {
@@ -77,7 +80,15 @@ fn refine_pod(pod: &mut Item, at: Millis, what: &What) {
         (What::PullFailed { .. }, Look::Starting | Look::NotReady) => Look::NoImage,
         (What::Pulled { .. } | What::ContainerStarted { .. }, Look::NoImage) => Look::Starting,
         (What::ContainerExited { code, .. }, Look::Starting | Look::NotReady) if *code != 0 => Look::Crashing,
-        (What::Decided { text }, Look::Ready) if Drain::of_refused_eviction(text).is_some() => Look::Protected,
+        (What::Decided { text }, Look::Ready) if let Some(drain) = Drain::of_refused_eviction(text) => {
+            let millis = |time| Millis::between(model.start, time);
+            let step = model.steps.iter().rfind(|step| step.description == drain && millis(step.began) <= at);
+            let is_first = |end: &Millis| at <= *end && pod.states.get(next).is_none_or(|(later, _)| end < later);
+            if let Some(given_up) = step.and_then(|step| step.ended).map(millis).filter(is_first) {
+                pod.states.insert(next, (given_up, Look::Ready));
+            }
+            Look::Protected
+        }
         _ => return,
     };
     pod.states.insert(next, (at, look));
@@ -114,17 +125,32 @@ impl NodeState {
     }
 }
 
-fn of_process(address: Address, what: &What) -> Option<Look> {
+fn of_process(address: Address, before: Look, what: &What) -> Option<Look> {
     Some(match what {
         What::Started if matches!(address, Address::Etcd(_)) => Look::Follower,
         What::Started | What::StoppedLeading => Look::Running,
+        What::Stopped if before == Look::Removed => Look::Removed,
         What::Stopped | What::RefusedToStart { .. } => Look::Down,
         What::BecameFollower { .. } => Look::Follower,
         What::BecameCandidate { .. } => Look::Candidate,
         What::BecameLeader { .. } | What::Leading => Look::Leader,
-        What::LeftCluster => Look::Absent,
+        What::LeftCluster => Look::Removed,
         _ => return None,
     })
+}
+
+/// A member of etcd begins as a follower, which no fact reports. Spare members begin later.
+fn add_first_roles(items: &mut Items) {
+    for (address, id) in &items.processes {
+        let Address::Etcd(member) = address else { continue };
+        let position = usize::from(member.0).saturating_sub(1);
+        let runs = |sample: &&Sample| sample.etcd.get(position).is_some_and(|it| it.role != Role::Down);
+        let Some(at) = items.model.record.samples.iter().find(runs).map(|it| items.millis(it.at)) else { continue };
+        let states = &mut items.all[id.0].states;
+        if states.first().is_none_or(|(first, _)| at < *first) {
+            states.insert(0, (at, Look::Follower));
+        }
+    }
 }
 
 fn add_loads(items: &mut Items) {

@@ -5,6 +5,7 @@ use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind, Reference};
 use clustersim_report::Report;
+use clustersim_report::model::path_name;
 use clustersim_report::page::{Curve, Figure, Interest, Lane, Line, Millis, Page, Section, Stroke, Tone};
 use clustersim_simulator::engine::plan::Plan;
 
@@ -14,7 +15,7 @@ use super::gauges::Level;
 use super::play::{Measured, Player, Unplayable};
 use super::{picture, text};
 
-const RUNS: [&str; 2] = ["without the change", "with the change"];
+const RUNS: [&str; 2] = ["without", "with the change"];
 
 pub(super) fn tone(verdict: Verdict) -> Tone {
     match verdict {
@@ -102,8 +103,8 @@ fn gauges(page: &Page, answer: &Answer, key: &Key, start: Time) -> Lane {
     ];
     let needed = points(with, &|level| picture::target(key.kind(), level));
     curves.extend((!is_node).then(|| Curve::new("needed", Tone::Plain, Stroke::Target, needed)));
-    let label = format!("{} of {key}", if is_node { "Pods to evict" } else { "Ready pods" });
-    Lane { label, item: page.find(&Reference::to(key)), curves, ..Lane::default() }
+    let note = if is_node { "pods to evict".to_owned() } else { format!("ready pods, {}", key.kind()) };
+    Lane { label: path_name(key), note, item: page.find(&Reference::to(key)), curves, ..Lane::default() }
 }
 
 fn failures(answer: &Answer, start: Time) -> Option<Lane> {

@@ -3,8 +3,8 @@
 import { duration } from "sim/clock";
 import { end, run, state, update } from "sim/state";
 
-/** The width of a fold, and of all folds together. */
-const [FOLD, ALL_FOLDS] = [0.07, 0.35];
+/** The width of a fold that would cover the whole span, and the most that all folds take. */
+const [FOLD, ALL_FOLDS] = [0.24, 0.45];
 /** The distances between ticks, in seconds. */
 const STEPS = [0.001, 0.01, 0.1, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 10_800, 21_600, 86_400];
 /** The least distance between ticks, in pixels. */
@@ -16,14 +16,16 @@ export class Axis {
     // A live axis grows in steps, so that the lanes hold still between them.
     const [from, until] = state.span ?? [0, state.status ? Math.ceil((end() + 1) / 30_000) * 30_000 : end() || 1];
     const quiet = (state.folds ? run.page.quiet : []).filter(([a, b]) => a > from && b < until);
-    const fold = Math.min(FOLD, ALL_FOLDS / quiet.length);
+    const wishes = quiet.map(([a, b]) => FOLD * ((b - a) / (until - from)) ** 0.6);
+    const wished = wishes.reduce((sum, wish) => sum + wish, 0);
+    const folded = Math.min(wished, ALL_FOLDS);
     /** The width of a millisecond outside of folds. */
-    this.scale = (1 - fold * quiet.length) / quiet.reduce((busy, [a, b]) => busy - (b - a), until - from);
+    this.scale = (1 - folded) / quiet.reduce((busy, [a, b]) => busy - (b - a), until - from);
     const edges = [from, ...quiet.flat(), until];
     let right = 0;
     this.parts = edges.slice(1).map((edge, index) => {
       const [left, isFold] = [right, index % 2 === 1];
-      right += isFold ? fold : (edge - edges[index]) * this.scale;
+      right += isFold ? (wishes[index >> 1] * folded) / wished : (edge - edges[index]) * this.scale;
       return { from: edges[index], until: edge, left, right, isFold };
     });
     /** Equal for equal axes. */

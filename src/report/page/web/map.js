@@ -88,7 +88,7 @@ function component(group) {
       "button.process",
       { ...selects(seen), class: seen.style.tone },
       icon(seen.style),
-      `${number} ${words.join(", ")}`,
+      [number, ...words].join(" · "),
     );
   };
   return h("div.component", {}, h("h3", {}, group.title), members(group).map(process));

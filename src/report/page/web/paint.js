@@ -1,7 +1,7 @@
 // Draws the ruler and the lanes of the timeline.
 
 import { duration } from "sim/clock";
-import { gravity } from "sim/run";
+import { gravity, isTrouble } from "sim/run";
 import { colour, freshPen, stamp } from "sim/shapes";
 import { end, run, state } from "sim/state";
 
@@ -61,7 +61,7 @@ class Painter {
 
   ground() {
     for (const { x } of this.axis.ticks(this.width)) this.ink("line", 0.6).fillRect(Math.round(x), 0, 1, this.height);
-    for (const { left, right } of this.folds()) this.ink("plain", 0.12).fillRect(left, 0, right - left, this.height);
+    for (const { left, right } of this.folds()) this.ink("plain", 0.08).fillRect(left, 0, right - left, this.height);
   }
 
   /** Times above a histogram of the facts. */
@@ -80,8 +80,8 @@ class Painter {
       this.ink(tone, 0.8).fillRect(column * 4, height - size, 3, size);
     }
     for (const { left, right, length: folded } of this.folds()) {
-      const label = `‹${duration(folded, 1)}›`;
-      if (length(label) < right - left) this.ink("faint").fillText(label, (left + right - length(label)) / 2, 23);
+      const label = [2, 1].map((units) => `‹ ${duration(folded, units)} ›`).find((it) => length(it) < right - left);
+      if (label) this.ink("faint").fillText(label, (left + right - length(label)) / 2, 21);
     }
   }
 
@@ -99,6 +99,8 @@ class Painter {
     const { looks } = run.page;
     const size = item.truths ? (this.height - 7) / 2 : this.height - 8;
     for (const { from, until, look } of this.spans(item)) this.bar(from, until, looks[look], item.truths ? 3 : 4, size);
+    const [only, second] = this.spans(item);
+    if (only && !second && this.x(only.until) - this.x(only.from) < 17) this.caption(item.name, only.from, only.until);
     for (const { from, until, look, text } of item.truths ?? []) {
       this.bar(from, until ?? end(), { ...looks[look], label: `really ${text}` }, size + 4, size);
     }
@@ -124,13 +126,32 @@ class Painter {
   }
 
   /**
+   * Names a bar that is too short for a label, on the side with more room.
+   * @param {string} text
+   * @param {Millis} from
+   * @param {Millis} until
+   */
+  caption(text, from, until) {
+    const [left, right] = [this.x(from), this.x(until)];
+    if (right < 0 || left > this.width) return;
+    const x = left < this.width / 2 ? right + 8 : left - 6 - this.pen.measureText(text).width;
+    this.ink("faint").fillText(text, x, this.height / 2);
+  }
+
+  /**
    * The gravest state of the lanes below, which is also the thickest.
    * @param {Lane} group
    */
   overview(group) {
     /** @type {(lane: Lane) => Item[]} */
     const items = (lane) => [run.item(lane.item) ?? [], ...lane.children.map(items)].flat();
+    /** @type {{ from: Millis, until: Millis, tone: Tone }[]} */
     const spans = items(group).flatMap((item) => this.spans(item).map((it) => ({ ...it, ...run.page.looks[it.look] })));
+    for (const { tone, points } of group.children.flatMap((lane) => lane.curves).filter(isTrouble)) {
+      points.forEach(([from, value], index) => {
+        if (value > 0) spans.push({ from, until: points[index + 1]?.[0] ?? end(), tone });
+      });
+    }
     for (const span of spans.sort((a, b) => gravity(a) - gravity(b))) {
       const [left, size] = [this.x(span.from), Math.max(2, 2 * gravity(span))];
       this.ink(span.tone).fillRect(left, (this.height - size) / 2, Math.max(2, this.x(span.until) - left), size);
@@ -156,6 +177,8 @@ class Painter {
     curves.forEach(({ tone, stroke }, index) => {
       const { line, area } = paths[index];
       pen.save();
+      // A value of zero has no line.
+      pen.clip(new Path2D(`M0 0H${this.width}V${y(0) - 1}H0z`));
       pen.lineWidth = stroke === "target" ? 1 : 1.5;
       pen.setLineDash({ target: [5, 3], line: [2, 2], area: [], hatch: [] }[stroke]);
       if (stroke === "area") this.ink(tone, 0.17).fill(area);
