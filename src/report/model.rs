@@ -292,7 +292,7 @@ impl<'r> Model<'r> {
     }
 
     /// The position in [`Model::faults`] of the fault with this number in the plan. They differ if
-    /// a fault was added to a run before a planned one began.
+    /// a random or injected fault begins before one with a time of its own.
     pub fn fault_order(&self, number: u32) -> usize {
         self.fault_orders.get(&number).copied().unwrap_or(number as usize)
     }

@@ -395,7 +395,7 @@ fn the_help_lists_verbs_under_headings() {
         "Simulate: run whatif plan build",
         "Use real clients: serve ctl",
         "Write scenarios: list new import check schema",
-        "Inspect a run: explain get describe report",
+        "Inspect a run: view explain get describe report",
         "Work with many runs: sweep merge minimize regress compare",
         "Measure on this machine: validate calibrate bench",
         "Other: completions help",

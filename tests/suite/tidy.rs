@@ -215,7 +215,7 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
     for name in entries(folder.to_str().expect("a name in UTF-8")) {
         let path = folder.join(name);
         // Output of builds and of the fuzzer.
-        if ["target", "corpus", "artifacts"].iter().any(|made| path.ends_with(made)) {
+        if ["target", "corpus", "artifacts", "node_modules"].iter().any(|made| path.ends_with(made)) {
             continue;
         }
         if path.is_dir() { files.extend(files_below(&path)) } else { files.push(path) }

@@ -41,7 +41,7 @@ fn one_line(cell: &str) -> String {
 /// Replaces the characters that begin an escape sequence or overwrite a line of the terminal
 /// (cli-runtime `pkg/printers/terminal.go`).
 pub fn escaped(text: &str) -> Cow<'_, str> {
-    if text.contains(['\u{1b}', '\r']) {
+    if text.contains('\u{1b}') || text.contains('\r') {
         Cow::Owned(text.replace('\u{1b}', "^[").replace('\r', "\\r"))
     } else {
         Cow::Borrowed(text)

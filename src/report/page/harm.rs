@@ -175,11 +175,13 @@ fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
     let causes = story::causes(model.record, &model.record.facts[first.fact]);
     let node = causes.iter().find(|cause| matches!(cause.fact.what, What::NodeReady { .. }));
     let node = node.and_then(|cause| items.subjects[facts::number(model.record, cause).0]);
-    let of_node = node.zip(conclusion(items, node, middle).into_iter().nth(1));
-    let state = conclusion(items, Some(items.workload(first.workload)), middle).into_iter().next();
+    let is_replacing = model.pods_of(first.workload).any(|pod| (first.from..=middle).contains(&pod.created));
+    let of_node = node
+        .filter(|_| !is_replacing)
+        .and_then(|node| Some(format!("{}: {}", items[node].name, conclusion(items, Some(node), middle).get(1)?)));
     let when = if first.until.is_some() { "Halfway through: " } else { "" };
-    harm.why.extend(state.map(|state| format!("{when}{state}")));
-    harm.why.extend(of_node.map(|(node, line)| format!("{}: {line}", items[node].name)));
+    let state = || conclusion(items, Some(items.workload(first.workload)), middle).into_iter().next();
+    harm.why.extend(of_node.or_else(|| Some(format!("{when}{}", state()?))));
     // The summary has a line about each shortage that lasts until the end.
     let weight = |it: &Shortage| u128::from(it.worst.0) * u128::from(length(it).nanos());
     let others = all.iter().filter(|it| it.until.is_some() || interest.live.is_some());

@@ -105,7 +105,7 @@ fn workloads(items: &Items) -> Vec<Lane> {
         harm::was_short(&model.workloads[*number]) || pods_of(*number).iter().any(|pod| items[*pod].is_troubled())
     });
     let of = |label: &str, numbers: &[usize]| group(label, numbers.len(), &mut numbers.iter().map(lane));
-    let mut lanes = flat(Lane { open: true, ..of("Workloads in trouble", &troubled) });
+    let mut lanes = flat(of("Workloads in trouble", &troubled));
     lanes.extend(flat(of(if troubled.is_empty() { "Workloads" } else { "Workloads, others" }, &others)));
     lanes.extend(troubled_first(items, "Bare pods", pods.get(&None).cloned().unwrap_or_default()));
     lanes

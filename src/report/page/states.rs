@@ -139,12 +139,12 @@ fn of_process(address: Address, before: Look, what: &What) -> Option<Look> {
     })
 }
 
-/// A member of etcd begins as a follower, which no fact reports. Spare members begin later.
+/// A member of etcd begins as a follower, which no fact reports. A spare one has no term.
 fn add_first_roles(items: &mut Items) {
     for (address, id) in &items.processes {
         let Address::Etcd(member) = address else { continue };
         let position = usize::from(member.0).saturating_sub(1);
-        let runs = |sample: &&Sample| sample.etcd.get(position).is_some_and(|it| it.role != Role::Down);
+        let runs = |sample: &&Sample| sample.etcd.get(position).is_some_and(|it| it.role != Role::Down && it.term > 0);
         let Some(at) = items.model.record.samples.iter().find(runs).map(|it| items.millis(it.at)) else { continue };
         let states = &mut items.all[id.0].states;
         if states.first().is_none_or(|(first, _)| at < *first) {

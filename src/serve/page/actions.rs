@@ -40,8 +40,9 @@ fn general(run: &Run, page: &Page, has_faults: bool) -> Vec<Action> {
     let pods = |node: &&Item| run.engine.actors.observer().requested(&node.name.as_str().into()).0;
     let is_whole = |zone: &&Group| page.zones.len() > 1 && !zone.members.iter().map(item).any(is_hit);
     let zone = page.zones.iter().filter(is_whole).find_map(|zone| zone.item.as_ref()).map(item);
-    let is_empty =
-        page.has_all_pods && run.plan.workload.iter().all(|it| it.pods() == 0) && page.items.iter().all(|it| it.places.is_empty());
+    let is_empty = page.has_all_pods
+        && run.plan.workload.iter().all(|it| it.pods() == 0)
+        && page.items.iter().all(|it| it.places.is_empty());
     let actions = [
         is_empty.then(deploy),
         nodes.max_by_key(pods).map(|node| power_off(&format!("Power off {}", node.name), node)),

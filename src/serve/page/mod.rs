@@ -31,7 +31,8 @@ pub const PATH: &str = "/sim/page";
 /// After computing a page, the server keeps it for so many times as long. Its only thread also
 /// runs the simulation.
 const REST: u32 = 3;
-/// Without new facts, a page is computed again after this much virtual time.
+/// The same if only time has passed, which must be at least [`STALE`].
+const IDLE_REST: u32 = 50;
 const STALE: Duration = Duration::from_secs(1);
 const MOST_SAMPLES: usize = 2_000;
 
@@ -45,7 +46,8 @@ struct Computed {
     version: u64,
     inputs: Inputs,
     at: Time,
-    kept_until: WallTime,
+    finished: WallTime,
+    took: std::time::Duration,
     json: String,
 }
 
@@ -92,14 +94,16 @@ impl Routes {
         let mut latest = self.latest.borrow_mut();
         let version = latest.as_ref().map_or(1, |latest| latest.version + 1);
         latest.take_if(|latest| {
-            let has_changed = latest.inputs != inputs || session.now() >= latest.at + STALE;
-            latest.inputs.epoch != inputs.epoch || (has_changed && wall_now() >= latest.kept_until)
+            let has_rested = |times: u32| wall_now() >= latest.finished + latest.took * times;
+            latest.inputs.epoch != inputs.epoch
+                || (latest.inputs != inputs && has_rested(REST))
+                || (session.now() >= latest.at + STALE && has_rested(IDLE_REST))
         });
         let latest = latest.get_or_insert_with(|| {
             let began = wall_now();
             let json = page(session, &inputs).json();
             let took = wall_now() - began;
-            Computed { version, inputs, at: session.now(), kept_until: wall_now() + took * REST, json }
+            Computed { version, inputs, at: session.now(), finished: wall_now(), took, json }
         });
         // Another tab may have asked for another item.
         let is_news = request.query.text("version") != latest.version.to_string()

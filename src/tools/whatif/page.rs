@@ -33,7 +33,7 @@ pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, Unplayable
     let interest = Interest { since: begin, workloads: first.map_or(&[], |first| &first.workloads), live: None };
     let mut page = Page::new(&Report::new(&record), interest);
     let begin = Millis::between(plan.start, begin);
-    if page.answer.at < begin || first.is_none_or(|first| first.class >= Class::Latent) {
+    if page.answer.at < begin || first.is_none_or(|first| first.would_be >= Class::Latent) {
         // The run shows no harm, so the page opens at the change.
         let mut facts = page.facts.at.iter().zip(&page.facts.tone);
         let change = facts.position(|(at, tone)| *at >= begin && matches!(tone, Tone::Busy | Tone::Fault));

@@ -88,6 +88,10 @@ fn report_writes_the_tables_of_an_old_run_again() {
                         // The column `detected` was wrong where another connection broke first.
                         then.remove(4);
                         now.remove(4);
+                    } else if name == "recovery.csv" && folder.ends_with("store") {
+                        // A random fault came first, and each row had `detected` of another fault.
+                        let right = [("pause", "15.900000"), ("kill", "6.000000"), ("partition", "16.000000")];
+                        then[4] = right.iter().find(|(fault, _)| *fault == then[0]).map_or(then[4], |(_, at)| at);
                     }
                     assert!(now.starts_with(&then), "{}: {now:?}", table.display());
                 }

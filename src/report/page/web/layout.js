@@ -22,14 +22,14 @@ export function layout() {
     "div.app",
     { "data-pane": state.pane, class: state.status && "live" },
     header(),
-    answer(),
-    state.status && liveBar(),
     hasTime &&
       h(
         "nav",
         {},
         tabs(["Details", "Cluster", "Timeline"], state.pane, (pane) => update({ pane })),
       ),
+    answer(),
+    state.status && liveBar(),
     h(
       "main",
       {},
@@ -66,5 +66,21 @@ function cluster() {
   const shown = state.showsTable ? data : null;
   const choice =
     data && tabs([data.title, "Map"], shown?.title ?? "Map", (name) => update({ showsTable: name !== "Map" }));
-  return h("section.pane.cluster", { "aria-label": "Cluster" }, choice, shown ? table(shown) : map());
+  return h(
+    "section.pane.cluster",
+    { "aria-label": "Cluster", after: keepHeight },
+    choice,
+    shown ? table(shown) : map(),
+  );
+}
+
+/**
+ * The pane does not shrink while time moves, so that the timeline stays under the pointer.
+ * @param {HTMLElement} pane
+ */
+function keepHeight(pane) {
+  const layout = [pane.clientWidth, state.problemsOnly, state.showsTable].join();
+  if (pane.dataset.layout !== layout) pane.style.removeProperty("--tallest");
+  pane.dataset.layout = layout;
+  pane.style.setProperty("--tallest", `${pane.offsetHeight}px`);
 }

@@ -127,13 +127,14 @@ function card(node) {
     "div.card",
     { class: `${style.tone} ${item.id === state.item ? "selected" : ""}` },
     h("button.node", selects(node), h("b", {}, item.name), badge(belief)),
-    h(
-      "div.contents",
-      {},
-      podList(item.id, pods),
-      counted,
-      truth ? badge({ ...truth, label: `really ${truth.label}` }) : load,
-    ),
+    (item.loads || truth || pods.length > 0) &&
+      h(
+        "div.contents",
+        {},
+        podList(item.id, pods),
+        counted,
+        truth ? badge({ ...truth, label: `really ${truth.label}` }) : load,
+      ),
   );
 }
 

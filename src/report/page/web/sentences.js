@@ -23,7 +23,7 @@ export function limited(key, all, first) {
 
 /** @param {Line} line */
 export function sentence({ at, tone, text, fact: number }) {
-  const words = [icon({ tone }), h("span", {}, text)];
+  const words = [icon({ tone }), h("span", {}, text.replace(/(\d) s\b/g, "$1\u00a0s"))];
   if (at === null) return h("li", {}, h("div.sentence", {}, words));
   const fact = run.factsByNumber.get(number);
   const onclick = () => (fact ? selectFact(fact) : seek(at));
