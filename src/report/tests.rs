@@ -280,6 +280,7 @@ fn the_same_record_gives_the_same_bytes_and_leaves_nothing_half_written() {
             "record.bin.zst",
             "recovery.csv",
             "recovery.png",
+            "report.html",
             "scenario.json",
             "summary.json",
             "traffic.csv",
@@ -362,7 +363,7 @@ fn clients_of_one_service_are_one_row_a_second() {
 fn a_run_without_anything_still_has_all_its_files() {
     let dir = tempfile::tempdir().unwrap();
     write_all(&Record::default(), "{}\n", dir.path(), true).unwrap();
-    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 15);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 16);
 }
 
 #[test]

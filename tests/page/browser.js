@@ -15,7 +15,7 @@ export const repository = fileURLToPath(new URL("../..", import.meta.url));
 export const program = process.env.SIM ?? join(repository, "target/debug/sim");
 const scratch = mkdtempSync(join(tmpdir(), "sim-page-"));
 const executablePath = process.env.SIM_CHROMIUM ?? execFileSync("which", ["chromium"], { encoding: "utf8" }).trim();
-const browser = await chromium.launch({ executablePath });
+const browser = await chromium.launch({ executablePath, args: ["--disable-gpu"] });
 
 after(async () => {
   await browser.close();

@@ -109,6 +109,21 @@ fn chains_of_causes_are_those_of_sim_explain() {
 }
 
 #[test]
+fn descriptions_are_those_of_sim_describe() {
+    let page = page(&shipped("node-failure", 1));
+    let pod = page.items.iter().rfind(|item| item.kind == "Pod").unwrap();
+    for id in ["deployment/web", "service/web", &pod.id] {
+        let printed = sim(Path::new("."), &format!("describe node-failure {id} --at 10m"), 0).stdout;
+        assert_eq!(item(&page, id).detail.as_ref().unwrap().describe, String::from_utf8_lossy(&printed));
+    }
+}
+
+#[test]
+fn an_empty_record_has_a_page() {
+    assert!(page(&Record::default()).lanes.is_empty());
+}
+
+#[test]
 fn a_description_hides_the_values_of_variables() {
     let env = r#"workload[deployment/web].spec.template.spec.containers[0].env=[{"name": "KEY", "value": "hunter2"}]"#;
     let json = changed("node-failure", &[env]).json();

@@ -1,7 +1,7 @@
 //! What `kubectl describe` shows at the end of a run.
 
 use clustersim_base::words::grouped;
-use clustersim_base::{Map, Name};
+use clustersim_base::{Map, Name, Revision};
 use clustersim_objects::print::page::date;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::record::{EventObject, Inventory, Record};
@@ -29,7 +29,7 @@ impl<'r> Describer<'r> {
     pub fn describe(&mut self, key: &Key, events: &[&EventObject]) -> (String, String) {
         let (record, end) = (self.record, self.record.scenario.end);
         let Some(object) = self.objects.get(key) else { return (String::new(), self.why_missing()) };
-        let mut object = object.to_json();
+        let mut object = object.as_served(Revision::ZERO);
         hide_variables(&mut object);
         let of_pod;
         // A description searches all objects for its events, and most are about pods.
@@ -41,7 +41,7 @@ impl<'r> Describer<'r> {
             self.world.get_or_insert_with(|| {
                 let others = record.events.iter().filter(|event| event.about.key.kind() != Kind::Pod);
                 let mut all = events::served(&others.cloned().collect::<Vec<_>>(), &self.nodes, end);
-                all.extend(record.inventory.objects.iter().map(|object| object.0.to_json()));
+                all.extend(record.inventory.objects.iter().map(|object| object.0.as_served(Revision::ZERO)));
                 World::new(all, end.into())
             })
         };

@@ -13,7 +13,7 @@ use crate::story::{Narrator, Topic};
 /// A run with more facts gets no stories: reading them once would take about a second.
 pub const MOST_FACTS: usize = 200_000;
 /// Each story reads all facts. This is the limit for all stories together.
-const MOST_READS: usize = 2_000_000;
+const MOST_READS: usize = 4_000_000;
 /// A story that needs the recovery table counts as so many.
 const COST_OF_RECOVERY: usize = 20;
 const MOST_ITEMS: usize = 1_000;

@@ -93,6 +93,7 @@ pub fn tone(what: &What) -> Tone {
     match what {
         What::FaultInjected { .. } => Tone::Fault,
         What::FaultEnded { .. } | What::StepBegan { .. } | What::StepDone { .. } => Tone::Busy,
+        What::PodReady { reason, .. } if reason == "PodCompleted" => Tone::Plain,
         What::StepFailed { .. }
         | What::Stopped
         | What::RefusedToStart { .. }

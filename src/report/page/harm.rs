@@ -50,8 +50,14 @@ struct Shortage {
     worst: (u64, u64),
 }
 
-/// The most important comes first.
+/// The most important comes first. A live page prefers the harms since the latest fault.
 pub fn find(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
+    let latest = items.model.faults().last().filter(|_| interest.live.is_some());
+    let recent = latest.map(|fault| all(report, items, Interest { since: fault.at, ..interest }));
+    recent.filter(|harms| !harms.is_empty()).unwrap_or_else(|| all(report, items, interest))
+}
+
+fn all(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
     let mut harms = Vec::from_iter(blocked_step(items));
     harms.extend(of_workloads(items, interest));
     harms.extend(of_requests(report, items, interest));
@@ -214,10 +220,14 @@ fn of_pods(items: &Items, interest: Interest) -> Option<Harm> {
         let mut states = pod.states.iter().zip(lengths);
         Some((states.find(|((_, look), length)| is_stuck(*look) && *length > PASSING.as_millis())?.0.0, id))
     });
-    let (at, id) = stuck.min()?;
+    let (at, id) = stuck.clone().min()?;
+    let sentence = match stuck.count() {
+        1 => format!("The pod {} failed or was stuck", items[id].name),
+        pods => format!("{} failed or were stuck, first {}", count(pods, "pod"), items[id].name),
+    };
     let fact = fact_about(items, id, at)?;
     let why = conclusion(items, Some(id), items.model.record.facts[fact].at);
-    Some(Harm { why, ..at_fact(items, Class::Pods, fact, None) })
+    Some(Harm { why, ..at_fact(items, Class::Pods, fact, Some(sentence)) })
 }
 
 fn of_requests(report: &Report, items: &Items, interest: Interest) -> Option<Harm> {

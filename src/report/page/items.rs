@@ -9,7 +9,7 @@ use clustersim_protocol::wire::fact::Subject;
 use clustersim_protocol::wire::{Address, Member};
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 
-use super::{Group, Item, ItemId, Look, Millis, Page};
+use super::{Group, Item, ItemId, Look, Millis, Page, states};
 use crate::model::{Model, Pod, PodState, path_name};
 use crate::story::{Led, Topic};
 
@@ -209,7 +209,7 @@ fn notable_pods(model: &Model) -> Vec<usize> {
             || pod.restarts > 0
             || pod.phase == Phase::Failed
             || (pod.ready.is_none() && pod.phase != Phase::Succeeded)
-            || pod.states.iter().any(|(_, state)| *state == PodState::NotReady)
+            || states::of_pod(pod).any(|(_, state)| *state == PodState::NotReady)
         {
             harmed.push(number);
         } else if pod.deleted.is_some() || pod.created >= first_change {

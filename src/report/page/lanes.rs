@@ -39,11 +39,13 @@ pub fn of(report: &Report, items: &Items) -> Vec<Lane> {
 /// A heading with the first of `all` lanes below it.
 fn group(label: &str, all: usize, lanes: &mut dyn Iterator<Item = Lane>) -> Lane {
     let mut children: Vec<Lane> = lanes.take(MOST_LANES).collect();
+    let mut note = grouped(all as u64);
     if all > children.len() {
+        note = format!("{} of {note}", children.len());
         let label = format!("{} more have no lane", grouped((all - children.len()) as u64));
         children.push(Lane { label, ..Lane::default() });
     }
-    Lane { label: label.to_owned(), note: grouped(all as u64), children, ..Lane::default() }
+    Lane { label: label.to_owned(), note, children, ..Lane::default() }
 }
 
 fn flat(group: Lane) -> Vec<Lane> {

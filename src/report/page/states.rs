@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use clustersim_base::{Duration, Time};
 use clustersim_clients::operator::Drain;
 use clustersim_objects::{Change, Kind, Phase};
 use clustersim_protocol::wire::Address;
@@ -10,10 +11,12 @@ use clustersim_simulator::engine::record::{Role, Sample};
 
 use super::items::Items;
 use super::{Item, ItemId, Look, Millis};
-use crate::model::{Model, PodState};
+use crate::model::{Model, Pod, PodState};
 
 /// The most loads of nodes that are read from the samples.
 const MOST_LOADS: usize = 200_000;
+/// A new node that is NotReady for longer is in trouble.
+const JOINING: Duration = Duration::from_secs(60);
 
 pub fn add(items: &mut Items) {
     add_pods(items);
@@ -42,8 +45,29 @@ pub fn add(items: &mut Items) {
             items[id].enter(at, look);
         }
     }
+    mark_late_nodes(items);
     add_first_roles(items);
     add_loads(items);
+}
+
+/// The states of a pod, without the moment in which it is not ready because its work is done.
+pub fn of_pod<'p>(pod: &'p Pod) -> impl Iterator<Item = &'p (Time, PodState)> {
+    let is_last = |pair: &&[(Time, PodState)]| (pair[0].1, pair[1].1) == (PodState::NotReady, PodState::Finished);
+    let done = (pod.phase == Phase::Succeeded).then(|| pod.states.windows(2).find(is_last)).flatten();
+    pod.states.iter().filter(move |state| done.is_none_or(|pair| pair[0] != **state))
+}
+
+/// A node of a dump may be NotReady from the start, and a new one may never get ready.
+fn mark_late_nodes(items: &mut Items) {
+    let end = items.millis(items.model.end);
+    for node in &mut items.all[..items.model.nodes.len()] {
+        let until = node.states.get(1).map_or(end, |(at, _)| *at);
+        if let Some((at, look @ Look::NotYetReady)) = node.states.first_mut()
+            && until.0 > at.0 + JOINING.as_millis()
+        {
+            *look = Look::NotReady;
+        }
+    }
 }
 
 fn add_pods(items: &mut Items) {
@@ -51,7 +75,7 @@ fn add_pods(items: &mut Items) {
     let millis = |at| Millis::between(start, at);
     for (id, pod) in &items.pods {
         let item = &mut items.all[id.0];
-        for (at, state) in &pod.states {
+        for (at, state) in of_pod(pod) {
             let look = match state {
                 PodState::Pending => Look::Pending,
                 PodState::Starting => Look::Starting,

@@ -68,7 +68,10 @@ function heading(item) {
 
 function why() {
   const fact = selectedFact();
-  if (!fact) return [note("Select a pod, a node or a point in a lane to see its causes."), ...summary()];
+  if (!fact) {
+    const latest = run.facts.filter((it) => it.at <= state.at).reverse();
+    return [note("Select a pod, a node or a fact to see its causes."), sentences("Latest facts", latest)];
+  }
   const [root, ...links] = run.chain(fact);
   const [nearest, more] = limited(`chain ${fact.fact}`, links.reverse(), 10);
   const chain = [sentence(root), more && h("li", {}, more), ...nearest.reverse().map(sentence)];

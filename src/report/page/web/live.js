@@ -90,7 +90,7 @@ export function actionButton({ label, method, path, body, amount }) {
   const onsubmit = (/** @type {SubmitEvent & { target: HTMLFormElement }} */ event) => {
     event.preventDefault();
     const input = event.target.querySelector("input");
-    update({ hasActed: state.hasActed || run.pods.length > 0 });
+    update({ hasActed: run.pods.length > 0 });
     send(method, path, input ? body.replace("$amount", String(input.valueAsNumber)) : body);
   };
   const input =

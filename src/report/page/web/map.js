@@ -140,7 +140,9 @@ function card(node) {
 
 /** @param {string} key @param {Seen[]} pods */
 function podList(key, pods) {
-  const [shown, more] = limited(`pods ${key}`, pods, 120);
+  // Finished pods pile up, so only a few of them are shown at first.
+  const { active = [], ended = [] } = Object.groupBy(pods, (it) => (it.style.tone === "plain" ? "ended" : "active"));
+  const [shown, more] = limited(`pods ${key}`, [...active, ...ended], Math.min(120, active.length + 4));
   const pod = (/** @type {Seen} */ seen) => {
     const isRelated = run.item(seen.item.owner)?.id === state.item;
     return h("button.pod", { ...selects(seen), tabindex: -1, class: isRelated && "related" }, icon(seen.style));
