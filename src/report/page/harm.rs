@@ -181,7 +181,9 @@ fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
     let causes = story::causes(model.record, &model.record.facts[first.fact]);
     let node = causes.iter().find(|cause| matches!(cause.fact.what, What::NodeReady { .. }));
     let node = node.and_then(|cause| items.subjects[facts::number(model.record, cause).0]);
-    let is_replacing = model.pods_of(first.workload).any(|pod| (first.from..=middle).contains(&pod.created));
+    let mut moves =
+        model.pods_of(first.workload).flat_map(|pod| [Some(pod.created), pod.deleted.map(|it| it.at)]).flatten();
+    let is_replacing = moves.any(|at| (first.from..=middle).contains(&at));
     let of_node = node
         .filter(|_| !is_replacing)
         .and_then(|node| Some(format!("{}: {}", items[node].name, conclusion(items, Some(node), middle).get(1)?)));

@@ -48,6 +48,11 @@ pub fn add(items: &mut Items) {
     mark_late_nodes(items);
     add_first_roles(items);
     add_loads(items);
+    // If the scheduler ran alone, the plan's control plane never started.
+    if !items.processes.iter().any(|(address, id)| matches!(address, Address::Etcd(_)) && !items[*id].states.is_empty())
+    {
+        std::mem::take(&mut items.processes).into_values().for_each(|id| items[id].states.clear());
+    }
 }
 
 /// The states of a pod, without the moment in which it is not ready because its work is done.
