@@ -11,7 +11,7 @@ use clustersim_simulator::engine::record::{Record, Time, What};
 use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
-use crate::{runs, terminal};
+use crate::{runs, transcript};
 
 const SCENARIO: &str = "tests/planted/cloud.json";
 
@@ -35,8 +35,8 @@ fn refusals(record: &Record) -> Vec<Refusal> {
 }
 
 fn output(arguments: &[&str]) -> String {
-    let output = terminal::sim(".", arguments).output().unwrap();
-    assert!(output.status.success(), "{}", terminal::shown(&output));
+    let output = transcript::sim(".", arguments).output().unwrap();
+    assert!(output.status.success(), "{}", transcript::shown(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 

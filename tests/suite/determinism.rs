@@ -56,8 +56,9 @@ fn lengths() -> Vec<(&'static str, String)> {
         let plan = clustersim_scenario::load(&clustersim_scenario::find(shipped.name).unwrap(), &[]).unwrap().plan;
         let first = plan.faults.iter().map(|fault| fault.at).chain(plan.steps.iter().map(|step| step.at)).min();
         let span = first.map_or(Duration::from_secs(60), |at| at - plan.start + Duration::from_secs(120));
-        // For a large cluster, a minute is enough.
-        let span = if shipped.name == "bench-cluster" { Duration::from_secs(60) } else { span };
+        // For a large cluster or a long run, a minute is enough.
+        let span =
+            if matches!(shipped.name, "bench-cluster" | "autoscalers-day") { Duration::from_secs(60) } else { span };
         (shipped.name, format!("{}s", span.nanos() / 1_000_000_000))
     };
     clustersim_scenario::shipped().iter().map(length).collect()

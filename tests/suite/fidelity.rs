@@ -242,8 +242,8 @@ fn failed_expectations(name: &'static str, count: u64) -> Vec<String> {
 
 #[test]
 fn the_expectations_of_shipped_scenarios_hold_for_every_seed() {
-    // These have a thousand nodes, or last a week.
-    let is_large = |name: &str| matches!(name, "bench-cluster" | "bench-etcd" | "random-failures");
+    // These have a thousand nodes, or last a day or more.
+    let is_large = |name: &str| matches!(name, "bench-cluster" | "bench-etcd" | "random-failures" | "autoscalers-day");
     let small = clustersim_scenario::shipped().iter().map(|shipped| shipped.name).filter(|name| !is_large(name));
     let failed: Vec<String> = small.flat_map(|name| failed_expectations(name, seeds(OTHERS))).collect();
     assert!(failed.is_empty(), "{} expectations failed:\n{}", failed.len(), failed.join("\n"));

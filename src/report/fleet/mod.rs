@@ -116,8 +116,8 @@ impl<'r> Fleet<'r> {
     }
 }
 
-/// For each node the fact that says why it stays, and for each Pending pod the one that says whether
-/// a node comes for it, as far as they hold at this time.
+/// For each node the fact that says why it stays, and for each Pending pod the one that says
+/// whether a node comes for it, as far as they hold at this time.
 pub fn reasons(record: &Record, at: Time) -> SortedMap<&Key, &Entry> {
     let mut reasons = SortedMap::new();
     for entry in record.facts.iter().take_while(|entry| entry.at <= at) {

@@ -1,4 +1,4 @@
-//! `cost.png`: the nodes and their price over time, above the pods and requests that they disturbed.
+//! `cost.png`: the nodes and their price over time, above the disturbed pods and requests.
 
 use clustersim_base::words::grouped;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};

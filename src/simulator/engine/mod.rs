@@ -31,6 +31,7 @@ mod faults;
 pub mod host;
 #[doc(hidden)]
 pub mod imported;
+mod inventory;
 mod job_runs;
 #[doc(hidden)]
 pub mod memory;

@@ -16,6 +16,8 @@ use serde::{Deserialize, Serialize};
 
 pub use super::cloud::bill::{Bill, Disruption, Rental};
 pub use super::event_objects::{EventObject, EventVersion};
+#[doc(hidden)]
+pub use super::inventory::Inventory;
 use super::plan::is_instant;
 pub use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval, ImageTransfer};
 
@@ -62,6 +64,9 @@ pub struct Record {
     /// ports and limits from them. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub objects: Vec<FinalObject>,
+    #[doc(hidden)]
+    #[serde(default)]
+    pub inventory: Inventory,
     /// Pulls, pushes and builds. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub images: ImageLog,

@@ -14,7 +14,7 @@
 //! | `causes`, `growth`, [`advice`] | why pods are missing, and what helps |
 //! | [`autoscaled`] | what node autoscalers do, with and without the change |
 //! | [`answer`], `assumptions` | the verdict over all seeds |
-//! | [`text`], [`markdown`], [`picture`] | the outputs |
+//! | [`text`], [`markdown`], [`picture`], [`page`] | the outputs |
 //!
 //! Invariant: both runs of a seed are equal until the first change begins.
 
@@ -43,6 +43,7 @@ pub mod markdown;
 mod masked;
 mod motion;
 pub mod node_changes;
+pub mod page;
 pub mod picture;
 mod play;
 mod references;

@@ -13,6 +13,7 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::observer::{Changes, Observer};
 use clustersim_simulator::engine::plan::{Action, Plan};
+use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::engine::recorder::Recorder;
 use clustersim_simulator::host::sim::Run;
 
@@ -218,6 +219,10 @@ impl<'e> Player<'e> {
     /// Whether a machine that an autoscaler has ordered is still to join.
     pub fn awaits_machines(&self) -> bool {
         self.rentals().iter().any(|it| it.owner.is_some() && it.is_awaited() && it.returned.is_none())
+    }
+
+    pub fn into_record(self) -> Record {
+        self.run.finish()
     }
 
     /// An object as it was before the first change.
