@@ -28,7 +28,8 @@ pub(super) fn tone(verdict: Verdict) -> Tone {
 /// Simulates the shown seed again, since an answer keeps no facts.
 pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, Unplayable> {
     let plan = Plan { seed: answer.shown_seed, ..experiment.plan.clone() };
-    let record = Player::simulate(experiment, &plan, &|player| player.make_changes())?.0.into_record();
+    let postpones = experiment.postpones_removals(super::unchanged::SharedRun::new(1).alone(experiment, &plan)?);
+    let record = Player::simulate(experiment, &plan, &|player| player.make_changes(postpones))?.0.into_record();
     let (begin, first) = (answer.runs[1].begin, answer.judged_and_dips().0.first());
     let interest = Interest { since: begin, workloads: first.map_or(&[], |first| &first.workloads), live: None };
     let mut page = Page::new(&Report::new(&record), interest);
