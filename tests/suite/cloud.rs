@@ -87,7 +87,7 @@ fn a_spot_machine_ends_after_its_notice_and_its_group_replaces_it() {
     assert!(matches!(record.rentals[2].ordered, Some((at, Need::Replaces { .. })) if at == ends));
     assert_eq!(record.rentals[2].price, Some(Price(67_200)));
     let successor = record.facts.iter().rfind(|entry| matches!(entry.fact.what, What::Created { owner: Some(_), .. }));
-    assert!(runs::chain_text(&record, successor.unwrap().id).contains("fault began: interruption of worker-2"));
+    assert!(runs::chain_text(&record, successor.unwrap().id).contains("interruption of worker-2  FaultInjected"));
     assert!(crate::exact::counted(load(sets).unwrap()) > 0);
 }
 
@@ -186,7 +186,7 @@ fn reports_agree_on_the_cost_and_say_why_nodes_came_went_and_stay() {
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let [one, other] = folders.each_ref().map(|folder| folder.path().to_str().unwrap());
     let text = output(&["run", SCENARIO, "--out", one]);
-    assert!(text.contains("2 at the start, 3 at most, 2 at the end") && text.contains("list prices of"), "{text}");
+    assert!(text.contains("2 at the start, 3 at most, 1 at the end") && text.contains("list prices of"), "{text}");
     output(&["run", &format!("{one}/scenario.json"), "--out", other]);
     let read = |folder: &str, file: &str| fs::read(format!("{folder}/{file}")).unwrap();
     for file in ["cost.csv", "machines.csv", "cost.png", "summary.json"] {

@@ -41,7 +41,8 @@ fn the_resolved_form_gives_the_same_plan() {
         assert_eq!(format!("{:?}", again.plan), format!("{:?}", loaded.plan));
         assert_eq!(again.resolved, loaded.resolved);
         assert_eq!(loaded.plan.seed, 7);
-        assert!(!has_nodes || loaded.plan.nodes.len() == 12, "{}", shipped.name);
+        let of_first_group = loaded.plan.nodes.iter().filter(|node| node.group == loaded.plan.nodes[0].group);
+        assert!(!has_nodes || of_first_group.count() == 12, "{}", shipped.name);
     }
 }
 
