@@ -123,7 +123,7 @@ struct Arguments {
 enum Verb {
     #[command(subcommand_help_heading = "Simulate")]
     Run(run::Run),
-    Whatif(whatif::Whatif),
+    Whatif(Box<whatif::Whatif>),
     Plan(plan::Plan),
     Build(build::Build),
 

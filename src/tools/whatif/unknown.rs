@@ -29,7 +29,7 @@ impl Comparison<'_> {
         let is_moving = !self.with.is_steady && self.with.was_steady && self.experiment.own_end.is_none();
         // An autoscaler that never rests by itself says nothing about changes that have settled.
         let is_restless = self.alone.is_some_and(|alone| alone.settled.is_none()) && !self.is_about_pools();
-        let is_moving = is_moving && !(is_restless && !self.with.excused.is_empty());
+        let is_moving = is_moving && (!is_restless || self.with.excused.is_empty());
         if is_moving && self.stopped_control_plane().is_none() {
             let summary = format!("the cluster is still changing after {}", span(self.experiment.question.limit));
             let why = Explanation::new("later harm is not known").instead("give it more time with --until");
