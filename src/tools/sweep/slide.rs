@@ -334,7 +334,8 @@ mod tests {
         assert_eq!(
             error,
             "--figure: there is no figure \"readyAgian\" (expected detected, evicted, evictedLast, replaced, \
-             readyAgain, unavailable, down, failedRequests; did you mean \"readyAgain\"?)"
+             readyAgain, unavailable, down, failedRequests, cost, nodeHours, podsMoved, pendingPod; \
+             did you mean \"readyAgain\"?)"
         );
     }
 }
