@@ -3,6 +3,8 @@ version: 1
 name: my-cluster
 # How much time to simulate. All times count from the start: 90s, 5m30s, 250ms.
 duration: 10m
+# Instance types and prices, for node autoscalers and the faults of a cloud.
+cloud: { provider: eks }
 # Use the latencies of a host, as measured by `sim calibrate`.
 #profile: output/profiles/this-host.json
 cluster:
@@ -112,6 +114,13 @@ expectations:
   #- { atEnd: true, slo: { service: web, availability: 99.9%, p99: 250ms } }
   #- { always: { from: 3m }, etcdLeader: {} }
   #- { atEnd: true, etcdMembers: { voters: [etcd-1, etcd-2, etcd-3] } }
+  # With a cloud; a cost needs nodes with an instanceType:
+  #- { atEnd: true, nodes: { group: worker, atMost: 8 } }
+  #- { atEnd: true, cost: { atMost: 25 } }
+  #- { always: {}, hourlyCost: { atMost: 2.5 } }
+  #- { atEnd: true, nodeHours: { atMost: 100 } }
+  #- { atEnd: true, podsMoved: { atMost: 10 } }
+  #- { atEnd: true, pendingPodSeconds: { atMost: 600 } }
   # For clients of etcd (etcdClients: [{ count: 3, rate: 5/s }]):
   #- { atEnd: true, clientOperations: { atMostFailed: 5% }, ... }
   #- { atEnd: true, longestWriteGap: { atMost: 5s }, ... }

@@ -35,7 +35,7 @@ impl Written for NeverJoins {
     const ABOUT: &'static str =
         "Machines that are ordered during the fault are billed, but their nodes never register.";
 
-    const EXAMPLES: &'static [&'static str] = &["{ at: 4m, for: 5m, neverJoins: { groups: [web] } }"];
+    const EXAMPLES: &'static [&'static str] = &["{ at: 4m, for: 5m, neverJoins: { groups: [worker] } }"];
 
     fn lower(form: &file::Offerings, path: &str, _lasts: Option<Duration>, scenario: &mut Lowering<'_>) -> Vec<Draft> {
         Vec::from_iter(
