@@ -34,7 +34,7 @@ pub struct Fleet<'r> {
 pub struct Point {
     pub at: Time,
     pub bill: Bill,
-    /// Those of the machines that have not joined yet.
+    /// The number of billed machines that have not joined yet.
     pub starting: usize,
     pub pods_moved: u64,
     pub pending_pods: usize,

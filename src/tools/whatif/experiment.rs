@@ -116,7 +116,7 @@ impl Experiment {
         let Loaded { mut plan, mut warnings, assumptions, .. } = loaded;
         question.limit = question.autoscaled_limit.filter(|_| is_autoscaled(&plan)).unwrap_or(question.limit);
         warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
-        // Of the imported objects, only NodePools get warnings about their fields.
+        // NodePools are the only imported objects that get warnings about their fields.
         let of_pools = warnings.iter().filter(|it| it.file == source.file && it.path.starts_with("spec."));
         let pool_doubts = of_pools.map(|warning| warning.message.clone()).collect();
         warnings.extend(assumptions);
