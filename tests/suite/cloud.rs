@@ -58,7 +58,9 @@ fn the_limits_of_the_account_hold_for_both_autoscalers() {
     for (autoscaler, limit, most) in [("clusterAutoscaler", "cloud.maxMachines", 2), ("karpenter", "cloud.maxCores", 9)]
     {
         let record = play(json!({ "autoscaling.use": autoscaler, limit: most }));
-        assert_eq!((record.rentals.len(), refusals(&record)[0]), (2, Refusal::Quota), "{autoscaler}");
+        let orders = record.rentals.iter().map(|it| it.ordered.as_ref().map_or(Time::ZERO, |(at, _)| *at));
+        let peak = orders.map(|at| record.rentals.iter().filter(|it| it.exists_at(at)).count()).max();
+        assert_eq!((peak, refusals(&record)[0]), (Some(2), Refusal::Quota), "{autoscaler}");
     }
 }
 

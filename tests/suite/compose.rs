@@ -54,6 +54,7 @@ fn no_output_has_a_planted_value_and_the_run_folder_replays() {
         // Two bytes can occur by chance in compressed data.
         let plain = match file.extension().unwrap().to_str() {
             Some("zst") => zstd::decode_all(&bytes[..]).unwrap(),
+            Some("html") => crate::page::unpacked(&file).into_bytes(),
             Some("png") => continue,
             _ => bytes,
         };
