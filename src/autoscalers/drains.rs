@@ -4,7 +4,7 @@
 
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Time};
-use clustersim_clients::operator::drain::{Drain, Eviction, is_mirror};
+use clustersim_clients::operator::drain::{Drain, Eviction};
 use clustersim_objects::{Key, Pod, Uid};
 use clustersim_protocol::client::{Reply, Session};
 use clustersim_protocol::wire::scaling::{Blocker, Removal, Scaling, Stay};
@@ -207,7 +207,8 @@ impl Draining {
         let rules = self.rules.clone();
         let waits_until = |pod: &Pod| pod.meta.deletion_timestamp.map_or(Time::NEVER, |end| end + rules.patience);
         let pods = session.cache().pods_on(node).filter_map(|(key, stored)| Some((key, stored.object.as_pod()?)));
-        let pods = pods.filter(|(_, pod)| !is_mirror(pod) && !pod.status.phase.is_terminal() && now < waits_until(pod));
+        let pods =
+            pods.filter(|(_, pod)| !pod.is_mirror() && !pod.status.phase.is_terminal() && now < waits_until(pod));
         let with_rule = |(key, pod)| match (rules.rule)(pod) {
             PodRule::Leave => None,
             PodRule::Evict { wave } => Some((wave, key, pod, None)),

@@ -19,7 +19,7 @@ pub fn is_of_daemon_set(pod: &Pod) -> bool {
 
 /// Whether a pod would need room elsewhere if its node went.
 pub fn is_movable(pod: &Pod) -> bool {
-    pod.is_active() && !is_of_daemon_set(pod) && !clustersim_clients::operator::drain::is_mirror(pod)
+    pod.is_active() && !is_of_daemon_set(pod) && !pod.is_mirror()
 }
 
 /// Whether the scheduler has found no node for a pod.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use clustersim_base::{Cause, Name, Revision, Set};
 use clustersim_controllers::disruption;
-use clustersim_kubelet::{MIRROR, is_mirror};
 use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::pod::SchedulingGate;
 use clustersim_objects::{Conditions, ContainerState, Key, Kind, Object, Phase, Pod, PodsByLabel, Stored};
@@ -53,9 +52,9 @@ pub fn mark(state: &mut State) {
         }
         let Object::Pod(pod) = object else { continue };
         let mut annotate = Vec::new();
-        if is_mirror(pod) {
+        if pod.is_mirror() {
             // The hash becomes the UID of the static pod, so it must be unique.
-            annotate.push((MIRROR, format!("static-{}", pod.meta.uid)));
+            annotate.push((Pod::MIRROR, format!("static-{}", pod.meta.uid)));
         } else if pod.is_active() && pod.meta.controller().is_none() {
             state.notes.add("pods without a controller are lost for good with their node", shown(key));
         }

@@ -73,8 +73,9 @@ fn losses_of<'r>(record: &'r Record, service: &Key) -> Vec<&'r Entry> {
 /// The nearest trouble of a pod among a fact and its causes. Empty if there is none.
 fn trouble(record: &Record, entry: &Entry) -> String {
     let chain = record.chain(entry.id);
-    // What came before the start of a container did not end it.
-    let mut recent = chain.iter().take_while(|it| !matches!(it.fact.what, What::ContainerStarted { .. }));
+    // What came before a pod's binding, or before the start of its container, did not end it.
+    let is_start = |what: &What| matches!(what, What::ContainerStarted { .. } | What::PodBound { .. });
+    let mut recent = chain.iter().take_while(|it| !is_start(&it.fact.what));
     let found = recent.find_map(|it| match &it.fact.what {
         What::Decided { text } if Eviction::is_reported_by(text) => {
             Some(format!("a kubelet evicted a pod ({})", Eviction::parse(text).summary))

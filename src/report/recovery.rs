@@ -246,6 +246,8 @@ fn measure_shortfall(model: &Model, row: &mut Recovery) {
         whole_since = None;
         if ours {
             short_since.get_or_insert(from);
+            // The autoscaler's row stands for all its removals.
+            row.ready_again.take_if(|_| row.origin == Origin::Autoscaler);
             row.unavailable += u128::from(step.shortfall()) * u128::from(lasting.nanos());
             if step.available == 0 {
                 row.down += lasting;

@@ -2,7 +2,6 @@
 //! `core/scaledown/eligibility` and `simulator/utilization`).
 
 use clustersim_base::{Duration, Time};
-use clustersim_clients::operator::drain::is_mirror;
 use clustersim_objects::{Pod, TaintEffect};
 use clustersim_protocol::wire::scaling::Stay;
 use clustersim_scheduler::{Amounts, NodeInfo};
@@ -45,7 +44,7 @@ pub fn utilization(node: &NodeInfo, now: Time, options: &GroupOptions, config: &
         let (pod, requests) = (info.pod(), &info.shape.requests);
         let is_daemon = is_daemon(pod);
         if (options.ignore_daemonsets_utilization && is_daemon)
-            || (config.ignore_mirror_pods_utilization && is_mirror(pod))
+            || (config.ignore_mirror_pods_utilization && pod.is_mirror())
         {
             room.add(requests, -1);
         } else if now < counts_until(pod) {

@@ -2,7 +2,6 @@
 //! drain (upstream `pkg/utils/{pod,pdb,disruption}`).
 
 use clustersim_base::{Order, SortedSet, Time, go_duration};
-use clustersim_clients::operator::drain::is_mirror;
 use clustersim_objects::kinds::pod_disruption_budget::UnhealthyPodEvictionPolicy;
 use clustersim_objects::{IntOrPercent, Key, Pod, PodDisruptionBudget, Taint, TaintEffect};
 use clustersim_protocol::wire::scaling::{Blocker, Stay};
@@ -76,7 +75,7 @@ fn guarding<'a>(pod: &Pod, cx: &Context<'a>) -> Vec<(&'a Key, &'a PodDisruptionB
     let always = Some(UnhealthyPodEvictionPolicy::AlwaysAllow);
     let is_exempt =
         matches!(budgets[..], [(_, it)] if it.spec.unhealthy_pod_eviction_policy == always && !pod.is_ready());
-    if budgets.is_empty() || is_exempt || !pod.is_active() || is_mirror(pod) || tolerates_drain(pod) {
+    if budgets.is_empty() || is_exempt || !pod.is_active() || pod.is_mirror() || tolerates_drain(pod) {
         Vec::new()
     } else {
         budgets

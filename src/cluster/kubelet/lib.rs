@@ -82,7 +82,7 @@ pub use initial_state::{RunningPod, listed_images, node_lease, ready_node, run};
 use pod_lifecycle::STATUS_PASS;
 use pod_manager::PodManager;
 use runtime_health::RuntimeHealth;
-pub use static_pods::{MIRROR, is_mirror, static_pod};
+pub use static_pods::static_pod;
 
 /// A timer that fires later than this was overdue because the process had been stopped. Our choice:
 /// a real host wakes its processes some milliseconds late.

@@ -18,7 +18,7 @@ use super::images::{Images, PULL_QPS_EXCEEDED, PullRequest};
 use super::pod_probes::Probed;
 use super::pod_worker::{Observed, Operation, PodWorker, Sandbox, Stage, State, pod_of};
 use super::preemption::Preemption;
-use super::static_pods::{StaticPods, is_mirror, is_static};
+use super::static_pods::{StaticPods, is_static};
 use super::{Env, STATUS_PASS, pod_key};
 
 /// State that the pod workers of a node share.
@@ -193,7 +193,7 @@ impl PodManager {
                 own.push(info);
             }
         }
-        for stored in pods.into_iter().filter(|stored| !is_mirror(pod_of(&stored.object))) {
+        for stored in pods.into_iter().filter(|stored| !pod_of(&stored.object).is_mirror()) {
             match by_pod.get(&stored.object.meta().uid) {
                 Some((sandbox, own)) => self.add(stored, Some(*sandbox), own, env),
                 None => self.add(stored, None, &[], env),
@@ -328,6 +328,11 @@ impl PodManager {
         let Some(worker) = self.workers.get_mut(uid) else { return };
         worker.removed = true;
         if worker.stage != Stage::Terminated {
+            // Admission counts only the pods that the API still has (`kubelet.go`,
+            // HandlePodRemoves), although the containers of this one may run for a moment.
+            if std::mem::take(&mut worker.admitted) {
+                self.shared.admitted.release(worker.pod());
+            }
             worker.cause = cause;
             env.out.because(cause);
             // The minimum grace period, as after a forced deletion (k/k

@@ -25,8 +25,6 @@ const SOURCE: &str = "kubernetes.io/config.source";
 const HASH: &str = "kubernetes.io/config.hash";
 /// When the kubelet first read the manifest.
 const SEEN: &str = "kubernetes.io/config.seen";
-/// On mirror pods: the hash of the static pod's manifest.
-pub const MIRROR: &str = "kubernetes.io/config.mirror";
 /// Back-off after a failed request about a mirror pod. Upstream tries again with the pod's next
 /// sync.
 const RETRY: Duration = Duration::from_secs(10);
@@ -36,14 +34,9 @@ pub(super) fn is_static(pod: &Pod) -> bool {
     pod.meta.annotation(SOURCE).is_some_and(|source| *source != "api")
 }
 
-/// Whether the pod only shows the state of a static pod.
-pub fn is_mirror(pod: &Pod) -> bool {
-    pod.meta.annotation(MIRROR).is_some()
-}
-
 /// The pod that a manifest becomes on this node. Its name ends in that of the node.
 pub fn static_pod(manifest: &Pod, node: &Name, now: Time) -> Pod {
-    if is_mirror(manifest) {
+    if manifest.is_mirror() {
         return behind_mirror(manifest, node, now);
     }
     let mut pod = manifest.clone();
@@ -71,7 +64,7 @@ fn behind_mirror(mirror: &Pod, node: &Name, now: Time) -> Pod {
     let mut pod = mirror.clone();
     pod.meta.owner_references.clear();
     pod.meta.annotations.update(|annotations| {
-        pod.meta.uid = annotations.remove(MIRROR).unwrap_or_default();
+        pod.meta.uid = annotations.remove(Pod::MIRROR).unwrap_or_default();
         annotations.insert(SOURCE.into(), "file".into());
     });
     let Some(other) = mirror.node.as_ref().filter(|other| *other != node) else { return pod };
@@ -84,7 +77,7 @@ fn behind_mirror(mirror: &Pod, node: &Name, now: Time) -> Pod {
 fn mirror_pod(pod: &Pod, node: &Meta) -> Pod {
     let mut mirror = pod.clone();
     mirror.meta.uid = Uid::default();
-    mirror.meta.annotations.update(|annotations| drop(annotations.insert(MIRROR.into(), pod.meta.uid.clone())));
+    mirror.meta.annotations.update(|annotations| drop(annotations.insert(Pod::MIRROR.into(), pod.meta.uid.clone())));
     mirror.meta.owner_references = vec![OwnerReference::controller(Kind::Node, node)].into();
     mirror
 }
@@ -170,7 +163,7 @@ impl PodManager {
             let key = mirror.key.clone();
             let verb = match env.session.cache().pod(&key) {
                 None => Verb::Create { object: Arc::new(mirror_pod(worker.pod(), &node).into()) },
-                Some(known) if known.meta.is_deleting() || known.meta.annotation(MIRROR) != Some(uid) => {
+                Some(known) if known.meta.is_deleting() || known.meta.annotation(Pod::MIRROR) != Some(uid) => {
                     let uid = Some(known.meta.uid.clone());
                     Verb::Delete {
                         key,
@@ -209,8 +202,8 @@ mod tests {
         assert_ne!(pod.meta.uid, on("worker-2").meta.uid);
         let node = Meta { uid: "1".into(), ..Meta::named("", "worker-1") };
         let mirror = mirror_pod(&pod, &node);
-        assert!(is_static(&pod) && !is_mirror(&pod) && is_mirror(&mirror));
-        assert_eq!(mirror.meta.annotation(MIRROR), Some(&pod.meta.uid));
+        assert!(is_static(&pod) && !pod.is_mirror() && mirror.is_mirror());
+        assert_eq!(mirror.meta.annotation(Pod::MIRROR), Some(&pod.meta.uid));
         assert_eq!(mirror.meta.controller().map(|owner| owner.name.as_str()), Some("worker-1"));
     }
 }

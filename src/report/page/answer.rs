@@ -60,7 +60,7 @@ fn subtitle(report: &Report, interest: Interest) -> String {
     let (model, scenario) = (&report.model, &report.model.record.scenario);
     let parts = [
         Some(format!("seed {}", scenario.seed)),
-        report.has_nodes().then(|| count(model.nodes.len(), "node")),
+        report.has_nodes().then(|| report.size()),
         (report.has_cluster() && !report.has_nodes()).then(|| count(scenario.etcd_members.into(), "etcd member")),
         (model.end > model.start && interest.live.is_none()).then(|| span(model.end.since(model.start))),
     ];

@@ -4,6 +4,7 @@ use clustersim_base::words::grouped;
 use clustersim_clients::operator::Drain;
 use clustersim_objects::{Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::items::Items;
@@ -118,6 +119,16 @@ pub fn tone(what: &What) -> Tone {
         | What::JobFinished { .. }
         | What::BecameLeader { .. }
         | What::Leading => Tone::Good,
+        What::Scaling(scaling) => tone_of_scaling(scaling),
         _ => Tone::Plain,
+    }
+}
+
+fn tone_of_scaling(scaling: &Scaling) -> Tone {
+    match scaling {
+        Scaling::Ordered { .. } | Scaling::Removing { .. } => Tone::Busy,
+        Scaling::Refused { .. } | Scaling::NeverJoins | Scaling::Interrupted { .. } => Tone::Bad,
+        Scaling::Evicted { .. } | Scaling::NoNode(_) | Scaling::BacksOff { .. } => Tone::Warn,
+        Scaling::Returned { .. } | Scaling::Stays(_) | Scaling::Awaits { .. } => Tone::Plain,
     }
 }

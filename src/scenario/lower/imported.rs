@@ -63,8 +63,7 @@ impl Lowering<'_> {
             machine.region = Name::new(region);
         }
         nodes.iter().for_each(|node| self.imported_node(node, region, parts));
-        for pod in objects.iter().filter_map(|object| object.as_pod()).filter(|pod| clustersim_kubelet::is_mirror(pod))
-        {
+        for pod in objects.iter().filter_map(|object| object.as_pod()).filter(|pod| pod.is_mirror()) {
             if let Some(id) = pod.node.as_ref().and_then(|node| self.topology.node_by_name.get(node)) {
                 self.topology.nodes[id.0 as usize].shape.static_pods.push(Arc::new(pod.clone()));
             }

@@ -357,7 +357,7 @@ impl<'e> Player<'e> {
         for (key, stored) in &self.before {
             let is_bare = stored.object.meta().controller().is_none();
             let Some(old) = stored.object.as_pod().filter(|pod| is_bare && pod.is_active()) else { continue };
-            let Some(node) = old.node.as_ref().filter(|_| !clustersim_kubelet::is_mirror(old)) else { continue };
+            let Some(node) = old.node.as_ref().filter(|_| !old.is_mirror()) else { continue };
             let pod = state::get(observer, key).and_then(Object::as_pod);
             let lives = pod.is_some_and(|pod| pod.is_active() || pod.status.phase == Phase::Succeeded);
             if !lives || self.lost_nodes.contains(node) {

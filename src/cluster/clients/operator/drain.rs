@@ -58,11 +58,6 @@ impl Eviction<'_> {
     }
 }
 
-/// Whether a pod stands for a static pod of a kubelet, which no drain can remove.
-pub fn is_mirror(pod: &Pod) -> bool {
-    pod.meta.annotation("kubernetes.io/config.mirror").is_some()
-}
-
 const OF_DAEMON_SET: &str = "cannot delete DaemonSet-managed Pods (use --ignore-daemonsets to ignore)";
 const WITH_LOCAL_DATA: &str = "cannot delete Pods with local storage (use --delete-emptydir-data to override)";
 const WITHOUT_CONTROLLER: &str = "cannot delete Pods that declare no controller (use --force to override)";
@@ -149,7 +144,7 @@ impl Drain {
         if !has_ended && owner.is_some_and(|owner| owner.kind == "DaemonSet") {
             return if self.ignore_daemonsets { Treatment::Ignore } else { Treatment::Refuse(OF_DAEMON_SET) };
         }
-        if is_mirror(pod) {
+        if pod.is_mirror() {
             return Treatment::Ignore;
         }
         if has_ended {

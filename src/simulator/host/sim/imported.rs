@@ -87,11 +87,7 @@ fn avoid_addresses(plan: &Plan, pods: &[Pod], host: &mut SimHost) {
 /// Puts the containers of a running pod on its machine.
 fn resume(plan: &Plan, pod: &mut Pod, node: &NodePlan, host: &mut SimHost) {
     let at = plan.start;
-    let own = if clustersim_kubelet::is_mirror(pod) {
-        clustersim_kubelet::static_pod(pod, &node.shape.name, at)
-    } else {
-        pod.clone()
-    };
+    let own = if pod.is_mirror() { clustersim_kubelet::static_pod(pod, &node.shape.name, at) } else { pod.clone() };
     let uid = own.meta.uid.clone();
     let seen = clustersim_kubelet::run(stored(own.into()), at);
     // Pods in the network of their host share its address, but the simulation needs one for each.

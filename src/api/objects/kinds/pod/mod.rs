@@ -269,6 +269,14 @@ impl Pod {
         !self.status.phase.is_terminal() && !self.meta.is_deleting()
     }
 
+    /// The annotation of mirror pods: the hash of the static pod's manifest.
+    pub const MIRROR: &str = "kubernetes.io/config.mirror";
+
+    /// Whether the pod only shows the state of a kubelet's static pod.
+    pub fn is_mirror(&self) -> bool {
+        self.meta.annotation(Pod::MIRROR).is_some()
+    }
+
     /// Whether the pod has been ready for at least `min_ready_seconds`. The time counts from the
     /// transition of the Ready condition, which has a precision of one second
     /// (`podutil.IsPodAvailable`).
