@@ -11,6 +11,7 @@ pub const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
 pub const OLD_INSTANCE_TYPE: &str = "beta.kubernetes.io/instance-type";
 pub const CAPACITY_TYPE: &str = "karpenter.sh/capacity-type";
 pub const NODE_POOL: &str = "karpenter.sh/nodepool";
+pub const DISK: &str = "ephemeral-storage";
 pub const GPU: &str = "nvidia.com/gpu";
 
 /// A managed Kubernetes service.
@@ -34,12 +35,14 @@ impl Provider {
 }
 
 /// The labels that mark a spot node, with their values.
-pub const SPOT_LABELS: [(&str, &str); 5] = [
+pub const SPOT_LABELS: [(&str, &str); 7] = [
     Provider::Eks.spot_label(),
     Provider::Gke.spot_label(),
     Provider::Aks.spot_label(),
     (CAPACITY_TYPE, "spot"),
     ("cloud.google.com/gke-preemptible", "true"),
+    ("node-lifecycle", "spot"),
+    ("node.kubernetes.io/lifecycle", "spot"),
 ];
 
 /// Whether a label has the same value on all nodes of a zone.
@@ -109,6 +112,11 @@ impl Catalog {
         (node.status.capacity, node.status.allocatable) = (kind.capacity.clone(), kind.allocatable.clone());
         node
     }
+}
+
+/// Whether a node uses a capacity reservation, which is paid for whether it is used or not.
+pub fn is_reserved(labels: &Labels) -> bool {
+    labels.get(CAPACITY_TYPE).is_some_and(|it| it == "reserved")
 }
 
 /// The offering that the labels of a node show.

@@ -5,7 +5,7 @@
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Cause, Duration, Name, SortedMap, SortedSet, Time};
 use clustersim_clients::operator::drain::{Drain, Eviction};
-use clustersim_objects::{Key, Pod, Uid};
+use clustersim_objects::{Key, Node, Pod, TaintEffect, Uid};
 use clustersim_protocol::client::{Reply, Session};
 use clustersim_protocol::wire::scaling::{Blocker, Removal, Scaling, Stay};
 use clustersim_protocol::wire::{ApiError, InvolvedObject, ObjectEvent, Outbox};
@@ -13,14 +13,14 @@ use clustersim_protocol::wire::{ApiError, InvolvedObject, ObjectEvent, Outbox};
 use crate::actor::Token;
 use crate::context::{Notes, fact};
 use crate::edits::Edits;
-use crate::{Budgets, is_of_daemon_set};
+use crate::{Budgets, is_movable, is_of_daemon_set};
 
 /// How an autoscaler drains a node.
 #[derive(Clone, Debug)]
 pub struct DrainRules {
     /// The time before the first eviction.
     pub delay: Duration,
-    /// Not asked about mirror pods and pods that have ended.
+    /// Not asked about mirror pods and pods that ended by themselves.
     pub rule: fn(&Pod) -> PodRule,
     /// The pause before a refused eviction is repeated.
     pub retry: Duration,
@@ -55,6 +55,8 @@ struct Draining {
     /// Its time in `Drains::due`.
     next: Time,
     asked: SortedMap<Uid, Asked>,
+    /// The pods that the node had when the evictions began.
+    first_pods: Option<SortedSet<Uid>>,
     /// The pod that the last note is about. Only its eviction makes room for another note.
     blocked_by: Option<Uid>,
 }
@@ -85,7 +87,17 @@ impl Drains {
     pub fn begin(&mut self, now: Time, node: &Name, by: (&'static str, Removal, Cause), rules: DrainRules) {
         let ((component, why, cause), begins) = (by, now + rules.delay);
         let asked = self.take(node).map(|earlier| earlier.asked).unwrap_or_default();
-        let drain = Draining { component, why, cause, rules, begins, next: Time::NEVER, asked, blocked_by: None };
+        let drain = Draining {
+            component,
+            why,
+            cause,
+            rules,
+            begins,
+            next: Time::NEVER,
+            asked,
+            first_pods: None,
+            blocked_by: None,
+        };
         self.open.insert(node.clone(), drain);
         self.look_at(now, node);
     }
@@ -194,6 +206,12 @@ enum Asked {
     Again(Time),
 }
 
+/// Whether the taints of a node let the scheduler put this pod on it.
+fn admits(node: &Node, pod: &Pod) -> bool {
+    let mut taints = node.spec.taints.iter().filter(|taint| taint.effect == TaintEffect::NoSchedule);
+    taints.all(|taint| pod.spec.tolerations.iter().any(|it| it.tolerates(taint)))
+}
+
 impl Draining {
     /// Sends the evictions that are due. Returns the time of the next look, or the drain's end.
     fn go_on(
@@ -206,9 +224,18 @@ impl Draining {
     ) -> Result<Time, Ended> {
         let rules = self.rules.clone();
         let waits_until = |pod: &Pod| pod.meta.deletion_timestamp.map_or(Time::NEVER, |end| end + rules.patience);
-        let pods = session.cache().pods_on(node).filter_map(|(key, stored)| Some((key, stored.object.as_pod()?)));
-        let pods =
-            pods.filter(|(_, pod)| !pod.is_mirror() && !pod.status.phase.is_terminal() && now < waits_until(pod));
+        let cache = session.cache();
+        let all = || cache.pods_on(node).filter_map(|(key, stored)| Some((key, stored.object.as_pod()?)));
+        let first_pods = self.first_pods.get_or_insert_with(|| all().map(|(_, pod)| pod.meta.uid.clone()).collect());
+        // The successors of a pod that tolerates the taints would come back without end.
+        let is_back =
+            |pod: &Pod| !first_pods.contains(&pod.meta.uid) && cache.node(node).is_some_and(|it| admits(it, pod));
+        // An ended pod is awaited until it is gone. Without its kubelet, it would block its name.
+        let is_awaited = |pod: &Pod| match pod.meta.is_deleting() {
+            true => now < waits_until(pod),
+            false => pod.is_active() && !is_back(pod) && (now < rules.gives_up || !is_of_daemon_set(pod)),
+        };
+        let pods = all().filter(|(_, pod)| !pod.is_mirror() && is_awaited(pod));
         let with_rule = |(key, pod)| match (rules.rule)(pod) {
             PodRule::Leave => None,
             PodRule::Evict { wave } => Some((wave, key, pod, None)),
@@ -218,8 +245,15 @@ impl Draining {
         };
         let pods: Vec<(u8, &Key, &Pod, Option<_>)> = pods.filter_map(with_rule).collect();
         let Some(first) = pods.iter().map(|(wave, ..)| *wave).min().filter(|_| now < rules.forced_by) else {
-            let is_answered = self.asked.values().all(|asked| *asked != Asked::Open);
-            return if is_answered { Err(Ended::Empty(self.why)) } else { Ok(Time::NEVER) };
+            if self.asked.values().any(|asked| *asked == Asked::Open) {
+                return Ok(Time::NEVER);
+            }
+            for (key, _) in all().filter(|(_, it)| is_movable(it) && self.asked.get(&it.meta.uid) != Some(&Asked::Done))
+            {
+                out.record(fact(key.clone(), Scaling::Abandoned { node: node.clone(), why: self.why }));
+                out.because(self.cause);
+            }
+            return Err(Ended::Empty(self.why));
         };
         self.blocked_by.take_if(|uid| !pods.iter().any(|(_, _, pod, _)| pod.meta.uid == *uid && pod.is_active()));
         let (mut next, mut requests) = (rules.forced_by, Vec::new());
@@ -230,6 +264,7 @@ impl Draining {
                 continue;
             };
             if now >= rules.gives_up && wave == first {
+                out.record(fact(Key::node(node), Scaling::DrainFailed { pod: key.clone() }));
                 return Err(Ended::Failed);
             }
             let own = pod.spec.termination_grace_period_seconds.unwrap_or(30);

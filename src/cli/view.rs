@@ -40,10 +40,19 @@ impl View {
             eprintln!("warning: {warning}");
         }
         let (record, own) = (self.run.join(saved::FILE), self.run.join(FILE));
-        let html = match clustersim_report::read(&record) {
-            Ok(record) => Page::new(&Report::new(&record), Interest::default()).html().into_bytes(),
-            // `sim whatif` saves its page, but no record.
-            Err(_) if let (false, Ok(html)) = (record.exists(), std::fs::read(&own)) => html,
+        // `sim whatif` saves its page, but no record. An earlier run may have left one.
+        let changed = |file: &Path| file.metadata().and_then(|it| it.modified()).ok();
+        let is_of_whatif = !record.exists() || changed(&self.run.join(super::whatif::JSON_FILE)) > changed(&record);
+        let of_record = || {
+            let record = clustersim_report::read(&record);
+            record.map(|record| Page::new(&Report::new(&record), Interest::default()).html().into_bytes())
+        };
+        let html = match std::fs::read(&own).ok().filter(|_| is_of_whatif).map_or_else(of_record, Ok) {
+            Ok(html) => html,
+            Err(_) if self.run.is_file() => {
+                eprintln!("error: {} is a file (expected a folder written by sim run)", self.run.display());
+                return Outcome::BadInput;
+            }
             Err(error) => {
                 eprintln!("error: {error}");
                 return Outcome::BadInput;

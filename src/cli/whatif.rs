@@ -25,6 +25,8 @@ use super::cluster::Wanted;
 use super::plain::node_size;
 use super::{Outcome, memory, print_errors, print_out, saved, whole};
 
+pub const JSON_FILE: &str = "whatif.json";
+
 /// The end of the help.
 const HELP: &str = "\
 OBJECT is [NAMESPACE/]KIND/NAME. Changes can be repeated. They run in their order, each once the cluster is steady. \
@@ -412,7 +414,7 @@ impl Whatif {
         }
         let folder = self.out.clone().unwrap_or_else(|| Path::new("output").join(format!("{}-whatif", answer.cluster)));
         let written = make_folder(&folder)
-            .and_then(|()| write_whole(&folder, "whatif.json", |path| std::fs::write(path, json)))
+            .and_then(|()| write_whole(&folder, JSON_FILE, |path| std::fs::write(path, json)))
             .and_then(|()| [PICTURE, page::FILE].iter().try_for_each(|earlier| remove(&folder, earlier)));
         saved(written.map(|()| None))?;
         if self.no_plots {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use clustersim_base::{Set, SortedMap, SortedSet};
-use clustersim_manifest::{InputError, Place, Syntax};
+use clustersim_manifest::{InputError, Place, Syntax, redact};
 use clustersim_objects::Kind;
 use clustersim_objects::resource::group_of;
 use rayon::prelude::*;
@@ -16,7 +16,7 @@ use super::notes::Notes;
 use super::signs::Signs;
 use super::tables::{self, Usage};
 use super::unused::Unused;
-use super::{clean, kinds, redact, times};
+use super::{clean, kinds, times};
 
 /// The data of a larger ConfigMap is always masked. It would slow down each run.
 const LARGEST_CONFIG: usize = 64 << 10;

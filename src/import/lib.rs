@@ -1,7 +1,7 @@
 //! Turns a dump of a real cluster into a scenario that starts with everything running
 //! where it runs.
 //!
-//! 1. `files`, `documents` and `dump` find the objects, which `clean` and `redact` reduce.
+//! 1. `files`, `documents` and `dump` find the objects, which are cleaned and redacted.
 //! 2. `state` reads them into the simulator's types, and `leftovers` removes stale marks.
 //! 3. `owners`, `revisions` and `references` add what controllers need and dumps lack.
 //! 4. `health`, `images`, `behaviours` and `autoscaling` derive the rest, and `write` writes it.
@@ -22,7 +22,6 @@ mod leftovers;
 mod mask;
 mod notes;
 mod owners;
-mod redact;
 mod references;
 mod revisions;
 mod runtime_classes;

@@ -32,6 +32,7 @@ pub struct Step<'r> {
     pub began: Time,
     /// When it ended, successfully or not. `None` if it had not ended when the run ended.
     pub ended: Option<Time>,
+    pub has_failed: bool,
 }
 
 /// Whether an autoscaler begins to remove a healthy node. What follows is its doing, even if an
@@ -51,11 +52,12 @@ pub fn steps(record: &Record) -> Vec<Step<'_>> {
             What::StepFailed { step, error } if *step != WORKLOAD => (*step, error, Some(entry.at)),
             _ => continue,
         };
+        let has_failed = matches!(entry.fact.what, What::StepFailed { .. });
         match places.get(&number) {
-            Some(&place) => steps[place].ended = ended.or(steps[place].ended),
+            Some(&place) => steps[place] = Step { ended: ended.or(steps[place].ended), has_failed, ..steps[place] },
             None => {
                 places.insert(number, steps.len());
-                steps.push(Step { number, description, began: entry.at, ended });
+                steps.push(Step { number, description, began: entry.at, ended, has_failed });
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The fields `cloud` and `autoscaling` of a scenario file, and their faults and expectations.
 
+use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -65,12 +66,16 @@ pub struct InstanceType {
     pub pods: Option<u64>,
     /// The number of GPUs (nvidia.com/gpu). Default 0.
     pub gpus: Option<u64>,
-    /// The value of the label kubernetes.io/arch. Default amd64.
+    /// The value of the label kubernetes.io/arch. Default: arm64 if the name has one of the
+    /// provider's Arm families, otherwise amd64.
     pub arch: Option<String>,
     /// The cores that pods can use. Default: by the provider's formula.
     pub allocatable_cpu: Option<Amount>,
     /// The memory that pods can use. Default: by the provider's formula.
     pub allocatable_memory: Option<Amount>,
+    /// Further resources that pods can use, such as ephemeral-storage or vpc.amazonaws.com/pod-eni.
+    #[serde(default)]
+    pub resources: SortedMap<String, Amount>,
     /// Dollars per hour on demand.
     #[schemars(range(min = 0.0, max = 100_000.0))]
     pub price: Option<f64>,

@@ -27,6 +27,9 @@ pub struct Karpenter {
     /// The lifetimes of existing nodes by their names, counted from the creation of the Node.
     /// Default: `expireAfter` of the node's NodePool.
     pub expire_after: SortedMap<String, Span>,
+    /// The existing nodes that have drifted for a reason outside of their NodePool, such as a new
+    /// image.
+    pub drifted: Vec<String>,
 }
 
 /// How Karpenter treats preferred affinities, and spread constraints with ScheduleAnyway.

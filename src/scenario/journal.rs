@@ -28,7 +28,7 @@ const VALIDATIONS: [(&str, FieldValidation); 3] =
 pub enum Entry {
     Request(Verb),
     /// An entry of `faults`, whose times count from the line's time. It may name these workloads
-    /// besides those of the scenario.
+    /// and nodes besides those of the scenario.
     Fault {
         written: Value,
         workloads: Vec<Key>,

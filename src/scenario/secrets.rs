@@ -10,57 +10,17 @@ use std::borrow::Cow;
 
 use clustersim_base::digest::Digester;
 use clustersim_base::{SortedMap, SortedSet};
+pub use clustersim_manifest::redact::is_read_annotation;
 use clustersim_manifest::{Entry, Node, Syntax, Value};
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
 use clustersim_objects::print::look::from_base64;
 #[doc(hidden)]
 pub use journal::Masks;
 
-/// The annotations whose values a component or `sim whatif` reads. A `/` at the end stands for all
-/// names in the domain.
-const READ_ANNOTATIONS: [&str; 31] = [
-    "batch.kubernetes.io/cronjob-scheduled-timestamp",
-    "batch.kubernetes.io/job-completion-index",
-    "batch.kubernetes.io/job-index-failure-count",
-    "batch.kubernetes.io/job-index-ignored-failure-count",
-    "cluster-autoscaler.kubernetes.io/pod-scale-up-delay",
-    "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
-    "clustersim.io/",
-    "container.apparmor.security.beta.kubernetes.io/",
-    "container.seccomp.security.alpha.kubernetes.io/",
-    "controller.kubernetes.io/pod-deletion-cost",
-    "deployment.kubernetes.io/desired-replicas",
-    "deployment.kubernetes.io/max-replicas",
-    "deployment.kubernetes.io/revision",
-    "helm.sh/hook",
-    "helm.sh/resource-policy",
-    "karpenter.sh/do-not-disrupt",
-    "karpenter.sh/nodepool-hash",
-    "karpenter.sh/nodepool-hash-version",
-    "kubernetes.io/config.source",
-    "kubernetes.io/service-account.name",
-    "meta.helm.sh/release-name",
-    "meta.helm.sh/release-namespace",
-    "pv.kubernetes.io/bind-completed",
-    "pv.kubernetes.io/bound-by-controller",
-    "pv.kubernetes.io/provisioned-by",
-    "seccomp.security.alpha.kubernetes.io/pod",
-    "storageclass.beta.kubernetes.io/is-default-class",
-    "storageclass.kubernetes.io/is-default-class",
-    "volume.beta.kubernetes.io/storage-class",
-    "volume.kubernetes.io/selected-node",
-    "volume.kubernetes.io/storage-provisioner",
-];
-
 /// Becomes a number in the copies of a manifest, which changes the size of a value.
 const COPY: &str = "{copy}";
 /// The digits of a stand-in, which are valid in Base64. Its zero is `x`.
 const DIGITS: &[u8] = b"x123456789abcdefghijklmnopqrstuvwyzABCDEFGHIJKLMNOPQRSTUVWXYZ0";
-
-/// Whether a shared file keeps the value of this annotation, because the simulation needs it.
-pub fn is_read_annotation(key: &str) -> bool {
-    READ_ANNOTATIONS.iter().any(|read| key == *read || (read.ends_with('/') && key.starts_with(read)))
-}
 
 /// A resolved scenario ([`Loaded::resolved`](super::Loaded::resolved)) with stand-ins for the
 /// values of its Secrets. It is borrowed if it has no such values.

@@ -2,6 +2,7 @@
 //!
 //! Invariant: every input reaches the simulation through [`Session::feed`], which records it.
 
+pub(crate) mod drains;
 mod pacing;
 mod rewind;
 
@@ -66,6 +67,8 @@ pub(crate) struct Session {
     highest: Revision,
     steadiness: Steadiness,
     goals: Vec<Goal>,
+    /// The nodes that the page drains, each with the time of its next evictions.
+    drains: SortedMap<Name, Time>,
     /// The simulation runs up to here even if the clock is paused.
     settled_at: Time,
     pending: VecDeque<Pending>,
@@ -104,6 +107,7 @@ impl Session {
             highest: Revision::ZERO,
             steadiness: Steadiness::default(),
             goals: Vec::new(),
+            drains: SortedMap::new(),
             settled_at: ready_at,
             pending: VecDeque::new(),
             asked: SortedMap::new(),
@@ -153,7 +157,11 @@ impl Session {
         let text = written.to_string();
         let is_named = |key: &Key| (key.kind().is_workload() || key.kind() == Kind::Pod) && text.contains(key.name());
         let named = self.run.engine.actors.observer().truth().select(|stored| is_named(&stored.key));
-        let entry = Entry::Fault { written, workloads: named.iter().map(|stored| stored.key.clone()).collect() };
+        let added = self.run.nodes().skip(self.plan.nodes.len()).map(|node| &node.shape.name);
+        let added = added.filter(|name| text.contains(name.as_str()) && self.run.engine.actors.cloud.has(name));
+        let workloads =
+            named.iter().map(|stored| stored.key.clone()).chain(added.map(|name| Key::node(name))).collect();
+        let entry = Entry::Fault { written, workloads };
         let faults = clustersim_scenario::served::faults(&self.scenario, self.elapsed(), &entry)?;
         let (first, count) = (self.run.engine.faults().len(), faults.len());
         self.injected.push(faults);
@@ -248,6 +256,7 @@ impl Session {
         senders.into_iter().for_each(|sender| _ = sender.send(Body::Error(of_requests.clone())));
         inboxes.iter().for_each(|inbox| inbox.borrow_mut().abort(of_watches.clone()));
         self.goals.clear();
+        self.drains.clear();
     }
 }
 

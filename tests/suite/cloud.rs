@@ -241,3 +241,41 @@ fn one_sweep_compares_the_autoscalers() {
     let pending = |row: usize| table[row][4].parse::<f64>().unwrap();
     assert!(pending(1) > 860.0 && pending(2) < 120.0 && pending(3) < 120.0, "{text}");
 }
+
+#[test]
+fn a_group_replaces_an_interrupted_machine_in_another_zone_or_later() {
+    for (sold_out, min, expected) in
+        [(&["b"][..], 0, Some((180, "a"))), (&["a", "b"], 2, Some((270, "b"))), (&["a", "b"], 0, None)]
+    {
+        let record = play(json!({
+            "cluster.nodes[0].spot": true,
+            "autoscaling.clusterAutoscaler.groups.worker.min": min,
+            "autoscaling.clusterAutoscaler.initialNodeGroupBackoffDuration": "20m",
+            "steps": [],
+            "faults": [
+                { "at": "0s", "for": "265s", "noCapacity": { "zones": sold_out } },
+                { "at": "1m", "spotInterruption": { "nodes": ["worker-2"] } },
+            ],
+        }));
+        let successor = record.rentals.iter().find_map(|it| match it.ordered {
+            Some((at, Need::Replaces { .. })) => Some((at.since(Time::ZERO).as_secs(), it.offering.zone.as_str())),
+            _ => None,
+        });
+        assert_eq!(successor, expected);
+    }
+}
+
+#[test]
+fn a_new_type_has_the_architecture_of_its_name_and_the_disk_of_the_pools() {
+    let kind = |name, resources| json!({ "name": name, "cpu": 2, "memory": "8Gi", "price": 1, "resources": resources });
+    let plan = load(json!({ "cloud.instanceTypes": [
+        { "name": "m6i.xlarge", "resources": { "ephemeral-storage": "20Gi" } },
+        kind("m9gd.large", json!({})),
+        kind("g9.large", json!({ "ephemeral-storage": "500Gi" })),
+    ] }));
+    let catalog = plan.unwrap().cloud.unwrap().catalog.clone();
+    let shapes = ["m9gd.large", "g9.large"].map(|name| catalog.find(name).unwrap());
+    let shapes =
+        shapes.map(|it| format!("{} {}", it.labels["kubernetes.io/arch"], it.allocatable["ephemeral-storage"]));
+    assert_eq!(shapes, ["arm64 20Gi", "amd64 500Gi"]);
+}

@@ -54,6 +54,8 @@ fn the_answer_names_the_harm_and_its_cause_although_all_expectations_held() {
         ("zone-outage", "Because of a fault: power loss of zone c"),
         ("bad-rollout", "nginx:1.29-typo can't be pulled"),
         ("registry-outage", "Because of a fault: registry down"),
+        ("zone-without-capacity", "During a fault: no capacity"),
+        ("retry-storm", "requests to default/eager failed"),
         ("quota-rollout", "exceeded quota"),
         ("missed-cronjob", "missed 1 run"),
         ("etcd-quorum-loss", "etcd had no leader"),
@@ -127,7 +129,7 @@ fn an_empty_record_has_a_page() {
 fn a_description_hides_the_values_of_variables() {
     let env = r#"workload[deployment/web].spec.template.spec.containers[0].env=[{"name": "KEY", "value": "hunter2"}]"#;
     let json = changed("node-failure", &[env]).json();
-    assert!(json.contains("<hidden>") && !json.contains("hunter2"));
+    assert!(json.contains("<redacted>") && !json.contains("hunter2"));
 }
 
 #[test]
@@ -182,4 +184,53 @@ fn every_released_run_has_a_page() {
             assert_eq!(page(&record).answer.label == "Failed", !record.held());
         }
     }
+}
+
+#[test]
+fn the_page_of_a_dump_has_none_of_its_credentials() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = [
+        "whatif",
+        "tests/dumps/credentials.yaml",
+        "--drain=node-0",
+        "--seed=1",
+        "--out",
+        folder.path().to_str().unwrap(),
+    ];
+    crate::transcript::sim(".", &line).output().unwrap();
+    let json = unpacked(&folder.path().join("report.html"));
+    assert!(json.contains("<redacted>"));
+    assert_eq!(json.find("ZQ").map(|at| &json[at - 100..at + 20]), None);
+}
+
+#[test]
+fn a_loss_that_no_component_can_report_is_harm() {
+    let fault = r#"faults=[{"at": "1m", "pause": ["etcd-1", "etcd-2", "etcd-3"]}]"#;
+    let page = changed("node-failure", &[fault, "traffic=[]", "expectations=[]", "duration=2m"]);
+    assert_answer(&page, "Disrupted", "The cluster lost etcd-1, etcd-2 and etcd-3");
+}
+
+#[test]
+fn the_answer_begins_with_failed_requests_and_not_with_the_drain_that_ends_them() {
+    let answer = page(&shipped("slow-node", 1)).answer;
+    assert!(answer.headline.contains("requests to default/web failed"), "{}", answer.headline);
+    assert!(answer.lines[0].contains("fault"), "{:?}", answer.lines);
+}
+
+#[test]
+fn a_pod_that_outlasts_its_spot_machine_is_dead() {
+    let page = page(&shipped("spot-interruption", 1));
+    let dead = page.items.iter().flat_map(|item| &item.truths).filter(|it| it.look == Look::Dead);
+    assert_eq!(dead.map(|it| it.from).min(), Some(Millis(180_000)));
+}
+
+#[test]
+fn the_page_of_a_consolidation_has_its_saving_and_is_not_replaced_by_an_earlier_run() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy("tests/dumps/eks-karpenter.yaml.gz", folder.path().join("dump.yaml.gz")).unwrap();
+    sim(folder.path(), "run node-failure --no-plots --out run", 0);
+    sim(folder.path(), "whatif dump.yaml.gz --complete --consolidate --seed 1 --out run", 1);
+    sim(folder.path(), "view run --no-open", 0);
+    let json = unpacked(&folder.path().join("run/report.html"));
+    assert!(json.contains("Nodes: saves $") && json.contains("Staying"));
 }

@@ -301,3 +301,72 @@ fn plan_counts_the_nodes_that_the_autoscaler_would_add() {
         assert!(printed(&output).contains(part), "{}", printed(&output));
     }
 }
+
+/// The dump with NodePools, in which nothing consolidates, with other objects.
+fn quiet_with(edit: &dyn Fn(&mut Vec<Value>)) -> String {
+    let text = dump(POOLS, &[WHEN_EMPTY, ("\napiVersion:", "\n---\napiVersion:")]);
+    let lists = clustersim_manifest::parse("", text.as_bytes(), clustersim_manifest::Syntax::Yaml).unwrap();
+    let mut items: Vec<Value> = lists.iter().flat_map(|it| list(&it.to_json()["items"]).to_vec()).collect();
+    edit(&mut items);
+    json!({ "apiVersion": "v1", "kind": "List", "items": items }).to_string()
+}
+
+fn with_condition(kind: &str, condition: &str, status: &str) -> String {
+    let conditions = json!([{ "type": condition, "status": status }]);
+    quiet_with(&|all| {
+        all.iter_mut().filter(|it| it["kind"] == kind).for_each(|it| it["status"]["conditions"] = conditions.clone());
+    })
+}
+
+#[test]
+fn a_change_that_needs_a_troubled_pool_is_unsure() {
+    let is_karpenter = |it: &Value| it["metadata"]["name"].as_str().unwrap().starts_with("karpenter");
+    for (dump, sign) in [
+        (dump(EKS, &[("status: NoActivity", "status: Backoff")]), "backs off"),
+        (with_condition("NodePool", "Ready", "False"), "not ready"),
+        (quiet_with(&|all| all.retain(|it| !is_karpenter(it))), "no Karpenter runs"),
+    ] {
+        let answer = ask(&dump, "--scale shop/deployment/api=21");
+        assert_eq!(answer["verdict"], "unsure", "{sign}");
+        assert_has(&answer["findings"][0], sign);
+    }
+}
+
+#[test]
+fn a_drifted_claim_loses_its_node_and_a_run_names_what_the_dump_does_not_tell() {
+    let scenario = file(&imported(&with_condition("NodeClaim", "Drifted", "True"), false).to_string());
+    let output = sim("run --no-output", &[scenario.path().to_str().unwrap()]);
+    for words in ["removed (drifted)", "the cloud has stock"] {
+        assert!(printed(&output).contains(words), "{}", printed(&output));
+    }
+}
+
+#[test]
+fn an_empty_pool_is_needed_by_a_job_that_is_not_due() {
+    let dump = quiet_with(&|all| {
+        let mut pool =
+            all.iter().find(|it| it["kind"] == "NodePool" && it["metadata"]["name"] == "general").unwrap().clone();
+        pool["metadata"] = json!({ "name": "night" });
+        let pod = json!({ "restartPolicy": "Never", "nodeSelector": { "karpenter.sh/nodepool": "night" },
+            "containers": [{ "name": "main", "image": "job:1" }] });
+        let job = json!({ "apiVersion": "batch/v1", "kind": "CronJob", "metadata": { "name": "nightly", "namespace": "shop" },
+            "spec": { "schedule": "0 2 * * *", "jobTemplate": { "spec": { "template": { "spec": pod } } } } });
+        all.extend([pool, job]);
+    });
+    assert_has(&ask(&dump, "--delete nodepool/night")["findings"][0], "the next Job of shop/nightly does not run");
+}
+
+#[test]
+fn requirements_and_families_that_the_cloud_lacks_are_no_evidence() {
+    let disks = json!({ "key": "karpenter.k8s.aws/instance-local-nvme", "operator": "Gt", "values": ["50"] });
+    let answer = change_pool(&dump(POOLS, &[WHEN_EMPTY]), "general", &[("/template/spec/requirements/0", disks)]);
+    assert_has(&answer["findings"], "have no label karpenter.k8s.aws/instance-local-nvme");
+    let unshipped = dump(POOLS, &[("m5", "m9i"), ("c5", "c9i"), ("r5", "r9i")]);
+    assert_has(&ask(&unshipped, "--consolidate")["findings"], "have no price");
+}
+
+#[test]
+fn a_value_with_a_dash_is_not_kept_as_the_name_of_a_flag() {
+    let scenario = imported(&dump(EKS, &[("--v=4", "--password -hunter2")]), false).to_string();
+    assert!(scenario.contains("--password") && !scenario.contains("hunter2"));
+}

@@ -22,6 +22,7 @@ mod libyaml;
 mod objects;
 mod path;
 mod prune;
+pub mod redact;
 mod refusal;
 mod scalar;
 pub mod selection;

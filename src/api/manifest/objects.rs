@@ -225,6 +225,10 @@ impl Reader<'_> {
         });
         match read {
             Ok(object) => self.add(object, node, path),
+            Err(why) if kind == Kind::node_pool() => {
+                let place = node.place_of("metadata");
+                self.errors.push(InputError::new(self.file, place, path.key("metadata").as_str(), why));
+            }
             Err(why) => {
                 let message = format!("this {kind} is not stored: {why}");
                 self.warn(Concern::Other, (node, path), &Path::new("metadata"), message);

@@ -41,7 +41,7 @@ pub fn like(sample: &Node) -> Node {
 
 /// The Node that the cloud starts for a group in a zone.
 pub fn in_zone(group: &Group, zone: &Name, catalog: &Catalog) -> Node {
-    let mut node = group.node.clone();
+    let mut node = like(&group.node);
     node.meta.labels.update(|labels| labels.extend(catalog.labels_in(zone)));
     node
 }

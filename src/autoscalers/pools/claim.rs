@@ -115,7 +115,7 @@ pub fn why_none(market: &Market, pool: usize, left: &[i64], requests: &Amounts, 
     let holds = |size: &usize| accepted.sizes[*size] && offers.sizes[*size].holds(requests, 1);
     let mut sizes: Vec<usize> = (0..offers.sizes.len()).filter(holds).collect();
     if sizes.is_empty() {
-        return NoNode::TooLarge;
+        return NoNode::TooLarge(offers.lacking(requests, accepted));
     }
     for (at, (resource, amount)) in offers.pool.limits.iter().enumerate() {
         sizes.retain(|size| offers.sizes[*size].usage[at] <= left[at]);

@@ -11,7 +11,7 @@ use clustersim_protocol::wire::scaling::{Owner, Removal, Stay};
 use super::fleet::{Member, Phase, UNREGISTERED};
 use super::offers::add_aliases;
 use super::pods::{DISRUPTED, DO_NOT_DISRUPT, disrupted, drain_rule};
-use super::pool::{HASH, NodePool};
+use super::pool::{HASH, HASH_VERSION, NodePool};
 use super::{Karpenter, REGISTRATION_TIMEOUT, Timer, budget};
 use crate::catalog::CAPACITY_TYPE;
 use crate::{Context, DrainRules, NodeEdit, is_of_daemon_set};
@@ -53,8 +53,11 @@ impl Karpenter {
         }
         let pods = cx.cache.pods_on(name).filter_map(|(_, it)| it.object.as_pod()).filter(|pod| !is_of_daemon_set(pod));
         member.last_pod_event = pods.map(|pod| pod.status.start_time.unwrap_or(cx.now).min(cx.now)).max();
-        let hashes = first.as_ref().and_then(|pool| pool.meta().annotation(HASH)).zip(node.meta.annotation(HASH));
-        member.is_outdated = hashes.is_some_and(|(of_pool, of_node)| of_pool != of_node);
+        let differs = |key: &str| {
+            let values = first.as_ref().and_then(|pool| pool.meta().annotation(key)).zip(node.meta.annotation(key));
+            values.is_some_and(|(of_pool, of_node)| of_pool != of_node)
+        };
+        member.is_outdated = self.config.drifted.contains(name) || (differs(HASH) && !differs(HASH_VERSION));
         if member.pool.is_none() && first.is_some() {
             self.remove_soon(name, Removal::Deleted, cx);
         }

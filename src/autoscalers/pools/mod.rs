@@ -36,7 +36,7 @@ use clustersim_protocol::wire::scaling::{Owner, Refusal, Removal};
 use disruption::Disruption;
 use fleet::Fleet;
 use market::Market;
-pub use offers::Offers;
+pub use offers::{Offers, unoffered};
 pub use pool::{Consolidation, NodePool, is_of_provider};
 use provisioning::Provisioning;
 pub use savings::{Weight, balance};
@@ -60,6 +60,7 @@ pub struct Config {
     pub interruption_queue: bool,
     pub ignores_preferences: bool,
     pub expire_after: SortedMap<Name, Duration>,
+    pub drifted: SortedSet<Name>,
     /// The NodePools with which the run begins. A step may change or delete them before Karpenter
     /// has listed them.
     pub first_pools: SortedMap<Name, Arc<Object>>,
@@ -75,6 +76,7 @@ impl Default for Config {
             interruption_queue: true,
             ignores_preferences: false,
             expire_after: SortedMap::new(),
+            drifted: SortedSet::new(),
             first_pools: SortedMap::new(),
         }
     }

@@ -13,7 +13,7 @@ use clustersim_protocol::wire::scaling::{CapacityType, Offering, Owner};
 use clustersim_scheduler::Amounts;
 
 use super::pool::{NodePool, exactly, is_of_provider};
-use crate::catalog::{CAPACITY_TYPE, Catalog, INSTANCE_TYPE, InstanceType, NODE_POOL, OLD_INSTANCE_TYPE};
+use crate::catalog::{CAPACITY_TYPE, Catalog, DISK, INSTANCE_TYPE, InstanceType, NODE_POOL, OLD_INSTANCE_TYPE};
 
 /// Old names of labels, each with its successor. Nodes have both.
 const ALIASES: [(&str, &str); 5] = [
@@ -108,7 +108,29 @@ pub(super) fn add_aliases(labels: &mut Labels) {
     }
 }
 
+/// The types, families, zones or capacity types that a requirement lists and the cloud lacks.
+pub fn unoffered(requirement: &Requirement, catalog: &Catalog) -> Vec<Name> {
+    let lists_types = |key: &str| key == INSTANCE_TYPE || (is_of_provider(key) && key.ends_with("-family"));
+    let is_unknown = |value: &&Name| match requirement.key.as_str() {
+        CAPACITY_TYPE => !["spot", "on-demand"].contains(&value.as_str()),
+        ZONE => !catalog.zones.contains(value),
+        key => lists_types(key) && !catalog.types.iter().any(|kind| kind.labels.get(key) == Some(value)),
+    };
+    requirement.values.iter().filter(|_| requirement.operator == Operator::In).filter(is_unknown).cloned().collect()
+}
+
 impl Offers {
+    /// The first resource of which none of these sizes has enough.
+    pub(super) fn lacking(&self, requests: &Amounts, accepted: &Choice) -> Option<Name> {
+        let lacks = |amount: &dyn Fn(&Amounts) -> i64| {
+            self.sizes.iter().zip(&accepted.sizes).all(|(size, is)| !is || amount(&size.room) < amount(requests))
+        };
+        let usual =
+            [("cpu", lacks(&|it| it.cpu)), ("memory", lacks(&|it| it.memory)), (DISK, lacks(&|it| it.ephemeral))];
+        let others = requests.scalars.iter().map(|(name, _)| (name.as_str(), lacks(&|it| it.scalar(name))));
+        usual.into_iter().chain(others).find_map(|(name, is_lacking)| is_lacking.then(|| name.into()))
+    }
+
     /// `named` are the labels that pods select, with their values.
     pub fn new(pool: Rc<NodePool>, catalog: &Catalog, named: &SortedSet<(Name, Name)>) -> Offers {
         let (mut sizes, mut sites, mut labels_of_sizes) = (Vec::new(), Vec::new(), SortedSet::new());

@@ -283,7 +283,10 @@ impl Packer<'_> {
                 |choice: &Choice| claim::why_none(market, pool, &self.trial.left[pool], &attempt.requests, choice);
             let mut probes =
                 attempt.domains.iter().filter(|it| it.0 == pool).map(|it| self.node(&self.probes[it])).peekable();
-            if open.iter().any(|it| it.0 == pool) || probes.peek().is_none() || why(accepted) == NoNode::TooLarge {
+            if open.iter().any(|it| it.0 == pool)
+                || probes.peek().is_none()
+                || matches!(why(accepted), NoNode::TooLarge(_))
+            {
                 return why(&at_open_sites(accepted, pool, &open));
             }
             NoNode::Unfit(self.trial.fit.reasons(&pod, &mut probes))

@@ -12,6 +12,8 @@ use super::budget::Budget;
 
 /// The annotation with upstream's hash of a template. Only imported objects have it.
 pub const HASH: &str = "karpenter.sh/nodepool-hash";
+/// Only hashes of the same version can be compared.
+pub const HASH_VERSION: &str = "karpenter.sh/nodepool-hash-version";
 
 /// The default of `expireAfter`.
 const LIFETIME: Duration = Duration::from_secs(720 * 3600);

@@ -71,6 +71,8 @@ pub fn keep_cheaper(
     spot_to_spot: bool,
 ) -> Result<(), Stay> {
     let machines = || nodes.iter().map(|node| &node.member.instance);
+    let has_spot = offers.sites.first().is_some_and(|site| site.capacity_type == CapacityType::Spot);
+    let cheapest = has_spot.then(|| claim.sizes(offers).map(|(.., price)| price).min()).flatten();
     // A replacement that was chosen by its spot price must not fall back to on-demand.
     let stays_spot =
         claim.insist_on_spot(offers) && machines().all(|it| it.offering.capacity_type == CapacityType::Spot);
@@ -79,6 +81,9 @@ pub fn keep_cheaper(
     }
     let price = machines().map(|node| node.price).sum::<Option<Price>>().ok_or(Stay::UnknownPrice)?;
     let mut cheaper = claim.keep_below(offers, price);
+    if cheaper == 0 && cheapest.is_some_and(|on_demand| on_demand < price) {
+        return Err(Stay::NoSpotCapacity);
+    }
     if nodes.len() > 1 {
         // To replace several nodes by one of them is to delete the others.
         let is_offered = |name: &Name| claim.sizes(offers).any(|(size, ..)| offers.sizes[size].kind.name == *name);

@@ -56,6 +56,9 @@ impl Size {
         let writers =
             |count: u64| json!({ "count": count, "rate": "10/s", "start": "3s", "mix": { "put": 1 }, "record": false });
         let store = |clients: Value| Work::shipped("bench-etcd").set("duration", "8s").set("etcdClients", clients);
+        // Each new node makes the scheduler try all waiting pods again, as in Kubernetes. A short
+        // delay keeps that square out of the autoscalers' figures.
+        let scaled = |by| Work::autoscaled(by, count + 2, 3_600).set("cloud.joinDelay", json!({ "constant": "10s" }));
         match self {
             Size::Pods => Work::trace(30, count, 600),
             Size::Nodes => Work::idle(count, 600),
@@ -77,8 +80,8 @@ impl Size {
             Size::Watchers => store(
                 json!([writers(10), { "count": count, "watch": true, "interval": "1s", "mix": { "serializableGet": 1 } }]),
             ),
-            Size::NodeGroups => Work::autoscaled("clusterAutoscaler", count + 2, 3_600),
-            Size::NodePools => Work::autoscaled("karpenter", count + 2, 3_600),
+            Size::NodeGroups => scaled("clusterAutoscaler"),
+            Size::NodePools => scaled("karpenter"),
             Size::Time => Work::idle(20, 300 + more),
             Size::Workloads => Work::idle(count + 2, 60).set("workload", applications(count)),
         }

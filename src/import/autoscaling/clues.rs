@@ -28,6 +28,7 @@ pub enum Clue {
     ClusterAutoscaler(Program),
     Karpenter(Program),
     Claim(Claim),
+    Pool(Pool),
 }
 
 /// A Node.
@@ -45,7 +46,7 @@ pub struct Program {
     pub namespace: String,
     pub deployment: Option<String>,
     pub container: Value,
-    is_stopped: bool,
+    pub is_stopped: bool,
 }
 
 /// A NodeClaim that has a node.
@@ -55,6 +56,15 @@ pub struct Claim {
     pub lifetime: Option<Duration>,
     /// From its creation until its node was initialized.
     pub delay: Option<Duration>,
+    pub has_drifted: bool,
+}
+
+/// A NodePool.
+pub struct Pool {
+    pub name: String,
+    pub is_ready: bool,
+    /// Whether its node class is of a kind that only a Karpenter in the cluster serves.
+    pub needs_program: bool,
 }
 
 /// Stands for `expireAfter: Never`: 50 years.
@@ -73,6 +83,11 @@ impl Clue {
             "Deployment.apps" => program(object, &object["spec"]["template"]["spec"], Some(name)),
             "Pod" => program(object, &object["spec"], None),
             "NodeClaim.karpenter.sh" => Some(Clue::Claim(claim(object))),
+            "NodePool.karpenter.sh" => Some(Clue::Pool(Pool {
+                name: name.to_owned(),
+                is_ready: condition(object, "Ready", "False").is_none(),
+                needs_program: object.text("spec.template.spec.nodeClassRef.kind") == "EC2NodeClass",
+            })),
             _ => None,
         }
     }
@@ -135,14 +150,22 @@ fn program(object: &Value, spec: &Value, deployment: Option<&str>) -> Option<Clu
     })
 }
 
+fn condition<'a>(object: &'a Value, kind: &str, status: &str) -> Option<&'a Value> {
+    object.list("status.conditions").iter().find(|it| it["type"] == kind && it["status"] == status)
+}
+
 fn claim(claim: &Value) -> Claim {
     let delay = || {
-        let mut conditions = claim.list("status.conditions").iter();
-        let initialized = conditions.find(|it| it["type"] == "Initialized" && it["status"] == "True")?;
+        let initialized = condition(claim, "Initialized", "True")?;
         let delay = seconds(&initialized["lastTransitionTime"])? - seconds(claim.at("metadata.creationTimestamp"))?;
         u64::try_from(delay).ok().map(Duration::from_secs)
     };
-    Claim { node: claim.text("status.nodeName").to_owned(), lifetime: lifetime(&claim["spec"]), delay: delay() }
+    Claim {
+        node: claim.text("status.nodeName").to_owned(),
+        lifetime: lifetime(&claim["spec"]),
+        delay: delay(),
+        has_drifted: condition(claim, "Drifted", "True").is_some(),
+    }
 }
 
 /// The `expireAfter` in the spec of a NodeClaim, or of a NodePool's template.

@@ -124,6 +124,7 @@ impl<'a> Recognition<'a> {
             self.state.knowledge.unknown_groups.extend((max > 0).then(|| (group.name.clone(), max)));
             return None;
         };
+        self.state.knowledge.troubled_pools.extend(group.listed.trouble.map(|it| (group.name.clone(), it)));
         let nodes: Vec<String> = group.nodes.iter().map(|node| self.shown(&node.name)).collect();
         let mut fields = json!({ "min": group.listed.min.min(max), "max": max, "nodes": nodes });
         if let Some(zone) = zone(&group.listed).filter(|_| group.nodes.is_empty()) {

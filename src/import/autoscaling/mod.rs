@@ -74,6 +74,11 @@ impl Recognition<'_> {
     /// The value of the field `deployment`.
     fn deployment(&mut self, program: &Program) -> Option<(String, Value)> {
         let (namespace, name) = (self.shown(&program.namespace), self.shown(program.deployment.as_ref()?));
+        if program.is_stopped {
+            self.state
+                .notes
+                .add("this autoscaler has 0 replicas, so it adds and removes no node", format!("{namespace}/{name}"));
+        }
         Some(("deployment".into(), json!(format!("{namespace}/{name}"))))
     }
 

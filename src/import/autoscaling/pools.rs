@@ -6,7 +6,7 @@ use clustersim_base::{Duration, Order};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind};
 use clustersim_scenario::units::{format_duration, parse_duration};
-use clustersim_simulator::engine::imported::KARPENTER;
+use clustersim_simulator::engine::imported::{KARPENTER, PoolTrouble};
 use serde_json::{Map, Value, json};
 
 use super::Recognition;
@@ -59,12 +59,27 @@ impl Recognition<'_> {
         self.state.knowledge.hidden_autoscalers.extend(program.is_none().then(|| KARPENTER.to_owned()));
         let lifetimes: Map<String, Value> = claims.iter().filter_map(|claim| self.own_lifetime(claim)).collect();
         fields.extend((!lifetimes.is_empty()).then(|| ("expireAfter".to_owned(), lifetimes.into())));
+        let mut drifted: Vec<String> =
+            claims.iter().filter(|it| it.has_drifted).map(|it| self.shown(&it.node)).collect();
+        drifted.retain(|node| self.state.objects.contains_key(&Key::node(node)));
+        fields.extend((!drifted.is_empty()).then(|| ("drifted".to_owned(), drifted.into())));
         self.join_delay(&claims);
+        self.note_troubles(program.is_some());
         // On EKS, only a Cluster Autoscaler in the cluster would scale the other nodes.
         if self.provider == Some(Provider::Eks) && program.is_some() && self.found.autoscaling.is_empty() {
             self.note_fixed_pools(&[]);
         }
         self.found.autoscaling.insert("karpenter".into(), fields.into());
+    }
+
+    fn note_troubles(&mut self, has_program: bool) {
+        for clue in self.clues.clone() {
+            let Clue::Pool(pool) = clue else { continue };
+            let unserved = (pool.needs_program && !has_program).then_some(PoolTrouble::NoController);
+            let (name, trouble) =
+                (self.shown(&pool.name), unserved.or((!pool.is_ready).then_some(PoolTrouble::NotReady)));
+            self.state.knowledge.troubled_pools.extend(trouble.map(|trouble| (name, trouble)));
+        }
     }
 
     fn variables(&mut self, program: &Program) -> Map<String, Value> {

@@ -2,6 +2,7 @@
 
 use clustersim_manifest::Syntax;
 use clustersim_objects::print::look::Look;
+use clustersim_simulator::engine::imported::PoolTrouble;
 use serde_json::Value;
 
 /// The name of the ConfigMap with the status.
@@ -16,13 +17,20 @@ pub struct Listed {
     pub max: u64,
     /// The number of its machines, if it is known.
     pub size: Option<u64>,
+    pub trouble: Option<PoolTrouble>,
 }
 
 impl Listed {
     /// Reads the value of `--nodes`: `MIN:MAX:NAME`.
     pub fn of_flag(value: &str) -> Option<Listed> {
         let [min, max, name] = value.splitn(3, ':').collect::<Vec<_>>()[..] else { return None };
-        Some(Listed { name: name.to_owned(), min: min.parse().ok()?, max: max.parse().ok()?, size: None })
+        Some(Listed {
+            name: name.to_owned(),
+            min: min.parse().ok()?,
+            max: max.parse().ok()?,
+            size: None,
+            trouble: None,
+        })
     }
 }
 
@@ -41,16 +49,37 @@ pub fn groups(status: &str) -> Vec<Listed> {
     groups.unwrap_or_default()
 }
 
+fn trouble(health: &str, scale_up: &str) -> Option<PoolTrouble> {
+    (scale_up == "Backoff")
+        .then_some(PoolTrouble::BacksOff)
+        .or((health == "Unhealthy").then_some(PoolTrouble::NotReady))
+}
+
 fn of_text(group: &str) -> Option<Listed> {
     let number = |key: &str| group.split_once(key)?.1.split([' ', ',', ')']).next()?.parse().ok();
     let name = group.lines().next()?.trim().to_owned();
-    Some(Listed { name, min: number("minSize=")?, max: number("maxSize=")?, size: number("cloudProviderTarget=") })
+    let word = |key: &str| group.split_once(key).and_then(|it| it.1.split_whitespace().next()).unwrap_or_default();
+    let trouble = trouble(word("Health:"), word("ScaleUp:"));
+    Some(Listed {
+        name,
+        min: number("minSize=")?,
+        max: number("maxSize=")?,
+        size: number("cloudProviderTarget="),
+        trouble,
+    })
 }
 
 fn of_yaml(group: &Value) -> Option<Listed> {
     let number = |key: &str| group["health"][key].as_u64();
     let name = group["name"].as_str()?.to_owned();
-    Some(Listed { name, min: number("minSize")?, max: number("maxSize")?, size: number("cloudProviderTarget") })
+    let trouble = trouble(group.text("health.status"), group.text("scaleUp.status"));
+    Some(Listed {
+        name,
+        min: number("minSize")?,
+        max: number("maxSize")?,
+        size: number("cloudProviderTarget"),
+        trouble,
+    })
 }
 
 /// The patterns of the priority expander, each with its priority.

@@ -89,7 +89,7 @@ impl<'r> Fleet<'r> {
             disruption.add(entry);
             match (&entry.fact.subject, &entry.fact.what, entry.fact.what.scaling()) {
                 (Subject::Object(key), What::Created { owner: Some(owner), .. }, _) => _ = owners.insert(key, owner),
-                (Subject::Object(pod), _, Some(Scaling::Evicted { .. })) => {
+                (Subject::Object(pod), _, Some(what)) if what.is_move() => {
                     *moved.entry(owners.get(pod).copied().unwrap_or(pod)).or_default() += 1;
                 }
                 (_, What::Traffic { refused, reset, timeout, .. }, _) => failed += u64::from(refused + reset + timeout),

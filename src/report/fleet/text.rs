@@ -5,7 +5,7 @@ use std::mem::discriminant;
 use clustersim_base::text::printable;
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
-use clustersim_objects::Key;
+use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{Need, Price, Scaling, Stay};
 use clustersim_simulator::engine::record::Rental;
 
@@ -52,6 +52,10 @@ impl Fleet<'_> {
             [(key, pods)] => format!("{} of {}", count(pods as usize, "pod"), path_name(key)),
             _ => format!("{}: {moved}", count(total.pods_moved as usize, "pod")),
         };
+        let moved = match self.moved.iter().filter(|(key, _)| key.kind() == Kind::Pod).count() {
+            0 => moved,
+            lost => format!("{moved}; {} without a controller lost for good", count(lost, "pod")),
+        };
         let pending = match total.pending_time {
             Duration::ZERO => "no pod waited for a node".to_owned(),
             time => format!(
@@ -91,6 +95,15 @@ fn nodes<T>(batch: &[(Time, T, &Rental)]) -> String {
     if let [(.., one)] = batch { one.node.to_string() } else { count(batch.len(), "node") }
 }
 
+/// A line with the first of these facts, and their number.
+fn first_of(report: &Report, is_meant: &dyn Fn(&Scaling) -> bool) -> Option<Line> {
+    let mut all = report.model.record.facts.iter().filter(|it| it.fact.what.scaling().is_some_and(is_meant));
+    let first = all.next()?;
+    let more = Some(all.count()).filter(|more| *more > 0).map(|more| format!(" ({more} more like it)"));
+    let text = crate::story::sentence(report.model.record, first) + &more.unwrap_or_default();
+    Some(Line { at: Some(first.at), text, grave: true })
+}
+
 /// Adds lines about orders, returns, refusals, and pods for which no node comes.
 pub fn add(report: &Report, lines: &mut Vec<Line>) {
     let Some(fleet) = &report.fleet else { return };
@@ -112,6 +125,9 @@ pub fn add(report: &Report, lines: &mut Vec<Line>) {
                 "Ready {} s later",
                 tenths(batch.iter().filter_map(|it| it.2.joined).fold(at, Time::max).since(at))
             ),
+            _ if batch.iter().all(|it| it.2.joined.is_some() || it.2.is_awaited()) => {
+                format!("not {}Ready by the end", if batch.len() == 1 { "" } else { "all " })
+            }
             _ if batch.len() == 1 => "which did not join".to_owned(),
             missing => format!("of which {missing} did not join"),
         };
@@ -138,6 +154,8 @@ pub fn add(report: &Report, lines: &mut Vec<Line>) {
         let text = format!("an order of {offering} is refused: {why}{}", more.unwrap_or_default());
         lines.push(Line { at: Some(at), text, grave: true });
     }
+    lines.extend(first_of(report, &|it| matches!(it, Scaling::DrainFailed { .. })));
+    lines.extend(first_of(report, &|it| matches!(it, Scaling::Abandoned { .. })));
     let mut left: SortedMap<String, Vec<&Key>> = SortedMap::new();
     for (pod, entry) in &fleet.reasons {
         if let Some(why @ Scaling::NoNode(_)) = entry.fact.what.scaling() {

@@ -92,7 +92,10 @@ fn verdict(report: &Report, interest: Interest, harms: &[Harm], checks: &[Line],
     let checked = |tone: Tone| checks.iter().filter(move |line| line.tone == tone).map(|line| line.text.clone());
     let mut lines = Vec::from_iter(checked(Tone::Bad).chain(checked(Tone::Warn)).next());
     if let Some(first) = harms.first() {
-        lines.extend((first.class != Class::Step || lines.is_empty()).then(|| first.sentence.clone()));
+        let has_other_failure = !record.violations.is_empty() || record.expectations.iter().any(Verdict::failed);
+        let is_told = first.class == Class::Step && !lines.is_empty() && !has_other_failure;
+        let lead = if lines.is_empty() { "" } else { "First harm: " };
+        lines.extend((!is_told).then(|| format!("{lead}{}", first.sentence)));
         lines.extend(first.why.iter().cloned());
     }
     // A fault by itself is no harm.
@@ -102,11 +105,14 @@ fn verdict(report: &Report, interest: Interest, harms: &[Harm], checks: &[Line],
     let missing = counts.map(|last| last.shortfall() as usize).sum::<usize>();
     // The summary takes the present for the end, at which no pod may be starting.
     let grave = grave.filter(|_| interest.live.is_none() || missing == 0).map(|line| line.text.clone());
-    let others = harms
-        .iter()
-        .skip(1)
-        .filter(|harm| matches!(harm.class, Class::Workloads | Class::Pods))
-        .map(|harm| harm.sentence.clone());
+    let others = harms.iter().skip(1).filter(|harm| harm.class != Class::Machines).filter_map(|harm| {
+        match (harm.origin == harms[0].origin, harm.why.first()) {
+            // The figures have these requests.
+            (true, _) if harm.class == Class::Requests && harms[0].class != Class::Requests => None,
+            (true, _) | (false, None) => Some(harm.sentence.clone()),
+            (false, Some(why)) => Some(format!("{}. {why}", harm.sentence)),
+        }
+    });
     for other in grave.chain(others).take(MOST_OTHERS) {
         lines.push(if lines.is_empty() { other } else { format!("Also: {other}") });
     }
@@ -127,12 +133,16 @@ fn verdict(report: &Report, interest: Interest, harms: &[Harm], checks: &[Line],
         (true, false) => (Tone::Good, "No harm found"),
     };
     let headline = if lines.is_empty() { without_harm(report).to_owned() } else { lines.remove(0) };
-    lines.extend(
-        (!record.assumptions.is_empty()).then(|| {
-            format!("Assumed: {}", record.assumptions.iter().map(Name::as_str).collect::<Vec<_>>().join("; "))
-        }),
-    );
+    lines.extend(assumed(&record.assumptions));
     Answer { tone, label: label.to_owned(), headline, lines, ..Answer::default() }
+}
+
+/// The line below a verdict about its assumptions.
+pub fn assumed(all: &[impl std::fmt::Display]) -> Option<String> {
+    all.first().map(|first| match all.len() - 1 {
+        0 => format!("Assumed: {first}"),
+        more => format!("Assumed: {first} (the summary has {})", count(more, "more assumption")),
+    })
 }
 
 fn without_harm(report: &Report) -> &'static str {

@@ -29,8 +29,7 @@ impl<'r> Describer<'r> {
     pub fn describe(&mut self, key: &Key, events: &[&EventObject]) -> (String, String) {
         let (record, end) = (self.record, self.record.scenario.end);
         let Some(object) = self.objects.get(key) else { return (String::new(), self.why_missing()) };
-        let mut object = object.as_served(Revision::ZERO);
-        hide_variables(&mut object);
+        let object = shared(object);
         let of_pod;
         // A description searches all objects for its events, and most are about pods.
         let world = if key.kind() == Kind::Pod {
@@ -41,7 +40,7 @@ impl<'r> Describer<'r> {
             self.world.get_or_insert_with(|| {
                 let others = record.events.iter().filter(|event| event.about.key.kind() != Kind::Pod);
                 let mut all = events::served(&others.cloned().collect::<Vec<_>>(), &self.nodes, end);
-                all.extend(record.inventory.objects.iter().map(|object| object.0.as_served(Revision::ZERO)));
+                all.extend(record.inventory.objects.iter().map(|object| shared(&object.0)));
                 World::new(all, end.into())
             })
         };
@@ -63,17 +62,11 @@ impl<'r> Describer<'r> {
     }
 }
 
-/// A page is made to be passed on, and the values of environment variables may be credentials.
-fn hide_variables(value: &mut Value) {
-    match value {
-        Value::Array(elements) => elements.iter_mut().for_each(hide_variables),
-        Value::Object(fields) => {
-            let variables = fields.get_mut("env").and_then(Value::as_array_mut).into_iter().flatten();
-            variables.filter_map(|variable| variable.get_mut("value")).for_each(|value| *value = "<hidden>".into());
-            fields.values_mut().for_each(hide_variables);
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
+/// A page is made to be passed on, and any free text may have credentials.
+fn shared(object: &Object) -> Value {
+    let mut object = object.as_served(Revision::ZERO);
+    clustersim_manifest::redact::object(&mut object);
+    object
 }
 
 /// kubectl prints an error for a missing Lease, and the year 1 for a missing time.

@@ -93,7 +93,7 @@ fn add_notes(results: &HostResults, ids: &Map<&str, ItemId>, page: &mut Page) {
 fn harm(page: &Page, sentence: String, item: Option<ItemId>, at: Millis) -> Harm {
     let earlier = &page.facts.item[..page.facts.at.partition_point(|other| *other <= at)];
     let fact = earlier.iter().rposition(|other| item.is_none() || *other == item).map(FactNumber);
-    Harm { class: Class::Pods, sentence, why: Vec::new(), fact, at }
+    Harm { origin: crate::origin::Origin::Unknown, class: Class::Pods, sentence, why: Vec::new(), fact, at }
 }
 
 fn failed_up(results: &HostResults, page: &Page) -> Option<Harm> {

@@ -127,7 +127,11 @@ pub fn tone(what: &What) -> Tone {
 fn tone_of_scaling(scaling: &Scaling) -> Tone {
     match scaling {
         Scaling::Ordered { .. } | Scaling::Removing { .. } => Tone::Busy,
-        Scaling::Refused { .. } | Scaling::NeverJoins | Scaling::Interrupted { .. } => Tone::Bad,
+        Scaling::Refused { .. }
+        | Scaling::Abandoned { .. }
+        | Scaling::DrainFailed { .. }
+        | Scaling::NeverJoins
+        | Scaling::Interrupted { .. } => Tone::Bad,
         Scaling::Evicted { .. } | Scaling::NoNode(_) | Scaling::BacksOff { .. } => Tone::Warn,
         Scaling::Returned { .. } | Scaling::Stays(_) | Scaling::Awaits { .. } => Tone::Plain,
     }

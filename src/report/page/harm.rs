@@ -3,15 +3,18 @@
 use clustersim_base::words::count;
 use clustersim_base::{Duration, Time};
 use clustersim_clients::operator::Drain;
+use clustersim_objects::Kind;
 use clustersim_protocol::wire::fact::What;
+use clustersim_simulator::engine::record::FaultInfo;
 
 use super::items::Items;
-use super::{FactNumber, Interest, ItemId, Look, Millis, Tone, details, facts};
+use super::{FactNumber, Interest, ItemId, Look, Millis, Tone, details, facts, truth};
 use crate::Report;
+use crate::failures::Failures;
 use crate::model::{Bucket, Workload, path_name};
 use crate::origin::Origin;
 use crate::story::{self, Narrator};
-use crate::text::{span, tenths};
+use crate::text::{listed, span, tenths};
 
 /// A shortage that ends sooner is no harm.
 const BRIEF: Duration = Duration::from_secs(1);
@@ -20,7 +23,7 @@ const SLOW: Duration = Duration::from_secs(60);
 /// A pod may be stuck for this long, if it recovers.
 const PASSING: Duration = Duration::from_secs(10);
 
-/// A page opens at the first harm of the first class that the run has.
+/// Among harms with the same origin, a page opens at that of the first class.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Class {
     Step,
@@ -32,6 +35,7 @@ pub enum Class {
 
 pub struct Harm {
     pub class: Class,
+    pub origin: Origin,
     pub sentence: String,
     /// Sentences about its cause.
     pub why: Vec<String>,
@@ -58,12 +62,26 @@ pub fn find(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
 }
 
 fn all(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
-    let mut harms = Vec::from_iter(blocked_step(items));
-    harms.extend(of_workloads(items, interest));
+    let mut harms = of_workloads(items, interest);
+    let is_short = !harms.is_empty();
+    let dead = of_dead_pods(items, interest, &harms);
     harms.extend(of_requests(report, items, interest));
-    let has_shortage = harms.iter().any(|harm| harm.class == Class::Workloads);
-    harms.extend(of_pods(items, interest).filter(|_| !has_shortage));
-    harms.extend(of_machines(items, interest));
+    harms.extend(dead.or_else(|| of_stuck_pods(items, interest).filter(|_| !is_short)));
+    // An earlier harm with another origin comes first: the later one may be the price of its cure.
+    let is_earlier = |it: &Harm| it.at < harms[0].at && it.origin != harms[0].origin && it.class != harms[0].class;
+    if let Some(first) =
+        harms.iter().position(is_earlier).filter(|_| interest.live.is_none() && interest.workloads.is_empty())
+    {
+        harms[..=first].rotate_right(1);
+    }
+    harms.splice(..0, blocked_step(items));
+    harms.extend(of_machines(items, interest).or_else(|| of_unnoticed_loss(items, interest)));
+    for harm in harms.iter_mut().filter(|harm| !matches!(harm.origin, Origin::Fault(_))) {
+        let lasts = |it: &&FaultInfo| (items.millis(it.at)..=items.millis(it.end(items.model.end))).contains(&harm.at);
+        let fault = items.model.faults().iter().rfind(lasts);
+        let place = harm.why.len().min(1);
+        harm.why.splice(place..place, fault.map(|it| format!("During a fault: {}", it.description)));
+    }
     harms
 }
 
@@ -73,7 +91,9 @@ fn at_fact(items: &Items, class: Class, fact: usize, sentence: Option<String>) -
     let entry = &record.facts[fact];
     let why = story::origin(record, entry).map(|origin| format!("Because {}", story::reason(record, origin)));
     let sentence = sentence.unwrap_or_else(|| story::sentence(record, entry));
-    Harm { class, sentence, why: Vec::from_iter(why), fact: Some(FactNumber(fact)), at: items.millis(entry.at) }
+    let root = story::causes(record, entry).last().map_or(fact, |root| facts::number(record, root).0);
+    let origin = Some(items.model.origin(root)).filter(|it| *it != Origin::Unknown).unwrap_or(items.model.origin(fact));
+    Harm { class, origin, sentence, why: Vec::from_iter(why), fact: Some(FactNumber(fact)), at: items.millis(entry.at) }
 }
 
 /// The last fact about an item by this time.
@@ -172,7 +192,7 @@ fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
         // A step may be behind the shortage, and a fault behind the obstacle.
         let root = story::causes(model.record, &model.record.facts[fact]).pop();
         if !root.is_some_and(|root| matches!(root.fact.what, What::FaultInjected { .. })) {
-            harm.why = earlier.why;
+            (harm.origin, harm.why) = (earlier.origin, earlier.why);
         }
     }
     // By then, the other pods with the same fate have followed.
@@ -207,20 +227,38 @@ fn obstacle(items: &Items, shortage: &Shortage) -> Option<usize> {
     })
 }
 
-/// Harm that no count of a workload shows: pods that died unnoticed, failed, or found no node.
-fn of_pods(items: &Items, interest: Interest) -> Option<Harm> {
-    let pods = || items.pods.iter().map(|(id, _)| (*id, &items[*id]));
-    let truths = || pods().flat_map(|(_, pod)| &pod.truths).filter(|it| it.from >= items.millis(interest.since));
-    if let Some(first) = truths().map(|truth| truth.fact).min() {
-        let (record, dead) = (items.model.record, count(truths().filter(|it| it.fact == first).count(), "pod"));
-        let why = vec![format!("Because {}", story::reason(record, &record.facts[first.0]))];
-        return Some(Harm { why, ..at_fact(items, Class::Pods, first.0, Some(format!("{dead} stopped running"))) });
-    }
-    let is_stuck = |look: Look| look.style().tone == Tone::Bad || look == Look::Unschedulable;
-    let stuck = pods().filter_map(|(id, pod)| {
-        let lengths = pod.states.windows(2).map(|pair| pair[1].0.0.saturating_sub(pair[0].0.0)).chain([u64::MAX]);
-        let mut states = pod.states.iter().zip(lengths);
-        Some((states.find(|((_, look), length)| is_stuck(*look) && *length > PASSING.as_millis())?.0.0, id))
+/// The first pods that died of something else than these shortages.
+fn of_dead_pods(items: &Items, interest: Interest, shortages: &[Harm]) -> Option<Harm> {
+    let model = items.model;
+    let truths = items.pods.iter().flat_map(|(id, pod)| {
+        // The pods of DaemonSets and static pods are meant to end with a returned machine.
+        let is_tenant = pod.workload.is_some_and(|it| model.workloads[it].key.kind() != Kind::DaemonSet);
+        items[*id]
+            .truths
+            .iter()
+            .filter(move |it| is_tenant || model.record.facts[it.fact.0].fact.what.scaling().is_none())
+    });
+    let facts = truths.filter(|it| it.from >= items.millis(interest.since)).map(|truth| truth.fact.0);
+    let first = facts.clone().filter(|fact| shortages.iter().all(|it| it.origin != model.origin(*fact))).min()?;
+    let dead = count(facts.filter(|fact| *fact == first).count(), "pod");
+    Some(at_cause(items, Class::Pods, first, format!("{dead} stopped running")))
+}
+
+/// A harm whose reason is the fact itself.
+fn at_cause(items: &Items, class: Class, fact: usize, sentence: String) -> Harm {
+    let why = format!("Because {}", story::reason(items.model.record, &items.model.record.facts[fact]));
+    Harm { why: vec![why], ..at_fact(items, class, fact, Some(sentence)) }
+}
+
+/// Harm that no count of a workload shows: pods that failed, or found no node.
+fn of_stuck_pods(items: &Items, interest: Interest) -> Option<Harm> {
+    let is_stuck = |((from, look), until): &(&(Millis, Look), u64)| {
+        (look.style().tone == Tone::Bad || *look == Look::Unschedulable)
+            && *until > (from.0 + PASSING.as_millis()).max(items.millis(interest.since).0)
+    };
+    let stuck = items.pods.iter().filter_map(|(id, _)| {
+        let ends = items[*id].states.iter().skip(1).map(|(at, _)| at.0).chain([u64::MAX]);
+        Some((items[*id].states.iter().zip(ends).find(is_stuck)?.0.0, *id))
     });
     let (at, id) = stuck.clone().min()?;
     let sentence = match stuck.count() {
@@ -232,18 +270,30 @@ fn of_pods(items: &Items, interest: Interest) -> Option<Harm> {
     Some(Harm { why, ..at_fact(items, Class::Pods, fact, Some(sentence)) })
 }
 
-fn of_requests(report: &Report, items: &Items, interest: Interest) -> Option<Harm> {
+/// The first failed requests with one origin, and the most if they are far more.
+fn of_requests(report: &Report, items: &Items, interest: Interest) -> Vec<Harm> {
     let model = items.model;
-    let losses = report.losses().into_iter().filter_map(|row| Some((row.origin == Origin::Start, row.requests?)));
+    let mut losses: Vec<_> = report.losses().into_iter().filter_map(|row| Some((row.origin, row.requests?))).collect();
     // A Service may need some time for its first answer.
-    let losses = losses.filter(|(is_early, it)| !is_early || model.traffic[it.service].sum(|bucket| bucket.ok) == 0);
-    if let Some((_, first)) = losses.filter(|(_, it)| it.last > interest.since).min_by_key(|(_, it)| it.first) {
-        let traffic = &model.traffic[first.service];
-        let fact = model.failed_requests.iter().find(|it| it.service == traffic.service && it.at >= first.first)?.fact;
-        let requests = count(traffic.sum(Bucket::failed) as usize, "request");
-        let sentence = format!("{requests} to {} failed", path_name(traffic.service));
-        return Some(at_fact(items, Class::Requests, fact, Some(sentence)));
-    }
+    losses.retain(|(origin, it)| {
+        it.last > interest.since && (*origin != Origin::Start || model.traffic[it.service].sum(|bucket| bucket.ok) == 0)
+    });
+    let Some(first) = losses.iter().min_by_key(|(_, it)| it.first) else {
+        return Vec::from_iter(of_operations(report, items));
+    };
+    let worst = losses.iter().max_by_key(|(_, it)| it.requests).filter(|(_, it)| it.requests > 2 * first.1.requests);
+    let harm = |&(origin, loss): &(Origin, Failures)| {
+        let service = model.traffic[loss.service].service;
+        let facts = model.failed_requests.iter().filter(|it| it.service == service && it.at == loss.first);
+        let fact = facts.map(|it| it.fact).min_by_key(|fact| model.origin(*fact) != origin)?;
+        let sentence = format!("{} to {} failed", count(loss.requests as usize, "request"), path_name(service));
+        Some(Harm { origin, ..at_fact(items, Class::Requests, fact, Some(sentence)) })
+    };
+    [first].into_iter().chain(worst).filter_map(harm).collect()
+}
+
+fn of_operations(report: &Report, items: &Items) -> Option<Harm> {
+    let model = items.model;
     let failed = Some(report.clients.sum(Bucket::failed)).filter(|failed| *failed > 0)?;
     let has_failures = |what: &What| matches!(what, What::EtcdOperations { sent, ok, .. } if ok < sent);
     let fact = model.record.facts.iter().position(|entry| has_failures(&entry.fact.what))?;
@@ -253,9 +303,14 @@ fn of_requests(report: &Report, items: &Items, interest: Interest) -> Option<Har
     let mut before = model.record.facts[..fact].iter();
     if let Some(fault) = before.rfind(|it| harm.why.is_empty() && matches!(it.fact.what, What::FaultInjected { .. })) {
         harm.why.push(format!("Before the first of them, {}", story::sentence(model.record, fault)));
-        harm.fact = Some(facts::number(model.record, fault));
+        let fact = facts::number(model.record, fault);
+        (harm.fact, harm.origin) = (Some(fact), model.origin(fact.0));
     }
     Some(harm)
+}
+
+fn machines(items: &Items) -> impl Iterator<Item = ItemId> {
+    (0..items.model.nodes.len()).map(ItemId).chain(items.processes.values().copied())
 }
 
 /// The first node or process that was lost.
@@ -265,7 +320,16 @@ fn of_machines(items: &Items, interest: Interest) -> Option<Harm> {
         let mut states = items[id].states.iter();
         Some((states.find(|(at, look)| *at >= since && matches!(look, Look::NotReady | Look::Down))?.0, id))
     };
-    let all = (0..items.model.nodes.len()).map(ItemId).chain(items.processes.values().copied());
-    let (at, id) = all.filter_map(loss).min()?;
+    let (at, id) = machines(items).filter_map(loss).min()?;
     Some(at_fact(items, Class::Machines, fact_about(items, id, at)?, None))
+}
+
+/// The same if no fact reports it, as when the control plane itself is cut off or paused.
+fn of_unnoticed_loss(items: &Items, interest: Interest) -> Option<Harm> {
+    let truths = machines(items).flat_map(|id| items[id].truths.iter().map(move |truth| (id, truth)));
+    let lost: Vec<_> =
+        truths.filter(|(_, it)| it.from >= items.millis(interest.since) && truth::is_loss(items.model, it)).collect();
+    let first = lost.iter().map(|(_, truth)| truth.fact).min()?;
+    let names = listed(lost.iter().filter(|(_, it)| it.fact == first).map(|(id, _)| items[*id].name.clone()));
+    Some(at_cause(items, Class::Machines, first.0, format!("The cluster lost {names}")))
 }

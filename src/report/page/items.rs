@@ -160,7 +160,10 @@ impl<'m, 'r> Items<'m, 'r> {
         }
         for (order, step) in model.steps.iter().filter(|step| step.description != APPLY_WORKLOAD).enumerate() {
             let item = Item::new(format!("step/{}", order + 1), "Step", step.description.to_owned());
-            let id = self.add(lasting(item, Look::Step, step.began, step.ended), Some(Topic::Step(order)));
+            let id = self.add(
+                lasting(item, if step.has_failed { Look::Failed } else { Look::Step }, step.began, step.ended),
+                Some(Topic::Step(order)),
+            );
             self.steps.insert(step.number, id);
         }
     }

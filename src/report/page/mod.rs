@@ -29,6 +29,7 @@ mod truth;
 use std::io;
 use std::path::Path;
 
+pub use answer::assumed;
 use clustersim_base::Time;
 pub use data::*;
 pub use html::live_html;

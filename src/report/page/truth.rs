@@ -1,10 +1,12 @@
-//! What faults do to nodes, pods and processes, whether the control plane knows it or not.
+//! What faults and the cloud do to nodes, pods and processes, whatever the control plane knows.
 
 use clustersim_base::{Map, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::What;
+use clustersim_protocol::wire::scaling::Scaling;
 
 use super::items::Items;
 use super::{FactNumber, ItemId, Look, Millis, Truth};
+use crate::model::{Model, Pod};
 
 /// What a fault does to the programs of its machines.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -14,30 +16,37 @@ enum Programs {
     End,
 }
 
-/// The state of a node under a fault of this kind. A record has the kind only as a name.
-fn effect(kind: &str) -> (&str, Programs) {
-    match kind {
+/// The state of a node under a fault of this kind. `None` if the fault only impairs it. A record
+/// has the kind only as a name.
+fn loss(kind: &str) -> Option<(&str, Programs)> {
+    Some(match kind {
         "power loss" => ("powered off", Programs::End),
         "reboot" => ("rebooting", Programs::End),
         "freeze" => ("frozen", Programs::Pause),
         "partition" => ("partitioned", Programs::Continue),
         "kill" => ("kubelet down", Programs::Continue),
         "pause" => ("process paused", Programs::Continue),
-        other => (other, Programs::Continue),
-    }
+        _ => return None,
+    })
+}
+
+/// Whether the node or process with this truth is out of service because of a fault.
+pub fn is_loss(model: &Model, truth: &Truth) -> bool {
+    model.fault_of(truth.fact.0).is_some_and(|fault| loss(&model.faults()[fault].kind).is_some())
 }
 
 pub fn add(items: &mut Items) {
     let model = items.model;
-    if model.faults().is_empty() {
+    if model.faults().is_empty() && model.record.rentals.is_empty() {
         return;
     }
-    let mut beginnings = Vec::new();
+    let (mut beginnings, mut returns) = (Vec::new(), Vec::new());
     let mut starts: Map<ItemId, Vec<Time>> = Map::default();
     for (number, entry) in model.record.facts.iter().enumerate() {
         match (&entry.fact.what, items.subjects[number]) {
             (What::FaultInjected { .. }, _) => beginnings.push(FactNumber(number)),
             (What::ContainerStarted { .. }, Some(pod)) => starts.entry(pod).or_default().push(entry.at),
+            (What::Scaling(it), Some(node)) if matches!(**it, Scaling::Returned { .. }) => returns.push((node, number)),
             _ => {}
         }
     }
@@ -45,8 +54,11 @@ pub fn add(items: &mut Items) {
     for &(id, pod) in &items.pods {
         pod.bound.into_iter().for_each(|(_, node)| pods_of[node].push((id, pod)));
     }
+    for (node, fact) in returns {
+        add_return(items, node, pods_of.get(node.0).map_or(&[], Vec::as_slice), FactNumber(fact));
+    }
     for (fault, fact) in model.faults().iter().zip(beginnings).filter(|(fault, _)| fault.end(Time::NEVER) > fault.at) {
-        let (text, programs) = effect(&fault.kind);
+        let (text, programs) = loss(&fault.kind).unwrap_or((&fault.kind, Programs::Continue));
         let truth = |look: Look, text: &str, until: Option<Time>| {
             let until = until.filter(|until| *until <= model.end).map(|until| Millis::between(model.start, until));
             Truth { from: Millis::between(model.start, fault.at), until, look, text: text.to_owned(), fact }
@@ -70,6 +82,22 @@ pub fn add(items: &mut Items) {
             if is_hit && programs != Programs::End && fault.kind != "kill" {
                 process.truths.push(truth(Look::Fault, text, fault.until));
             }
+        }
+    }
+}
+
+/// Marks the Node and the pods that outlast their machine.
+fn add_return(items: &mut Items, node: ItemId, pods: &[(ItemId, &Pod)], fact: FactNumber) {
+    let at = items.model.record.facts[fact.0].at;
+    let from = items.millis(at);
+    let running = pods.iter().filter(|(_, it)| it.alive_at(at) && it.started.is_some());
+    let dead = running.map(|(id, _)| (*id, Look::Dead, Look::Dead.style().label));
+    for (id, look, text) in dead.chain([(node, Look::Fault, "returned to the cloud")]) {
+        let later = items[id].states.partition_point(|(since, _)| *since <= from);
+        let mut states = items[id].states.iter().skip(later.saturating_sub(1));
+        let until = states.find(|it| matches!(it.1, Look::Absent | Look::Completed | Look::Failed)).map(|it| it.0);
+        if later > 0 && until.is_none_or(|until| until.0 >= from.0 + 1000) {
+            items[id].truths.push(Truth { from, until, look, text: text.to_owned(), fact });
         }
     }
 }

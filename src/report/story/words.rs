@@ -229,6 +229,8 @@ fn of_scaling(scaling: &Scaling) -> String {
         Scaling::Returned { why } => format!("went back to the cloud ({})", why.name()),
         Scaling::Stays(why) => format!("stayed: {why}"),
         Scaling::Evicted { node, why } => format!("was evicted from {node} ({})", why.name()),
+        Scaling::Abandoned { node, why } => format!("ended with {node}, without an eviction ({})", why.name()),
+        Scaling::DrainFailed { pod } => format!("was kept, since its pod {} could not be evicted", pod.name()),
         Scaling::NoNode(_) => format!("stayed Pending: {scaling}"),
         Scaling::Awaits { node } => format!("waited for the new node {node}"),
         Scaling::BacksOff { owner, lasts } => format!("backed off from {owner} for {}", lasts.to_go()),

@@ -299,7 +299,11 @@ impl Lowering<'_> {
         }
         let topology = &self.topology;
         let peers: Vec<&NodeShape> = members.iter().map(|&at| &topology.nodes[at].shape).collect();
-        let node = peers.first().map(|first| copy_of(first, &peers));
+        let mut by_type: SortedMap<Name, Vec<&NodeShape>> = SortedMap::new();
+        peers.iter().for_each(|it| by_type.entry(catalog::offering_of(&it.labels).instance_type).or_default().push(it));
+        let cores = |node: &NodeShape| node.capacity.get("cpu").map(|it| it.milli_value());
+        let commonest = by_type.values().min_by_key(|all| (std::cmp::Reverse(all.len()), cores(all[0])));
+        let node = commonest.map(|all| copy_of(all[0], &peers));
         let node = node.or_else(|| Some(topology.entries.get(name)?.node.clone()));
         let node = node.or_else(|| written.instance_type.as_ref().map(|_| Node::default()));
         if node.is_none() && written.nodes.as_ref().is_none_or(Vec::is_empty) {

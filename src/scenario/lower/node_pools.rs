@@ -3,13 +3,12 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use clustersim_autoscalers::catalog::{CAPACITY_TYPE, Catalog, INSTANCE_TYPE, NODE_POOL, Provider};
-use clustersim_autoscalers::pools::{Config, NodePool, Offers, is_of_provider};
+use clustersim_autoscalers::catalog::{CAPACITY_TYPE, Catalog, NODE_POOL, Provider};
+use clustersim_autoscalers::pools::{Config, NodePool, Offers, is_of_provider, unoffered};
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::{Concern, InputError, Node, Path, Warning, suggestion};
 use clustersim_objects::node::labels::ZONE;
-use clustersim_objects::selector::Operator;
-use clustersim_objects::{Key, Kind, Object, validation};
+use clustersim_objects::{Key, Kind, Object, PodSpec, validation};
 use clustersim_protocol::wire::scaling::Owner;
 use serde_json::Value;
 
@@ -122,10 +121,17 @@ impl Lowering<'_> {
             self.node(node, &at(&at(FIELD, "expireAfter"), node));
             config.expire_after.insert(Name::new(node), lifetime.0);
         }
+        for (index, node) in written.drifted.iter().enumerate() {
+            self.node(node, &format!("{FIELD}.drifted[{index}]"));
+            config.drifted.insert(Name::new(node));
+        }
+        let daemons = self.objects.values().filter(|it| it.kind() == Kind::DaemonSet);
+        let daemons: Vec<&PodSpec> = daemons.filter_map(|it| Some(&**it.pod_spec()?)).collect();
         let (mut seen, mut names) = (SortedSet::new(), SortedSet::new());
         for version in &self.pool_versions {
             names.insert(version.object.meta().name.clone());
-            self.warnings.extend(doubts(version, catalog).into_iter().filter(|it| seen.insert(it.message.clone())));
+            self.warnings
+                .extend(doubts(version, catalog, &daemons).into_iter().filter(|it| seen.insert(it.message.clone())));
         }
         let mut missing = SortedSet::new();
         for node in &self.topology.nodes {
@@ -153,7 +159,7 @@ impl Lowering<'_> {
 }
 
 /// The parts of a valid NodePool that have no effect, or probably not the intended one.
-fn doubts(version: &PoolVersion, catalog: &Catalog) -> Vec<Warning> {
+fn doubts(version: &PoolVersion, catalog: &Catalog, daemons: &[&PodSpec]) -> Vec<Warning> {
     let Some(pool) = NodePool::of(&version.object).map(Rc::new) else { return Vec::new() };
     let (offers, mut found) = (Offers::new(pool.clone(), catalog, &SortedSet::new()), Vec::new());
     let mut warn = |concern, field: &str, message: &str| found.push(version.warning(concern, field, message));
@@ -161,8 +167,12 @@ fn doubts(version: &PoolVersion, catalog: &Catalog) -> Vec<Warning> {
         Some(index) => format!("spec.template.spec.requirements[{index}]"),
         None => "spec.template".to_owned(),
     };
-    if version.object.to_json()["apiVersion"] == OLD_VERSION {
-        warn(Concern::Other, "apiVersion", "Karpenter 1.1 removed v1beta1; it is read as v1, without kubelet settings");
+    let json = version.object.to_json();
+    if !json["spec"]["template"]["spec"]["kubelet"].is_null() {
+        warn(Concern::Other, "spec.template.spec.kubelet", "its kubelet settings, such as maxPods, have no effect");
+    }
+    if json["apiVersion"] == OLD_VERSION {
+        warn(Concern::Other, "apiVersion", "Karpenter 1.1 removed v1beta1; it is read as v1");
     }
     if pool.is_static {
         warn(Concern::Other, "spec.replicas", "static pools are not modelled: it orders and consolidates no node");
@@ -179,14 +189,14 @@ fn doubts(version: &PoolVersion, catalog: &Catalog) -> Vec<Warning> {
         let message = format!("the instance types of this cloud have no label {key}: all are assumed to match");
         warn(Concern::Other, &field_of(key), &message);
     }
-    let lists_types = |key: &str| key == INSTANCE_TYPE || key.ends_with("-family");
-    for it in pool.requirements.iter().filter(|it| it.operator == Operator::In && offers.conflict.is_none()) {
-        let is_unknown = |value: &&Name| match it.key.as_str() {
-            CAPACITY_TYPE => !["spot", "on-demand"].contains(&value.as_str()),
-            ZONE => !catalog.zones.contains(value),
-            key => lists_types(key) && !catalog.types.iter().any(|kind| kind.labels.get(key) == Some(value)),
-        };
-        let unknown: Vec<Name> = it.values.iter().filter(is_unknown).cloned().collect();
+    for taint in &pool.template.startup_taints {
+        if !daemons.iter().flat_map(|spec| &spec.tolerations).any(|it| it.tolerates(taint)) {
+            let message = format!("no DaemonSet tolerates {}: another program is assumed to remove it", taint.key);
+            warn(Concern::Other, "spec.template.spec.startupTaints", &message);
+        }
+    }
+    for it in pool.requirements.iter().filter(|_| offers.conflict.is_none()) {
+        let unknown = unoffered(it, catalog);
         if !unknown.is_empty() && !offers.own_labels.contains(&it.key) {
             warn(
                 Concern::Other,

@@ -1,6 +1,7 @@
 //! Finds the machines and processes that a scenario names.
 
 use clustersim_base::{Name, Order, SortedMap, SortedSet};
+use clustersim_objects::Key;
 use clustersim_protocol::wire::address::{Address, MachineId, Member, NodeId, Replica, Server};
 use clustersim_simulator::engine::plan::{
     Area, Choice, Fault, Leader, Lookup, LookupOf, Machine, Machines, NodePlan, Processes,
@@ -147,7 +148,13 @@ impl Lowering<'_> {
     /// The same for a fault, which can also hit machines that are known only when it begins.
     pub fn hit<'w>(&mut self, places: &'w Places, path: &str) -> Hit<'w> {
         let (mut found, mut of) = (Vec::new(), Vec::new());
+        let mut added = Vec::new();
         for (index, name) in places.nodes.iter().enumerate() {
+            let is_live = self.workloads_of_clients.as_ref().is_some_and(|keys| keys.contains(&Key::node(name)));
+            if is_live && !self.topology.node_by_name.contains_key(name.as_str()) {
+                added.push(Name::new(name));
+                continue;
+            }
             if let Some(id) = self.node(name, &format!("{path}.nodes[{index}]")) {
                 found.push(self.topology.nodes[id.0 as usize].machine);
             }
@@ -230,7 +237,7 @@ impl Lowering<'_> {
         found.dedup();
         let [regions, zones, racks, groups] = [&places.regions, &places.zones, &places.racks, &places.groups]
             .map(|names| names.iter().map(|name| Name::new(name)).collect());
-        let mut area = Area { everywhere: names_none, regions, zones, racks, groups };
+        let mut area = Area { everywhere: names_none, regions, zones, racks, groups, nodes: added };
         if !of.is_empty() || (choice.is_some() && self.grows()) {
             return Hit { written: places, area, machines: found, lookup: Some(Lookup { of, choose: choice }) };
         }

@@ -11,10 +11,10 @@
 //! versions, and a rewind needs no special case.
 
 mod actions;
-mod drain;
 
 use std::cell::RefCell;
 
+pub(crate) use actions::MANAGER;
 use clustersim_base::{Duration, Name, Time};
 use clustersim_report::Report;
 use clustersim_report::page::{Interest, Page, live_html};
@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 
 use crate::clock::{WallTime, wall_now};
 use crate::http::{self, Content, Failure, Request, Response, respond};
-use crate::session::Session;
+use crate::session::{Session, drains};
 use crate::{Link, control};
 
 pub const PATH: &str = "/sim/page";
@@ -39,7 +39,6 @@ const MOST_SAMPLES: usize = 2_000;
 #[derive(Default)]
 pub struct Routes {
     latest: RefCell<Option<Computed>>,
-    drains: drain::Drains,
 }
 
 struct Computed {
@@ -74,7 +73,7 @@ impl Routes {
             ("GET", "/data") => link.change(|session| self.data(session, request)),
             ("GET", "/scenario") => link.change(scenario)?,
             ("POST", "/drain") => {
-                self.drains.begin(link, Name::new(request.query.text("node"))).await?;
+                drains::begin(link, Name::new(request.query.text("node"))).await?;
                 return Ok(http::json(202, &json!({})));
             }
             (_, "/data" | "/scenario" | "/drain") => return Err(Failure::wrong_method()),
@@ -89,7 +88,7 @@ impl Routes {
             selected: request.query.text("selected").to_owned(),
             facts: session.run.engine.recorder.facts().len(),
             is_broken: session.violation().is_some(),
-            drains: self.drains.nodes(session.epoch),
+            drains: session.drained_nodes(),
         };
         let mut latest = self.latest.borrow_mut();
         let version = latest.as_ref().map_or(1, |latest| latest.version + 1);
@@ -116,7 +115,7 @@ impl Routes {
 fn page(session: &Session, inputs: &Inputs) -> Page {
     let mut record = session.run.snapshot(MOST_SAMPLES);
     record.inventory.unsimulated.clone_from(&session.unsimulated);
-    record.unfinished.extend(inputs.drains.iter().map(|node| drain::as_step(&session.run, node)));
+    record.unfinished.extend(inputs.drains.iter().map(|node| drains::as_step(&session.run, node)));
     let mut page = Page::new(&Report::new(&record), Interest { live: Some(&inputs.selected), ..Interest::default() });
     page.answer.lines.extend(session.earlier_failures.iter().take(1).map(|it| format!("Before a rewind, {it}")));
     actions::add(&session.run, &inputs.selected, &mut page);

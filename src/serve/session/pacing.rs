@@ -85,7 +85,7 @@ impl Session {
         self.run.engine.run_until(self.now());
         loop {
             self.deliver();
-            let until = target(self);
+            let until = self.continue_drains().min(target(self));
             if self.now() >= until || self.violation().is_some() {
                 return true;
             } else if wall_now() >= end {

@@ -60,6 +60,9 @@ pub struct Knowledge {
     /// The Cluster Autoscaler's groups of which no node is known, each with its maximum size.
     #[serde(skip_serializing_if = "SortedMap::is_empty")]
     pub unknown_groups: SortedMap<String, u64>,
+    /// The node groups and NodePools that may start no machine. The simulated ones work.
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    pub troubled_pools: SortedMap<String, PoolTrouble>,
     /// The node autoscalers that run outside of the cluster, so that their settings are unknown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hidden_autoscalers: Vec<String>,
@@ -74,6 +77,18 @@ pub struct Knowledge {
     pub unhealthy: Vec<Unhealthy>,
     /// The number of objects without simulated behaviour, by `KIND.GROUP`.
     pub not_modelled: SortedMap<String, u64>,
+}
+
+/// A sign in a dump that a node group or NodePool starts no machine.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum PoolTrouble {
+    /// The NodePool is not Ready, or the group is unhealthy.
+    NotReady,
+    /// The group's last scale-up has failed.
+    BacksOff,
+    /// The NodePool needs a Karpenter in the cluster, and the dump has none.
+    NoController,
 }
 
 impl Knowledge {

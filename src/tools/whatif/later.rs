@@ -170,7 +170,7 @@ impl Comparison<'_> {
     }
 
     /// The workloads that lack pods after their test. `what` says what the tests do.
-    fn unable(&self, what: &str, tests: Vec<(&Key, (Action, Key))>) -> Vec<Finding> {
+    pub(super) fn unable(&self, what: &str, tests: Vec<(&Key, (Action, Key))>) -> Vec<Finding> {
         let (workloads, (actions, shown_by)): (Vec<&Key>, (Vec<Action>, Vec<Key>)) = tests.into_iter().unzip();
         let later = match self.follow_up(what, &actions, true) {
             Ok(later) => later,

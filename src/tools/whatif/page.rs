@@ -1,12 +1,12 @@
 //! `report.html` of a question: the run with the change, under the verdict, and the gauges of both
 //! runs on one axis.
 
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind, Reference};
 use clustersim_report::Report;
 use clustersim_report::model::path_name;
-use clustersim_report::page::{Curve, Figure, Interest, Lane, Line, Millis, Page, Section, Stroke, Tone};
+use clustersim_report::page::{Curve, Figure, Interest, Lane, Line, Millis, Page, Section, Stroke, Tone, assumed};
 use clustersim_simulator::engine::plan::Plan;
 
 use super::answer::{Answer, Class, Finding, Verdict};
@@ -15,6 +15,8 @@ use super::gauges::Level;
 use super::play::{Measured, Player, Unplayable};
 use super::{picture, text};
 
+/// The most moved workloads, and reasons of staying nodes.
+const MOST_LISTED: usize = 200;
 const RUNS: [&str; 2] = ["without", "with the change"];
 
 pub(super) fn tone(verdict: Verdict) -> Tone {
@@ -44,13 +46,22 @@ pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, Unplayable
     (page.answer.tone, page.answer.label) = (tone(answer.verdict), text::word(answer.verdict).to_owned());
     page.answer.headline = first.map_or_else(|| text::duration(answer), |first| text::summary(answer, first));
     page.answer.lines = first.map(text::explanation).unwrap_or_default();
+    page.answer.lines.extend(text::about_nodes(answer).map(|summary| format!("Nodes: {summary}")));
     page.answer.lines.extend(caveats(&answer.skipped, &answer.assumptions));
     let agree = answer.seeds.iter().filter(|seed| seed.verdict == answer.verdict).count();
     let of_harmed = if answer.harmed.is_empty() { Tone::Plain } else { Tone::Bad };
     page.figures = vec![
         Figure::new(format!("{agree} of {}", answer.seeds.len()), "seeds agree", Tone::Plain),
-        Figure::new(grouped(answer.harmed.len() as u64), "workloads harmed", of_harmed),
+        Figure::new(
+            grouped(answer.harmed.len() as u64),
+            if answer.harmed.len() == 1 { "workload harmed" } else { "workloads harmed" },
+            of_harmed,
+        ),
     ];
+    if let Some(nodes) = answer.nodes.as_ref().filter(|nodes| !nodes.summary.is_empty()) {
+        let cost = nodes.more_dollars_per_hour.map_or("unknown".to_owned(), super::autoscaled::signed);
+        page.figures.push(Figure::new(cost, "cost per hour", Tone::Plain));
+    }
     page.sections = sections(answer);
     let mut both: Vec<Lane> =
         picture::rows(answer).into_iter().map(|key| gauges(&page, answer, key, plan.start)).collect();
@@ -65,11 +76,7 @@ pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, Unplayable
 /// The lines below a verdict about what it rests on.
 pub(super) fn caveats(skipped: &[String], assumptions: &[String]) -> Vec<String> {
     let skipped = text::some(skipped, 2).into_iter().map(|file| format!("Skipped: {file}"));
-    let assumed = assumptions.first().map(|first| match assumptions.len() - 1 {
-        0 => format!("Assumed: {first}"),
-        more => format!("Assumed: {first} (the summary has {})", count(more, "more assumption")),
-    });
-    skipped.chain(assumed).collect()
+    skipped.chain(assumed(assumptions)).collect()
 }
 
 pub(super) fn list(title: &str, tone: Tone, texts: &[String]) -> Option<Section> {
@@ -79,8 +86,10 @@ pub(super) fn list(title: &str, tone: Tone, texts: &[String]) -> Option<Section>
 fn sections(answer: &Answer) -> Vec<Section> {
     let (judged, dips) = answer.judged_and_dips();
     let finding = |it: &Finding| Line::new(tone(it.class.verdict()), text::sentence(answer, it));
-    let sections = [
-        Section::list("Findings", judged.iter().map(finding).collect()),
+    let findings = Section::list("Findings", judged.iter().map(finding).collect());
+    let of_nodes =
+        text::node_lists(answer, MOST_LISTED).into_iter().map(|(title, lines)| list(title, Tone::Plain, &lines));
+    let others = [
         list("Skipped", Tone::Warn, &answer.skipped),
         list("Assumed", Tone::Warn, &answer.assumptions),
         list("Unhealthy before the change", Tone::Warn, &answer.unhealthy_before),
@@ -88,7 +97,7 @@ fn sections(answer: &Answer) -> Vec<Section> {
         list("Smaller dips", Tone::Plain, &dips.iter().map(|dip| text::summary(answer, dip)).collect::<Vec<_>>()),
         list("Time", Tone::Plain, &[text::duration(answer)]),
     ];
-    sections.into_iter().flatten().collect()
+    [findings].into_iter().chain(of_nodes).chain(others).flatten().collect()
 }
 
 fn gauges(page: &Page, answer: &Answer, key: &Key, start: Time) -> Lane {

@@ -613,7 +613,7 @@ impl<'e> Player<'e> {
                     touched.ended.insert(pod.clone());
                 }
             }
-            What::Scaling(fact) if matches!(**fact, Scaling::Evicted { .. }) => {
+            What::Scaling(fact) if fact.is_move() => {
                 self.touched_with(pod).into_iter().for_each(|touched| touched.is_evicted = true);
             }
             What::Nominated { victims, .. } => {

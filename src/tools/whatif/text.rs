@@ -35,7 +35,7 @@ pub(super) fn headline(answer: &Answer) -> String {
     }
 }
 
-fn about_nodes(answer: &Answer) -> Option<&String> {
+pub(super) fn about_nodes(answer: &Answer) -> Option<&String> {
     answer.nodes.as_ref().map(|nodes| &nodes.summary).filter(|summary| !summary.is_empty())
 }
 

@@ -187,3 +187,31 @@ fn the_taints_of_imported_nodes_continue_their_wait_or_their_removal() {
     let record = play(0, json!({ "groups": { "worker": { "nodes": ["a", "b"] } } }), more);
     assert_times(&record, "NodeRemoving", &[(0, 1), (120, 131)]);
 }
+
+#[test]
+fn a_drain_waits_until_its_pods_are_gone_so_that_their_names_are_free() {
+    let mut set = web(2, "1");
+    set["manifest"]["kind"] = "StatefulSet".into();
+    let record =
+        play(2, hasty(json!({})), json!({ "duration": "100s", "workload": [set], "expectations": ready_at_end(2) }));
+    assert_times(&record, "PodMoved", &[(60, 90)]);
+}
+
+#[test]
+fn a_pod_that_returns_to_its_drained_node_is_not_evicted_again() {
+    let tolerant = deployment("web", 2, "1", json!({ "spec": { "tolerations": [{ "operator": "Exists" }] } }));
+    let record = play(2, hasty(json!({})), json!({ "workload": [tolerant] }));
+    assert_eq!(["PodMoved", "PodAbandoned", "MachineReturned"].map(|kind| facts(&record, kind).len()), [1; 3]);
+}
+
+#[test]
+fn a_budget_makes_a_drain_fail_unless_it_protects_a_daemon_set() {
+    let evictable = deployment("web", 2, "1", annotated("safe-to-evict", "true"));
+    for (protected, expected) in [("web", [1, 0]), ("agent", [0, 1])] {
+        let spec = json!({ "minAvailable": 2, "selector": { "matchLabels": { "app": protected } } });
+        let budget = manifest("policy/v1", "PodDisruptionBudget", "all", json!({ "spec": spec }));
+        let record =
+            play(2, hasty(json!({})), json!({ "duration": "4m", "workload": [evictable, daemon_set("100m"), budget] }));
+        assert_eq!(["DrainFailed", "MachineReturned"].map(|kind| facts(&record, kind).len()), expected, "{protected}");
+    }
+}

@@ -206,3 +206,27 @@ fn only_a_termination_handler_uses_the_spot_notice() {
         assert_eq!(ordered(&record), ["worker-2"]);
     }
 }
+
+#[test]
+fn a_group_with_a_startup_taint_grows_from_zero() {
+    let taint = json!({ "key": "startup-taint.cluster-autoscaler.kubernetes.io/network", "effect": "NoSchedule" });
+    let flags = json!({ "groups": { "worker": { "taints": [taint] } } });
+    let record = play(0, flags, json!({ "workload": [web(1, "1")], "expectations": ready_at_end(1) }));
+    assert_eq!(ordered(&record), ["worker-1"]);
+}
+
+#[test]
+fn a_group_with_several_types_grows_by_the_commonest_and_says_so() {
+    let nodes =
+        json!([{ "name": "big", "count": 1, "instanceType": "m5.xlarge" }, { "count": 2, "instanceType": "m5.large" }]);
+    let flags = json!({ "groups": { "worker": { "nodes": ["big-1", "worker-1", "worker-2"] } } });
+    let record = play(0, flags, json!({ "cluster": { "nodes": nodes }, "workload": [web(6, "1")] }));
+    assert_eq!(record.rentals[3].offering.instance_type, "m5.large");
+    assert!(record.assumptions.iter().any(|it| it.contains("also has m5.xlarge")), "{:?}", record.assumptions);
+}
+
+#[test]
+fn a_pod_gets_the_room_of_a_placeholder_that_has_no_grace_period() {
+    let record = runs::shipped("placeholder-pods", 1);
+    assert!(!event(&record, "Preempted").is_empty() && event(&record, "OutOfcpu").is_empty());
+}

@@ -123,3 +123,11 @@ fn a_settled_cluster_never_wakes_karpenter() {
     // Each loop that polls would add 360 events. Those that remain renew the watches.
     assert!(with < without + 360, "{with} and {without}");
 }
+
+#[test]
+fn a_pool_with_spot_machines_does_not_consolidate_to_on_demand_when_these_are_sold_out() {
+    let both = pool("main", requiring(&[one_of(CAPACITY_TYPE, &["spot", "on-demand"])]));
+    let more = json!({"duration": "2m", "faults": [{"at": "0s", "noCapacity": {"spot": true}}]});
+    let played = run(&[both, web(1, "1")], with(running(1, "l", false), more));
+    assert_eq!(played.stay("old-1"), &Stay::NoSpotCapacity);
+}

@@ -70,7 +70,7 @@ fn the_requirements_of_pool_and_pod_choose_the_type() {
         shipped_types(),
     );
     assert_eq!(played.types(), ["m7i.xlarge", "spot m7g.xlarge"]);
-    assert_eq!((played.ready("web").len(), played.no_node("big")), (2, &NoNode::TooLarge));
+    assert_eq!((played.ready("web").len(), played.no_node("big")), (2, &NoNode::TooLarge(Some("cpu".into()))));
 }
 
 #[test]

@@ -58,3 +58,39 @@ fn the_browser_gets_the_token_in_a_private_file() {
     assert_eq!(copy.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     assert!(!folder.path().join("open.html").exists());
 }
+
+#[test]
+fn a_drain_repeats_its_evictions_while_the_clock_jumps() {
+    let server = Server::start(&[
+        "drain",
+        "--paused",
+        "--set=steps=[]",
+        "--set=workload[deployment/web].spec.replicas=24",
+        "--set=expectations=[]",
+    ]);
+    server.ctl(&["advance", "1m"]);
+    let pods = || {
+        server.get("/api/v1/pods?fieldSelector=spec.nodeName=worker-1&labelSelector=app=web")["items"]
+            .as_array()
+            .unwrap()
+            .len()
+    };
+    assert!(pods() > 1);
+    assert_eq!(server.request("POST /sim/page/drain?node=worker-1", &[], &Value::Null).code, 202);
+    server.ctl(&["advance", "1m"]);
+    assert_eq!(pods(), 0);
+}
+
+#[test]
+fn a_node_of_an_autoscaler_can_be_powered_off_and_the_session_replays() {
+    let server = Server::start(&["spot-interruption", "--paused", "--no-plots", "--set=expectations=[]"]);
+    for action in [["advance", "4m"], ["lose", "node/default-8"], ["advance", "1m"]] {
+        server.ctl(&action);
+    }
+    let saved = tempfile::NamedTempFile::with_suffix(".json").unwrap();
+    fs::write(&saved, server.get("/sim/page/scenario").to_string()).unwrap();
+    let replay = Command::new(SIM).args(["run", "--no-output"]).arg(saved.path()).output().unwrap();
+    for summary in [server.stop().stderr, String::from_utf8(replay.stdout).unwrap()] {
+        assert!(summary.contains("default-8 is found not Ready"), "{summary}");
+    }
+}

@@ -79,6 +79,8 @@ function send(method, path, body) {
  */
 export const control = (action, fields = {}) => send("POST", `/sim/v1/${action}`, JSON.stringify(fields));
 
+const SAVED = "The file has your manifests with their variables, but no values of Secrets";
+
 async function save() {
   const href = URL.createObjectURL(await (await request("GET", "/sim/page/scenario")).blob());
   Object.assign(document.createElement("a"), { href, download: `${run.page.title}-session.json` }).click();
@@ -106,6 +108,6 @@ export function liveBar() {
     { "aria-label": "Actions" },
     actions.map(actionButton),
     !state.hasActed && h("p.hint", {}, hint),
-    h("button.tool.last", { onclick: () => save().catch(showError) }, "Save as scenario"),
+    h("button.tool.last", { title: SAVED, onclick: () => save().catch(showError) }, "Save as scenario"),
   );
 }

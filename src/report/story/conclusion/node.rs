@@ -74,8 +74,9 @@ fn fate(world: &World, key: &Key, node: &Node, pods: &[&Pod]) -> Option<String> 
         return Some(match (gone, left) {
             (0, 0) => return None,
             (0, left) => format!(
-                "Its {} there until the time in their tolerations has passed (default 300 s), counted from {at}",
-                if left == 1 { "1 pod stays".to_owned() } else { format!("{left} pods stay") }
+                "Its {} there until the time in {} tolerations has passed (default 300 s), counted from {at}",
+                if left == 1 { "1 pod stays".to_owned() } else { format!("{left} pods stay") },
+                if left == 1 { "its" } else { "their" }
             ),
             (gone, 0) => format!("Its {} evicted", were(gone)),
             (gone, left) => format!("{} evicted, {} still bound to it", were(gone), plain_count(left, "pod")),

@@ -43,6 +43,7 @@ fn of_node(world: &World, key: &Key) -> Vec<String> {
                 let text = format!("Chosen for removal at {at}, with {} to move: {why}", count(*pods as usize, "pod"));
                 (goes, stays) = (Some(text), None);
             }
+            Scaling::DrainFailed { .. } => goes = Some(format!("At {at} {what}")),
             Scaling::Returned { why } => {
                 is_gone = true;
                 stays = goes.is_none().then(|| format!("Returned to the cloud at {at}: {why}"));
@@ -51,6 +52,7 @@ fn of_node(world: &World, key: &Key) -> Vec<String> {
             Scaling::Stays(_)
             | Scaling::Refused { .. }
             | Scaling::Evicted { .. }
+            | Scaling::Abandoned { .. }
             | Scaling::NoNode(_)
             | Scaling::Awaits { .. }
             | Scaling::BacksOff { .. } => {}
@@ -80,9 +82,8 @@ fn of_pods(world: &World, key: &Key) -> Vec<String> {
         Vec::from_iter(waiting.min_by_key(|(_, what)| matches!(what, Scaling::Awaits { .. })).map(|(pod, what)| {
             if pod == key { capital(&what.to_string()) } else { format!("Pod {}: {what}", pod.name()) }
         }));
-    let mut moves =
-        facts(world).filter(|(pod, _, what)| matches!(what, Scaling::Evicted { .. }) && *pod != key && is_meant(pod));
-    if let Some((_, entry, Scaling::Evicted { node, why })) = moves.next_back() {
+    let mut moves = facts(world).filter(|(pod, _, what)| what.is_move() && *pod != key && is_meant(pod));
+    if let Some((_, entry, Scaling::Evicted { node, why } | Scaling::Abandoned { node, why })) = moves.next_back() {
         let (pods, at) = (count(moves.count() + 1, "pod"), since(world.record, entry.at));
         lines.push(format!("The autoscaler has moved {pods}, last at {at} from {node} ({})", why.name()));
     }

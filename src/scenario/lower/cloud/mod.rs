@@ -1,16 +1,17 @@
 //! Lowers `cloud` and `autoscaling`.
 
+mod assumed;
 mod expectations;
 mod providers;
 mod types;
 
 use std::sync::Arc;
 
-use clustersim_autoscalers::catalog::{self, CAPACITY_TYPE, Catalog, GPU, InstanceType, NODE_POOL, Provider};
+use clustersim_autoscalers::catalog::{self, CAPACITY_TYPE, Catalog, DISK, GPU, InstanceType, NODE_POOL, Provider};
 use clustersim_base::{Duration, Name, SortedMap, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_manifest::InputError;
-use clustersim_objects::{Key, Kind, Labels, Shared, validation};
+use clustersim_objects::{Key, Kind, Labels, Quantity, Shared, validation};
 use clustersim_protocol::wire::scaling::{CapacityType, Price};
 use clustersim_simulator::engine::plan::{Assumed, CloudPlan, Offerings, Timings};
 use clustersim_simulator::models::distribution::Distribution;
@@ -108,7 +109,10 @@ impl Lowering<'_> {
         owners.retain(|_, _| uses_groups);
         let pools = karpenter.filter(|_| uses_pools).map(|it| self.node_pools(&it, &catalog, &mut owners));
         let groups = groups.filter(|_| uses_groups);
-        let mut assumptions = price_assumptions(&written, &types);
+        let mut assumptions = assumed::of_prices(&written, &types);
+        assumptions.extend(assumed::of_nodes(&self.topology.nodes));
+        let all_groups = groups.iter().flat_map(|config| &config.groups);
+        assumptions.extend(all_groups.filter_map(|group| assumed::of_group(group, &self.topology.nodes, &owners)));
         let own_delay = written.join_delay.as_ref().map(|delay| self.distribution(delay, "cloud.joinDelay"));
         let [group_delay, pool_delay] =
             [(false, groups.is_some()), (true, pools.is_some())].map(|(is_karpenter, runs)| {
@@ -173,8 +177,13 @@ impl Lowering<'_> {
         let (region, zone_labels) = (first.region.clone(), zone_labels.into_iter().collect());
         let mut catalog = Catalog { provider: types.provider, region, zones, types: Vec::new(), zone_labels };
         let share = written.spot_share.map_or(SPOT_SHARE, |share| share.0);
+        // A disk comes from the node class, not from the type.
+        let of_pools =
+            self.topology.nodes.iter().map(|node| &node.shape).filter(|it| it.labels.contains_key(NODE_POOL));
+        let disks = of_pools.filter_map(|it| Some([*it.capacity.get(DISK)?, *it.allocatable.get(DISK)?]));
+        let disk = disks.min_by_key(|[_, usable]| usable.value());
         for (name, entry) in &types.entries {
-            match (instance_type(entry, models.get(name.as_str()).copied(), &catalog, share), &entry.own) {
+            match (instance_type(entry, models.get(name.as_str()).copied(), disk, &catalog, share), &entry.own) {
                 (Ok(it), _) => catalog.types.push(it),
                 (Err((message, expected)), Some((_, place))) => {
                     let sized =
@@ -222,7 +231,9 @@ impl Lowering<'_> {
             for (index, name) in names.iter().enumerate() {
                 words += &format!("{} {name}", if index == 0 { before } else { "," });
                 if !known.contains(name) && !self.rejected_names.contains(name) {
-                    self.unknown(what, name, &format!("{path}.{field}[{index}]"), &known);
+                    // An expectation has one name in place of each list.
+                    let single = Some(at(path, field.trim_end_matches('s'))).filter(|it| self.root.at(it).is_some());
+                    self.unknown(what, name, &single.unwrap_or(format!("{path}.{field}[{index}]")), &known);
                 }
             }
             names.iter().map(|name| Name::new(name)).collect()
@@ -240,10 +251,12 @@ impl Lowering<'_> {
 }
 
 /// Completes a type. It has the size of `model`, a node of the cluster, unless the user gives one.
+/// `disk` has the capacity and the allocatable amount for a type that no NodePool has yet.
 /// An error has the message and what was expected.
 fn instance_type(
     entry: &Entry,
     model: Option<&NodeShape>,
+    disk: Option<[Quantity; 2]>,
     catalog: &Catalog,
     spot_share: f64,
 ) -> Result<InstanceType, (String, String)> {
@@ -270,6 +283,11 @@ fn instance_type(
         (capacity, allocatable) = ((*model.capacity).clone(), (*model.allocatable).clone());
         labels.iter_mut().for_each(|(key, value)| *value = model.labels.get(key).unwrap_or(value).clone());
     }
+    let disk = disk.filter(|_| model.is_none_or(|it| !it.labels.contains_key(NODE_POOL))).map(|it| (DISK, it));
+    for (name, [all, usable]) in disk.into_iter().chain(it.resources.iter().map(|(name, it)| (&**name, [it.0; 2]))) {
+        capacity.insert(name.into(), all);
+        allocatable.insert(name.into(), usable);
+    }
     if let Some(name) =
         ["cpu", "memory", "pods"].iter().find(|name| allocatable.get(**name).is_none_or(|it| it.is_zero()))
     {
@@ -294,19 +312,4 @@ fn instance_type(
         on_demand: Price::from_dollars(price),
         spot: Price::from_dollars(it.spot_price.unwrap_or(price * spot_share)),
     })
-}
-
-fn price_assumptions(written: &file::Cloud, types: &Types) -> Vec<(Assumed, Name)> {
-    let those = |holds: &dyn Fn(&Entry) -> bool| {
-        types.entries.iter().filter(|(_, entry)| holds(entry)).map(|(name, _)| Name::new(name)).collect()
-    };
-    let by_default = those(&|entry| entry.fields.spot_price.is_none() && written.spot_share.is_none());
-    let spot = format!("spot machines cost {:.0} % of the on-demand price (set cloud.spotShare)", SPOT_SHARE * 100.0);
-    vec![
-        (
-            Assumed::Prices(those(&|entry| !entry.has_own_price)),
-            format!("prices are {} (set cloud.prices)", types.credit).into(),
-        ),
-        (Assumed::SpotPrices(by_default), spot.into()),
-    ]
 }

@@ -56,6 +56,18 @@ fn tiered(mut amount: i64, tiers: &[(i64, i64)]) -> i64 {
     reserved / 10_000
 }
 
+/// Returns the architecture that the name of a type shows: `m8g.large` has Arm cores.
+pub fn architecture(provider: Provider, name: &str) -> &'static str {
+    let part = |nth| name.split(['.', '-', '_']).nth(nth).unwrap_or_default();
+    let options = |nth| split_number(part(nth)).map_or("", |(.., options)| options);
+    let is_arm = match provider {
+        Provider::Eks => part(0) == "a1" || options(0).starts_with('g'),
+        Provider::Gke => options(0) == "a",
+        Provider::Aks => options(1).starts_with('p'),
+    };
+    if is_arm { "arm64" } else { "amd64" }
+}
+
 /// Returns the provider's labels by which NodePools and pods select an instance type.
 /// A name that is not in the provider's format gets only the labels derived from `size`.
 pub fn labels(provider: Provider, name: &str, arch: &str, size: &Size) -> Vec<(String, String)> {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use clustersim_autoscalers::catalog::{GPU, INSTANCE_TYPE, OLD_INSTANCE_TYPE, Provider};
+use clustersim_autoscalers::catalog::{DISK, GPU, INSTANCE_TYPE, OLD_INSTANCE_TYPE, Provider};
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::{InputError, Node};
 use clustersim_objects::node::labels::PLATFORM;
@@ -83,6 +83,7 @@ impl Entry {
             arch: new.arch.or(old.arch),
             allocatable_cpu: new.allocatable_cpu.or(old.allocatable_cpu),
             allocatable_memory: new.allocatable_memory.or(old.allocatable_memory),
+            resources: old.resources.into_iter().chain(new.resources).collect(),
             price: new.price.or(old.price),
             spot_price: new.spot_price.or(old_spot_price),
             zones: if new.zones.is_empty() { old.zones } else { new.zones },
@@ -101,10 +102,11 @@ pub fn shape(provider: Provider, it: &InstanceType) -> Option<(Amounts, Amounts,
     let usable_memory = it.allocatable_memory.map_or(mebibytes(usable_mib), |amount| amount.0);
     let amounts = |cpu, memory| {
         let all = [("cpu", cpu), ("memory", memory), ("pods", Quantity::from_units(pods))].into_iter();
-        let all = all.chain([("ephemeral-storage", mebibytes(100 << 10))]);
+        let all =
+            all.chain([(DISK, mebibytes(100 << 10))]).chain(it.resources.iter().map(|(name, it)| (&**name, it.0)));
         all.chain((gpus > 0).then_some((GPU, Quantity::from_units(gpus)))).map(|(name, it)| (name.into(), it)).collect()
     };
-    let arch = it.arch.as_deref().unwrap_or("amd64");
+    let arch = it.arch.as_deref().unwrap_or_else(|| providers::architecture(provider, &it.name));
     let platform = PLATFORM.into_iter().map(|(key, value)| (key, if key.ends_with("/arch") { arch } else { value }));
     let of_provider = providers::labels(provider, &it.name, arch, &size);
     let labels = platform.chain([(INSTANCE_TYPE, &*it.name), (OLD_INSTANCE_TYPE, &it.name)]);

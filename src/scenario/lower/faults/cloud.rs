@@ -1,7 +1,10 @@
 //! The faults of the cloud.
 
+use clustersim_autoscalers::catalog::offering_of;
 use clustersim_base::words::count;
 use clustersim_base::{Duration, Name};
+use clustersim_manifest::Concern;
+use clustersim_protocol::wire::scaling::CapacityType;
 use clustersim_simulator::engine::plan::{Choice, NeverJoins, NoCapacity, Offerings, SpotInterruption, SpotMachines};
 
 use super::{Draft, Written};
@@ -67,6 +70,11 @@ impl Written for SpotInterruption {
             if !is_later {
                 scenario.node(name, &format!("{path}.nodes[{index}]"));
             }
+        }
+        let groups = cloud.autoscalers.groups.iter().flat_map(|config| &config.groups).map(|it| it.capacity_type);
+        let present = scenario.topology.nodes.iter().map(|node| offering_of(&node.shape.labels).capacity_type);
+        if cloud.autoscalers.pools.is_none() && !present.chain(groups).any(|it| it == CapacityType::Spot) {
+            scenario.warn(Concern::Mistake, path, "no node or group has spot machines, so this has no effect".into());
         }
         let choose = scenario.choice(&file::Places { random_nodes, random_share, ..file::Places::default() }, path);
         let whom = match choose {

@@ -99,7 +99,7 @@ impl Disruption {
         {
             self.waited += entry.at.since(since);
             self.longest = self.longest.max(entry.at.since(since));
-        } else if matches!(what.scaling(), Some(Scaling::Evicted { .. })) {
+        } else if what.scaling().is_some_and(Scaling::is_move) {
             self.pods_moved += 1;
         }
     }

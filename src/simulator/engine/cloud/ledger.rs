@@ -94,6 +94,8 @@ impl Ledger {
     /// The assumptions of the plan on which the run has rested so far.
     pub fn assumptions<'a>(&'a self, plan: &'a CloudPlan) -> impl Iterator<Item = &'a Name> {
         let rests_on = |rental: &Rental, assumed: &Assumed| match assumed {
+            Assumed::Anything => true,
+            Assumed::Machines(group) => rental.ordered.is_some() && rental.group == *group,
             Assumed::Prices(types) => types.contains(&rental.offering.instance_type),
             Assumed::SpotPrices(types) => {
                 rental.offering.capacity_type == CapacityType::Spot && types.contains(&rental.offering.instance_type)

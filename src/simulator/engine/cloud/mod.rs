@@ -13,7 +13,8 @@ mod table;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use clustersim_autoscalers::catalog::{Catalog, offering_of};
+use clustersim_autoscalers::catalog::{Catalog, is_reserved, offering_of};
+use clustersim_autoscalers::groups::Group;
 use clustersim_autoscalers::{Cloud, CloudEvent, Instance, Order};
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Map, Name, SortedMap, SortedSet, Time};
@@ -21,13 +22,13 @@ use clustersim_kubelet::NodeShape;
 use clustersim_objects::node::labels;
 use clustersim_objects::{Key, Meta, Node, Shared};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_protocol::wire::scaling::{Need, Offering, Owner, Refusal, Removal, Scaling};
+use clustersim_protocol::wire::scaling::{Need, Offering, Owner, Price, Refusal, Removal, Scaling};
 use clustersim_protocol::wire::{Address, MachineOp, NodeId, Outbox};
 pub use table::MachineTable;
 
 use super::plan::{CloudPlan, Machine, NodePlan, Plan};
 
-/// The pause before a step repeats a refused order (our choice).
+/// The pause before a step or a node group repeats a refused order (our choice).
 const REORDER: Duration = Duration::from_secs(30);
 
 /// The most nodes that a run can ever have had. Each needs a block of pod addresses.
@@ -51,6 +52,8 @@ enum Timer {
     Start,
     ShutDown,
     TakeBack,
+    /// Repeats the order of a successor.
+    Replace,
 }
 
 pub struct SimCloud {
@@ -66,6 +69,8 @@ pub struct SimCloud {
     numbers: Map<Name, u64>,
     troubles: Vec<faults::Trouble>,
     interrupted: SortedSet<Name>,
+    /// The refused orders of successors, by the interrupted node.
+    successors: SortedMap<NodeId, Order>,
     timers: SortedMap<(Time, NodeId, Timer), Cause>,
     events: VecDeque<(CloudEvent, Cause)>,
     pub(super) changes: Vec<(NodeId, MachineChange, Cause)>,
@@ -92,6 +97,7 @@ impl SimCloud {
             numbers: Map::default(),
             troubles: Vec::new(),
             interrupted: SortedSet::new(),
+            successors: SortedMap::new(),
             timers: SortedMap::new(),
             events: VecDeque::new(),
             changes: Vec::new(),
@@ -121,7 +127,8 @@ impl SimCloud {
         (node.status.capacity, node.status.allocatable) = (shape.capacity.clone(), shape.allocatable.clone());
         let offering =
             Offering { zone: self.table.machine(planned.machine).zone.clone(), ..offering_of(&shape.labels) };
-        let (owner, price) = (settings.owners.get(&shape.name).cloned(), settings.catalog.price(&offering));
+        let owner = settings.owners.get(&shape.name).cloned();
+        let price = if is_reserved(&shape.labels) { Some(Price(0)) } else { settings.catalog.price(&offering) };
         Instance {
             owner,
             offering,
@@ -229,12 +236,42 @@ impl SimCloud {
             out.because(cause);
             match timer {
                 Timer::Order(takes) => self.request(now, MachineOp::Order(id, takes), out),
+                Timer::Replace => {
+                    if let Some(order) = self.successors.remove(&id).filter(|it| self.is_below_minimum(&it.owner)) {
+                        self.replace(now, id, order, out);
+                    }
+                }
                 Timer::Start | Timer::ShutDown | Timer::TakeBack if !self.has(&name) => {}
                 Timer::Start => self.changes.push((id, MachineChange::Start, cause)),
                 Timer::ShutDown => self.changes.push((id, MachineChange::ShutDown, cause)),
                 Timer::TakeBack => self.give_back(now, &name, Removal::Interrupted, out),
             }
         }
+    }
+
+    fn node_group(&self, owner: &Owner) -> Option<&Group> {
+        self.settings().autoscalers.groups.as_ref()?.groups.iter().find(|group| group.name == *owner.name())
+    }
+
+    fn is_below_minimum(&self, owner: &Owner) -> bool {
+        let size = self.instances.values().filter(|it| it.owner.as_ref() == Some(owner)).count();
+        self.node_group(owner).is_some_and(|group| size < group.min)
+    }
+
+    /// Orders the successor of an interrupted machine in its zone, or else in another of its group.
+    fn replace(&mut self, now: Time, old: NodeId, order: Order, out: &mut Outbox) {
+        let (own, cause) = (&order.offering.zone, out.cause());
+        let others = self.node_group(&order.owner).into_iter().flat_map(|it| &it.zones).filter(|zone| *zone != own);
+        for zone in [own].into_iter().chain(others).cloned().collect::<Vec<_>>() {
+            let mut order = order.clone();
+            order.offering.zone = zone;
+            out.because(cause);
+            if let Ok(successor) = self.order(now, order, out) {
+                return self.events.push_back((CloudEvent::Ordered(successor), out.cause()));
+            }
+        }
+        self.successors.insert(old, order);
+        self.timers.insert((now + REORDER, old, Timer::Replace), cause);
     }
 
     /// `web-7`: the name of the owner, and the lowest number that no node has had.
@@ -331,9 +368,7 @@ impl Cloud for SimCloud {
         if let (Some(owner @ Owner::Group(_)), Removal::Interrupted) = (owner, why) {
             let need = Need::Replaces { nodes: vec![node.into()], why };
             let order = Order { owner, offering, template: (*old).clone(), startup_taints, need };
-            if let Ok(successor) = self.order(now, order, out) {
-                self.events.push_back((CloudEvent::Ordered(successor), out.cause()));
-            }
+            self.replace(now, self.ids[node], order, out);
             out.because(cause);
         }
     }

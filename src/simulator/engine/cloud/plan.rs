@@ -30,6 +30,10 @@ pub struct CloudPlan {
 /// The results that rest on an assumption.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Assumed {
+    /// All results.
+    Anything,
+    /// The new machines of this group.
+    Machines(Name),
     /// The cost of machines of these types.
     Prices(Vec<Name>),
     /// The cost of spot machines of these types.
@@ -46,6 +50,8 @@ pub struct Area {
     pub zones: Vec<Name>,
     pub racks: Vec<Name>,
     pub groups: Vec<Name>,
+    /// Nodes that an autoscaler has added. Only the client of a served run knows their names.
+    pub nodes: Vec<Name>,
 }
 
 impl Area {
@@ -55,6 +61,7 @@ impl Area {
             || self.zones.contains(&machine.zone)
             || self.racks.contains(&machine.rack)
             || self.groups.contains(group)
+            || self.nodes.contains(&machine.name)
     }
 }
 

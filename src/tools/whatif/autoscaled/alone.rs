@@ -133,7 +133,7 @@ impl Alone {
 
     /// The drains in the run with the changes that are unlike those of this one.
     fn unusual_drains(&self, with: &Player) -> Drains {
-        let (mut drains, has_new_demand) = (with.watch.drains(&with.recorder().ledger), changes_demand(with));
+        let (mut drains, has_new_demand) = (with.watch.drains(&with.recorder().ledger), changes_demand(with, self));
         drains.retain(|kind, count| {
             self.drains.get(kind).is_none_or(|usual| has_new_demand && is_worse(*count, *usual))
                 || has_new_rules(&Key::new(Kind::node_pool(), "", &kind.0), with)
@@ -150,7 +150,8 @@ fn has_new_rules(pool: &Key, with: &Player) -> bool {
 }
 
 /// Whether the changes concern which nodes the pods need, or which of them may go.
-pub(super) fn changes_demand(with: &Player) -> bool {
+pub(super) fn changes_demand(with: &Player, alone: &Alone) -> bool {
+    let has_nodes = |pool: &Key| with.rentals().iter().chain(&alone.rentals).any(|it| it.group == *pool.name());
     let demand = |object: Option<&Object>| {
         let mut spec = (**object?.pod_spec()?).clone();
         let requests = spec.requests();
@@ -158,7 +159,8 @@ pub(super) fn changes_demand(with: &Player) -> bool {
         Some((object?.pods(), requests, spec))
     };
     with.written.iter().any(|key| {
-        [Kind::PodDisruptionBudget, Kind::Node, Kind::node_pool()].contains(&key.kind())
+        [Kind::PodDisruptionBudget, Kind::Node].contains(&key.kind())
+            || (key.kind() == Kind::node_pool() && has_nodes(key))
             || demand(with.old(key)) != demand(state::get(with.observer(), key))
             || is_exposed(key, with)
     })

@@ -238,10 +238,11 @@ impl Comparison<'_> {
         change.fits_after_seconds = (waiting.is_empty() && change.needed.nodes > 0).then(|| seconds(last.since(begin)));
         change.is_asked = self.is_about_pools();
         // Where an autoscaler ends up by itself depends on chance.
-        let is_chance = self.alone.is_some_and(|alone| alone.change.is_some())
-            && change.needed.nodes == 0
-            && change.moved.iter().all(|moved| !moved.due_to_change)
-            && !(self.experiment.brings_nodes() || super::alone::changes_demand(with));
+        let is_chance =
+            self.alone.is_some_and(|alone| alone.change.is_some() && !super::alone::changes_demand(with, alone))
+                && change.needed.nodes == 0
+                && change.moved.iter().all(|moved| !moved.due_to_change)
+                && !self.experiment.brings_nodes();
         Some(FleetChange { summary: if is_chance { String::new() } else { change.summary_of_change() }, ..change })
     }
 }

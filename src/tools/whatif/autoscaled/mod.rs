@@ -19,7 +19,8 @@ mod words;
 
 use clustersim_simulator::engine::plan::Plan;
 pub use fleet::{Fleet, FleetChange, Machine, Moved, Staying};
-pub use unknown::assumptions;
+pub use unknown::{assumptions, name_assumptions};
+pub(super) use words::signed;
 
 /// Whether a node autoscaler is simulated that has something to scale.
 pub fn is_autoscaled(plan: &Plan) -> bool {

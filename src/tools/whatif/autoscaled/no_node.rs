@@ -56,7 +56,8 @@ impl Comparison<'_> {
         }
         let lacks_type = |(owner, why): &(Option<Owner>, NoNode)| {
             matches!(owner, Some(Owner::Pool(_)))
-                && (*why == NoNode::TooLarge || matches!(why, NoNode::Requirement(label) if is_of_provider(label)))
+                && (matches!(why, NoNode::TooLarge(_))
+                    || matches!(why, NoNode::Requirement(label) if is_of_provider(label)))
         };
         reasons.iter().any(lacks_type).then(|| {
             let instead = "request less, or allow other types in the NodePool; --set cloud.prices=FILE adds types";
@@ -72,7 +73,7 @@ fn remedy(owner: Option<&Owner>, why: &NoNode) -> Option<Remedy> {
             Some(Owner::Pool(name)) => Remedy::RaiseLimits { pool: Key::new(Kind::node_pool(), "", name) },
             Some(Owner::Group(_)) | None => format!("raise {limit} first").into(),
         },
-        NoNode::TooLarge => format!("request less, or allow larger instance types in {}", owner?).into(),
+        NoNode::TooLarge(_) => format!("request less, or allow larger instance types in {}", owner?).into(),
         NoNode::Requirement(label) => format!("let the pod and {} agree on {label}", owner?).into(),
         NoNode::Refused(Refusal::Quota) => "raise the limit of the cloud account first".into(),
         NoNode::Refused(Refusal::NoCapacity) | NoNode::BackedOff => "allow further zones or instance types".into(),

@@ -1,7 +1,7 @@
 //! Changes of the autoscalers themselves: `--consolidate`, NodePools and settings.
 
 use clustersim_autoscalers::catalog::NODE_POOL;
-use clustersim_autoscalers::pools::{Consolidation, NodePool, Offers, is_of_provider};
+use clustersim_autoscalers::pools::{Consolidation, NodePool, Offers, is_of_provider, unoffered};
 use clustersim_base::words::count;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::InputError;
@@ -14,7 +14,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::json;
 
 use super::unknown::FEW_TYPES;
-use super::watch::next_look;
+use super::watch::{next_look, pool_of};
 use crate::whatif::answer::{Class, Finding};
 use crate::whatif::causes::Explanation;
 use crate::whatif::change::wrong;
@@ -76,6 +76,7 @@ impl Comparison<'_> {
             found.extend(self.outdated(key, &nodes.iter().copied().filter(is_outdated).collect::<Vec<_>>()));
             let Some(new) = new else { continue };
             found.extend(unknown_template(key, old.as_ref(), &new));
+            found.extend(self.unmet_requirement(key, old.as_ref(), &new));
             let Some(old) = old else { continue };
             if let Some(resource) = exhausted(&new, &nodes).filter(|_| exhausted(&old, &nodes).is_none()) {
                 let cause =
@@ -86,6 +87,9 @@ impl Comparison<'_> {
         }
         found.extend(self.deferred_removals());
         found.extend(self.unknown_prices());
+        found.extend(self.troubled_pool());
+        found.extend(self.absent_node_autoscaler());
+        found.extend(self.idle_workloads());
         found
     }
 
@@ -113,12 +117,52 @@ impl Comparison<'_> {
         Some(Finding::new(Class::Blocked, pool, summary, why))
     }
 
+    fn offers(&self, pool: &NodePool) -> Option<Offers> {
+        Some(Offers::new(pool.clone().into(), &self.experiment.plan.cloud.as_ref()?.catalog, &SortedSet::new()))
+    }
+
     /// Whether a NodePool asks for instance types that only the real cloud may have.
     fn lacks_types(&self, pool: &Key) -> bool {
-        let pool = state::get(self.end, pool).and_then(NodePool::of).zip(self.experiment.plan.cloud.as_ref());
-        let conflict =
-            pool.and_then(|(pool, cloud)| Offers::new(pool.into(), &cloud.catalog, &SortedSet::new()).conflict);
-        conflict.is_some_and(|label| is_of_provider(&label))
+        let pool = state::get(self.end, pool).and_then(NodePool::of);
+        pool.and_then(|pool| self.offers(&pool)?.conflict).is_some_and(|label| is_of_provider(&label))
+    }
+
+    /// A new requirement that no instance type meets, or whose label the types don't have.
+    fn unmet_requirement(&self, key: &Key, old: Option<&NodePool>, new: &NodePool) -> Option<Finding> {
+        let offers = self.offers(new)?;
+        if let Some(label) = offers.conflict.filter(|_| old.and_then(|old| self.offers(old)?.conflict).is_none()) {
+            let why = Explanation::new(format!("no instance type meets its requirements for {label}"));
+            let why = if is_of_provider(&label) { why.unsure(FEW_TYPES) } else { why };
+            return Some(Finding::new(Class::Latent, key, format!("{key} can order no node"), why));
+        }
+        let mut added = new.requirements.iter().filter(|it| old.is_none_or(|old| !old.requirements.contains(it)));
+        let label = &added.find(|it| is_of_provider(&it.key) && offers.own_labels.contains(&it.key))?.key;
+        let why = Explanation::new(format!("the simulated instance types have no label {label}"))
+            .instead("ask with a list of types or families in its place");
+        Some(
+            Finding::new(Class::Unknown, key, format!("which nodes {key} allows is not known"), why)
+                .named("requirements"),
+        )
+    }
+
+    /// The workloads that have no pod now, and whose next one needs a NodePool as it was.
+    fn idle_workloads(&self) -> Vec<Finding> {
+        let is_changed = |key: &Key| key.kind() == Kind::node_pool() && self.with.old(key).is_some();
+        if self.experiment.is_trial || !self.with.written.iter().any(is_changed) {
+            return Vec::new();
+        }
+        let idle = state::workloads(self.end).filter(|(key, it)| key.kind().is_scalable() && it.pods() == 0);
+        let idle = idle.map(|(key, _)| (key, (Action::Scale { key: key.clone(), replicas: 1 }, key.clone())));
+        let jobs = state::all(self.end, Kind::CronJob).filter_map(|(key, it)| Some((key, self.next_pod(key, it)?)));
+        self.unable("start a pod", idle.chain(jobs).collect())
+    }
+
+    /// A question about the autoscaler has no answer while that is down.
+    fn absent_node_autoscaler(&self) -> Option<Finding> {
+        let mut stays = self.with.watch.stays.values().filter(|_| self.is_about_pools());
+        let (_, why) = stays.find(|(_, why)| matches!(why, Stay::AutoscalerDown(_)))?;
+        let why = Explanation::new(why.to_string()).instead("start it first, with --scale");
+        Some(Finding::new(Class::Blocked, "autoscaler", "the autoscaler does not run".to_owned(), why))
     }
 
     /// The nodes whose fate the autoscaler decides only after the end of the run.
@@ -139,11 +183,28 @@ impl Comparison<'_> {
 
     /// The real Karpenter knows the prices, and may replace nodes that stay here.
     fn unknown_prices(&self) -> Option<Finding> {
-        let nodes = self.with.watch.stays.values().filter(|(_, why)| *why == Stay::UnknownPrice).count();
+        let catalog = &self.experiment.plan.cloud.as_ref().filter(|_| self.is_about_pools())?.catalog;
+        let has_other_types = |node: &Name| {
+            pool_of(self.end, node).is_some_and(|pool| {
+                self.with.recorder().ledger.rental(node).is_some_and(|it| it.price.is_none())
+                    || pool.requirements.iter().any(|it| is_of_provider(&it.key) && !unoffered(it, catalog).is_empty())
+            })
+        };
+        let is_open = |(node, (_, why)): &(&Name, &(_, Stay))| {
+            let needs_type = matches!(
+                why,
+                Stay::NoRoom { .. }
+                    | Stay::NoCheaperNode { .. }
+                    | Stay::SeveralReplacements { .. }
+                    | Stay::FewSpotTypes { .. }
+            );
+            *why == Stay::UnknownPrice || (needs_type && has_other_types(node))
+        };
+        let nodes = self.with.watch.stays.iter().filter(is_open).count();
         let summary = format!("whether Karpenter replaces {} is not known", count(nodes, "node"));
-        let why =
-            Explanation::new("their instance types have no price").instead("give it with --set cloud.prices=FILE");
-        (nodes > 0 && self.is_about_pools()).then(|| Finding::new(Class::Unknown, "prices", summary, why))
+        let why = Explanation::new("some instance types of their NodePools have no price")
+            .instead("give it with --set cloud.prices=FILE");
+        (nodes > 0).then(|| Finding::new(Class::Unknown, "prices", summary, why))
     }
 
     /// The simulated autoscalers have the settings of the scenario, whatever their objects become.

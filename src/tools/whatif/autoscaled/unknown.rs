@@ -1,15 +1,19 @@
 //! What a dump does not tell about its node autoscalers, and how the user can tell it.
 
+use std::sync::Arc;
+
 use clustersim_autoscalers::catalog::{NODE_POOL, offering_of};
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::scaling::{Owner, Stay};
 use clustersim_report::text::listed;
 use clustersim_scenario::pools::is_control_plane;
-use clustersim_simulator::engine::imported::KARPENTER;
-use clustersim_simulator::engine::plan::{NodePlan, Plan};
+use clustersim_simulator::engine::imported::{KARPENTER, PoolTrouble};
+use clustersim_simulator::engine::plan::{Assumed, NodePlan, Plan};
 
 use crate::whatif::Comparison;
+use crate::whatif::answer::{Class, Finding};
+use crate::whatif::causes::Explanation;
 use crate::whatif::experiment::Experiment;
 
 pub const FEW_TYPES: &str = "the cloud has more instance types than are simulated";
@@ -53,7 +57,27 @@ pub fn how_to_give_shape(group: &str, max: u64) -> String {
 
 /// What is assumed about the autoscalers of a dump, each with the way to set it.
 pub fn assumptions(experiment: &Experiment) -> Vec<String> {
-    let plan = &experiment.plan;
+    [of_plan(&experiment.plan), experiment.pool_doubts.clone()].concat()
+}
+
+/// Lets the record of a run name these assumptions.
+pub fn name_assumptions(plan: &mut Plan) {
+    let all = if super::is_autoscaled(plan) { of_plan(plan) } else { Vec::new() };
+    if let Some(cloud) = plan.cloud.as_mut().map(Arc::make_mut) {
+        cloud.assumptions.extend(all.into_iter().map(|text| (Assumed::Anything, text.into())));
+    }
+}
+
+/// The words follow "in the dump".
+fn words(trouble: PoolTrouble) -> &'static str {
+    match trouble {
+        PoolTrouble::NotReady => "it is not ready",
+        PoolTrouble::BacksOff => "it backs off after a failed scale-up",
+        PoolTrouble::NoController => "no Karpenter runs",
+    }
+}
+
+fn of_plan(plan: &Plan) -> Vec<String> {
     let (pools, groups, mut all) = (pools_without_limits(plan), groups_without_nodes(plan), Vec::new());
     if let Some(first) = pools.keys().next() {
         let names = listed(pools.keys().map(ToString::to_string));
@@ -87,7 +111,9 @@ pub fn assumptions(experiment: &Experiment) -> Vec<String> {
             "node classes allow the cluster's zones, and usual sizes (--set cloud.zones, cloud.instanceTypes)".into(),
         );
     }
-    all.extend(experiment.pool_doubts.iter().cloned());
+    for (pool, trouble) in &imported.knowledge.troubled_pools {
+        all.push(format!("{pool} gets new nodes, although in the dump {}", words(*trouble)));
+    }
     let types = plan.first_nodes().map(|node| offering_of(&node.shape.labels).instance_type);
     let unpriced: SortedSet<Name> = types.filter(|it| !it.is_empty() && cloud.catalog.find(it).is_none()).collect();
     if !unpriced.is_empty() {
@@ -102,6 +128,16 @@ pub fn assumptions(experiment: &Experiment) -> Vec<String> {
 }
 
 impl Comparison<'_> {
+    /// The first pool that has started a machine for the changes, and may not do so in reality.
+    pub(super) fn troubled_pool(&self) -> Option<Finding> {
+        let mut troubled = self.experiment.knowledge.troubled_pools.iter().peekable();
+        let change = troubled.peek().and_then(|_| self.fleet_change()).filter(|it| !it.summary.is_empty())?;
+        let (pool, trouble) = troubled.find(|(pool, _)| change.added.iter().any(|it| it.pool == ***pool))?;
+        let why = Explanation::new(format!("in the dump {}", words(*trouble)))
+            .instead("repair that first, or --set 'imported.knowledge.troubledPools={}'");
+        Some(Finding::new(Class::Unknown, "troubled-pool", format!("whether {pool} gets new nodes is not known"), why))
+    }
+
     /// The assumptions about the autoscalers, if the answer depends on these.
     pub(in crate::whatif) fn about_autoscalers(&self) -> Vec<String> {
         let (plan, with) = (&self.experiment.plan, self.with);

@@ -62,7 +62,7 @@ impl Watch {
                 self.stays.remove(about.name());
                 self.last_action = at;
             }
-            Scaling::Evicted { node, why } => {
+            Scaling::Evicted { node, why } | Scaling::Abandoned { node, why } => {
                 let moves = self.moves.entry(owners.get(about).unwrap_or(about).clone()).or_default();
                 moves.push(Move { at, node: node.clone(), why: *why });
                 self.last_action = at;
@@ -75,7 +75,11 @@ impl Watch {
                 known.extend(reasons.iter().cloned());
             }
             Scaling::Awaits { .. } => drop(self.no_node.remove(about)),
-            Scaling::Refused { .. } | Scaling::NeverJoins | Scaling::Interrupted { .. } | Scaling::BacksOff { .. } => {}
+            Scaling::Refused { .. }
+            | Scaling::NeverJoins
+            | Scaling::Interrupted { .. }
+            | Scaling::DrainFailed { .. }
+            | Scaling::BacksOff { .. } => {}
         }
     }
 

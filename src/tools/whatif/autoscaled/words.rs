@@ -16,12 +16,17 @@ fn dollars(amount: f64) -> String {
     format!("${:.digits$}", amount.abs())
 }
 
+/// `+$0.58`
+pub fn signed(amount: f64) -> String {
+    format!("{}{}", if amount < 0.0 { '-' } else { '+' }, dollars(amount))
+}
+
 /// `+$0.58 an hour`
 fn more(amount: Option<f64>) -> String {
     match amount {
         None => "at an unknown cost".to_owned(),
         Some(0.0) => "at the same cost".to_owned(),
-        Some(amount) => format!("{}{} an hour", if amount < 0.0 { '-' } else { '+' }, dollars(amount)),
+        Some(amount) => format!("{} an hour", signed(amount)),
     }
 }
 

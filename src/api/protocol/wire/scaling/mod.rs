@@ -112,6 +112,15 @@ pub enum Scaling {
         node: Name,
         why: Removal,
     },
+    /// The subject is a pod that a drain has left, so that it ends with its machine.
+    Abandoned {
+        node: Name,
+        why: Removal,
+    },
+    /// The autoscaler gives up the drain, because it could not evict this pod in time.
+    DrainFailed {
+        pod: Key,
+    },
     /// The subject is a Pending pod for which no machine is ordered. Recorded whenever the reasons
     /// change. A reason without an owner holds for all groups or pools.
     NoNode(Vec<(Option<Owner>, NoNode)>),
@@ -127,6 +136,11 @@ pub enum Scaling {
 }
 
 impl Scaling {
+    /// Whether the subject is a pod that an autoscaler has ended.
+    pub const fn is_move(&self) -> bool {
+        matches!(self, Scaling::Evicted { .. } | Scaling::Abandoned { .. })
+    }
+
     /// The kind of the fact in `events.csv`.
     pub const fn kind(&self) -> &'static str {
         match self {
@@ -138,6 +152,8 @@ impl Scaling {
             Scaling::Returned { .. } => "MachineReturned",
             Scaling::Stays(_) => "NodeStays",
             Scaling::Evicted { .. } => "PodMoved",
+            Scaling::Abandoned { .. } => "PodAbandoned",
+            Scaling::DrainFailed { .. } => "DrainFailed",
             Scaling::NoNode(_) => "NoNodeOrdered",
             Scaling::Awaits { .. } => "PodAwaitsNode",
             Scaling::BacksOff { .. } => "GroupBacksOff",
@@ -225,6 +241,8 @@ pub enum Stay {
         pod: Key,
         price: Price,
     },
+    /// The NodePool allows spot machines, so the replacement must be one, and none is in stock.
+    NoSpotCapacity,
     /// The pods would need this many new nodes.
     SeveralReplacements {
         nodes: u32,
@@ -288,8 +306,9 @@ pub enum Blocker {
 pub enum NoNode {
     /// The pod would not fit on a new node. The text is in the words of the scheduler.
     Unfit(Name),
-    /// No instance type has enough room for the pod and the DaemonSets.
-    TooLarge,
+    /// No instance type has enough room for the pod and the DaemonSets. It has the resource that
+    /// all types lack, if there is one.
+    TooLarge(Option<Name>),
     /// The pod and the pool, or its instance types, have no common value of this label.
     Requirement(Name),
     AtMaximum {

@@ -54,6 +54,8 @@ impl Display for Scaling {
             Scaling::Returned { why } => write!(f, "returned to the cloud: {why}"),
             Scaling::Stays(why) => write!(f, "stays: {why}"),
             Scaling::Evicted { node, why } => write!(f, "evicted from {node}: {why}"),
+            Scaling::Abandoned { node, why } => write!(f, "ends with {node}, without an eviction: {why}"),
+            Scaling::DrainFailed { pod } => write!(f, "the drain is given up: pod {} was not evicted", named(pod)),
             Scaling::NoNode(reasons) => {
                 let reason = |(owner, why): &(Option<Owner>, NoNode)| match owner {
                     Some(owner) => format!("{owner}: {why}"),
@@ -143,6 +145,9 @@ impl Display for Stay {
             Stay::NoCheaperNode { pod, price } => {
                 write!(f, "pod {} fits on no other node, and no replacement is below {price} an hour", named(pod))
             }
+            Stay::NoSpotCapacity => {
+                f.write_str("its replacement must be a spot machine, and the cheaper ones are sold out")
+            }
             Stay::SeveralReplacements { nodes } => write!(f, "its pods would need {nodes} new nodes"),
             Stay::FewSpotTypes { cheaper, needed } => {
                 write!(f, "a spot node is replaced only if {needed} spot types are cheaper, not {cheaper}")
@@ -154,7 +159,8 @@ impl Display for Stay {
             Stay::UnknownPrice => f.write_str("its price is unknown, so no replacement is known to be cheaper"),
             Stay::NodeBudget { allowed: 0 } => f.write_str("the budget of its NodePool allows no disruption now"),
             Stay::NodeBudget { allowed } => {
-                write!(f, "the budget of its NodePool allows only {} at a time", count(*allowed as usize, "node"))
+                let nodes = count(*allowed as usize, "node");
+                write!(f, "the budget of its NodePool allows only {nodes} to go or be NotReady at a time")
             }
             Stay::Waits { setting, lasts } => write!(f, "{setting} ({}) has not passed", lasts.to_go()),
             Stay::Nominated => f.write_str("a Pending pod is expected on it"),
@@ -187,7 +193,8 @@ impl Display for NoNode {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self {
             NoNode::Unfit(reasons) => write!(f, "the pod would not fit on a new node: {reasons}"),
-            NoNode::TooLarge => f.write_str("no instance type has room for the pod and the DaemonSets"),
+            NoNode::TooLarge(Some(resource)) => write!(f, "no instance type has enough {resource} for the pod"),
+            NoNode::TooLarge(None) => f.write_str("no instance type has room for the pod and the DaemonSets"),
             NoNode::Requirement(label) => write!(f, "no possible node has a value of {label} that the pod accepts"),
             NoNode::AtMaximum { size } => write!(f, "it has its maximum size of {size}"),
             NoNode::Limit(limit) => write!(f, "a new node would exceed {limit}"),

@@ -31,6 +31,8 @@ impl PoolChecks {
             | Scaling::NeverJoins
             | Scaling::Interrupted { .. }
             | Scaling::Evicted { .. }
+            | Scaling::Abandoned { .. }
+            | Scaling::DrainFailed { .. }
             | Scaling::NoNode(_)
             | Scaling::Awaits { .. }
             | Scaling::BacksOff { .. } => {}

@@ -1,14 +1,47 @@
-//! Replaces the values that may be confidential, so that a scenario can be shared. In the fields in
-//! which users put free text, a value stays only if the simulation needs it.
+//! Replaces the values that may be confidential, so that a scenario or a page can be shared. In the
+//! fields in which users put free text, a value stays only if the simulation needs it.
 
 use clustersim_fields::Schema;
 use clustersim_fields::patch::Rule;
 use clustersim_objects::imported::{LAST_APPLIED, REDACTED};
 use clustersim_objects::pod::Hook;
-use clustersim_scenario::secrets::is_read_annotation;
 use serde_json::Value;
 
-use super::clean::items;
+/// The annotations whose values a component or `sim whatif` reads. A `/` at the end stands for all
+/// names in the domain.
+const READ_ANNOTATIONS: [&str; 31] = [
+    "batch.kubernetes.io/cronjob-scheduled-timestamp",
+    "batch.kubernetes.io/job-completion-index",
+    "batch.kubernetes.io/job-index-failure-count",
+    "batch.kubernetes.io/job-index-ignored-failure-count",
+    "cluster-autoscaler.kubernetes.io/pod-scale-up-delay",
+    "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
+    "clustersim.io/",
+    "container.apparmor.security.beta.kubernetes.io/",
+    "container.seccomp.security.alpha.kubernetes.io/",
+    "controller.kubernetes.io/pod-deletion-cost",
+    "deployment.kubernetes.io/desired-replicas",
+    "deployment.kubernetes.io/max-replicas",
+    "deployment.kubernetes.io/revision",
+    "helm.sh/hook",
+    "helm.sh/resource-policy",
+    "karpenter.sh/do-not-disrupt",
+    "karpenter.sh/nodepool-hash",
+    "karpenter.sh/nodepool-hash-version",
+    "kubernetes.io/config.source",
+    "kubernetes.io/service-account.name",
+    "meta.helm.sh/release-name",
+    "meta.helm.sh/release-namespace",
+    "pv.kubernetes.io/bind-completed",
+    "pv.kubernetes.io/bound-by-controller",
+    "pv.kubernetes.io/provisioned-by",
+    "seccomp.security.alpha.kubernetes.io/pod",
+    "storageclass.beta.kubernetes.io/is-default-class",
+    "storageclass.kubernetes.io/is-default-class",
+    "volume.beta.kubernetes.io/storage-class",
+    "volume.kubernetes.io/selected-node",
+    "volume.kubernetes.io/storage-provisioner",
+];
 
 /// Maps whose keys users choose, so that a key such as `env` has no meaning.
 const LABELS: [&str; 4] = ["labels", "matchLabels", "nodeSelector", "selector"];
@@ -30,6 +63,11 @@ const FREE_TEXTS: [&str; 14] = [
     "valueExpression",
     "volumeAttributes",
 ];
+
+/// Whether a shared file keeps the value of this annotation, because the simulation needs it.
+pub fn is_read_annotation(key: &str) -> bool {
+    READ_ANNOTATIONS.iter().any(|read| key == *read || (read.ends_with('/') && key.starts_with(read)))
+}
 
 /// Replaces the values of a ConfigMap or Secret.
 pub fn data(object: &mut Value) {
@@ -107,7 +145,8 @@ fn hook(hook: &mut Value) {
     let kept = until_sleep(hook).unwrap_or_default();
     hook.pointer_mut("/httpGet/path").into_iter().for_each(all_values);
     within(hook);
-    items(hook, "/exec/command").zip(kept).for_each(|(word, kept)| *word = kept.into());
+    let words = hook.pointer_mut("/exec/command").and_then(Value::as_array_mut).into_iter().flatten();
+    words.zip(kept).for_each(|(word, kept)| *word = kept.into());
 }
 
 /// The words of a hook's command up to the number of seconds. `None` if it begins with no `sleep`.
