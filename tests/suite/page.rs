@@ -234,3 +234,12 @@ fn the_page_of_a_consolidation_has_its_saving_and_is_not_replaced_by_an_earlier_
     let json = unpacked(&folder.path().join("run/report.html"));
     assert!(json.contains("Nodes: saves $") && json.contains("Staying"));
 }
+
+#[test]
+fn a_refused_object_is_not_quoted() {
+    let refusal = r#"spec.template: Invalid value: {"env":[{"value":"}: \"hunter2\\"}]}: field is immutable"#;
+    for (text, end) in [(refusal, ": field is immutable"), (&refusal[..48], "")] {
+        let json: Value = Page { title: text.to_owned(), ..Page::default() }.json().parse().unwrap();
+        assert_eq!(json["title"], format!("spec.template: Invalid value: <redacted>{end}"));
+    }
+}

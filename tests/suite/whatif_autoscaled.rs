@@ -348,12 +348,17 @@ fn an_empty_pool_is_needed_by_a_job_that_is_not_due() {
             all.iter().find(|it| it["kind"] == "NodePool" && it["metadata"]["name"] == "general").unwrap().clone();
         pool["metadata"] = json!({ "name": "night" });
         let pod = json!({ "restartPolicy": "Never", "nodeSelector": { "karpenter.sh/nodepool": "night" },
-            "containers": [{ "name": "main", "image": "job:1" }] });
+            "containers": [{ "name": "main", "image": "job:1", "resources": { "requests": { "cpu": "3" } } }] });
         let job = json!({ "apiVersion": "batch/v1", "kind": "CronJob", "metadata": { "name": "nightly", "namespace": "shop" },
-            "spec": { "schedule": "0 2 * * *", "jobTemplate": { "spec": { "template": { "spec": pod } } } } });
-        all.extend([pool, job]);
+            "spec": { "schedule": "0 2 * * *", "jobTemplate": { "spec": {
+                "activeDeadlineSeconds": 100, "ttlSecondsAfterFinished": 0, "template": { "spec": pod } } } } });
+        let mut other = job.clone();
+        (other["metadata"]["name"], other["spec"]["schedule"]) = ("weekly".into(), "0 4 * * 0".into());
+        all.extend([pool, job, other]);
     });
     assert_has(&ask(&dump, "--delete nodepool/night")["findings"][0], "the next Job of shop/nightly does not run");
+    // One node is enough, because the two Jobs run at different times.
+    assert_eq!(change_pool(&dump, "night", &[("/limits/cpu", json!(4))])["harmed"], json!([]));
 }
 
 #[test]

@@ -313,7 +313,10 @@ impl Comparison<'_> {
         let (object, name, workload) = (self.object(workload)?, path_name(workload), workload.clone());
         let evicts =
             |pods: String| Explanation::new(format!("the autoscaler evicts {pods} from {}: {}", last.node, last.why));
-        Some(if workload.kind() == Kind::Pod {
+        Some(if !last.is_eviction {
+            Explanation::new(format!("the autoscaler turns {} off with a pod of {name} on it: {}", last.node, last.why))
+                .instead("don't let it tolerate the autoscaler's taint")
+        } else if workload.kind() == Kind::Pod {
             evicts(format!("{name}, which has no controller,"))
         } else if object.pods() == 1 {
             evicts(format!("the only pod of {name}")).instead(Remedy::TwoReplicas { workload })

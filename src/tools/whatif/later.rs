@@ -111,7 +111,13 @@ impl Comparison<'_> {
     /// result.
     pub(super) fn next_pod(&self, key: &Key, object: &Object) -> Option<(Action, Key)> {
         if key.kind() == Kind::CronJob {
-            let (template, name) = (object.to_json()["spec"]["jobTemplate"].take(), format!("{}-next", key.name()));
+            let (mut template, name) = (object.to_json()["spec"]["jobTemplate"].take(), format!("{}-next", key.name()));
+            // The Job and its pod must last until they are judged. A new deadline is tested, too.
+            let spec = template["spec"].as_object_mut()?;
+            spec.remove("ttlSecondsAfterFinished");
+            if !self.with.written.contains(key) {
+                spec.remove("activeDeadlineSeconds");
+            }
             let job = json!({ "metadata": { "name": name, "namespace": key.namespace() }, "spec": template["spec"] });
             let job = Object::from_json_as(Kind::Job, job).ok()?;
             let key = job.key();
@@ -169,8 +175,25 @@ impl Comparison<'_> {
         )
     }
 
+    /// Like [`Self::unable`], for workloads that run at different times and must not compete. One
+    /// run of all tests finds those that need a run of their own.
+    pub(super) fn unable_alone(&self, what: &str, mut tests: Vec<(&Key, (Action, Key))>) -> Vec<Finding> {
+        const MOST_RUNS: usize = 20;
+        let actions: Vec<Action> = tests.iter().map(|(_, (action, _))| action.clone()).collect();
+        match self.follow_up(what, &actions, true) {
+            Ok(together) => tests.retain(|(_, (_, shown_by))| together.iter().any(|it| it.lacks_pods_of(shown_by))),
+            Err(unknown) => return vec![*unknown],
+        }
+        let untried = tests.get(MOST_RUNS).map(|(key, _)| {
+            let why = Explanation::new(format!("they don't all fit at once, and only {MOST_RUNS} were tried alone"));
+            let summary = format!("whether idle workloads such as {} can {what} is not known", path_name(key));
+            Finding::new(Class::Unknown, "next-pod", summary, why)
+        });
+        tests.into_iter().take(MOST_RUNS).flat_map(|test| self.unable(what, vec![test])).chain(untried).collect()
+    }
+
     /// The workloads that lack pods after their test. `what` says what the tests do.
-    pub(super) fn unable(&self, what: &str, tests: Vec<(&Key, (Action, Key))>) -> Vec<Finding> {
+    fn unable(&self, what: &str, tests: Vec<(&Key, (Action, Key))>) -> Vec<Finding> {
         let (workloads, (actions, shown_by)): (Vec<&Key>, (Vec<Action>, Vec<Key>)) = tests.into_iter().unzip();
         let later = match self.follow_up(what, &actions, true) {
             Ok(later) => later,
@@ -185,6 +208,9 @@ impl Comparison<'_> {
                 return None;
             }
             let summary = match key.kind() == Kind::CronJob {
+                true if self.object(key)?.to_json()["spec"]["suspend"] == true => {
+                    format!("no Job of {} runs once it is resumed", path_name(key))
+                }
                 true => format!("the next Job of {} does not run", path_name(key)),
                 false => format!("{} can't {what} from now on", path_name(key)),
             };

@@ -131,3 +131,13 @@ fn a_pool_with_spot_machines_does_not_consolidate_to_on_demand_when_these_are_so
     let played = run(&[both, web(1, "1")], with(running(1, "l", false), more));
     assert_eq!(played.stay("old-1"), &Stay::NoSpotCapacity);
 }
+
+#[test]
+fn a_pod_that_tolerates_the_drain_ends_with_its_node_despite_its_budget() {
+    let tolerant = app("web", 2, ["100m", "100Mi"], json!({"spec": {"tolerations": [{"operator": "Exists"}]}}));
+    for seed in 1..8 {
+        let more = with(running(2, "s", false), json!({"duration": "1m", "seed": seed}));
+        let played = run(&[pool("main", json!({})), tolerant.clone(), min_available()], more);
+        assert_eq!((played.times(Scaling::is_move).len(), played.evictions()), (1, vec![]));
+    }
+}

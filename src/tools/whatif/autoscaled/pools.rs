@@ -79,8 +79,10 @@ impl Comparison<'_> {
             found.extend(self.unmet_requirement(key, old.as_ref(), &new));
             let Some(old) = old else { continue };
             if let Some(resource) = exhausted(&new, &nodes).filter(|_| exhausted(&old, &nodes).is_none()) {
-                let cause =
-                    format!("another node like its {} would exceed limits.{resource}", count(nodes.len(), "node"));
+                let cause = match nodes.len() {
+                    0 => format!("any node would exceed limits.{resource}"),
+                    all => format!("another node like its {} would exceed limits.{resource}", count(all, "node")),
+                };
                 let why = Explanation::new(cause).instead("leave room for one more node");
                 found.push(Finding::new(Class::Latent, key, format!("{key} can't grow from now on"), why));
             }
@@ -154,7 +156,7 @@ impl Comparison<'_> {
         let idle = state::workloads(self.end).filter(|(key, it)| key.kind().is_scalable() && it.pods() == 0);
         let idle = idle.map(|(key, _)| (key, (Action::Scale { key: key.clone(), replicas: 1 }, key.clone())));
         let jobs = state::all(self.end, Kind::CronJob).filter_map(|(key, it)| Some((key, self.next_pod(key, it)?)));
-        self.unable("start a pod", idle.chain(jobs).collect())
+        self.unable_alone("start a pod", idle.chain(jobs).collect())
     }
 
     /// A question about the autoscaler has no answer while that is down.

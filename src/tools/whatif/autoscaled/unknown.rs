@@ -112,7 +112,7 @@ fn of_plan(plan: &Plan) -> Vec<String> {
         );
     }
     for (pool, trouble) in &imported.knowledge.troubled_pools {
-        all.push(format!("{pool} gets new nodes, although in the dump {}", words(*trouble)));
+        all.push(format!("{pool} scales, although in the dump {}", words(*trouble)));
     }
     let types = plan.first_nodes().map(|node| offering_of(&node.shape.labels).instance_type);
     let unpriced: SortedSet<Name> = types.filter(|it| !it.is_empty() && cloud.catalog.find(it).is_none()).collect();
@@ -128,14 +128,17 @@ fn of_plan(plan: &Plan) -> Vec<String> {
 }
 
 impl Comparison<'_> {
-    /// The first pool that has started a machine for the changes, and may not do so in reality.
+    /// The first pool that has scaled for the changes, and may not do so in reality.
     pub(super) fn troubled_pool(&self) -> Option<Finding> {
         let mut troubled = self.experiment.knowledge.troubled_pools.iter().peekable();
         let change = troubled.peek().and_then(|_| self.fleet_change()).filter(|it| !it.summary.is_empty())?;
-        let (pool, trouble) = troubled.find(|(pool, _)| change.added.iter().any(|it| it.pool == ***pool))?;
+        let (pool, trouble) = troubled.find(|(pool, trouble)| {
+            let removed = change.removed.iter().filter(|_| **trouble == PoolTrouble::NoController);
+            change.added.iter().chain(removed).any(|it| it.pool == ***pool)
+        })?;
         let why = Explanation::new(format!("in the dump {}", words(*trouble)))
             .instead("repair that first, or --set 'imported.knowledge.troubledPools={}'");
-        Some(Finding::new(Class::Unknown, "troubled-pool", format!("whether {pool} gets new nodes is not known"), why))
+        Some(Finding::new(Class::Unknown, "troubled-pool", format!("whether {pool} scales is not known"), why))
     }
 
     /// The assumptions about the autoscalers, if the answer depends on these.

@@ -23,6 +23,8 @@ pub struct Move {
     pub at: Time,
     pub node: Name,
     pub why: Removal,
+    /// False if the pod has ended with its machine.
+    pub is_eviction: bool,
 }
 
 /// What the autoscalers have done so far.
@@ -64,7 +66,12 @@ impl Watch {
             }
             Scaling::Evicted { node, why } | Scaling::Abandoned { node, why } => {
                 let moves = self.moves.entry(owners.get(about).unwrap_or(about).clone()).or_default();
-                moves.push(Move { at, node: node.clone(), why: *why });
+                moves.push(Move {
+                    at,
+                    node: node.clone(),
+                    why: *why,
+                    is_eviction: matches!(fact, Scaling::Evicted { .. }),
+                });
                 self.last_action = at;
             }
             Scaling::Stays(why) => drop(self.stays.insert(about.name().into(), (at, why.clone()))),

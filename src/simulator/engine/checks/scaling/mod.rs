@@ -54,7 +54,8 @@ impl ScalingChecks {
         } else if let Scaling::Returned { why } = fact {
             self.removals.remove(node);
             // Upstream, too, leaves the pods that would come back at once.
-            let taints = state.cache.node(node).map_or(&[][..], |node| &node.spec.taints);
+            let stored = state.observer.get(&Key::node(node)).and_then(|it| it.object.as_node());
+            let taints = stored.map_or(&[][..], |node| &node.spec.taints);
             let tolerates =
                 |pod: &Pod| taints.iter().any(|taint| pod.spec.tolerations.iter().any(|it| it.tolerates(taint)));
             let pods = state.cache.pods_on(node).filter_map(|(key, _)| state.observer.get(key)?.object.as_pod());
