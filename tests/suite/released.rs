@@ -11,6 +11,7 @@ use serde_json::Value;
 mod every_value;
 mod library;
 mod program;
+mod served;
 mod stored;
 
 /// A released version. Its files are in the folder of this name.
@@ -19,7 +20,8 @@ struct Release(&'static str);
 
 const FIRST: Release = Release("0.1.0");
 const SECOND: Release = Release("0.2.0");
-const RELEASES: [Release; 2] = [FIRST, SECOND];
+const THIRD: Release = Release("0.3.0");
+const RELEASES: [Release; 3] = [FIRST, SECOND, THIRD];
 
 impl Release {
     fn path(self, path: &str) -> PathBuf {
@@ -82,8 +84,10 @@ fn exit_statuses_mean_the_same() {
     for release in RELEASES {
         let out = tempfile::tempdir().unwrap();
         let (baselines, run) = (out.path().join("baselines"), out.path().join("store"));
-        release.expect(0, &["regress", "store.json", "--baselines", path(&baselines), "--bless"]);
-        release.expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
+        if release != THIRD {
+            release.expect(0, &["regress", "store.json", "--baselines", path(&baselines), "--bless"]);
+            release.expect(0, &["run", "store.json", "--no-plots", "--quiet", "--out", path(&run)]);
+        }
         for line in release.listed("exit-statuses.txt") {
             let (status, command) = line.split_once(' ').unwrap();
             let command = command.replace("OUT", path(out.path()));
@@ -189,8 +193,17 @@ fn every_column_and_json_key_of_the_first_release_still_exists() {
 
 #[test]
 fn every_file_column_and_json_key_of_the_second_release_still_exists() {
-    let outputs = Outputs::of(SECOND);
-    let (quick, slow) = (SECOND.listed("commands.txt"), SECOND.listed("slow-commands.txt"));
+    check_quick_commands(SECOND);
+}
+
+#[test]
+fn every_file_column_and_json_key_of_the_third_release_still_exists() {
+    check_quick_commands(THIRD);
+}
+
+fn check_quick_commands(release: Release) {
+    let outputs = Outputs::of(release);
+    let (quick, slow) = (release.listed("commands.txt"), release.listed("slow-commands.txt"));
     let labels = quick.iter().chain(&slow).map(|line| line.split_once(": ").unwrap().0);
     assert_eq!(outputs.labels(), labels.collect(), "each label has a command and an output");
     outputs.check(&quick);
@@ -200,7 +213,9 @@ fn every_file_column_and_json_key_of_the_second_release_still_exists() {
 #[cfg(target_os = "linux")]
 #[ignore = "runs benchmarks and a real cluster, for half a minute"]
 fn every_output_of_the_slow_commands_still_exists() {
-    Outputs::of(SECOND).check(&SECOND.listed("slow-commands.txt"));
+    for release in [SECOND, THIRD] {
+        Outputs::of(release).check(&release.listed("slow-commands.txt"));
+    }
 }
 
 /// Every path in a value: `recovery`, `recovery[]`, `recovery[].fault`.

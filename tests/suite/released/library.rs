@@ -1,4 +1,4 @@
-//! The library of 0.2.0: the items that `docs/library.md` promises, and every type that their
+//! The released library: the items that `docs/library.md` promises, and every type that their
 //! public fields lead to. The compiler does all checks, so there is nothing to run. These modules
 //! don't compile if a path, field, variant or method is gone, or has another type. New ones are
 //! allowed.
@@ -99,6 +99,7 @@ mod objects;
 mod paths;
 mod record;
 mod reports;
+mod scaling;
 
 const _: fn(&str) -> Result<Source, InputError> = scenario::find;
 const _: fn(&Source, &[String]) -> Result<Loaded, Vec<InputError>> = scenario::load;

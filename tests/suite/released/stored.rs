@@ -9,11 +9,14 @@ use clustersim::engine::record::{Entry, Record};
 use clustersim::report;
 use serde_json::Value;
 
-use super::{FIRST, RELEASES, Release, SECOND, every_value, path, text};
+use super::{FIRST, Release, SECOND, THIRD, every_value, path, text};
 
 /// The runs that are stored with their tables.
-const RUNS: [(Release, &[&str]); 2] =
-    [(FIRST, &["shop", "store", "gpus"]), (SECOND, &["shop", "store", "gpus", "host", "imported"])];
+const RUNS: [(Release, &[&str]); 3] = [
+    (FIRST, &["shop", "store", "gpus"]),
+    (SECOND, &["shop", "store", "gpus", "host", "imported"]),
+    (THIRD, &["pools", "groups", "webhooks", "hosts", "lenient", "served"]),
+];
 
 fn files(folder: &Path) -> impl Iterator<Item = PathBuf> {
     fs::read_dir(folder).unwrap().map(|file| file.unwrap().path())
@@ -60,7 +63,7 @@ fn assert_contains(now: &Value, then: &Value, place: &str) {
 
 #[test]
 fn a_study_of_the_scheduler_gives_the_same_digest() {
-    for release in RELEASES {
+    for release in [FIRST, SECOND] {
         let summary = json(&release.path("runs/gpus/summary.json"));
         let printed = release.expect(0, &["run", "gpus.json", "--no-output", "--quiet"]);
         assert_eq!(printed, format!("digest {}\n", summary["digest"].as_str().unwrap()), "{release:?}");
@@ -111,7 +114,7 @@ fn the_scenario_of_an_old_run_is_still_valid() {
 
 #[test]
 fn explain_tells_the_story_of_an_old_run() {
-    for release in RELEASES {
+    for release in [FIRST, SECOND] {
         let story = release.expect(0, &["explain", "../runs/shop", "node/worker-2"]);
         assert!(story.contains("power loss of worker-2"), "{story}");
         release.expect(0, &["explain", "../runs/store", "etcd"]);
@@ -120,6 +123,10 @@ fn explain_tells_the_story_of_an_old_run() {
     assert!(story.contains("exit"), "{story}");
     let story = SECOND.expect(0, &["explain", "../runs/imported", "node/node-b"]);
     assert!(story.contains("power loss of node-b"), "{story}");
+    let story = THIRD.expect(0, &["explain", "../runs/served", "deployment/api"]);
+    assert!(story.contains("power loss of worker-3"), "{story}");
+    let story = THIRD.expect(0, &["explain", "../runs/pools", "deployment/api"]);
+    assert!(story.contains("spot"), "{story}");
 }
 
 #[test]
@@ -128,7 +135,7 @@ fn old_runs_can_be_compared_with_each_other_and_with_new_ones() {
     assert!(told.contains("the outcomes are the same, fact by fact"), "{told}");
     let told = FIRST.expect(1, &["compare", "../runs/store", path(&SECOND.path("runs/store")), "--no-output"]);
     assert!(told.contains("first difference in second"), "{told}");
-    for release in RELEASES {
+    for release in [FIRST, SECOND] {
         // With another seed, the runs differ whether or not the model has changed.
         for (run, scenario) in [("../runs/shop", "shop.yaml"), ("../runs/store", "store.json")] {
             let told = release.expect(1, &["compare", run, scenario, "--seed", "99", "--no-output"]);
@@ -139,13 +146,18 @@ fn old_runs_can_be_compared_with_each_other_and_with_new_ones() {
 
 #[test]
 fn old_baselines_hold_and_show_what_changed() {
-    for release in RELEASES {
+    for release in [FIRST, SECOND] {
         release.expect(0, &["regress", "gpus.json", "--baselines", "../baselines"]);
         let shorter = ["regress", "shop.yaml", "--set", "faults[1].for=40s", "--baselines", "../baselines"];
         let told = release.expect(1, &shorter);
         assert!(told.contains("first difference in second"), "{told}");
         assert!(told.contains("fault2."), "the baseline's figures are shown: {told}");
     }
+}
+
+#[test]
+fn the_baseline_of_a_scenario_with_invalid_objects_holds() {
+    THIRD.expect(0, &["regress", "lenient.yaml", "hosts.json", "--baselines", "../baselines"]);
 }
 
 #[test]
@@ -156,7 +168,7 @@ fn an_old_profile_is_read() {
 
 #[test]
 fn an_unfinished_sweep_of_another_build_is_kept_and_not_continued() {
-    for release in RELEASES {
+    for release in [FIRST, SECOND] {
         let folder = copied(files(&release.path("sweep")));
         let file = folder.path().join("finished-runs.jsonl");
         let before = fs::read(&file).unwrap();
@@ -198,6 +210,9 @@ fn an_imported_scenario_starts_with_its_pods_and_keeps_what_the_dump_lacked() {
         let is_running = |line: &str| [pod, "1/1", "Running", node].iter().all(|word| line.contains(word));
         assert!(pods.lines().any(is_running), "{pod}: {pods}");
     }
+    let scale =
+        ["whatif", "../imported/cluster.yaml", "--scale", "shop/deployment/web=3", "--seed", "1", "--no-output"];
+    THIRD.expect(0, &scale);
     // Only the first dump was imported with `--complete`.
     for (status, cluster) in [(0, "../imported/cluster.yaml"), (4, "../imported/incomplete.json")] {
         SECOND.expect(status, &["whatif", cluster, "--scale", "shop/deployment/web=3", "--seed", "1", "--no-output"]);
@@ -223,6 +238,15 @@ fn every_value_of_format_3() -> Record {
 fn the_digest_of_a_fact_never_changes() {
     assert_eq!(digest_of(&every_value::every_fact()), "586fddd1cc42f256221a57d1dd98b56d");
     assert_eq!(digest_of(&every_value_of_format_3().facts), "478ba144a5d890122ff7b58170ffd432");
+}
+
+/// The digest covers each value of each fact, also those of the kinds that 0.3.0 added.
+#[test]
+fn the_facts_of_a_stored_cluster_still_have_its_digest() {
+    for run in ["pools", "groups", "webhooks", "served"] {
+        let record = report::read(&THIRD.path(&format!("runs/{run}/record.bin.zst"))).unwrap();
+        assert_eq!(digest_of(&record.facts), record.digest.to_string(), "{run}");
+    }
 }
 
 #[test]
