@@ -14,33 +14,6 @@
 
 #[doc(hidden)]
 pub mod file;
-#[doc(hidden)]
-pub mod file_behaviours;
-#[doc(hidden)]
-pub mod file_build;
-mod file_cloud;
-mod file_docker;
-#[doc(hidden)]
-pub mod file_drain;
-#[doc(hidden)]
-pub mod file_etcd;
-#[doc(hidden)]
-pub mod file_faults;
-mod file_images;
-#[doc(hidden)]
-pub mod file_maintenance;
-mod file_node_groups;
-mod file_node_pools;
-#[doc(hidden)]
-pub mod file_play;
-#[doc(hidden)]
-pub mod file_scheduler;
-mod file_served;
-#[doc(hidden)]
-pub mod file_trace;
-#[doc(hidden)]
-pub mod file_traffic;
-mod file_webhooks;
 mod gzip;
 #[doc(hidden)]
 pub mod journal;

@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 use clustersim_base::{Order, SortedSet};
 use clustersim_manifest::{Concern, InputError, Node, Stream, Value, Warning};
 
-pub use super::file_play::Refused;
 use super::read_file;
+pub use crate::file::timeline::Refused;
 
 /// The name of standard input in messages.
 pub const STANDARD_INPUT: &str = "standard input";

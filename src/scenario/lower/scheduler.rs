@@ -10,7 +10,7 @@ use clustersim_scheduler::{Arguments, CandidateLimits, Config, DEFAULT_SCHEDULER
 use serde::de::DeserializeOwned;
 
 use super::{Lowering, at};
-use crate::file_scheduler::*;
+use crate::file::scheduler::*;
 use crate::units::format_duration;
 use crate::{located, validator};
 

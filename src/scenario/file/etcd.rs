@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::file_play::Places;
-use super::units::{Bytes, Percent, Rate, Span};
+use super::timeline::Places;
+use crate::units::{Bytes, Percent, Rate, Span};
 
 /// A group of identical clients of etcd. Give one of `rate`, `interval` and `pipeline`, which sets
 /// how often each client starts an operation.

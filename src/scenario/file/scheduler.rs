@@ -4,8 +4,8 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::timings::PERIOD;
-use super::units::Span;
+use crate::timings::PERIOD;
+use crate::units::Span;
 
 /// The configuration of the schedulers. Give `config` or `configFile`. Default: that of Kubernetes.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]

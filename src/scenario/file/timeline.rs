@@ -1,19 +1,19 @@
 //! The part of a scenario file about what happens in the cluster: workload, steps and expectations.
-//! Faults are in `file_faults`, and traffic in `file_traffic`.
+//! Faults are in `file::faults`, and traffic in `file::traffic`.
 
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 
-use super::file_drain::Drain;
-use super::file_etcd::{
+use super::drain::Drain;
+use super::etcd::{
     ClientOperations, EtcdCompact, EtcdLeader, EtcdMemberAdd, EtcdMemberReplace, EtcdMembers, EtcdSnapshotRestore,
     LongestWriteGap,
 };
-use super::file_maintenance::{AddNodes, ReplaceNodes, Restart, TaintNode};
-use super::file_traffic::Slo;
-use super::units::{Percent, Probability, Span};
+use super::maintenance::{AddNodes, ReplaceNodes, Restart, TaintNode};
+use super::traffic::Slo;
+use crate::units::{Percent, Probability, Span};
 
 /// A Kubernetes manifest as JSON.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -348,31 +348,31 @@ pub struct Expectation {
     pub longest_write_gap: Option<LongestWriteGap>,
     /// With a cloud: the nodes that have joined and have not been returned.
     #[serde(default)]
-    pub nodes: Option<super::file_cloud::NodeCount>,
+    pub nodes: Option<super::cloud::NodeCount>,
     /// With a cloud: the dollars that the nodes have cost since the start.
     #[serde(default)]
-    pub cost: Option<super::file_cloud::Limits>,
+    pub cost: Option<super::cloud::Limits>,
     /// With a cloud: the dollars per hour that the present machines cost.
     #[serde(default)]
-    pub hourly_cost: Option<super::file_cloud::Limits>,
+    pub hourly_cost: Option<super::cloud::Limits>,
     /// With a cloud: the hours of all machines since the start.
     #[serde(default)]
-    pub node_hours: Option<super::file_cloud::Limits>,
+    pub node_hours: Option<super::cloud::Limits>,
     /// With a cloud: the pods that node autoscalers have evicted since the start.
     #[serde(default)]
-    pub pods_moved: Option<super::file_cloud::Limits>,
+    pub pods_moved: Option<super::cloud::Limits>,
     /// With a cloud: the seconds that pods have been unschedulable, summed over the pods.
     #[serde(default)]
-    pub pending_pod_seconds: Option<super::file_cloud::Limits>,
+    pub pending_pod_seconds: Option<super::cloud::Limits>,
     /// On a `docker` host: the state of a container.
     #[serde(default)]
-    pub container: Option<super::file_docker::DockerClaim>,
+    pub container: Option<super::docker::DockerClaim>,
     /// On a `docker` host: whether it has an image.
     #[serde(default)]
-    pub image: Option<super::file_docker::DockerImageClaim>,
+    pub image: Option<super::docker::DockerImageClaim>,
     /// In a trace without a cluster: the share of GPUs in use.
     #[serde(default)]
-    pub gpu_allocation: Option<super::file_trace::GpuAllocation>,
+    pub gpu_allocation: Option<super::trace::GpuAllocation>,
 }
 
 /// A time limit after a fault.

@@ -5,8 +5,8 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::file::Distribution;
-use super::units::{Amount, Percent, Span};
+use super::Distribution;
+use crate::units::{Amount, Percent, Span};
 
 /// Declares a type with the fields that workloads and single containers have in common, and more.
 macro_rules! behaviour {

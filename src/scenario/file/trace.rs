@@ -4,7 +4,7 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::units::{Percent, Rate, Span};
+use crate::units::{Percent, Rate, Span};
 
 /// A list of pods, and optionally of nodes, from CSV files, which may be compressed with gzip. With
 /// a `cluster`, the pods arrive at their times as workload. Without one, the scheduler alone places

@@ -4,8 +4,8 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::file::{ClusterAutoscaler, Distribution, Karpenter};
-use super::units::{Amount, Probability, Span};
+use super::{ClusterAutoscaler, Distribution, Karpenter};
+use crate::units::{Amount, Probability, Span};
 
 /// The provider from which machines are ordered, and its prices.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]

@@ -4,7 +4,7 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::units::{Bandwidth, Bytes, Span};
+use crate::units::{Bandwidth, Bytes, Span};
 
 /// An image that is built from a Dockerfile and pushed to its registry. Each entry has its own
 /// builder, with BuildKit and an empty cache.

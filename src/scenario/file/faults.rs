@@ -5,9 +5,9 @@ use clustersim_simulator::engine::plan::{self, every_fault};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::file::Distribution;
-use super::lower::faults::Written;
-use super::units::{Probability, Span};
+use super::Distribution;
+use crate::lower::faults::Written;
+use crate::units::{Probability, Span};
 
 macro_rules! fault {
     ($($field:ident $name:tt $Fault:ident $kind:tt $end:ident;)*) => {

@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::file_play::Places;
-use super::units::{Percent, Probability, Rate, Span};
+use super::timeline::Places;
+use crate::units::{Percent, Probability, Rate, Span};
 
 /// Requests to a service: at a `rate`, or from `clients` that wait for answers.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]

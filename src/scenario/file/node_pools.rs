@@ -4,7 +4,7 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::units::Span;
+use crate::units::Span;
 
 /// The settings of Karpenter's controller. Its NodePools are manifests.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]

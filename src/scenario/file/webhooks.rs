@@ -4,7 +4,7 @@ use clustersim_base::SortedMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::units::Span;
+use crate::units::Span;
 
 /// How an admission webhook answers the calls that reach it. If several entries apply to a call,
 /// the last one counts.

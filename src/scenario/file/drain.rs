@@ -7,7 +7,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
-use super::units::Span;
+use crate::units::Span;
 
 /// The node to drain.
 #[derive(Clone, Debug, PartialEq)]

@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::file::Taint;
-use super::timings::{COUNT, DELAY};
-use super::units::{Range, Span, format_duration};
+use super::Taint;
+use crate::timings::{COUNT, DELAY};
+use crate::units::{Range, Span, format_duration};
 
 /// The Cluster Autoscaler. The fields from `scanInterval` on are its flags in camelCase.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]

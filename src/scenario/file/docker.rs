@@ -8,8 +8,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-use super::file::{Images, StepCost};
-use super::units::{Bandwidth, Bytes, Span, Unit};
+use super::{Images, StepCost};
+use crate::units::{Bandwidth, Bytes, Span, Unit};
 
 /// One or more machines with Docker Engine, and without Kubernetes. The scenario's `steps` are the
 /// commands that people type there.

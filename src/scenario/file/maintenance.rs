@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::file::{Capacity, Effect};
-use super::units::Span;
+use super::{Capacity, Effect};
+use crate::units::Span;
 
 /// Nodes to replace. The successor of a node is called `NAME-new`. It has the old node's zone,
 /// labels, taints and size.

@@ -7,9 +7,9 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::file::Distribution;
-use super::timings::{COUNT, PERIOD};
-use super::units::{Bandwidth, Bytes, Span, Unit};
+use super::Distribution;
+use crate::timings::{COUNT, PERIOD};
+use crate::units::{Bandwidth, Bytes, Span, Unit};
 
 /// The image registry, and how nodes pull images.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]

@@ -1,6 +1,24 @@
 //! The types of a scenario file, as written: one type per JSON object, with nothing resolved. Their
 //! doc comments are the descriptions in the JSON Schema.
 
+pub mod behaviours;
+pub mod build;
+mod cloud;
+mod docker;
+pub mod drain;
+pub mod etcd;
+pub mod faults;
+mod images;
+pub mod maintenance;
+mod node_groups;
+mod node_pools;
+pub mod scheduler;
+mod served;
+pub mod timeline;
+pub mod trace;
+pub mod traffic;
+mod webhooks;
+
 use std::borrow::Cow;
 
 use clustersim_base::{KubernetesVersion, SortedMap};
@@ -9,25 +27,25 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-pub use super::file_behaviours::*;
-pub use super::file_build::*;
-pub use super::file_cloud::*;
-pub use super::file_docker::*;
-pub use super::file_drain::*;
-pub use super::file_etcd::*;
-pub use super::file_faults::*;
-pub use super::file_images::*;
-pub use super::file_maintenance::*;
-pub use super::file_node_groups::*;
-pub use super::file_node_pools::*;
-pub use super::file_play::*;
-use super::file_scheduler::SchedulerSettings;
-pub use super::file_served::*;
-pub use super::file_trace::*;
-pub use super::file_traffic::*;
-pub use super::file_webhooks::*;
 use super::timings::Timings;
 use super::units::{Amount, Bandwidth, Instant, Probability, Span};
+pub use behaviours::*;
+pub use build::*;
+pub use cloud::*;
+pub use docker::*;
+pub use drain::*;
+pub use etcd::*;
+pub use faults::*;
+pub use images::*;
+pub use maintenance::*;
+pub use node_groups::*;
+pub use node_pools::*;
+use scheduler::SchedulerSettings;
+pub use served::*;
+pub use timeline::*;
+pub use trace::*;
+pub use traffic::*;
+pub use webhooks::*;
 
 /// A scenario: a cluster, its workload, what happens to it, and what is expected of it.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
