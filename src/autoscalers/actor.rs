@@ -12,7 +12,10 @@ use clustersim_protocol::wire::{Address, ClientMessage, Input, Outbox};
 use crate::context::Notes;
 use crate::drains::{Drains, Ended, Evicting};
 use crate::edits::{Call, Edits};
-use crate::{Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Notice, Policy, groups, pools};
+use crate::{
+    Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Notice, Policy, cluster_autoscaler,
+    karpenter,
+};
 
 /// How often the cloud controller manager looks for the machines of nodes that are not Ready
 /// (kubernetes/cloud-provider, `--node-monitor-period`).
@@ -56,12 +59,12 @@ impl Autoscaler {
     pub fn new(config: &Config, kinds: &ServedKinds, server: Address, mut stream: Stream) -> Autoscaler {
         let seed = Seed(stream.next_u64());
         let of_groups = config.groups.clone().map(|config| Running {
-            policy: Box::new(groups::ClusterAutoscaler::new(config, seed.stream("groups"))),
+            policy: Box::new(cluster_autoscaler::ClusterAutoscaler::new(config, seed.stream("groups"))),
             manages: |owner| matches!(owner, Owner::Group(_)),
             is_up: true,
         });
         let of_pools = config.pools.clone().map(|config| Running {
-            policy: Box::new(pools::Karpenter::new(config, seed.stream("pools"))),
+            policy: Box::new(karpenter::Karpenter::new(config, seed.stream("pools"))),
             manages: |owner| matches!(owner, Owner::Pool(_)),
             is_up: true,
         });

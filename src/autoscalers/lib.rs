@@ -1,4 +1,4 @@
-//! Node autoscalers: the Cluster Autoscaler ([`groups`]) and Karpenter ([`pools`]).
+//! Node autoscalers: the Cluster Autoscaler ([`cluster_autoscaler`]) and Karpenter ([`karpenter`]).
 //!
 //! Each is a [`Policy`], which only decides. The actor [`Autoscaler`] does what both need: it
 //! watches the API, keeps a [`Fit`] for questions to the scheduler's filters, edits and drains
@@ -8,12 +8,12 @@ mod actor;
 mod budgets;
 pub mod catalog;
 mod cloud;
+pub mod cluster_autoscaler;
 mod context;
 mod drains;
 mod edits;
 mod fit;
-pub mod groups;
-pub mod pools;
+pub mod karpenter;
 
 pub use actor::Autoscaler;
 pub use budgets::Budgets;
@@ -30,8 +30,8 @@ pub use fit::{Fit, Mark, is_movable, is_of_daemon_set, is_unschedulable};
 /// The node autoscalers of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Config {
-    pub groups: Option<groups::Config>,
-    pub pools: Option<pools::Config>,
+    pub groups: Option<cluster_autoscaler::Config>,
+    pub pools: Option<karpenter::Config>,
     /// A bug, for tests of the checks.
     pub planted: Planted,
 }

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 
 use clustersim_autoscalers::catalog::{self, Catalog, Provider};
-use clustersim_autoscalers::groups::expanders::Expander;
-use clustersim_autoscalers::groups::{Config, Group, GroupOptions, Release, template};
+use clustersim_autoscalers::cluster_autoscaler::expanders::Expander;
+use clustersim_autoscalers::cluster_autoscaler::{Config, Group, GroupOptions, Release, template};
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_kubelet::NodeShape;
 use clustersim_manifest::Concern;

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use clustersim_autoscalers::catalog::{CAPACITY_TYPE, Catalog, NODE_POOL, Provider};
-use clustersim_autoscalers::pools::{Config, NodePool, Offers, is_of_provider, unoffered};
+use clustersim_autoscalers::karpenter::{Config, NodePool, Offers, is_of_provider, unoffered};
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::{Concern, InputError, Node, Path, Warning, suggestion};
 use clustersim_objects::node::labels::ZONE;

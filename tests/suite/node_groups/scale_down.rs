@@ -1,6 +1,6 @@
 //! When nodes go, and why they stay.
 
-use clustersim_autoscalers::groups::{DELETION_CANDIDATE, TO_BE_DELETED};
+use clustersim_autoscalers::cluster_autoscaler::{DELETION_CANDIDATE, TO_BE_DELETED};
 use clustersim_protocol::wire::scaling::Removal;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! The field `autoscaling.clusterAutoscaler`.
 
-use clustersim_autoscalers::groups::expanders::Expander;
+use clustersim_autoscalers::cluster_autoscaler::expanders::Expander;
 use clustersim_scenario::file::ClusterAutoscaler;
 
 use super::*;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use clustersim_autoscalers::Fit;
-use clustersim_autoscalers::groups::backoff::Backoff;
-use clustersim_autoscalers::groups::balance::{self, Size};
-use clustersim_autoscalers::groups::eligibility::{self, Ineligible, SCALE_DOWN_DISABLED};
-use clustersim_autoscalers::groups::expanders::{self, Expander, Expansion, Priorities};
-use clustersim_autoscalers::groups::parallelism::{self, Deletions, Due};
-use clustersim_autoscalers::groups::{Config, GroupOptions, Release, TO_BE_DELETED, estimator};
+use clustersim_autoscalers::cluster_autoscaler::backoff::Backoff;
+use clustersim_autoscalers::cluster_autoscaler::balance::{self, Size};
+use clustersim_autoscalers::cluster_autoscaler::eligibility::{self, Ineligible, SCALE_DOWN_DISABLED};
+use clustersim_autoscalers::cluster_autoscaler::expanders::{self, Expander, Expansion, Priorities};
+use clustersim_autoscalers::cluster_autoscaler::parallelism::{self, Deletions, Due};
+use clustersim_autoscalers::cluster_autoscaler::{Config, GroupOptions, Release, TO_BE_DELETED, estimator};
 use clustersim_base::{Duration, Name, Time};
 use clustersim_objects::{Node, Object, Pod};
 use clustersim_protocol::client::Cache;

@@ -1,6 +1,6 @@
 //! Outcomes that users and upstream have published. The inputs are our reductions.
 
-use clustersim_autoscalers::pools::{Weight, balance};
+use clustersim_autoscalers::karpenter::{Weight, balance};
 
 use super::*;
 

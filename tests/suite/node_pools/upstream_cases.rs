@@ -1,7 +1,7 @@
 //! Cases of Karpenter's own tests (`tests/upstream-cases/node-pools.json`).
 
-use clustersim_autoscalers::pools::NodePool;
-use clustersim_autoscalers::pools::budget::{self, Budget};
+use clustersim_autoscalers::karpenter::NodePool;
+use clustersim_autoscalers::karpenter::budget::{self, Budget};
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::scaling::Removal;
 use clustersim_test_support::upstream_cases::{check, expect};

@@ -1,7 +1,7 @@
 //! What a run assumes about prices and machines, with the results that rest on it.
 
 use clustersim_autoscalers::catalog::{is_reserved, offering_of};
-use clustersim_autoscalers::groups::Group;
+use clustersim_autoscalers::cluster_autoscaler::Group;
 use clustersim_base::{Name, SortedMap};
 use clustersim_protocol::wire::scaling::Owner;
 use clustersim_simulator::engine::plan::{Assumed, NodePlan};

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_autoscalers::catalog::{Catalog, is_reserved, offering_of};
-use clustersim_autoscalers::groups::Group;
+use clustersim_autoscalers::cluster_autoscaler::Group;
 use clustersim_autoscalers::{Cloud, CloudEvent, Instance, Order};
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Map, Name, SortedMap, SortedSet, Time};

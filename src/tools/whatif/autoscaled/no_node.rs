@@ -1,6 +1,6 @@
 //! Why the autoscalers order no node for a Pending pod, and what helps.
 
-use clustersim_autoscalers::pools::is_of_provider;
+use clustersim_autoscalers::karpenter::is_of_provider;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{NoNode, Owner, Refusal, Scaling};
 use clustersim_report::model::path_name;

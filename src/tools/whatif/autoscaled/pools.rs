@@ -1,7 +1,7 @@
 //! Changes of the autoscalers themselves: `--consolidate`, NodePools and settings.
 
 use clustersim_autoscalers::catalog::NODE_POOL;
-use clustersim_autoscalers::pools::{Consolidation, NodePool, Offers, is_of_provider, unoffered};
+use clustersim_autoscalers::karpenter::{Consolidation, NodePool, Offers, is_of_provider, unoffered};
 use clustersim_base::words::count;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::InputError;

@@ -1,7 +1,7 @@
 //! Follows the facts of the node autoscalers during a run.
 
 use clustersim_autoscalers::catalog::NODE_POOL;
-use clustersim_autoscalers::pools::NodePool;
+use clustersim_autoscalers::karpenter::NodePool;
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::Subject;

@@ -7,7 +7,7 @@
 mod groups;
 mod pools;
 
-use clustersim_autoscalers::pools::REGISTRATION_TIMEOUT;
+use clustersim_autoscalers::karpenter::REGISTRATION_TIMEOUT;
 use clustersim_autoscalers::{Instance, is_movable};
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_objects::{Key, Kind, Pod};

@@ -2,7 +2,7 @@
 //!
 //! The nodes are counted from the facts. As upstream, those that go don't count for the limits.
 
-use clustersim_autoscalers::pools::{NodePool, budget};
+use clustersim_autoscalers::karpenter::{NodePool, budget};
 use clustersim_base::{Name, SortedMap};
 use clustersim_objects::{Kind, Quantity};
 use clustersim_protocol::wire::scaling::{Need, Owner, Removal, Scaling, Stay};
