@@ -13,8 +13,7 @@ use crate::context::Notes;
 use crate::drains::{Drains, Ended, Evicting};
 use crate::edits::{Call, Edits};
 use crate::{
-    Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Notice, Policy, cluster_autoscaler,
-    karpenter,
+    Budgets, Cloud, CloudEvent, Config, Context, Fit, NodeEdit, Notice, Policy, cluster_autoscaler, karpenter,
 };
 
 /// How often the cloud controller manager looks for the machines of nodes that are not Ready

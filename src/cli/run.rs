@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clustersim_report::folder::Reserved;
-use clustersim_simulator::engine::audit::Audit;
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::audit::Audit;
 use clustersim_simulator::engine::{self, Options};
 use clustersim_simulator::host::sim;
 use clustersim_tools::sweep;

@@ -9,7 +9,7 @@ use clustersim_objects::imported::UNHEALTHY;
 use clustersim_objects::pod::SchedulingGate;
 use clustersim_objects::{Conditions, ContainerState, Key, Kind, Object, Phase, Pod, PodsByLabel, Stored};
 use clustersim_protocol::client::Cache;
-use clustersim_simulator::engine::imported::{ObjectName, Unhealthy};
+use clustersim_simulator::engine::plan::imported::{ObjectName, Unhealthy};
 
 use super::dump::Dump;
 use super::state::State;

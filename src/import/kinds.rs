@@ -2,7 +2,7 @@
 
 use clustersim_objects::Kind;
 use clustersim_objects::resource::group_of;
-use clustersim_simulator::engine::imported::ADMISSION_GROUP;
+use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
 
 /// The kinds that can change a verdict, each with its name for `kubectl get` and in summaries.
 pub const IMPORTANT: [(&str, &str, &str); 20] = [

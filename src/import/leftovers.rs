@@ -5,7 +5,7 @@ use clustersim_controllers::{garbage_collector, job};
 use clustersim_objects::node::taints::{NOT_READY, UNREACHABLE};
 use clustersim_objects::volume::{CLAIM_PROTECTION, VOLUME_PROTECTION};
 use clustersim_objects::{Kind, Object};
-use clustersim_simulator::engine::imported::ObjectName;
+use clustersim_simulator::engine::plan::imported::ObjectName;
 
 use super::state::State;
 

@@ -7,7 +7,7 @@ use clustersim_base::{Order, SortedMap, stable_hash};
 use clustersim_objects::kinds::CustomKinds;
 use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::{Key, Kind, Node, OwnerReference, Pod, Uid};
-use clustersim_simulator::engine::imported::{CustomController, ObjectName};
+use clustersim_simulator::engine::plan::imported::{CustomController, ObjectName};
 use serde_json::json;
 
 use super::state::State;

@@ -1,6 +1,6 @@
 //! Finds signs that something adds nodes to the cluster.
 
-use clustersim_simulator::engine::imported::{CLUSTER_AUTOSCALER, KARPENTER};
+use clustersim_simulator::engine::plan::imported::{CLUSTER_AUTOSCALER, KARPENTER};
 use serde_json::Value;
 
 /// Services that manage clusters, by the beginning of a label that they give to nodes.

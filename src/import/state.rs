@@ -6,7 +6,7 @@ use clustersim_base::{Name, Order, Set, SortedMap, StableHasher, Time, stable_ha
 use clustersim_manifest::{InputError, Place, lenient};
 use clustersim_objects::imported::defect;
 use clustersim_objects::{Key, Kind, Node, Object, Pod, Uid, validation};
-use clustersim_simulator::engine::imported::{Knowledge, ObjectName};
+use clustersim_simulator::engine::plan::imported::{Knowledge, ObjectName};
 use rayon::prelude::*;
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 use clustersim_base::words::count;
 use clustersim_base::{Order, SortedSet};
 use clustersim_objects::{Kind, Phase};
-use clustersim_simulator::engine::imported::{Knowledge, Unhealthy};
+use clustersim_simulator::engine::plan::imported::{Knowledge, Unhealthy};
 
 use super::dump::Dump;
 use super::kinds::IMPORTANT;

@@ -24,8 +24,8 @@ use clustersim_protocol::wire::container::{
     ContainerEvent, ContainerId, ContainerOp, MemoryRules, NewContainer, PodIdentity, ProbeKind,
 };
 use clustersim_protocol::wire::{Address, MachineId, Member, NodeId};
+use clustersim_simulator::engine::plan::profile::{FORMAT, Level, Levels, Profile, Provenance, Samples};
 use clustersim_simulator::engine::plan::{Behaviour, Plan};
-use clustersim_simulator::engine::profile::{FORMAT, Level, Levels, Profile, Provenance, Samples};
 use clustersim_simulator::models::distribution::Distribution;
 
 use super::addresses::Addresses;

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 
 use clustersim_base::{Cause, Incarnation, Time};
 use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Input, NetOp};
-use clustersim_simulator::engine::event::{Event, HostEvent, Pending};
 use clustersim_simulator::engine::plan::Fault;
+use clustersim_simulator::engine::run::event::{Event, HostEvent, Pending};
 use clustersim_simulator::engine::{Host, Queue};
 
 use super::arrival::{Arrival, Caused};

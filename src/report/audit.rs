@@ -9,8 +9,8 @@ use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::api::{ApiError, Body, DeleteOptions, Part, Patch, Reason, Verb};
 use clustersim_protocol::wire::submission::{Change, Effect};
-use clustersim_simulator::engine::audit::{Audit, Exchange};
 use clustersim_simulator::engine::record::Record;
+use clustersim_simulator::engine::record::audit::{Audit, Exchange};
 use serde_json::{Value, json};
 
 use super::events;

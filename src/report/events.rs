@@ -2,7 +2,7 @@
 
 use clustersim_apiserver::uid;
 use clustersim_base::{Name, Order, Time, stable_hash};
-use clustersim_simulator::engine::event_objects::{EventObject, EventVersion};
+use clustersim_simulator::engine::record::event_objects::{EventObject, EventVersion};
 use serde_json::Value;
 
 /// The Event objects that exist at `at`. `nodes`: the names of the nodes in the order of the plan.

@@ -3,8 +3,8 @@
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_objects::Key;
-use clustersim_simulator::engine::ending::{CREATING, NOT_READY, READY, TERMINATING};
 use clustersim_simulator::engine::record::WaitingPods;
+use clustersim_simulator::engine::record::ending::{CREATING, NOT_READY, READY, TERMINATING};
 
 use super::model::{Workload, path_name};
 use super::text::{Line, listed};

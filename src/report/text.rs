@@ -9,9 +9,9 @@ use clustersim_base::words::{count, grouped};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
-use clustersim_simulator::engine::ending::NOT_CREATED;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
+use clustersim_simulator::engine::record::ending::NOT_CREATED;
 use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
 
 use super::model::{Model, path_name};

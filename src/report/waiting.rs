@@ -5,8 +5,8 @@ use std::fmt;
 use clustersim_base::words::count;
 use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
-use clustersim_simulator::engine::ending::{NOT_CREATED, NOT_READY, NOT_RUNNING, PENDING, READY, TERMINATING};
 use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_simulator::engine::record::ending::{NOT_CREATED, NOT_READY, NOT_RUNNING, PENDING, READY, TERMINATING};
 use clustersim_simulator::engine::record::{Record, WaitingPods};
 
 use super::model::path_name;

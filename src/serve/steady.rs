@@ -4,7 +4,7 @@
 use clustersim_base::{Duration, Time};
 use clustersim_objects::{Key, Kind, Stored};
 use clustersim_protocol::wire::What;
-use clustersim_simulator::engine::observer::Observer;
+use clustersim_simulator::engine::run::observer::Observer;
 use clustersim_simulator::host::sim::Run;
 
 /// How long a healthy cluster must be unchanged.

@@ -2,6 +2,10 @@
 //! they do. The [`host`] carries out their effects, with the [`models`] of networks, disks and
 //! container runtimes.
 
+#[doc(hidden)]
+pub mod docker;
 pub mod engine;
 pub mod host;
 pub mod models;
+#[doc(hidden)]
+pub mod study;

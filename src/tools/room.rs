@@ -6,7 +6,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Object, Pod};
 use clustersim_scheduler::{Config, PodVolumes, place_all};
-use clustersim_simulator::engine::observer::Observer;
+use clustersim_simulator::engine::run::observer::Observer;
 
 /// The objects of a cluster at one instant.
 pub struct Room<'o> {

@@ -91,7 +91,7 @@ fn a_compose_file_starts_its_services_and_implies_that_they_run() {
 
 #[test]
 fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
-    use clustersim_simulator::engine::profile::{FORMAT, Profile};
+    use clustersim_simulator::engine::plan::profile::{FORMAT, Profile};
     use serde_json::json;
 
     let mut profile = json!(Profile { format: FORMAT, runtime: "docker".to_owned(), ..Profile::default() });

@@ -13,7 +13,7 @@ use clustersim_protocol::wire::{
     ServerMessage,
 };
 use clustersim_simulator::engine::plan::{Fault, FaultPlan, Initial, Machine, Plan, Starts, Timings};
-use clustersim_simulator::engine::recorder::Recorder;
+use clustersim_simulator::engine::record::recorder::Recorder;
 use clustersim_simulator::engine::{Actors, Engine, Event, Options};
 use clustersim_simulator::host::sim::SimHost;
 use clustersim_simulator::models::distribution::Distribution;

@@ -1,7 +1,7 @@
 //! The estimate of a run's memory agrees with measured peaks.
 
 use clustersim_scenario::Source;
-use clustersim_simulator::engine::memory::estimate;
+use clustersim_simulator::engine::plan::memory::estimate;
 
 fn of(clients: &str) -> u64 {
     of_with_faults(clients, "")

@@ -6,7 +6,7 @@ use clustersim_objects::imported::POOL_LABELS;
 use clustersim_objects::node::labels::ZONE;
 use clustersim_objects::print::look::Look;
 use clustersim_scenario::units::parse_duration;
-use clustersim_simulator::engine::imported::PRIORITIES;
+use clustersim_simulator::engine::plan::imported::PRIORITIES;
 use serde_json::Value;
 
 use super::status::{self, Listed};

@@ -7,7 +7,7 @@ use clustersim_objects::Kind;
 use clustersim_scenario::Source;
 use clustersim_scenario::file::ClusterAutoscaler;
 use clustersim_scenario::pools::UNLABELLED;
-use clustersim_simulator::engine::imported::{CLUSTER_AUTOSCALER, PRIORITIES};
+use clustersim_simulator::engine::plan::imported::{CLUSTER_AUTOSCALER, PRIORITIES};
 use regex_lite::Regex;
 use serde_json::{Map, Value, json};
 

@@ -6,7 +6,7 @@ use clustersim_base::{Duration, Order};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind};
 use clustersim_scenario::units::{format_duration, parse_duration};
-use clustersim_simulator::engine::imported::{KARPENTER, PoolTrouble};
+use clustersim_simulator::engine::plan::imported::{KARPENTER, PoolTrouble};
 use serde_json::{Map, Value, json};
 
 use super::Recognition;

@@ -2,7 +2,7 @@
 
 use clustersim_manifest::Syntax;
 use clustersim_objects::print::look::Look;
-use clustersim_simulator::engine::imported::PoolTrouble;
+use clustersim_simulator::engine::plan::imported::PoolTrouble;
 use serde_json::Value;
 
 /// The name of the ConfigMap with the status.

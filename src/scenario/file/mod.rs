@@ -22,7 +22,7 @@ mod webhooks;
 use std::borrow::Cow;
 
 use clustersim_base::{KubernetesVersion, SortedMap};
-use clustersim_simulator::engine::imported::Knowledge;
+use clustersim_simulator::engine::plan::imported::Knowledge;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};

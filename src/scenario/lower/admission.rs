@@ -8,8 +8,8 @@ use clustersim_base::{Duration, Name, SortedSet, Time};
 use clustersim_manifest::{Concern, Warning, short};
 use clustersim_objects::{Key, Kind, Reference};
 use clustersim_protocol::wire::api::Reason;
-use clustersim_simulator::engine::imported::Imported;
 use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::plan::imported::Imported;
 
 use super::{Lowering, at};
 use crate::file;

@@ -11,7 +11,7 @@ use clustersim_containers::docker::results::{Claim, Condition};
 use clustersim_containers::docker::state::{Health, Status};
 use clustersim_containers::docker::up::{ComposeCommand, Stack};
 use clustersim_manifest::{Concern, Node, Warning};
-use clustersim_simulator::engine::docker::Command;
+use clustersim_simulator::docker::Command;
 use clustersim_simulator::engine::plan::{Expectation, Predicate, When};
 
 use super::Lowering;

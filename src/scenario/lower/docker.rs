@@ -16,7 +16,7 @@ use clustersim_containers::docker::signal::Signal;
 use clustersim_containers::docker::spec::DockerVersion;
 use clustersim_containers::docker::state::{Health, Status};
 use clustersim_manifest::{Concern, short, suggestion};
-use clustersim_simulator::engine::docker::{Command, DockerPlan, typed_on};
+use clustersim_simulator::docker::{Command, DockerPlan, typed_on};
 use clustersim_simulator::engine::plan::{Expectation, Plan, Predicate, When};
 
 use super::docker_hosts::{Typed, on_first_host, split_host};

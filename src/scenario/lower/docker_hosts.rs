@@ -13,7 +13,7 @@ use clustersim_containers::docker::results::Claim;
 use clustersim_manifest::short;
 use clustersim_objects::image_reference::{DEFAULT_HOST, canonical, host, is_official, repository};
 use clustersim_protocol::wire::MachineId;
-use clustersim_simulator::engine::docker::{RegistryFault, SharedImages};
+use clustersim_simulator::docker::{RegistryFault, SharedImages};
 use clustersim_simulator::engine::plan::{self, Expectation, Predicate};
 use clustersim_simulator::models::registry::Trouble;
 

@@ -7,8 +7,8 @@ use clustersim_kubelet::eviction::Pressure;
 use clustersim_objects::imported::{POOL_LABELS, SAME_SPEC, defect};
 use clustersim_objects::node::{labels, taints};
 use clustersim_objects::{Conditions, Key, Node, Object, Taint};
-use clustersim_simulator::engine::imported::Imported;
 use clustersim_simulator::engine::plan::Timings;
+use clustersim_simulator::engine::plan::imported::Imported;
 use serde_json::Value;
 
 use super::cluster::{DEFAULT_REGION, Parts, Spot};

@@ -3,7 +3,7 @@
 
 use clustersim_containers::docker::timing::Calibration;
 use clustersim_manifest::Node;
-use clustersim_simulator::engine::profile::Profile;
+use clustersim_simulator::engine::plan::profile::Profile;
 
 use super::Lowering;
 use crate::file::Scenario;

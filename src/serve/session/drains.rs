@@ -8,7 +8,7 @@ use clustersim_protocol::wire::submission::{Change, Submission};
 use clustersim_scenario::journal::Entry;
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::record::UnfinishedStep;
-use clustersim_simulator::engine::steps;
+use clustersim_simulator::engine::record::steps;
 use clustersim_simulator::host::sim::Run;
 use serde_json::json;
 

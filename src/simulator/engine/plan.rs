@@ -1,6 +1,16 @@
 //! The plan of a run: a checked scenario in which all names are resolved and all defaults are
 //! filled in. `scenario` creates it, and later stages only read it.
 
+pub(crate) mod faults;
+#[doc(hidden)]
+pub mod imported;
+#[doc(hidden)]
+pub mod memory;
+pub(crate) mod metrics;
+#[doc(hidden)]
+pub mod profile;
+pub(crate) mod served;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -17,11 +27,11 @@ use clustersim_protocol::wire::{Address, MachineId, Member, NodeId, Replica, Ser
 pub use clustersim_scheduler::study::Study;
 
 pub use super::cloud::plan::*;
-pub use super::docker::DockerPlan;
-pub use super::faults::*;
-use super::imported::Imported;
-pub use super::served::{OutsideInput, Served};
-pub use super::service_level::quantile_name;
+pub use super::plan::faults::*;
+use super::plan::imported::Imported;
+pub use super::plan::served::{OutsideInput, Served};
+pub use super::record::service_level::quantile_name;
+pub use crate::docker::DockerPlan;
 pub use crate::models::container_engine::RuntimeTimes as Runtime;
 use crate::models::disk::StallPattern;
 use crate::models::distribution::Distribution;

@@ -3,6 +3,24 @@
 //! A record is saved with the names of its fields and variants (`report/saved.rs`). A new field
 //! needs `#[serde(default)]`; a renamed field or variant needs `#[serde(alias = "...")]`.
 
+#[doc(hidden)]
+pub mod audit;
+#[doc(hidden)]
+pub mod clients;
+#[doc(hidden)]
+pub mod digest;
+#[doc(hidden)]
+pub mod ending;
+#[doc(hidden)]
+pub mod event_objects;
+pub(crate) mod inventory;
+pub(crate) mod job_runs;
+#[doc(hidden)]
+pub mod recorder;
+pub(crate) mod service_level;
+#[doc(hidden)]
+pub mod steps;
+
 use std::sync::Arc;
 
 pub use clustersim_base::{Digest, Duration, FactId, Index, Name, Revision, Term, Time};
@@ -15,10 +33,10 @@ pub use clustersim_scheduler::study::{Column, Curve, Placement, Results, Unplace
 use serde::{Deserialize, Serialize};
 
 pub use super::cloud::bill::{Bill, Disruption, Rental};
-pub use super::event_objects::{EventObject, EventVersion};
-#[doc(hidden)]
-pub use super::inventory::Inventory;
 use super::plan::is_instant;
+pub use super::record::event_objects::{EventObject, EventVersion};
+#[doc(hidden)]
+pub use super::record::inventory::Inventory;
 pub use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval, ImageTransfer};
 
 /// Everything that happened in a run. This is what [`host::sim::run`](crate::host::sim::run)
@@ -60,7 +78,7 @@ pub struct Record {
     #[serde(default)]
     pub ending: Ending,
     /// The objects that select, size or limit pods, as they were at the end (see
-    /// [`Observer::settings`](super::observer::Observer::settings)). Explanations read labels,
+    /// [`Observer::settings`](super::run::observer::Observer::settings)). Explanations read labels,
     /// ports and limits from them. Empty in records of earlier versions and of real runs.
     #[serde(default)]
     pub objects: Vec<FinalObject>,

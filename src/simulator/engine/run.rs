@@ -11,11 +11,21 @@
 
 mod added_faults;
 mod clock;
+#[doc(hidden)]
+pub mod cluster;
 mod counting;
 mod directory;
+#[doc(hidden)]
+pub mod event;
+#[doc(hidden)]
+pub mod expectations;
 pub(super) mod gate;
 mod heartbeats;
+#[doc(hidden)]
+pub mod host;
 mod machines;
+#[doc(hidden)]
+pub mod observer;
 mod ties;
 
 use std::hash::{Hash, Hasher};
@@ -32,14 +42,14 @@ pub use directory::Directory;
 pub use gate::Gate;
 use ties::Ties;
 
-use super::audit::Audit;
 use super::checks::history::History;
 #[cfg(feature = "planted-bugs")]
 use super::checks::planted::{Bug, Planted};
 use super::checks::streams::Streams;
-use super::event::{Event, Life, Pending, Queue, Shape, push};
-use super::host::Host;
-use super::recorder::Recorder;
+use super::record::audit::Audit;
+use super::record::recorder::Recorder;
+use super::run::event::{Event, Life, Pending, Queue, Shape, push};
+use super::run::host::Host;
 use crate::engine::plan::{Fault, FaultPlan};
 
 /// The actors of a run, as the loop uses them.

@@ -16,7 +16,7 @@ use clustersim_base::{Duration, SortedMap};
 use clustersim_protocol::wire::fact::What;
 use clustersim_report::saved::pack;
 use clustersim_report::story;
-use clustersim_simulator::engine::digest;
+use clustersim_simulator::engine::record::digest;
 use clustersim_simulator::engine::record::{Entry, Record};
 use serde::{Deserialize, Serialize};
 

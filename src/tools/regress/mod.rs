@@ -196,7 +196,7 @@ fn case(target: &str, baselines: &Path, sets: &[String]) -> Result<Case, Vec<Inp
         scenario: target.to_owned(),
         name: loaded.plan.name.to_string(),
         seed: loaded.plan.seed,
-        memory: clustersim_simulator::engine::memory::estimate(&loaded.plan),
+        memory: clustersim_simulator::engine::plan::memory::estimate(&loaded.plan),
         content: content(&clustersim_scenario::secrets::without_values(&loaded.resolved)),
         old_content: content(&loaded.resolved),
         plan: loaded.plan,

@@ -7,7 +7,7 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_report::model::Model;
 use clustersim_scenario::Source;
 use clustersim_scheduler::Unschedulable;
-use clustersim_simulator::engine::memory;
+use clustersim_simulator::engine::plan::memory;
 use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
 

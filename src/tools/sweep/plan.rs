@@ -279,7 +279,7 @@ fn variations(source: &Source, vary: &[Vary], sets: &[String]) -> Result<Vec<Var
                     text: loaded.resolved.into_bytes(),
                     folder: source.folder.clone(),
                 };
-                let memory = clustersim_simulator::engine::memory::estimate(&loaded.plan);
+                let memory = clustersim_simulator::engine::plan::memory::estimate(&loaded.plan);
                 variations.push(Variation { values, sets: all, content: content.digest(), source: resolved, memory });
             }
             // The scenario is valid without the varied values, so errors without a place in the

@@ -25,7 +25,7 @@ use clustersim_real::{interrupt, supervisor};
 use clustersim_report::Report;
 use clustersim_scenario::{InputError, Source};
 use clustersim_simulator::engine::Options;
-pub use clustersim_simulator::engine::profile::Profile;
+pub use clustersim_simulator::engine::plan::profile::Profile;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 use milestones::{Milestone, Unit};

@@ -6,8 +6,8 @@ use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
 use clustersim_simulator::engine::obstacle::Refusal;
 use clustersim_simulator::engine::plan::{Action, Drain};
+use clustersim_simulator::engine::record::steps;
 use clustersim_simulator::engine::remedy::Remedy;
-use clustersim_simulator::engine::steps;
 
 use super::answer::{Class, Finding};
 use super::causes::Explanation;

@@ -12,7 +12,7 @@ use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_scenario::manifest_files::ManifestFile;
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{Loaded, Source};
-use clustersim_simulator::engine::imported::Knowledge;
+use clustersim_simulator::engine::plan::imported::Knowledge;
 use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, Plan, Step};
 use serde_json::{Value, json};
 

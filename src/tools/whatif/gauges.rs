@@ -7,8 +7,8 @@ use clustersim_controllers::deployment;
 use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{IntOrPercent, Key, Kind, LabelIndex, Labels, Object, Pod, Shared, Stored};
-use clustersim_simulator::engine::observer::{Changes, Observer, Tally};
 use clustersim_simulator::engine::plan::{Action, Drain};
+use clustersim_simulator::engine::run::observer::{Changes, Observer, Tally};
 
 use super::experiment::Experiment;
 use super::state;

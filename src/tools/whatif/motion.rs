@@ -7,8 +7,8 @@ use clustersim_objects::node::taints::UNREACHABLE;
 use clustersim_objects::{
     ConditionStatus, Conditions, Key, Kind, Node, Object, Phase, Pod, Stored, Taint, TaintEffect, Uid,
 };
-use clustersim_simulator::engine::observer::{Changes, Observer};
 use clustersim_simulator::engine::obstacle::claim_holder;
+use clustersim_simulator::engine::run::observer::{Changes, Observer};
 
 use super::state;
 

@@ -11,10 +11,10 @@ use clustersim_protocol::wire::scaling::Scaling;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::cloud::bill::Rental;
-use clustersim_simulator::engine::observer::{Changes, Observer};
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::engine::recorder::Recorder;
+use clustersim_simulator::engine::record::recorder::Recorder;
+use clustersim_simulator::engine::run::observer::{Changes, Observer};
 use clustersim_simulator::host::sim::Run;
 
 use super::autoscaled::alone::Release;

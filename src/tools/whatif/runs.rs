@@ -2,8 +2,8 @@
 
 use std::cell::OnceCell;
 
-use clustersim_simulator::engine::ending;
 use clustersim_simulator::engine::plan::Plan;
+use clustersim_simulator::engine::record::ending;
 use rayon::prelude::*;
 
 use super::Comparison;

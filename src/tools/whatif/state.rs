@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use clustersim_objects::service::selects;
 use clustersim_objects::{Key, Kind, Node, Object, Pod, RolloutState};
-use clustersim_simulator::engine::observer::Observer;
+use clustersim_simulator::engine::run::observer::Observer;
 
 /// The objects of a kind, in the order of their keys.
 pub fn all(observer: &Observer, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {

@@ -4,8 +4,8 @@
 use clustersim_base::SortedSet;
 use clustersim_objects::{Key, Kind, Pod};
 use clustersim_report::model::path_name;
-use clustersim_simulator::engine::imported::ObjectName;
 use clustersim_simulator::engine::plan::Action;
+use clustersim_simulator::engine::plan::imported::ObjectName;
 
 use super::answer::{Class, Finding};
 use super::autoscaled::pools::has_karpenter;

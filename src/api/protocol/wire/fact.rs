@@ -1,6 +1,6 @@
 //! Facts, the entries of a run's record. Each one names its cause.
 //!
-//! Facts are hashed into the outcome digest by `engine/digest.rs`, and saved by the names of their
+//! Facts are hashed into the outcome digest by `engine/record/digest.rs`, and saved by the names of their
 //! variants and fields: see `engine/record.rs` before renaming one.
 
 use std::fmt;

@@ -10,7 +10,7 @@
 //!
 //! Reporting an event never influences a run. It sends no message, takes no time, uses no revision
 //! and records no fact. The engine counts repeated events, groups similar ones, and stores them
-//! like a cluster that has an etcd of its own for events (`engine/event_objects.rs`).
+//! like a cluster that has an etcd of its own for events (`engine/record/event_objects.rs`).
 //!
 //! Reasons and messages must be those of upstream, since people and scripts search for them.
 

@@ -9,8 +9,8 @@ use clustersim_objects::{
     Condition, ConditionStatus, HorizontalPodAutoscaler, Key, Kind, Object, PodDisruptionBudget, ResourceQuota,
 };
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::ending;
 use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_simulator::engine::record::ending;
 use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, HeldObject};
 
 use super::world::World;

@@ -6,7 +6,7 @@
 //!
 //! | | invariant | where it is checked |
 //! | --- | --- | --- |
-//! | 1 | a term has at most one leader | cheap: [`super::recorder`], for recorded elections; full: [`members`] |
+//! | 1 | a term has at most one leader | cheap: [`super::record::recorder`], for recorded elections; full: [`members`] |
 //! | 2 | a leader never removes or replaces entries of its own log | full: [`members`] |
 //! | 3 | entries with equal index and term are equal, and so are all entries before them | full: [`members`]; cheap, once per second: [`Checks::members`] |
 //! | 4 | a leader has all committed entries | full: [`members`], when it is elected; cheap, once per second: [`Checks::members`] |
@@ -28,7 +28,7 @@
 //! | 20 | controllers create no pod too many, keep the limits of roll-outs and budgets, count each pod once, delete nothing that is still needed, and stop when their manager loses the lead | cheap: [`controllers`] |
 //! | 21 | node autoscalers keep limits and budgets; every ordered machine joins or is returned | cheap: [`scaling`] |
 //!
-//! Two invariants are checked elsewhere. [`super::observer`] checks that a pod is bound only once.
+//! Two invariants are checked elsewhere. [`super::run::observer`] checks that a pod is bound only once.
 //! The host checks that no container of a lost machine makes progress. The module `planted` tests
 //! the full checks with planted bugs.
 

@@ -12,8 +12,8 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_scheduler::{DEFAULT_SCHEDULER, Unfit};
 
 use super::Obstacle;
-use crate::engine::observer::Observer;
 use crate::engine::record::{Entry, EventObject};
+use crate::engine::run::observer::Observer;
 
 /// A run at one instant.
 pub struct Finder<'r> {

@@ -3,9 +3,9 @@
 use clustersim_base::Cause;
 
 use super::{Actors, Engine};
-use crate::engine::event::{Event, Pending};
-use crate::engine::host::Host;
 use crate::engine::plan::{Ends, FaultPlan};
+use crate::engine::run::event::{Event, Pending};
+use crate::engine::run::host::Host;
 
 impl<A: Actors, H: Host> Engine<A, H> {
     /// Lets a fault begin now that the plan does not have. It does not end. Returns its number.

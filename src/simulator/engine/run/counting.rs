@@ -20,7 +20,7 @@ use clustersim_protocol::wire::api::{Body, Part, Reason, Verb, WatchEvent};
 use clustersim_protocol::wire::etcd::Operation;
 use clustersim_protocol::wire::{Address, InvolvedObject, Message, raft};
 
-use crate::engine::faults::Ends;
+use crate::engine::plan::faults::Ends;
 use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan};
 
 /// How long after a fault there may still be dead connections. The slowest keep-alive gives up

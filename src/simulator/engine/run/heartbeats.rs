@@ -2,7 +2,7 @@
 //! simulating them where both have the same effect.
 //!
 //! If the control plane is idle at a turn, the twenty events of each heartbeat happen at that
-//! instant, and their effect is known: `engine/cluster/heartbeats.rs` applies it for the whole turn
+//! instant, and their effect is known: `engine/run/cluster/heartbeats.rs` applies it for the whole turn
 //! at once. If it is busy, renewals reach the leader's log at that instant all the same, so entries
 //! that stand for them are replicated instead. In all other cases, the kubelets write their
 //! requests as they would have done, and the whole turn is simulated.
@@ -20,8 +20,8 @@ use clustersim_protocol::wire::{Address, Conn, Effect, Message, NetOp, NodeId, O
 
 use super::gate::{Renewal, Turn, TurnId};
 use super::{Actors, Clock, Counting, Engine};
-use crate::engine::event::{Event, Life, Pending, Queue};
-use crate::engine::host::Host;
+use crate::engine::run::event::{Event, Life, Pending, Queue};
+use crate::engine::run::host::Host;
 
 /// The kind of heartbeat that a kubelet's request with [`Cause::HEARTBEAT`] is, if any.
 pub(super) fn beat_of(message: &Message) -> Option<Beat> {

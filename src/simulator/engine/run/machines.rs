@@ -5,8 +5,8 @@ use clustersim_protocol::wire::{Address, Outbox};
 
 use super::{Actors, Engine, Process};
 use crate::engine::cloud::{MachineChange, SimCloud};
-use crate::engine::event::{Event, Pending};
-use crate::engine::host::Host;
+use crate::engine::run::event::{Event, Pending};
+use crate::engine::run::host::Host;
 
 impl<A: Actors, H: Host> Engine<A, H> {
     /// Calls the cloud between two steps of actors.

@@ -11,8 +11,8 @@ use clustersim_base::{Order, SortedMap, Stream};
 use clustersim_protocol::wire::{Address, Input};
 
 use super::{Actors, Directory, Engine};
-use crate::engine::event::{Event, Pending};
-use crate::engine::host::Host;
+use crate::engine::run::event::{Event, Pending};
+use crate::engine::run::host::Host;
 
 /// How a run orders the events of one instant.
 pub(super) enum Ties {

@@ -3,8 +3,8 @@ use clustersim_protocol::wire::Address;
 
 use super::{Change, Effect};
 use crate::engine::Queue;
-use crate::engine::event::Life;
 use crate::engine::plan::DiskFull;
+use crate::engine::run::event::Life;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 

@@ -1,6 +1,6 @@
 use super::{Change, Effect};
-use crate::engine::event::HostEvent;
 use crate::engine::plan::DiskStall;
+use crate::engine::run::event::HostEvent;
 use crate::host::sim::SimHost;
 
 impl Effect for DiskStall {

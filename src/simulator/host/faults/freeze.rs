@@ -1,6 +1,6 @@
 use super::{Change, Effect};
-use crate::engine::event::Life;
 use crate::engine::plan::Freeze;
+use crate::engine::run::event::Life;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 

@@ -1,8 +1,8 @@
 use clustersim_protocol::wire::Address;
 
 use super::{Change, Effect};
-use crate::engine::event::Life;
 use crate::engine::plan::Kill;
+use crate::engine::run::event::Life;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 

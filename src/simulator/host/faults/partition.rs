@@ -3,8 +3,8 @@ use clustersim_base::{Cause, Duration, Stream, Time};
 
 use super::{Change, Effect};
 use crate::engine::Queue;
-use crate::engine::event::HostEvent;
 use crate::engine::plan::{Flap, Link, Partition};
+use crate::engine::run::event::HostEvent;
 use crate::host::sim::SimHost;
 use crate::host::sim::holds::Hold;
 

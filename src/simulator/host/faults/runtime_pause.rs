@@ -10,8 +10,8 @@ use clustersim_protocol::wire::{Input, MachineId};
 
 use super::{Change, Effect};
 use crate::engine::Queue;
-use crate::engine::event::{Event, push};
 use crate::engine::plan::RuntimePause;
+use crate::engine::run::event::{Event, push};
 use crate::host::sim::SimHost;
 use crate::models::container_engine::Answer;
 

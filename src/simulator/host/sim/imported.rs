@@ -18,7 +18,7 @@ use clustersim_protocol::client::Cache;
 use super::SimHost;
 use super::holds::Hold;
 use super::initial::{store, stored};
-use crate::engine::imported::Imported;
+use crate::engine::plan::imported::Imported;
 use crate::engine::plan::{NodePlan, Plan};
 use crate::models::container_engine::{Past, block_of};
 

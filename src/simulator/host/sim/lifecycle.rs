@@ -9,8 +9,8 @@ use clustersim_protocol::wire::{Address, MachineId};
 
 use super::SimHost;
 use super::holds::Hold;
-use crate::engine::event::{HostEvent, Life};
 use crate::engine::plan::Registry;
+use crate::engine::run::event::{HostEvent, Life};
 use crate::engine::{Host, Queue};
 use crate::host::faults::Change;
 use crate::models::registry::Trouble;

@@ -52,9 +52,9 @@ pub use run::{Progress, run};
 use storage::Storage;
 
 use crate::engine::cloud::{MachineChange, MachineTable};
-use crate::engine::event::{Event, HostEvent, Life, Pending, push};
 use crate::engine::plan::{Fault, NodePlan, Plan};
 use crate::engine::record::Overload;
+use crate::engine::run::event::{Event, HostEvent, Life, Pending, push};
 use crate::engine::{Host, Queue};
 use crate::host::faults::{Change, effect, partition};
 use crate::models::container_engine::{Answer, ContainerEngine};

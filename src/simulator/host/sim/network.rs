@@ -13,8 +13,8 @@ use super::connections::{Connection, EndState, Side};
 use super::holds::Hold;
 use super::{SimHost, Unanswered};
 use crate::engine::Queue;
-use crate::engine::event::{Event, HostEvent, push};
 use crate::engine::plan::Heartbeats;
+use crate::engine::run::event::{Event, HostEvent, push};
 use crate::models::container_engine::block_of;
 use crate::models::network::{Link, SYN_RETRANSMISSION};
 

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Time};
 
 use super::SimHost;
-use crate::engine::audit::Audit;
 use crate::engine::plan::{FaultPlan, Initial, NodePlan, Plan};
+use crate::engine::record::audit::Audit;
 use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
+use crate::engine::record::{ending, steps};
 use crate::engine::run::{Counting, Gate};
-use crate::engine::{self, Cluster, Engine, Options, ending, steps};
+use crate::engine::{self, Cluster, Engine, Options};
 use crate::host::prepare;
 
 /// The progress of a run.

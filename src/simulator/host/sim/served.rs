@@ -6,7 +6,7 @@ use clustersim_protocol::wire::Address;
 
 use super::Run;
 use crate::engine::plan::{Fault, OutsideInput};
-use crate::engine::steps;
+use crate::engine::record::steps;
 
 impl Run {
     /// Runs up to and including `until`, with the recorded inputs of a served run.

@@ -12,9 +12,9 @@ use clustersim_protocol::wire::{Address, Conn, HttpResponse, MachineId};
 use super::SimHost;
 use super::connections::EndState;
 use crate::engine::Queue;
-use crate::engine::event::HostEvent;
 use crate::engine::plan::Traffic;
 use crate::engine::record::Overload;
+use crate::engine::run::event::HostEvent;
 use crate::models::container_engine::Probe;
 use crate::models::server::{Capacity, Request, Turn};
 

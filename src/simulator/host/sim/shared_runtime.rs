@@ -7,7 +7,7 @@ use clustersim_protocol::wire::MachineId;
 
 use super::SimHost;
 use crate::engine::Queue;
-use crate::engine::event::HostEvent;
+use crate::engine::run::event::HostEvent;
 
 impl SimHost {
     /// Passes the new operations of a machine's container runtime to the shared daemon.

@@ -6,7 +6,7 @@ use clustersim_protocol::wire::{Input, MachineId};
 
 use super::SimHost;
 use crate::engine::Queue;
-use crate::engine::event::HostEvent;
+use crate::engine::run::event::HostEvent;
 
 /// A shutdown that waits for the kubelet.
 #[derive(Clone, Copy, Debug)]

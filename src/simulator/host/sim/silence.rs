@@ -9,7 +9,7 @@ use super::connections::{EndState, Side};
 use super::holds::Hold;
 use super::network::HEALTH_CHECK;
 use crate::engine::Queue;
-use crate::engine::event::{Event, HostEvent, push};
+use crate::engine::run::event::{Event, HostEvent, push};
 use crate::models::network::{RETRANSMISSION, next_retransmission};
 
 /// When TCP retransmits data that was written at `since` into a link that works again from `now`

@@ -2,7 +2,7 @@
 
 use super::Run;
 use crate::engine::record::{Inventory, Record, Verdict};
-use crate::engine::{ending, steps};
+use crate::engine::record::{ending, steps};
 
 impl Run {
     /// Copies what has happened so far. It has only the expectations that have failed, the latest

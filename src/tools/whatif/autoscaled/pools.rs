@@ -8,7 +8,7 @@ use clustersim_manifest::InputError;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Node, Object};
 use clustersim_protocol::wire::scaling::{Blocker, Stay};
-use clustersim_simulator::engine::imported::PRIORITIES;
+use clustersim_simulator::engine::plan::imported::PRIORITIES;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::json;

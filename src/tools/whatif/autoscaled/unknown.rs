@@ -8,7 +8,7 @@ use clustersim_objects::Kind;
 use clustersim_protocol::wire::scaling::{Owner, Stay};
 use clustersim_report::text::listed;
 use clustersim_scenario::pools::is_control_plane;
-use clustersim_simulator::engine::imported::{KARPENTER, PoolTrouble};
+use clustersim_simulator::engine::plan::imported::{KARPENTER, PoolTrouble};
 use clustersim_simulator::engine::plan::{Assumed, NodePlan, Plan};
 
 use crate::whatif::Comparison;

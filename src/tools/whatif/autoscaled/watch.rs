@@ -7,7 +7,7 @@ use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::Subject;
 use clustersim_protocol::wire::scaling::{NoNode, Owner, Refusal, Removal, Scaling, Stay};
 use clustersim_simulator::engine::cloud::ledger::Ledger;
-use clustersim_simulator::engine::observer::Observer;
+use clustersim_simulator::engine::run::observer::Observer;
 
 use crate::whatif::state;
 

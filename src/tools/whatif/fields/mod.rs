@@ -10,7 +10,7 @@ use clustersim_objects::print::look::Look;
 use clustersim_objects::{Container, Key, Kind, Object};
 use clustersim_report::model::path_name;
 use clustersim_report::text::listed;
-use clustersim_simulator::engine::imported::ADMISSION_GROUP;
+use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
 use difference::Changed;
 
 use super::answer::{Class, Finding};

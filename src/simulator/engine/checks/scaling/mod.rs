@@ -16,8 +16,8 @@ use clustersim_protocol::wire::api::Verb;
 use clustersim_protocol::wire::scaling::{Need, Owner, Removal, Scaling};
 
 use crate::engine::cloud::ledger::Ledger;
-use crate::engine::observer::Observer;
 use crate::engine::plan::CloudPlan;
+use crate::engine::run::observer::Observer;
 
 /// How long after its timeout an autoscaler may still have a machine that has not joined.
 const SLACK: Duration = Duration::from_secs(120);

@@ -9,7 +9,7 @@
 use clustersim_base::Duration;
 use clustersim_objects::Object;
 
-use super::plan::{EtcdLoad, Pace, Plan};
+use super::{EtcdLoad, Pace, Plan};
 
 /// The program and an idle control plane. Measured: 11 MB.
 const BASE: u64 = 12 << 20;
@@ -52,8 +52,8 @@ pub fn estimate(plan: &Plan) -> u64 {
         .map(Object::pods)
         .fold(0, u64::saturating_add);
     let created = match plan.initial {
-        super::plan::Initial::Empty => all,
-        super::plan::Initial::Running => {
+        super::Initial::Empty => all,
+        super::Initial::Running => {
             let there = plan.workload.iter().map(|object| object.pods()).fold(0, u64::saturating_add);
             all.saturating_sub(there)
         }

@@ -7,8 +7,8 @@ use clustersim_objects::{Key, Object};
 use clustersim_protocol::wire::container::PodIdentity;
 
 use super::Cluster;
-use crate::engine::event_objects::EventObjects;
-use crate::engine::recorder::Recorder;
+use crate::engine::record::event_objects::EventObjects;
+use crate::engine::record::recorder::Recorder;
 
 /// The most samples of a served run, whose length is not known in advance.
 const SAMPLES_MAX: usize = 8_192;

@@ -7,10 +7,10 @@ use clustersim_objects::{Key, Kind, Node, Pod, PodDisruptionBudget};
 use clustersim_protocol::wire::fact::What;
 
 use super::ending;
-use super::observer::Observer;
-use super::obstacle::{Obstacle, finalizers};
-use super::plan::{Action, Plan};
-use super::record::{Entry, UnfinishedStep};
+use super::{Entry, UnfinishedStep};
+use crate::engine::obstacle::{Obstacle, finalizers};
+use crate::engine::plan::{Action, Plan};
+use crate::engine::run::observer::Observer;
 
 /// The unfinished steps of a run that ended at `end`, in the order of the scenario. If the run was
 /// stopped early, they are no failures.

@@ -14,7 +14,7 @@ use clustersim_objects::image_reference::{is_official, repository};
 use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::container::RuntimeError;
 
-use super::docker::{DockerPlan, SharedImages};
+use super::{DockerPlan, SharedImages};
 use crate::models::image_manifest::{ANY_PLATFORM, Blob, ImageIndex, Manifest};
 use crate::models::registry::hosts::HostRequest;
 use crate::models::registry::log::{ImageBuild, ImageLog, ImageRemoval};

@@ -7,9 +7,9 @@ use clustersim_objects::{Kind, Object, Stored};
 use clustersim_protocol::wire::{Address, Member, Replica, Server};
 use serde::{Deserialize, Serialize};
 
-use super::observer::Observer;
-use super::plan::Plan;
-use super::record::FinalObject;
+use super::FinalObject;
+use crate::engine::plan::Plan;
+use crate::engine::run::observer::Observer;
 
 /// Empty in records of earlier versions and of real runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ use clustersim_objects::{Kind, Stored};
 use clustersim_protocol::wire::{Member, NodeId, Server};
 
 use super::Cluster;
-use crate::engine::recorder::Recorder;
+use crate::engine::record::recorder::Recorder;
 use crate::engine::run::gate::Renewal;
 
 fn rewrites_of(renewals: &[Renewal]) -> Rewrites {

@@ -1,8 +1,8 @@
 //! Runs the scheduler alone, without actors, a host or time. The record contains only the results
 //! of the study.
 
-use super::plan::{Expectation, Plan, Predicate, Study};
-use super::record::{Counts, Record, Results, ScenarioInfo, Verdict};
+use crate::engine::plan::{Expectation, Plan, Predicate, Study};
+use crate::engine::record::{Counts, Record, Results, ScenarioInfo, Verdict};
 
 /// Places all pods of the trace.
 pub fn play(plan: &Plan, study: &Study) -> Record {

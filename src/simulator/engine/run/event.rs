@@ -8,7 +8,7 @@ use clustersim_protocol::wire::{
     Server, ServerMessage,
 };
 
-use super::run::gate::TurnId;
+use super::gate::TurnId;
 
 /// An input for an actor, a change of a process's state, or an event of the host or engine.
 #[derive(Clone, Debug, Default)]

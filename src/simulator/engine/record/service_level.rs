@@ -4,8 +4,8 @@ use clustersim_base::{Duration, Histogram, Time};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
 
-use super::plan::ServiceLevel;
-use super::record::Entry;
+use super::Entry;
+use crate::engine::plan::ServiceLevel;
 
 /// What the clients of a service saw.
 #[derive(Default)]

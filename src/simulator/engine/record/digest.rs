@@ -16,7 +16,7 @@ use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 use clustersim_protocol::wire::{Address, Hindrance, Member, NodeId, Replica, Server};
 
-use super::record::Entry;
+use super::Entry;
 
 /// Appends the bytes of a fact to `bytes`.
 pub fn write(entry: &Entry, bytes: &mut Vec<u8>) {

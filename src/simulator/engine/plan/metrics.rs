@@ -3,7 +3,7 @@
 
 use clustersim_controllers::autoscaler::metrics::{MetricSources, RequestSource, WorkloadUsage};
 
-use super::plan::Plan;
+use super::Plan;
 
 pub fn metric_sources(plan: &Plan) -> MetricSources {
     let usage = plan.behaviours.iter().map(|(workload, behaviour)| {

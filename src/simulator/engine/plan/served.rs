@@ -5,7 +5,7 @@ use std::sync::Arc;
 use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::api::Verb;
 
-use super::plan::{APPLY_WORKLOAD, FaultPlan, Plan};
+use super::{APPLY_WORKLOAD, FaultPlan, Plan};
 
 /// Marks a run whose API is open to outside clients. All heartbeats of such a run are simulated,
 /// and it may go on after the plan's duration.

@@ -14,9 +14,9 @@ use clustersim_protocol::wire::raft::Configuration;
 use super::clients::Clients;
 use super::digest;
 use super::event_objects::EventObjects;
-use super::host::Host;
-use super::plan::FaultPlan;
-use super::record::{Checkpoint, Entry, FaultInfo, Record, Sample};
+use super::{Checkpoint, Entry, FaultInfo, Record, Sample};
+use crate::engine::plan::FaultPlan;
+use crate::engine::run::host::Host;
 
 /// When there are more checkpoints, every second one is dropped.
 const CHECKPOINTS_MAX: usize = 65_536;
@@ -104,7 +104,7 @@ pub struct Recorder {
     /// (sent, failed) of each traffic client.
     pub traffic: Map<u32, (u64, u64)>,
     pub clients: Clients,
-    pub ledger: super::cloud::ledger::Ledger,
+    pub ledger: crate::engine::cloud::ledger::Ledger,
     pub event_objects: EventObjects,
     /// The leader of etcd at the last check.
     pub etcd_leader: Option<Address>,

@@ -10,8 +10,8 @@ use clustersim_base::{Duration, Name, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::{Address, MachineId, NodeId};
 
-use super::plan::{Area, Machine, NeverJoins, NoCapacity, NodePlan, Plan, SpotInterruption};
-use super::record::FaultInfo;
+use super::{Area, Machine, NeverJoins, NoCapacity, NodePlan, Plan, SpotInterruption};
+use crate::engine::record::FaultInfo;
 use crate::models::distribution::Distribution;
 use crate::models::network::Unreliable;
 

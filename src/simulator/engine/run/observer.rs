@@ -19,9 +19,9 @@ use clustersim_protocol::wire::etcd::{Applied, WatchEvent};
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 
 use self::facts::{Commit, describe, record};
-use super::job_runs::{JobRuns, Runs};
-use super::record::FinalObject;
-use super::recorder::Recorder;
+use crate::engine::record::FinalObject;
+use crate::engine::record::job_runs::{JobRuns, Runs};
+use crate::engine::record::recorder::Recorder;
 
 /// The numbers of a workload's pods, as the API shows them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -4,9 +4,9 @@ use clustersim_base::{Cause, Incarnation, Time};
 use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::{Address, Boot, Conn, Effect, Message, NetOp, NodeId, Server};
 
-use super::cloud::{MachineChange, MachineTable};
 use super::event::{HostEvent, Queue};
-use super::plan::Fault;
+use crate::engine::cloud::{MachineChange, MachineTable};
+use crate::engine::plan::Fault;
 
 /// A host performs the effects of actors. `host::sim` jumps through virtual time, and `host::real`
 /// waits in real time; the same engine drives both.

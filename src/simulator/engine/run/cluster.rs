@@ -35,18 +35,18 @@ use clustersim_protocol::wire::{
 };
 use clustersim_scheduler::Scheduler;
 
-use super::checks::history::History;
-use super::checks::{self, Checks};
-use super::cloud::SimCloud;
-use super::cloud::ledger::Ledger;
+use super::Actors;
 use super::event::Event;
 use super::expectations::Expectations;
-use super::metrics::metric_sources;
 use super::observer::Observer;
-use super::plan::{Fault, FaultPlan, Heartbeats, Plan, Users};
-use super::record::Verdict;
-use super::recorder::Recorder;
-use super::run::Actors;
+use crate::engine::checks::history::History;
+use crate::engine::checks::{self, Checks};
+use crate::engine::cloud::SimCloud;
+use crate::engine::cloud::ledger::Ledger;
+use crate::engine::plan::metrics::metric_sources;
+use crate::engine::plan::{Fault, FaultPlan, Heartbeats, Plan, Users};
+use crate::engine::record::Verdict;
+use crate::engine::record::recorder::Recorder;
 
 /// A traffic client of the plan. Each traffic source has one client per machine that it sends from.
 struct ClientPlan {
@@ -200,7 +200,7 @@ impl Cluster {
         self.databases = Some(self.plan.etcd.iter().map(|_| None).collect());
     }
 
-    /// Every process with its machine, in the order that [`super::run::Directory`] requires.
+    /// Every process with its machine, in the order that [`super::Directory`] requires.
     /// Processes outside the cluster (the operator, the proxies' watcher) are placed on `outside`.
     pub fn places(&self, outside: MachineId) -> Vec<(Address, MachineId)> {
         let plan = &self.plan;
@@ -396,8 +396,8 @@ impl Actors for Cluster {
             Address::Proxy => self.proxy = Some(Watcher::new(server, stream("watcher"))),
             Address::Operator => {
                 let (workload, applied) = match self.plan.initial {
-                    super::plan::Initial::Empty => (self.plan.workload.clone(), &[][..]),
-                    super::plan::Initial::Running => (Vec::new(), &self.plan.workload[..]),
+                    crate::engine::plan::Initial::Empty => (self.plan.workload.clone(), &[][..]),
+                    crate::engine::plan::Initial::Running => (Vec::new(), &self.plan.workload[..]),
                 };
                 let (steps, start) = (self.plan.steps.clone(), self.plan.start);
                 let operator = Operator::new(server, workload, steps, start, stream("operator"));

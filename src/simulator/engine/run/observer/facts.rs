@@ -5,7 +5,7 @@ use clustersim_objects::{Key, Object, Transition};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
 
-use crate::engine::recorder::Recorder;
+use crate::engine::record::recorder::Recorder;
 
 /// A write: its time, the revision that it created, and its cause.
 #[derive(Clone, Copy)]

@@ -7,10 +7,10 @@ use clustersim_objects::{Key, Kind, Phase, RolloutState};
 use clustersim_protocol::wire::Member;
 
 use super::observer::Observer;
-use super::plan::{Expectation, JobState, Plan, PodState, Predicate, When};
-use super::record::Verdict;
-use super::recorder::Recorder;
-use super::service_level;
+use crate::engine::plan::{Expectation, JobState, Plan, PodState, Predicate, When};
+use crate::engine::record::Verdict;
+use crate::engine::record::recorder::Recorder;
+use crate::engine::record::service_level;
 
 /// An expectation with its current result.
 struct Tracker {
@@ -196,7 +196,7 @@ impl Expectations {
                 if let Some(other) = others.iter().find_map(|pod| pod.waiting_reasons().last()) {
                     seen.push_str(&format!(
                         " (another reason: {})",
-                        super::obstacle::Obstacle::unschedulable(other).brief()
+                        crate::engine::obstacle::Obstacle::unschedulable(other).brief()
                     ));
                 }
                 (within(meant.len() as u64, at_least, at_most), seen)
@@ -303,9 +303,9 @@ impl Expectations {
                 (value.is_some_and(|value| range.contains(&value)), seen)
             }
             Predicate::ServiceLevel { .. } => unreachable!("service levels are judged at the end of the run"),
-            // Only `super::study` evaluates this. Plans with a cluster have no such expectation.
+            // Only `crate::study` evaluates this. Plans with a cluster have no such expectation.
             Predicate::GpuAllocation { .. } => (false, "there is no study".to_owned()),
-            // Only `super::docker` evaluates this.
+            // Only `crate::docker` evaluates this.
             Predicate::Docker(_) => (false, "there is no Docker host".to_owned()),
         }
     }

@@ -1,5 +1,7 @@
 //! Runs Docker hosts without Kubernetes, and evaluates the expectations of their scenario.
 
+pub(crate) mod hosts;
+
 use std::sync::Arc;
 
 use clustersim_base::digest::Digester;
@@ -9,9 +11,9 @@ use clustersim_containers::docker::host::{HostPlan, UpResult, What};
 use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::results::{HostResults, Requests};
 
-use super::docker_hosts::{self, HostsRecord};
-use super::plan::{Expectation, Plan, Predicate, When};
-use super::record::{Counts, Record, ScenarioInfo, UnfinishedStep, Verdict};
+use crate::docker::hosts::{self as docker_hosts, HostsRecord};
+use crate::engine::plan::{Expectation, Plan, Predicate, When};
+use crate::engine::record::{Counts, Record, ScenarioInfo, UnfinishedStep, Verdict};
 use crate::models::images::ImageCatalog;
 use crate::models::registry::Trouble;
 

@@ -6,9 +6,9 @@ use clustersim_base::words::count;
 use clustersim_base::{Name, SortedMap, Time};
 use clustersim_objects::{Conditions, ContainerState, Key, Kind, Pod, RolloutState};
 
-use super::observer::Observer;
-use super::obstacle::{Finder, Obstacle, finalizers};
-use super::record::{Ending, Entry, EventObject, HeldObject, MissedRuns, UnfinishedRollout, WaitingPods};
+use super::{Ending, Entry, EventObject, HeldObject, MissedRuns, UnfinishedRollout, WaitingPods};
+use crate::engine::obstacle::{Finder, Obstacle, finalizers};
+use crate::engine::run::observer::Observer;
 
 // The values of `WaitingPods::state` that reports tell apart.
 pub const NOT_CREATED: &str = "not created";

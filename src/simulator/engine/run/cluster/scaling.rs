@@ -8,7 +8,7 @@ use clustersim_protocol::wire::{Address, NodeId};
 
 use super::{Cluster, samples};
 use crate::engine::checks::scaling::{ScalingChecks, State};
-use crate::engine::recorder::Recorder;
+use crate::engine::record::recorder::Recorder;
 
 impl Cluster {
     /// Makes room for a node that the cloud has added to its table.

@@ -8,7 +8,7 @@ use clustersim_base::Duration;
 use clustersim_containers::docker::timing::Calibration;
 use serde::{Deserialize, Serialize};
 
-use super::plan::{Plan, Starts};
+use super::{Plan, Starts};
 use crate::models::distribution::Distribution;
 use crate::models::shared_daemon::{Sharing, Verb};
 
