@@ -286,7 +286,7 @@ impl Run {
 
 /// Prints an error if the plan needs more memory than the machine has, unless `is_forced`.
 pub(super) fn check_memory(plan: &engine::plan::Plan, is_forced: bool) -> Result<(), Outcome> {
-    let needed = engine::memory::estimate(plan);
+    let needed = engine::plan::memory::estimate(plan);
     match super::memory::available().filter(|available| needed > *available && !is_forced) {
         Some(available) => Err(super::lacking(format!(
             "this run needs about {} of memory, but only {} are available (--force runs it anyway)",

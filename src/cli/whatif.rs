@@ -434,7 +434,7 @@ impl Whatif {
 
 /// How many of these pairs of runs fit into the memory at the same time: at least one.
 fn fitting(experiment: &Experiment, runs: u64) -> Result<usize, Outcome> {
-    let needed = engine::memory::estimate(&experiment.plan).max(1).saturating_mul(2);
+    let needed = engine::plan::memory::estimate(&experiment.plan).max(1).saturating_mul(2);
     let fitting = memory::available().map_or(runs, |available| runs.min(available / needed));
     if fitting == 0 {
         eprintln!("error: the two runs need about {}, more memory than is available", super::run::mebibytes(needed));

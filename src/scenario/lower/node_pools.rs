@@ -13,7 +13,7 @@ use clustersim_protocol::wire::scaling::Owner;
 use serde_json::Value;
 
 use super::{Lowering, at};
-use crate::file::node_pools::{Karpenter, PreferencePolicy};
+use crate::file::{Karpenter, PreferencePolicy};
 use crate::node_pool_schema::{self, OLD_VERSION};
 
 const FIELD: &str = "autoscaling.karpenter";

@@ -10,7 +10,7 @@ use crate::engine::record::audit::Audit;
 use crate::engine::record::{Counts, ImageLog, Inventory, NodeInfo, Record, ScenarioInfo, UnfinishedStep};
 use crate::engine::record::{ending, steps};
 use crate::engine::run::{Counting, Gate};
-use crate::engine::{self, Cluster, Engine, Options};
+use crate::engine::{Cluster, Engine, Options};
 use crate::host::prepare;
 
 /// The progress of a run.
@@ -28,10 +28,10 @@ pub struct Progress {
 /// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
 pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
     if let Some(study) = &plan.study {
-        return engine::study::play(&plan, study);
+        return crate::study::play(&plan, study);
     }
     if let Some(docker) = &plan.docker {
-        return engine::docker::play(&plan, docker);
+        return crate::docker::play(&plan, docker);
     }
     if let Some(delays) = plan.scheduler_alone {
         return super::scheduler_alone::play(plan, delays, progress);
