@@ -1,7 +1,7 @@
 //! Facts, the entries of a run's record. Each one names its cause.
 //!
-//! Facts are hashed into the outcome digest by `engine/record/digest.rs`, and saved by the names of their
-//! variants and fields: see `engine/record.rs` before renaming one.
+//! Facts are hashed into the outcome digest by `engine/record/digest.rs`, and saved by the names of
+//! their variants and fields: see `engine/record.rs` before renaming one.
 
 use std::fmt;
 

@@ -28,9 +28,9 @@
 //! | 20 | controllers create no pod too many, keep the limits of roll-outs and budgets, count each pod once, delete nothing that is still needed, and stop when their manager loses the lead | cheap: [`controllers`] |
 //! | 21 | node autoscalers keep limits and budgets; every ordered machine joins or is returned | cheap: [`scaling`] |
 //!
-//! Two invariants are checked elsewhere. [`super::run::observer`] checks that a pod is bound only once.
-//! The host checks that no container of a lost machine makes progress. The module `planted` tests
-//! the full checks with planted bugs.
+//! Two invariants are checked elsewhere. [`super::run::observer`] checks that a pod is bound only
+//! once. The host checks that no container of a lost machine makes progress. The module `planted`
+//! tests the full checks with planted bugs.
 
 pub mod caches;
 pub mod clients;

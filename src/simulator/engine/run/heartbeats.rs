@@ -2,9 +2,9 @@
 //! simulating them where both have the same effect.
 //!
 //! If the control plane is idle at a turn, the twenty events of each heartbeat happen at that
-//! instant, and their effect is known: `engine/run/cluster/heartbeats.rs` applies it for the whole turn
-//! at once. If it is busy, renewals reach the leader's log at that instant all the same, so entries
-//! that stand for them are replicated instead. In all other cases, the kubelets write their
+//! instant, and their effect is known: `engine/run/cluster/heartbeats.rs` applies it for the whole
+//! turn at once. If it is busy, renewals reach the leader's log at that instant all the same, so
+//! entries that stand for them are replicated instead. In all other cases, the kubelets write their
 //! requests as they would have done, and the whole turn is simulated.
 //!
 //! A kubelet whose renewal is counted leaves all further ones to the engine, and sleeps. It gets
