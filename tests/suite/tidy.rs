@@ -13,7 +13,8 @@ const CODE_LINES_MAX: usize = 650;
 const COMMENT_WIDTH: usize = 100;
 
 /// The allowed entries of the top level, besides those that begin with a dot.
-const TOP_LEVEL: [&str; 13] = [
+const TOP_LEVEL: [&str; 14] = [
+    "deny.toml",
     "deploy",
     "Cargo.toml",
     "Cargo.lock",
