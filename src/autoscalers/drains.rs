@@ -209,7 +209,7 @@ enum Asked {
 /// Whether the taints of a node let the scheduler put this pod on it.
 fn admits(node: &Node, pod: &Pod) -> bool {
     let mut taints = node.spec.taints.iter().filter(|taint| taint.effect == TaintEffect::NoSchedule);
-    taints.all(|taint| pod.spec.tolerations.iter().any(|it| it.tolerates(taint)))
+    taints.all(|taint| pod.spec.tolerates(taint))
 }
 
 impl Draining {

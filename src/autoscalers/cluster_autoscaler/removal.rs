@@ -40,7 +40,7 @@ fn rule(pod: &Pod, evicts_daemons: bool) -> PodRule {
     let is_wanted = || pod.meta.annotation(EVICT_DAEMON).map_or(evicts_daemons, |value| value == "true");
     let returns = || {
         let taint = taint(TO_BE_DELETED, TaintEffect::NoSchedule, Time::ZERO);
-        pod.spec.tolerations.iter().any(|toleration| toleration.tolerates(&taint))
+        pod.spec.tolerates(&taint)
     };
     if !is_daemon(pod) || (is_wanted() && !returns()) { PodRule::Evict { wave: 0 } } else { PodRule::Leave }
 }

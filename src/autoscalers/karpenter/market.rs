@@ -82,7 +82,7 @@ impl Attempt {
     pub fn untolerated<'a>(&self, taints: &'a [Taint]) -> Option<&'a Taint> {
         let mut taints =
             taints.iter().filter(|it| self.minds_soft_taints || it.effect != TaintEffect::PreferNoSchedule);
-        taints.find(|taint| !self.spec.tolerations.iter().any(|it| it.tolerates(taint)))
+        taints.find(|taint| !self.spec.tolerates(taint))
     }
 
     fn add_pool(&mut self, offers: &Offers) {

@@ -39,7 +39,7 @@ fn protection(pod: &Pod) -> Option<(Blocker, Time)> {
 
 fn tolerates_drain(pod: &Pod) -> bool {
     let taint = disrupted();
-    pod.spec.tolerations.iter().any(|it| it.tolerates(&taint))
+    pod.spec.tolerates(&taint)
 }
 
 pub fn drain_rule(pod: &Pod) -> PodRule {

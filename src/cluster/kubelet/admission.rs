@@ -115,7 +115,7 @@ impl Place<'_> {
                 effect: TaintEffect::NoSchedule,
                 time_added: None,
             };
-            pod.spec.tolerations.iter().any(|toleration| toleration.tolerates(&taint))
+            pod.spec.tolerates(&taint)
         };
         let only_memory = Pressure { memory: true, ..Pressure::default() };
         self.pressure == Pressure::default()
@@ -191,7 +191,7 @@ impl Admitted {
             let why = "node(s) didn't have free ports for the requested pod ports";
             return Err(PodFailure::predicate("NodePorts", why));
         }
-        let is_tolerated = |taint: &Taint| pod.spec.tolerations.iter().any(|toleration| toleration.tolerates(taint));
+        let is_tolerated = |taint: &Taint| pod.spec.tolerates(taint);
         let expels = |taint: &Taint| taint.effect == TaintEffect::NoExecute && !is_tolerated(taint);
         if !is_static(pod) && place.taints().iter().any(expels) {
             return Err(PodFailure::predicate("TaintToleration", "node(s) had taints that the pod didn't tolerate"));

@@ -190,7 +190,7 @@ fn doubts(version: &PoolVersion, catalog: &Catalog, daemons: &[&PodSpec]) -> Vec
         warn(Concern::Other, &field_of(key), &message);
     }
     for taint in &pool.template.startup_taints {
-        if !daemons.iter().flat_map(|spec| &spec.tolerations).any(|it| it.tolerates(taint)) {
+        if !daemons.iter().any(|spec| spec.tolerates(taint)) {
             let message = format!("no DaemonSet tolerates {}: another program is assumed to remove it", taint.key);
             warn(Concern::Other, "spec.template.spec.startupTaints", &message);
         }

@@ -145,9 +145,7 @@ fn misplaced(spec: &PodSpec, nodes: &[&NodeShape]) -> Option<String> {
     if matching.is_empty() {
         return Some(format!("no node matches {}", wanted(spec, nodes)));
     }
-    let tolerated = |taint: &Taint| {
-        taint.effect == TaintEffect::PreferNoSchedule || spec.tolerations.iter().any(|one| one.tolerates(taint))
-    };
+    let tolerated = |taint: &Taint| taint.effect == TaintEffect::PreferNoSchedule || spec.tolerates(taint);
     let open: Vec<&NodeShape> = matching.iter().copied().filter(|node| node.taints.iter().all(tolerated)).collect();
     if open.is_empty() {
         let taint = matching[0].taints.iter().find(|taint| !tolerated(taint))?;

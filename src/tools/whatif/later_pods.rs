@@ -152,7 +152,7 @@ impl Comparison<'_> {
             let sets = |action: &Action| {
                 matches!(action, Action::Taint(it) if it.node == node.meta.name && it.taint.key == taint.key)
             };
-            self.with.actions().any(sets) && !pod.spec.tolerations.iter().any(|it| it.tolerates(taint))
+            self.with.actions().any(sets) && !pod.spec.tolerates(taint)
         })
     }
 

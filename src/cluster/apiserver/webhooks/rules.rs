@@ -56,7 +56,6 @@ impl Access {
     pub const NEW_POD: Access = Access::of_pod(Operation::Create, Subresource::None);
     pub const BINDING: Access = Access::of_pod(Operation::Create, Subresource::Binding);
     pub const EVICTION: Access = Access::of_pod(Operation::Create, Subresource::Eviction);
-    pub const POD_STATUS: Access = Access::of_pod(Operation::Update, Subresource::Status);
     pub const POD_DELETION: Access = Access::of_pod(Operation::Delete, Subresource::None);
 
     const fn of_pod(operation: Operation, subresource: Subresource) -> Access {

@@ -3,7 +3,7 @@
 
 use clustersim_base::Name;
 use clustersim_objects::node::taints::UNSCHEDULABLE;
-use clustersim_objects::{Taint, TaintEffect, Toleration};
+use clustersim_objects::{PodSpec, Taint, TaintEffect};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Verdict};
 use crate::Unfit;
@@ -16,15 +16,15 @@ struct State {
     tolerated: bool,
 }
 
-fn tolerated(tolerations: &[Toleration]) -> bool {
-    !tolerations.is_empty() && {
+fn tolerated(spec: &PodSpec) -> bool {
+    !spec.tolerations.is_empty() && {
         let taint = Taint {
             key: Name::new(UNSCHEDULABLE),
             value: Name::default(),
             effect: TaintEffect::NoSchedule,
             time_added: None,
         };
-        tolerations.iter().any(|toleration| toleration.tolerates(&taint))
+        spec.tolerates(&taint)
     }
 }
 
@@ -38,12 +38,11 @@ impl Plugin for NodeUnschedulable {
     }
 
     fn pre_filter<'a>(&self, cycle: Cycle<'a>) -> PreFilter<'a> {
-        PreFilter::Run(Box::new(State { tolerated: tolerated(&cycle.pod.spec().tolerations) }))
+        PreFilter::Run(Box::new(State { tolerated: tolerated(cycle.pod.spec()) }))
     }
 
     fn hint(&self, event: &ClusterEvent, cycle: Cycle<'_>) -> bool {
-        let open =
-            |node: &clustersim_objects::Node| !node.spec.unschedulable || tolerated(&cycle.pod.spec().tolerations);
+        let open = |node: &clustersim_objects::Node| !node.spec.unschedulable || tolerated(cycle.pod.spec());
         match event {
             ClusterEvent::NodeAdded(node) => open(node),
             ClusterEvent::NodeChanged { old, new } => open(new) && !open(old),

@@ -54,10 +54,9 @@ impl Inclusion<'_> {
 
     fn includes(&self, node: &NodeInfo) -> bool {
         let tolerated = |node: &NodeInfo| {
-            node.taints().iter().all(|taint| {
-                taint.effect == TaintEffect::PreferNoSchedule
-                    || self.spec.tolerations.iter().any(|toleration| toleration.tolerates(taint))
-            })
+            node.taints()
+                .iter()
+                .all(|taint| taint.effect == TaintEffect::PreferNoSchedule || self.spec.tolerates(taint))
         };
         (!self.affinity || self.spec.selects_node(&node.name, node.labels())) && (!self.taints || tolerated(node))
     }

@@ -1,6 +1,6 @@
 //! Rejects nodes with taints that the pod does not tolerate (upstream `plugins/tainttoleration`).
 
-use clustersim_objects::{Taint, TaintEffect, Toleration};
+use clustersim_objects::{PodSpec, Taint, TaintEffect};
 
 use super::{Cycle, Filter, Plugin, PluginId, PreFilter, Score, Verdict, normalize_to_largest};
 use crate::Unfit;
@@ -11,29 +11,23 @@ pub struct TaintToleration;
 
 #[derive(Clone, Copy)]
 struct State<'a> {
-    tolerations: &'a [Toleration],
+    spec: &'a PodSpec,
 }
 
 impl<'a> State<'a> {
     fn of(cycle: Cycle<'a>) -> State<'a> {
-        State { tolerations: &cycle.pod.spec().tolerations }
+        State { spec: cycle.pod.spec() }
     }
 
     /// The first taint that rejects the pod.
     fn untolerated<'t>(&self, taints: &'t [Taint]) -> Option<&'t Taint> {
-        taints.iter().find(|taint| {
-            taint.effect != TaintEffect::PreferNoSchedule
-                && !self.tolerations.iter().any(|toleration| toleration.tolerates(taint))
-        })
+        taints.iter().find(|taint| taint.effect != TaintEffect::PreferNoSchedule && !self.spec.tolerates(taint))
     }
 
     /// The number of PreferNoSchedule taints that the pod does not tolerate.
     fn untolerated_soft(&self, taints: &[Taint]) -> i64 {
-        let soft = |toleration: &&Toleration| matches!(toleration.effect, None | Some(TaintEffect::PreferNoSchedule));
-        let is_untolerated = |taint: &&Taint| {
-            taint.effect == TaintEffect::PreferNoSchedule
-                && !self.tolerations.iter().filter(soft).any(|toleration| toleration.tolerates(taint))
-        };
+        let is_untolerated =
+            |taint: &&Taint| taint.effect == TaintEffect::PreferNoSchedule && !self.spec.tolerates(taint);
         taints.iter().filter(is_untolerated).count() as i64
     }
 }

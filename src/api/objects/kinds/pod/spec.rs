@@ -7,6 +7,7 @@ use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 
 use crate::meta::{Labels, is_false};
+use crate::node::Taint;
 use crate::quantity::Quantity;
 use crate::scheduling::{Affinity, PreemptionPolicy, Toleration, TopologySpreadConstraint};
 use crate::shared::{Rest, Shared};
@@ -360,6 +361,11 @@ impl PodSpec {
 
     pub fn restart_policy(&self) -> RestartPolicy {
         self.restart_policy.unwrap_or_default()
+    }
+
+    /// Whether one of the tolerations matches the taint, for however long.
+    pub fn tolerates(&self, taint: &Taint) -> bool {
+        self.tolerations.iter().any(|toleration| toleration.tolerates(taint))
     }
 
     /// Whether a node with this name and these labels satisfies the `nodeSelector` and the required

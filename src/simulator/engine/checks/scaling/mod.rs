@@ -56,8 +56,7 @@ impl ScalingChecks {
             // Upstream, too, leaves the pods that would come back at once.
             let stored = state.observer.get(&Key::node(node)).and_then(|it| it.object.as_node());
             let taints = stored.map_or(&[][..], |node| &node.spec.taints);
-            let tolerates =
-                |pod: &Pod| taints.iter().any(|taint| pod.spec.tolerations.iter().any(|it| it.tolerates(taint)));
+            let tolerates = |pod: &Pod| taints.iter().any(|taint| pod.spec.tolerates(taint));
             let pods = state.cache.pods_on(node).filter_map(|(key, _)| state.observer.get(key)?.object.as_pod());
             let mut left = pods.filter(|pod| pod.node.as_deref() == Some(node) && !tolerates(pod));
             found = found.or_else(|| left.find_map(|pod| ended_without_eviction(pod, *why, state)));
