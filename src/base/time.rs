@@ -76,16 +76,12 @@ impl Time {
     /// Formats as RFC 3339 in UTC. Whole seconds have no fraction; other times have six decimals,
     /// as in Kubernetes' `Time` and `MicroTime`.
     pub fn to_rfc3339(self) -> String {
-        let seconds = (self.0 / 1_000_000_000) as i64 + EPOCH_UNIX_SECONDS;
-        let micros = self.0 % 1_000_000_000 / 1_000;
-        let (days, rest) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-        let (year, month, day) = civil_from_days(days);
-        let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
-        if micros == 0 {
-            format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
-        } else {
-            format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{micros:06}Z")
-        }
+        self.with_decimals(if self.0 % 1_000_000_000 < 1_000 { 0 } else { 6 })
+    }
+
+    /// Formats as RFC 3339 in UTC, with this number of decimals. See [`rfc3339`].
+    pub fn with_decimals(self, decimals: usize) -> String {
+        rfc3339(i128::from(self.0) + i128::from(EPOCH_UNIX_SECONDS) * 1_000_000_000, decimals)
     }
 
     /// Parses an RFC 3339 time that ends in `Z` or an offset. Returns `None` if it is malformed or
@@ -94,6 +90,17 @@ impl Time {
         let since = unix_nanos(text)? - i128::from(EPOCH_UNIX_SECONDS) * 1_000_000_000;
         u64::try_from(since).ok().map(Time)
     }
+}
+
+/// Formats nanoseconds since 1970-01-01T00:00:00Z as RFC 3339 in UTC. The fraction of the second is
+/// cut to `decimals` digits, of which there can be 0 to 9.
+pub fn rfc3339(unix_nanos: i128, decimals: usize) -> String {
+    let seconds = unix_nanos.div_euclid(1_000_000_000) as i64;
+    let ((year, month, day), clock) = (civil_from_days(seconds.div_euclid(86_400)), seconds.rem_euclid(86_400));
+    let (hour, minute, second) = (clock / 3600, clock / 60 % 60, clock % 60);
+    let fraction = format!(".{:09}", unix_nanos.rem_euclid(1_000_000_000));
+    let fraction = if decimals == 0 { "" } else { &fraction[..=decimals] };
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z")
 }
 
 /// Converts an RFC 3339 time of any year, ending in `Z` or an offset, to nanoseconds since

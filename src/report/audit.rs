@@ -128,8 +128,8 @@ impl Line {
             "userAgent": agent,
             "objectRef": reference,
             "responseStatus": { "metadata": {}, "code": self.code },
-            "requestReceivedTimestamp": micro_time(self.received),
-            "stageTimestamp": micro_time(self.answered),
+            "requestReceivedTimestamp": self.received.with_decimals(6),
+            "stageTimestamp": self.answered.with_decimals(6),
         });
         if self.code >= 400 {
             for field in ["status", "reason", "message"] {
@@ -285,10 +285,4 @@ fn user(client: Address, nodes: &[Name]) -> (String, Option<&'static str>, &'sta
         | Address::EtcdClient(_)
         | Address::Etcdctl => component("anonymous"),
     }
-}
-
-/// A `MicroTime`, which always has six digits after the point.
-fn micro_time(at: Time) -> String {
-    let seconds = at.truncate_to_second().to_rfc3339();
-    format!("{}.{:06}Z", seconds.trim_end_matches('Z'), at.nanos() % 1_000_000_000 / 1000)
 }

@@ -2,7 +2,7 @@
 
 use clustersim_base::SortedSet;
 use clustersim_manifest::{InputError, short};
-use clustersim_objects::print::select::Selector;
+use clustersim_objects::selector;
 use clustersim_simulator::engine::plan::NodePlan;
 
 use super::pools;
@@ -23,10 +23,8 @@ pub fn select<'n>(nodes: &[&'n NodePlan], text: &str) -> Result<Vec<&'n NodePlan
     };
     let name = text.strip_prefix("node/").unwrap_or(text);
     // An empty selector would match all nodes. It is more likely an unset variable of a script.
-    let selector = Selector::labels(text).ok().filter(|_| text.contains(char::is_alphanumeric));
-    let matches = |node: &NodePlan| {
-        selector.as_ref().is_some_and(|it| it.matches(|key| node.shape.labels.get(key).map(ToString::to_string)))
-    };
+    let selector = selector::parse(text).ok().filter(|_| text.contains(char::is_alphanumeric));
+    let matches = |node: &NodePlan| selector.as_ref().is_some_and(|it| it.matches(&node.shape.labels));
     let named = Some(named(nodes, text)).filter(|found| !found.is_empty());
     named.or_else(|| those(&matches)).ok_or_else(|| {
         let mut known: SortedSet<String> = pools::of(nodes).into_iter().map(|pool| pool.name).collect();

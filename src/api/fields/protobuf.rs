@@ -4,7 +4,7 @@ use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use clustersim_base::time::civil_from_days;
+use clustersim_base::time::rfc3339;
 use serde_json::{Map, Value};
 
 use crate::table::{Shape, Type};
@@ -297,8 +297,6 @@ fn time(seconds: i64, micros: Option<i32>) -> Result<Value, Malformed> {
     if !(-62_135_596_800..=253_402_300_799).contains(&seconds) || !(0..1_000_000).contains(&micros.unwrap_or(0)) {
         return malformed("a time is out of range");
     }
-    let ((year, month, day), clock) = (civil_from_days(seconds.div_euclid(86_400)), seconds.rem_euclid(86_400));
-    let (hour, minute, second) = (clock / 3600, clock / 60 % 60, clock % 60);
-    let decimals = micros.map(|micros| format!(".{micros:06}")).unwrap_or_default();
-    Ok(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{decimals}Z").into())
+    let nanos = i128::from(seconds) * 1_000_000_000 + i128::from(micros.unwrap_or(0)) * 1000;
+    Ok(rfc3339(nanos, if micros.is_some() { 6 } else { 0 }).into())
 }

@@ -1,7 +1,11 @@
 //! Label selectors (apimachinery `pkg/apis/meta/v1/helpers.go`, `pkg/labels/selector.go`).
 
+mod parse;
+
 use clustersim_base::Name;
+pub use parse::parse;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::meta::Labels;
 
@@ -55,6 +59,11 @@ impl LabelSelector {
     pub fn matches(&self, labels: &Labels) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
             && self.match_expressions.iter().all(|requirement| requirement.matches(labels))
+    }
+
+    /// Whether the labels of an object in JSON match.
+    pub fn matches_json(&self, object: &Value) -> bool {
+        self.matches(&Labels::deserialize(&object["metadata"]["labels"]).unwrap_or_default())
     }
 }
 

@@ -66,8 +66,7 @@ impl LogView {
         if !self.has_times {
             return text.to_owned();
         }
-        let second = at.truncate_to_second();
-        format!("{}.{:09}Z {text}", second.to_rfc3339().trim_end_matches('Z'), at.since(second).nanos())
+        format!("{} {text}", at.with_decimals(9))
     }
 }
 

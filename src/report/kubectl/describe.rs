@@ -1,12 +1,11 @@
 //! Implements `kubectl describe`, which prints a page for each object. Each kind formats its own
 //! page (`objects::print`).
 
-use clustersim_objects::Kind;
 use clustersim_objects::print::Page;
+use clustersim_objects::{Kind, selector};
 use serde_json::Value;
 
 use super::look::Look;
-use super::select::Selector;
 use super::table::{align, escaped};
 use super::{Printed, Wanted, World, not_found, warning};
 
@@ -32,7 +31,7 @@ fn answer(request: &Describe, world: &World) -> Result<Printed, String> {
     if wanted.kinds.iter().any(|(_, names)| !names.is_empty()) && !request.selector.is_empty() {
         return Err("name cannot be provided when a selector is specified".to_owned());
     }
-    let labels = Selector::labels(&request.selector)?;
+    let labels = selector::parse(&request.selector)?;
     let namespace = request.namespace.as_deref().unwrap_or("default");
     let (mut pages, mut missing): (Vec<String>, String) = (Vec::new(), String::new());
     for &(kind, ref names) in &wanted.kinds {
@@ -41,7 +40,7 @@ fn answer(request: &Describe, world: &World) -> Result<Printed, String> {
         };
         let objects: Vec<&Value> = world.of(kind).filter(here).collect();
         let found: Vec<&Value> = if names.is_empty() {
-            objects.into_iter().filter(|object| labels.matches_labels(object)).collect()
+            objects.into_iter().filter(|object| labels.matches_json(object)).collect()
         } else {
             names.iter().flat_map(|name| by_name(kind, name, &objects, &mut missing)).collect()
         };

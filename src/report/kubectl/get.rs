@@ -1,13 +1,13 @@
 //! Implements `kubectl get` with tables, names, YAML, JSON, JSONPath, templates and custom columns.
 
 use clustersim_manifest::kubectl_yaml;
-use clustersim_objects::Kind;
+use clustersim_objects::{Kind, selector};
+use clustersim_protocol::wire::field_selector::{self, Selectable, Target};
 use serde_json::{Value, json};
 
 use super::jsonpath::{self, Path};
 use super::look::{Look, plain};
 use super::resources::prefix;
-use super::select::{Selector, compare};
 use super::table::{custom_table, table};
 use super::{Printed, Wanted, World, not_found, warning};
 use super::{go_sort, go_template, go_value};
@@ -107,8 +107,7 @@ struct Found<'w> {
 
 impl<'w> Found<'w> {
     fn collect(request: &Get, wanted: &Wanted, world: &'w World) -> Result<Found<'w>, String> {
-        let labels = Selector::labels(&request.selector)?;
-        let fields = Selector::fields(&request.field_selector)?;
+        let labels = selector::parse(&request.selector)?;
         let mut found = Found { objects: Vec::new(), missing: String::new() };
         for &(kind, ref names) in &wanted.kinds {
             let here = |object: &&Value| {
@@ -116,7 +115,10 @@ impl<'w> Found<'w> {
             };
             let mut objects: Vec<&Value> = world.of(kind).filter(here).collect();
             if names.is_empty() {
-                objects.retain(|object| labels.matches_labels(object) && fields.matches_fields(object));
+                let target = Target { kind, group: kind.group(), selectable: Selectable::AnyPath };
+                let terms = field_selector::parse(&target, &request.field_selector)?;
+                objects
+                    .retain(|object| labels.matches_json(object) && terms.iter().all(|term| term.matches_json(object)));
             } else {
                 let mut named = Vec::new();
                 for name in names {
@@ -149,7 +151,7 @@ impl<'w> Found<'w> {
             go_sort::sort(&mut keyed, |left, right| match (&left.0, &right.0) {
                 (None, _) => true,
                 (_, None) => false,
-                (Some(left), Some(right)) => compare(left, right).is_lt(),
+                (Some(left), Some(right)) => go_sort::compare(left, right).is_lt(),
             });
             *objects = keyed.into_iter().map(|(_, object)| object).collect();
         }

@@ -20,7 +20,7 @@ pub mod table;
 
 use clustersim_base::SortedSet;
 use clustersim_objects::Kind;
-pub use clustersim_objects::print::{Instant, World, age, go_sort, look, select};
+pub use clustersim_objects::print::{Instant, World, age, go_sort, look};
 pub use describe::Describe;
 pub use get::Get;
 

@@ -66,8 +66,7 @@ impl Options {
         let mut text = String::new();
         for (at, line) in lines.into_iter().filter(|(at, _)| self.since.is_none_or(|since| since <= (*at).into())) {
             if self.has_timestamps {
-                let second = at.truncate_to_second().to_rfc3339();
-                text += &format!("{}.{:09}Z ", second.trim_end_matches('Z'), at.nanos() % 1_000_000_000);
+                text += &format!("{} ", at.with_decimals(9));
             }
             text += &format!("[simulated] {line}\n");
         }

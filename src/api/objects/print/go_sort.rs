@@ -5,6 +5,32 @@
 //! with Go's parameters. It uses insertion sort for up to 12 elements, which is stable, the median
 //! of medians from 50 elements on, and heap sort after log2 n bad pivots.
 
+use std::cmp::Ordering;
+
+use serde_json::Value;
+
+use super::look::plain;
+use crate::Quantity;
+
+/// The order of `--sort-by`: missing values first, numbers by value, quantities by amount, and
+/// other strings by their bytes.
+pub fn compare(left: &Value, right: &Value) -> Ordering {
+    match (left, right) {
+        (Value::Null, Value::Null) => Ordering::Equal,
+        (Value::Null, _) => Ordering::Less,
+        (_, Value::Null) => Ordering::Greater,
+        (Value::Number(left), Value::Number(right)) => match (left.as_i64(), right.as_i64()) {
+            (Some(left), Some(right)) => left.cmp(&right),
+            _ => left.as_f64().partial_cmp(&right.as_f64()).unwrap_or(Ordering::Equal),
+        },
+        (Value::String(left), Value::String(right)) => match (Quantity::parse(left), Quantity::parse(right)) {
+            (Some(left), Some(right)) => left.cmp(&right),
+            _ => left.cmp(right),
+        },
+        _ => plain(left).cmp(&plain(right)),
+    }
+}
+
 /// Sorts by `less`.
 pub fn sort<T>(items: &mut [T], less: impl Fn(&T, &T) -> bool) {
     let limit = usize::BITS - items.len().leading_zeros();
@@ -238,7 +264,14 @@ impl<T, L: Fn(&T, &T) -> bool> Sorter<'_, T, L> {
 
 #[cfg(test)]
 mod tests {
-    use super::sort;
+    use super::*;
+
+    #[test]
+    fn texts_are_ordered_by_their_bytes() {
+        let mut names = ["web-2", "web-10", "a0", "a-b", "10", "9"].map(Value::from);
+        names.sort_by(compare);
+        assert_eq!(names, ["9", "10", "a-b", "a0", "web-10", "web-2"], "quantities are sorted by amount");
+    }
 
     #[test]
     fn everything_is_sorted_whatever_its_order_was() {

@@ -2,7 +2,10 @@
 //! empty, like the zero values of a Go struct.
 
 use clustersim_base::Order;
+use serde::Deserialize;
 use serde_json::Value;
+
+use crate::LabelSelector;
 
 static NULL: Value = Value::Null;
 
@@ -150,20 +153,7 @@ pub fn controlled_by(object: &Value, uid: &str) -> bool {
 /// Whether a `LabelSelector` (`matchLabels`, `matchExpressions`) selects the object by its labels.
 /// An empty selector selects everything.
 pub fn selects(selector: &Value, object: &Value) -> bool {
-    let labels = object.at("metadata.labels");
-    let label = |key: &str| labels.get(key);
-    let by_labels = selector.pairs("matchLabels").into_iter().all(|(key, value)| label(key) == Some(value));
-    by_labels
-        && selector.list("matchExpressions").iter().all(|expression| {
-            let value = label(expression.text("key"));
-            match expression.text("operator") {
-                "In" => value.is_some_and(|value| expression.list("values").contains(value)),
-                "NotIn" => value.is_none_or(|value| !expression.list("values").contains(value)),
-                "Exists" => value.is_some(),
-                "DoesNotExist" => value.is_none(),
-                _ => false,
-            }
-        })
+    Option::<LabelSelector>::deserialize(selector).is_ok_and(|parsed| parsed.unwrap_or_default().matches_json(object))
 }
 
 /// Formats the items of a list.

@@ -12,7 +12,6 @@ pub mod generic;
 pub mod go_sort;
 pub mod look;
 pub mod page;
-pub mod select;
 pub mod workload;
 
 pub use age::Instant;

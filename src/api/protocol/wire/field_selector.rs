@@ -1,9 +1,13 @@
-//! The terms of field selectors, such as `status.phase!=Failed`.
+//! Field selectors, such as `status.phase!=Failed`.
+
+mod parse;
 
 use clustersim_base::Name;
 use clustersim_objects::print::look::{Look, plain};
 use clustersim_objects::{Object, Pod};
+pub use parse::{Selectable, Target, parse};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// Compares a field of an object, as text, with a value.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -19,7 +23,15 @@ pub struct FieldTerm {
 
 impl FieldTerm {
     pub fn matches(&self, object: &Object) -> bool {
-        let found = self.paths.iter().map(|path| field(object, path)).find(|text| !text.is_empty());
+        self.matches_fields(&|path| field(object, path))
+    }
+
+    pub fn matches_json(&self, object: &Value) -> bool {
+        self.matches_fields(&|path| object.plain(path))
+    }
+
+    fn matches_fields(&self, field: &dyn Fn(&str) -> String) -> bool {
+        let found = self.paths.iter().map(|path| field(path)).find(|text| !text.is_empty());
         (found.as_deref().unwrap_or(&self.zero) == self.value.as_str()) != self.is_negated
     }
 }

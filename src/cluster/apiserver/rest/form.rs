@@ -2,7 +2,7 @@
 //! structs, so most zero values disappear, some absent fields appear, and quantities and times are
 //! canonical.
 
-use clustersim_base::time::{civil_from_days, unix_nanos};
+use clustersim_base::time::{rfc3339, unix_nanos};
 use clustersim_fields::{Field, Schema};
 use clustersim_objects::Quantity;
 use serde_json::{Map, Value};
@@ -42,8 +42,8 @@ pub(super) fn normalize(schema: &Schema, value: &mut Value) {
         (Schema::Quantity, Value::String(text)) => *value = quantity(text),
         (Schema::Quantity, Value::Number(number)) => *value = quantity(&number.to_string()),
         (Schema::Quantity, Value::Null) => *value = "0".into(),
-        (Schema::Time, Value::String(text)) if text.len() != 20 => *value = time(text, false),
-        (Schema::MicroTime, Value::String(text)) => *value = time(text, true),
+        (Schema::Time, Value::String(text)) if text.len() != 20 => *value = time(text, 0),
+        (Schema::MicroTime, Value::String(text)) => *value = time(text, 6),
         (Schema::String | Schema::Base64, Value::Null) => *value = "".into(),
         (Schema::Int32 | Schema::Int64 | Schema::IntOrString, Value::Null) => *value = 0.into(),
         (Schema::Bool, Value::Null) => *value = false.into(),
@@ -78,13 +78,7 @@ fn quantity(text: &str) -> Value {
     Quantity::parse(text).map_or_else(|| text.into(), |amount| amount.to_string().into())
 }
 
-/// The time in UTC, in seconds or microseconds.
-fn time(text: &str, has_micros: bool) -> Value {
-    let Some(nanos) = unix_nanos(text) else { return text.into() };
-    let seconds = nanos.div_euclid(1_000_000_000) as i64;
-    let (year, month, day) = civil_from_days(seconds.div_euclid(86_400));
-    let rest = seconds.rem_euclid(86_400);
-    let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
-    let fraction = if has_micros { format!(".{:06}", nanos.rem_euclid(1_000_000_000) / 1000) } else { String::new() };
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z").into()
+/// The time in UTC.
+fn time(text: &str, decimals: usize) -> Value {
+    unix_nanos(text).map_or_else(|| text.into(), |nanos| rfc3339(nanos, decimals).into())
 }

@@ -2,8 +2,9 @@
 //! API server.
 
 use clustersim_base::{Name, Order};
-use clustersim_objects::selector::{LabelSelector, Operator, Requirement};
-use clustersim_objects::validation::{label_value, qualified_name};
+
+use super::{LabelSelector, Operator, Requirement};
+use crate::validation::{label_value, qualified_name};
 
 const SYMBOLS: [char; 7] = ['=', '!', '(', ')', ',', '<', '>'];
 const BLANKS: [char; 4] = [' ', '\t', '\r', '\n'];
@@ -41,6 +42,7 @@ fn unexpected(token: &str, expected: &str) -> String {
     format!("found '{token}', expected: {expected}")
 }
 
+/// An empty text selects everything.
 pub fn parse(text: &str) -> Result<LabelSelector, String> {
     let (mut tokens, mut selector) = (Tokens(text), LabelSelector::default());
     let begins_requirement = |token| token == "!" || is_word(token);
@@ -132,9 +134,8 @@ fn set<'t>(tokens: &mut Tokens<'t>) -> Result<Vec<&'t str>, String> {
 
 #[cfg(test)]
 mod tests {
-    use clustersim_objects::Labels;
-
     use super::*;
+    use crate::Labels;
 
     #[test]
     fn all_operators_select() {
@@ -153,6 +154,7 @@ mod tests {
     fn errors_name_the_token() {
         for (text, error) in [
             ("a,", "found '', expected: identifier after ','"),
+            ("app=w b", "found 'b', expected: ',' or 'end of string'"),
             ("!a=b", "found '=', expected: ',' or 'end of string'"),
             ("a===b", "unable to parse requirement: found '=', expected: identifier"),
             ("t in (é", "unable to parse requirement: found '', expected: ',' or ')'"),

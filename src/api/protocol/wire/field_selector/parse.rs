@@ -3,16 +3,25 @@
 
 use clustersim_base::{Name, Order};
 use clustersim_objects::Kind;
-use clustersim_protocol::wire::api::Scope;
-use clustersim_protocol::wire::field_selector::FieldTerm;
+
+use super::FieldTerm;
 
 /// The resource that a selector is for.
 pub struct Target<'r> {
     pub kind: Kind,
     /// The group in the request. Event objects have two.
     pub group: &'r str,
+    pub selectable: Selectable<'r>,
+}
+
+/// The fields that a selector may name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Selectable<'r> {
+    BuiltIn,
     /// The `selectableFields` of a custom resource.
-    pub custom: Option<&'r [String]>,
+    Custom(&'r [String]),
+    /// The built-in fields, and any other path in the object.
+    AnyPath,
 }
 
 /// The selectable fields besides name and namespace, by group and kind. Each is `LABEL`, or
@@ -53,10 +62,10 @@ impl Target<'_> {
     /// The paths of a field in the stored object, and the text of an absent field.
     fn field<'l>(&self, label: &'l str) -> Result<(&'l str, &'static str), String> {
         let own = SELECTABLE.iter().find(|(group, kind, _)| *group == self.group && *kind == self.kind.name());
-        let is_general = own.is_none() && self.custom.is_none();
+        let is_general = own.is_none() && self.selectable == Selectable::BuiltIn;
         if label == "metadata.name"
             || label == "metadata.namespace" && (is_general || self.kind.namespaced())
-            || self.custom.is_some_and(|fields| fields.iter().any(|field| field == label))
+            || matches!(self.selectable, Selectable::Custom(fields) if fields.iter().any(|field| field == label))
         {
             return Ok((label, ""));
         }
@@ -68,6 +77,7 @@ impl Target<'_> {
             }
         }
         Err(match own {
+            _ if self.selectable == Selectable::AnyPath => return Ok((label, "")),
             Some((_, "Job", _)) => format!("field label {label:?} not supported for Job"),
             Some((group, kind @ "ResourceSlice", _)) => {
                 format!("field label not supported for {group}/v1, Kind={kind}: {label}")
@@ -80,8 +90,8 @@ impl Target<'_> {
     }
 }
 
-/// Adds the terms of a selector to a scope. Uses the indexes by name and by node where it can.
-pub fn restrict(scope: &mut Scope, target: &Target, selector: &str) -> Result<(), String> {
+/// The terms of a selector, or the error of a real API server.
+pub fn parse(target: &Target, selector: &str) -> Result<Vec<FieldTerm>, String> {
     let mut parts = split(selector);
     parts.order();
     let mut terms = Vec::new();
@@ -93,25 +103,12 @@ pub fn restrict(scope: &mut Scope, target: &Target, selector: &str) -> Result<()
             None => (label, false, unescape(value.strip_prefix('=').unwrap_or(value))?),
         });
     }
-    for (label, is_negated, value) in terms {
-        if label.is_empty() && value.is_empty() {
-            continue;
-        }
+    let resolve = |(label, is_negated, value)| {
         let (paths, zero) = target.field(label)?;
-        let index = match paths {
-            _ if is_negated || value.is_empty() => None,
-            "metadata.name" => Some(&mut scope.name),
-            "spec.nodeName" if target.kind == Kind::Pod => Some(&mut scope.node),
-            _ => None,
-        };
-        if let Some(free @ None) = index {
-            *free = Some(value);
-        } else {
-            let paths = paths.split_terminator('|').map(Name::new).collect();
-            scope.fields.push(FieldTerm { paths, zero: Name::new(zero), value, is_negated });
-        }
-    }
-    Ok(())
+        let paths = paths.split_terminator('|').map(Name::new).collect();
+        Ok(FieldTerm { paths, zero: Name::new(zero), value, is_negated })
+    };
+    terms.into_iter().filter(|(label, _, value)| !label.is_empty() || !value.is_empty()).map(resolve).collect()
 }
 
 /// Splits a selector at the commas that are not escaped.
@@ -151,9 +148,9 @@ mod tests {
     use super::*;
 
     fn selects(group: &str, object: &Value, selector: &str) -> Result<bool, String> {
-        let (object, mut scope) = (Object::from_json(object.clone())?, Scope::all());
-        restrict(&mut scope, &Target { kind: object.kind(), group, custom: None }, selector)?;
-        Ok(scope.matches(&object))
+        let object = Object::from_json(object.clone())?;
+        let terms = parse(&Target { kind: object.kind(), group, selectable: Selectable::BuiltIn }, selector)?;
+        Ok(terms.iter().all(|term| term.matches(&object)))
     }
 
     #[test]
