@@ -84,6 +84,14 @@ pub fn per_mille_range(at_least: u64, at_most: u64) -> String {
     }
 }
 
+/// The text, cut to `length` characters with an ellipsis if it is longer.
+pub fn shorten(text: &str, length: usize) -> String {
+    if text.chars().count() <= length {
+        return text.to_string();
+    }
+    text.chars().take(length - 1).chain(['…']).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -36,14 +36,16 @@ mod write;
 
 use std::path::Path;
 
+use clustersim_base::words::line_of;
 use clustersim_manifest::{InputError, MAX_ERRORS, Syntax};
 use clustersim_objects::Kind;
 use clustersim_scenario::Source;
 use dump::Dump;
-pub use kinds::export_command;
 use state::State;
-pub use summary::unused_lines;
 use times::Clock;
+
+pub use kinds::export_command;
+pub use summary::unused_lines;
 
 /// How a dump is imported.
 #[derive(Clone, Debug, Default)]
@@ -107,7 +109,7 @@ pub fn dumps(paths: &[String], options: &Options) -> Result<Cluster, Vec<InputEr
             dump.errors.push(error);
         }
     }
-    convert(dump, &notes::some_of(paths, false), options)
+    convert(dump, &line_of(paths, false), options)
 }
 
 /// Imports the bytes of one file or archive, and reads nothing else. No input causes a panic.

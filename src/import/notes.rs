@@ -1,9 +1,7 @@
 //! The warnings of an import. Each finding gets one line, however many objects it concerns.
 
 use clustersim_base::SortedSet;
-
-/// A line names objects or files until their names have this many bytes.
-const NAMES_BYTES: usize = 140;
+use clustersim_base::words::line_of;
 
 /// Findings with their subjects, in the order in which they first occurred.
 #[derive(Default)]
@@ -25,17 +23,6 @@ impl Notes {
     }
 
     pub fn lines(&self, verbose: bool) -> Vec<String> {
-        self.0.iter().map(|(finding, subjects)| format!("{finding}: {}", some_of(subjects, verbose))).collect()
+        self.0.iter().map(|(finding, subjects)| format!("{finding}: {}", line_of(subjects, verbose))).collect()
     }
-}
-
-/// `a, b, c, d, e and 3 more`, or all names if `verbose`.
-pub fn some_of(names: impl IntoIterator<Item = impl ToString>, verbose: bool) -> String {
-    let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
-    let fits = |count: &usize| names[..*count].iter().map(String::len).sum::<usize>() < NAMES_BYTES;
-    let named = (0..names.len()).take_while(fits).count();
-    if verbose || named == names.len() {
-        return names.join(", ");
-    }
-    format!("{} and {} more", names[..named].join(", "), names.len() - named)
 }

@@ -1,13 +1,13 @@
 //! The lines that describe an imported cluster.
 
-use clustersim_base::words::count;
+use clustersim_base::words::{count, line_of};
 use clustersim_base::{Order, SortedSet};
 use clustersim_objects::{Kind, Phase};
 use clustersim_simulator::engine::plan::imported::{Knowledge, Unhealthy};
 
 use super::dump::Dump;
 use super::kinds::IMPORTANT;
-use super::notes::{Notes, some_of};
+use super::notes::Notes;
 use super::state::State;
 use super::times::Clock;
 
@@ -50,12 +50,12 @@ pub fn lines(state: &State, dump: &Dump, clock: Clock, verbose: bool) -> Vec<Str
     let parts = [
         ("Not in the dump", in_words(&known.absent_kinds)),
         ("Incomplete in the dump", in_words(&known.incomplete_kinds)),
-        ("Unhealthy", some_of(unhealthy, verbose)),
-        ("Cordoned", some_of(cordoned, verbose)),
-        ("Assumed from their pods", some_of(others, verbose)),
-        ("Assumed to be bound, and usable on every node", some_of(volumes, verbose)),
-        ("Custom controllers (their pods are restored, their roll-outs are not modelled)", some_of(owners, verbose)),
-        ("Finalizers removed (their controllers are not modelled)", some_of(&known.finalizers_removed, verbose)),
+        ("Unhealthy", line_of(unhealthy, verbose)),
+        ("Cordoned", line_of(cordoned, verbose)),
+        ("Assumed from their pods", line_of(others, verbose)),
+        ("Assumed to be bound, and usable on every node", line_of(volumes, verbose)),
+        ("Custom controllers (their pods are restored, their roll-outs are not modelled)", line_of(owners, verbose)),
+        ("Finalizers removed (their controllers are not modelled)", line_of(&known.finalizers_removed, verbose)),
     ];
     lines.extend(parts.iter().filter(|(_, text)| !text.is_empty()).map(|(title, text)| format!("{title}: {text}")));
     lines.extend(not_modelled(known, dump, verbose));
@@ -82,7 +82,7 @@ pub fn unused_lines(files: &[(String, String)], verbose: bool) -> Vec<String> {
 
 fn in_words(kinds: &[String]) -> String {
     let words = IMPORTANT.iter().filter(|(name, ..)| kinds.iter().any(|kind| kind == name)).map(|(.., word)| word);
-    some_of(words, true).replace("mutating webhooks, validating webhooks", "webhooks")
+    line_of(words, true).replace("mutating webhooks, validating webhooks", "webhooks")
 }
 
 /// A line for each custom kind, those with pods first, and one for all built-in kinds.
@@ -106,6 +106,6 @@ fn not_modelled(known: &Knowledge, dump: &Dump, verbose: bool) -> Vec<String> {
     let shown = |(kind, count): &(&String, &u64)| {
         format!("{count} {kind}{}", if is_workload(kind) { " (workload)" } else { "" })
     };
-    let rest = (!others.is_empty()).then(|| some_of(others.iter().map(shown), verbose));
+    let rest = (!others.is_empty()).then(|| line_of(others.iter().map(shown), verbose));
     custom.iter().map(shown).chain(rest).map(|text| format!("Not modelled: {text}")).collect()
 }

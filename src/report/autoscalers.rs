@@ -1,6 +1,7 @@
 //! The lines of the summary about autoscalers: the sizes that they set, when they were at their
 //! maximum, and why one could not act.
 
+use clustersim_base::words::{some_of, tenths};
 use clustersim_base::{Order, SortedMap, Time};
 use clustersim_controllers::autoscaler::failure::Failure;
 use clustersim_objects::Key;
@@ -8,7 +9,7 @@ use clustersim_protocol::wire::fact::{Subject, What};
 
 use super::Report;
 use super::model::{Model, path_name};
-use super::text::{Line, listed, tenths};
+use super::text::Line;
 
 /// Autoscalers beyond this number share a line.
 const FEW: usize = 2;
@@ -45,7 +46,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     let rest = texts.split_off(shown);
     lines.extend(texts.into_iter().map(|(grave, _, text)| Line { at: None, text, grave }));
     if let Some((grave, ..)) = rest.first() {
-        let names = listed(rest.iter().map(|(_, key, _)| path_name(key)));
+        let names = some_of(rest.iter().map(|(_, key, _)| path_name(key)));
         lines.push(Line { at: None, text: format!("see autoscaling.csv for {names}"), grave: *grave });
     }
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use clustersim_base::Time;
 use clustersim_base::text::printable;
+use clustersim_base::words::tenths;
 use clustersim_containers::docker::client::status_word;
 use clustersim_containers::docker::host::What;
 use clustersim_containers::docker::results::{HostResults, Life, Served, describe, exits};
@@ -16,7 +17,6 @@ use clustersim_containers::docker::state::EventKind;
 use serde::Serialize;
 
 use super::tables::seconds;
-use super::text::tenths;
 use super::{Exporter, Report, docker_images, sheet};
 
 /// The most lines about commands and faults.

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use clustersim_base::text::printable;
-use clustersim_base::words::count;
+use clustersim_base::words::{count, some_of, tenths};
 use clustersim_base::{Order, Time};
 use clustersim_containers::build::report::bytes;
 use clustersim_containers::docker::host::What;
@@ -14,7 +14,6 @@ use clustersim_containers::docker::results::HostResults;
 use serde::Serialize;
 
 use super::images::{durations, result};
-use super::text::{listed, tenths};
 use super::{Exporter, Report};
 
 /// The most lines about builds and transfers.
@@ -73,7 +72,7 @@ pub fn text(report: &Report, results: &HostResults) -> String {
         text.push_str(&format!("  ... {} more in images.csv\n", lines.len() - LINES));
     }
     if !results.record.tags.is_empty() {
-        let left = listed(tags(results).iter().map(|tag| format!("{} ({})", tag.name, bytes(tag.bytes))));
+        let left = some_of(tags(results).iter().map(|tag| format!("{} ({})", tag.name, bytes(tag.bytes))));
         text.push_str(&format!("  images at the end: {}\n", printable(if left.is_empty() { "none" } else { &left })));
     }
     if text.is_empty() { text } else { format!("\n{text}") }

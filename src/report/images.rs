@@ -3,7 +3,7 @@
 
 use std::io;
 
-use clustersim_base::words::count;
+use clustersim_base::words::{count, some_of, tenths};
 use clustersim_base::{Duration, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_containers::build::report::bytes;
 use clustersim_objects::Key;
@@ -12,8 +12,8 @@ use clustersim_simulator::engine::record::{Entry, ImageTransfer, Record};
 
 use super::Report;
 use super::model::path_name;
-use super::tables::{Rows, instant, span};
-use super::text::{Line, listed, tenths};
+use super::tables::{Rows, elapsed, instant};
+use super::text::Line;
 
 pub(super) const HEADER: &str = "time,action,image,node,pod,registry,result,seconds,waiting,resolving,transferring,\
                                  unpacking,bytes,layers,layers_present,layers_mounted,retries";
@@ -47,7 +47,7 @@ pub(super) fn rows(report: &Report, rows: &mut Rows) -> io::Result<()> {
     };
     for build in &log.builds {
         let result = if build.begun + build.takes <= end { &build.summary } else { "unfinished" };
-        let seconds = span(build.takes.min(end.since(build.begun)));
+        let seconds = elapsed(build.takes.min(end.since(build.begun)));
         add(build.begun, &[("action", &"build"), ("image", &build.image), ("result", &result), ("seconds", &seconds)]);
     }
     for transfer in &log.transfers {
@@ -61,11 +61,11 @@ pub(super) fn rows(report: &Report, rows: &mut Rows) -> io::Result<()> {
                 ("pod", &transfer.pods.iter().map(path_name).collect::<Vec<_>>().join(" ")),
                 ("registry", &transfer.server),
                 ("result", &result(transfer, end)),
-                ("seconds", &span(whole)),
-                ("waiting", &span(waiting)),
-                ("resolving", &span(resolving)),
-                ("transferring", &span(transferring)),
-                ("unpacking", &span(unpacking)),
+                ("seconds", &elapsed(whole)),
+                ("waiting", &elapsed(waiting)),
+                ("resolving", &elapsed(resolving)),
+                ("transferring", &elapsed(transferring)),
+                ("unpacking", &elapsed(unpacking)),
                 ("bytes", &transfer.bytes),
                 ("layers", &transfer.layers),
                 ("layers_present", &transfer.present),
@@ -135,7 +135,7 @@ fn pull_lines(pulls: &[&ImageTransfer], end: Time, lines: &mut Vec<Line>) {
     texts.order();
     lines.extend(texts.into_iter().rev().take(MOST).map(|(_, text)| Line { at: None, text, grave: false }));
     if !failures.is_empty() {
-        let reasons = listed(failures.iter().map(|(error, pulls)| format!("{error} ({pulls})")));
+        let reasons = some_of(failures.iter().map(|(error, pulls)| format!("{error} ({pulls})")));
         lines.push(Line::about_the_end(format!(
             "{} did not succeed: {reasons}",
             count(failures.values().sum(), "pull")

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use clustersim_base::Time;
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::{count, grouped, some_of, tenths};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::record::{MissedRuns, Record};
 
@@ -11,7 +11,7 @@ use super::Report;
 use super::jobs::{Job, JobResult};
 use super::model::path_name;
 use super::story::{World, never_ran};
-use super::text::{Line, listed, tenths};
+use super::text::Line;
 
 /// More Jobs than this share one line.
 const FEW: usize = 3;
@@ -65,7 +65,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
             // The list only counts these.
             false => String::new(),
         });
-        text.push_str(&format!(", {} failed: {}", grouped(failed as u64), listed(names)));
+        text.push_str(&format!(", {} failed: {}", grouped(failed as u64), some_of(names)));
     }
     lines.push(Line { at: None, text, grave: failed > 0 });
 }

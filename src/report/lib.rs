@@ -262,13 +262,8 @@ pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Se
     write_selected(report, dir, selection)
 }
 
-/// Writes the files that can be made from a saved record: tables, summary and pictures (`sim
-/// report`).
-pub fn write_reports(record: &Record, dir: &Path, plots: bool) -> Result<(), ReportError> {
-    write_selected(&Report::new(record), dir, Selection { plots, large_tables: true, parquet: false })
-}
-
-/// Like [`write_reports`], for the selected files and the window of the report.
+/// Writes the selected files that can be made from a saved record, for the window of the report:
+/// tables, summary and pictures (`sim report`).
 pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Result<(), ReportError> {
     files::make_folder(dir)?;
     let mut selected = exporters(selection.plots);

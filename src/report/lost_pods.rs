@@ -2,13 +2,13 @@
 //! again.
 
 use clustersim_base::SortedMap;
-use clustersim_base::words::count;
+use clustersim_base::words::{count, some_of};
 use clustersim_clients::operator::Drain;
 use clustersim_protocol::wire::fact::What;
 
 use super::Report;
 use super::model::{Pod, PodState, path_name};
-use super::text::{Line, listed};
+use super::text::Line;
 
 /// Adds `drain worker-1 deleted 1 pod that nothing creates again: default/tool`.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
@@ -25,7 +25,7 @@ pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
         }
     }
     for (drain, pods) in lost {
-        let names = listed(pods.iter().map(|pod| path_name(pod.key)));
+        let names = some_of(pods.iter().map(|pod| path_name(pod.key)));
         let text = format!("{drain} deleted {} that nothing creates again: {names}", count(pods.len(), "pod"));
         lines.push(Line::about_the_end(text));
     }

@@ -1,13 +1,13 @@
 //! The recovery table of the summary: what each fault did, and each step that did harm.
 
-use clustersim_base::text::printable;
-use clustersim_base::words::grouped;
+use clustersim_base::text::{printable, shorten};
+use clustersim_base::words::{grouped, tenths, tenths_of};
 use clustersim_base::{Duration, Time};
 
-use super::picture::shorten;
+use super::Report;
+use super::origin::Origin;
 use super::recovery::Recovery;
-use super::text::{FAINT, Paint, tenths, tenths_of};
-use super::{Report, origin::Origin};
+use super::text::{FAINT, Paint};
 
 /// The maximum number of rows. `recovery.csv` and `disruptions.csv` have all of them.
 const MOST_ROWS: usize = 10;

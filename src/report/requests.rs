@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::{count, grouped, tenths};
 use clustersim_base::{Duration, Map, Order, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::Address;
@@ -13,7 +13,7 @@ use super::Report;
 use super::failures::{self, Failures};
 use super::model::Model;
 use super::origin::Origin;
-use super::text::{Line, tenths};
+use super::text::Line;
 
 /// Adds all lines about requests.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {

@@ -1,7 +1,7 @@
 //! The lines of the summary about containers that ended without a fault of the scenario, and about
 //! pods that kubelets evicted.
 
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::{count, grouped, some_of};
 use clustersim_base::{Map, Order, SortedMap, SortedSet};
 use clustersim_objects::{Key, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -10,7 +10,7 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::Report;
 use super::model::{Model, path_name};
-use super::text::{Line, listed};
+use super::text::Line;
 
 /// Workloads and nodes beyond this number share a line.
 const FEW: usize = 2;
@@ -44,7 +44,7 @@ pub(super) fn add(report: &Report, all: &All, lines: &mut Vec<Line>) {
     }
     if shown < all.len() {
         let restarts: u64 = all[shown..].iter().map(|(_, it)| it.restarts).sum();
-        let names = listed(all[shown..].iter().map(|(key, _)| path_name(key)));
+        let names = some_of(all[shown..].iter().map(|(key, _)| path_name(key)));
         let text = format!("{} of containers in {names}", count(restarts as usize, "restart"));
         lines.push(Line::about_the_end(text));
     }
@@ -189,14 +189,14 @@ fn add_evictions(report: &Report, lines: &mut Vec<Line>) {
     let nodes = evictions(&report.model);
     if nodes.len() <= FEW {
         for (node, evicted) in nodes {
-            let (pods, of) = (count(evicted.pods as usize, "pod"), listed(evicted.of.into_iter()));
+            let (pods, of) = (count(evicted.pods as usize, "pod"), some_of(evicted.of.into_iter()));
             let text = format!("{pods} of {of} evicted from {node}: {}", why(&[evicted.resource]));
             lines.push(Line::about_the_end(text));
         }
         return;
     }
     let pods: u64 = nodes.values().map(|evicted| evicted.pods).sum();
-    let names = listed(nodes.keys().map(|node| (*node).to_owned()));
+    let names = some_of(nodes.keys().map(|node| (*node).to_owned()));
     let resources: Vec<&str> = nodes.values().map(|evicted| evicted.resource).collect();
     let text = format!("{} evicted from {names}: {}", count(pods as usize, "pod"), why(&resources));
     lines.push(Line::about_the_end(text));

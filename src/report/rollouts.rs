@@ -1,6 +1,7 @@
 //! The lines of the summary about roll-outs that were not finished when the run ended, or when
 //! another one replaced them.
 
+use clustersim_base::words::{some_of, tenths};
 use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::{Change, Deployment, Key, Kind, Object};
@@ -9,7 +10,7 @@ use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::record::Record;
 
 use super::model::{Model, path_name};
-use super::text::{Line, listed, tenths};
+use super::text::Line;
 use super::{Report, restarts, waiting};
 
 /// Roll-outs beyond this number share a line.
@@ -33,7 +34,7 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
     }
     if shown < rollouts.len() {
         let names = rollouts[shown..].iter().map(|rollout| path_name(&rollout.workload));
-        lines.push(Line::about_the_end(format!("roll-outs of {} not finished", listed(names))));
+        lines.push(Line::about_the_end(format!("roll-outs of {} not finished", some_of(names))));
     }
     for object in &record.objects {
         if let Some(why) = held(&object.0) {

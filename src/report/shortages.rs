@@ -1,13 +1,13 @@
 //! The lines of the summary about workloads that lacked pods when the run ended, with the reason.
 
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::{count, grouped, some_of};
 use clustersim_base::{Duration, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::record::WaitingPods;
 use clustersim_simulator::engine::record::ending::{CREATING, NOT_READY, READY, TERMINATING};
 
 use super::model::{Workload, path_name};
-use super::text::{Line, listed};
+use super::text::Line;
 use super::{Report, restarts, rollouts, waiting};
 
 /// More workloads than this share a line.
@@ -38,7 +38,7 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
             lines.push(Line::about_the_end(text));
         }
     } else {
-        let names = listed(never.iter().map(|workload| path_name(workload.key)));
+        let names = some_of(never.iter().map(|workload| path_name(workload.key)));
         let workloads = count(never.len(), "workload");
         lines.push(Line::about_the_end(format!("{workloads} never had all their pods available: {names}")));
     }
@@ -50,7 +50,7 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
             lines.push(Line::about_the_end(text));
         }
     } else {
-        let names = listed(later.iter().map(|workload| path_name(workload.key)));
+        let names = some_of(later.iter().map(|workload| path_name(workload.key)));
         let missing: u64 = later.iter().filter_map(|workload| Some(workload.steps.last()?.shortfall())).sum();
         let (workloads, pods) = (count(later.len(), "workload"), grouped(missing));
         lines.push(Line::about_the_end(format!("{workloads} lacked {pods} pods at the end: {names}")));

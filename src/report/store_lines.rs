@@ -1,11 +1,12 @@
 //! The lines of the summary about times in which etcd took no writes: it had no leader, or its
 //! database was full.
 
+use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Time};
 use clustersim_simulator::engine::record::{Role, Sample};
 
 use super::Report;
-use super::text::{Line, tenths};
+use super::text::Line;
 
 /// An election takes a second or two. Only longer times without a leader get a line.
 const LONG: Duration = Duration::from_secs(5);

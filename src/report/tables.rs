@@ -173,10 +173,11 @@ pub fn seconds(nanos: u128) -> String {
 
 /// An instant as seconds since the start of the run.
 pub(super) fn instant(report: &Report, at: Time) -> String {
-    span(at.since(report.model.start))
+    elapsed(at.since(report.model.start))
 }
 
-pub(super) fn span(duration: Duration) -> String {
+/// A duration in seconds with six decimals.
+pub(super) fn elapsed(duration: Duration) -> String {
     seconds(u128::from(duration.nanos()))
 }
 
@@ -264,7 +265,7 @@ fn losses(report: &Report, losses: &[Recovery], rows: &mut Rows) -> io::Result<(
             &perhaps(report, row.replaced),
             &perhaps(report, row.ready_again),
             &seconds(row.unavailable),
-            &span(row.down),
+            &elapsed(row.down),
             &requests.map_or_else(String::new, |failed| model.service_name(failed.service)),
             &row.failed_requests().to_string(),
             &perhaps(report, requests.map(|failed| failed.first)),
@@ -335,7 +336,7 @@ fn traffic(report: &Report, rows: &mut Rows) -> io::Result<()> {
     buckets.order_by_key(|&(bucket, source)| (bucket.at, source));
     for (bucket, source) in buckets {
         let answered = bucket.ok > 0;
-        let latency = |duration| if answered { span(duration) } else { String::new() };
+        let latency = |duration| if answered { elapsed(duration) } else { String::new() };
         rows.row([
             instant(report, bucket.at),
             path_name(report.model.traffic[source].service),

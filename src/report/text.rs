@@ -5,7 +5,7 @@
 //! can't send escape sequences to the terminal.
 
 use clustersim_base::text::printable;
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::{count, grouped, some_of, span, tenths};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
@@ -19,6 +19,7 @@ use super::{
     Report, autoscalers, completeness, docker, fleet, images, job_lines, lost_pods, preemptions, recovery_table,
     requests, restarts, rollouts, shortages, store_lines, study, summary, timeline,
 };
+pub use clustersim_base::words::some_of as listed;
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
@@ -161,20 +162,6 @@ impl Line {
     /// A problem that the whole run had, or that it still had at its end.
     pub fn about_the_end(text: String) -> Line {
         Line { at: None, text, grave: true }
-    }
-}
-
-/// `a, b and c`, or `a, b, c and 5 more`.
-pub fn listed(names: impl Iterator<Item = String>) -> String {
-    const MOST: usize = 3;
-    let mut names: Vec<String> = names.collect();
-    if names.len() > MOST {
-        let more = names.split_off(MOST).len();
-        names.push(format!("{} more", grouped(more as u64)));
-    }
-    match names.pop() {
-        Some(last) if !names.is_empty() => format!("{} and {last}", names.join(", ")),
-        last => last.unwrap_or_default(),
     }
 }
 
@@ -350,27 +337,5 @@ fn refused_pods(model: &Model, lines: &mut Vec<Line>) {
             let text = format!("{} cannot create pods: {why}", path_name(workload));
             lines.push(Line { at: Some(event.first), text, grave: true });
         }
-    }
-}
-
-/// Seconds, truncated to tenths: `48.3`.
-pub(super) fn tenths(duration: Duration) -> String {
-    tenths_of(u128::from(duration.nanos()))
-}
-
-pub(super) fn tenths_of(nanos: u128) -> String {
-    let tenths = nanos / 100_000_000;
-    format!("{}.{}", tenths / 10, tenths % 10)
-}
-
-/// `15 min`, `1 h 5 min`, `90 s`.
-pub(super) fn span(duration: Duration) -> String {
-    let seconds = duration.as_secs();
-    match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
-        (0, 0, _) => format!("{} s", tenths(duration).trim_end_matches(".0")),
-        (0, minutes, 0) => format!("{minutes} min"),
-        (0, minutes, seconds) => format!("{minutes} min {seconds} s"),
-        (hours, 0, _) => format!("{hours} h"),
-        (hours, minutes, _) => format!("{hours} h {minutes} min"),
     }
 }

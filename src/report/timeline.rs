@@ -3,10 +3,8 @@
 
 use clustersim_base::Time;
 use clustersim_base::text::printable;
-use clustersim_base::words::grouped;
+use clustersim_base::words::{grouped, tenths};
 use clustersim_simulator::engine::record::{FaultInfo, Record};
-
-use super::text;
 
 /// The number of lines. If there are more faults, only the first are shown.
 const MOST: usize = 12;
@@ -18,11 +16,11 @@ pub fn text(record: &Record, at: Option<Time>) -> String {
         record.scenario.faults.iter().filter(|fault| at.is_none_or(|at| fault.at <= at)).collect();
     let start = record.scenario.start;
     let end = record.scenario.end;
-    let tenths = |at: Time| format!("{} s", text::tenths(at.since(start)));
+    let seconds = |at: Time| format!("{} s", tenths(at.since(start)));
     let when = |fault: &FaultInfo| match fault.end(end) {
-        until if until == fault.at => tenths(fault.at),
-        until if until >= end => format!("{} to the end", tenths(fault.at)),
-        until => format!("{} to {}", tenths(fault.at), tenths(until)),
+        until if until == fault.at => seconds(fault.at),
+        until if until >= end => format!("{} to the end", seconds(fault.at)),
+        until => format!("{} to {}", seconds(fault.at), seconds(until)),
     };
     let shown = if faults.len() > MOST { MOST - 1 } else { faults.len() };
     let rows: Vec<_> = faults[..shown].iter().map(|fault| (when(fault), printable(&fault.description))).collect();

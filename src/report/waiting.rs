@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use clustersim_base::words::count;
+use clustersim_base::words::{count, some_of, tenths};
 use clustersim_base::{Duration, Name, Order, SortedMap, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::obstacle::Obstacle;
@@ -10,7 +10,6 @@ use clustersim_simulator::engine::record::ending::{NOT_CREATED, NOT_READY, NOT_R
 use clustersim_simulator::engine::record::{Record, WaitingPods};
 
 use super::model::path_name;
-use super::text::{listed, tenths};
 
 /// More reasons than this are left out.
 const REASONS: usize = 2;
@@ -41,7 +40,7 @@ pub fn words<'r>(groups: impl Iterator<Item = &'r WaitingPods>, start: Time) -> 
             return group;
         }
         let reason =
-            Obstacle::on_lost_nodes(&listed(nodes.iter().map(Name::to_string)), true, group.state == TERMINATING);
+            Obstacle::on_lost_nodes(&some_of(nodes.iter().map(Name::to_string)), true, group.state == TERMINATING);
         WaitingPods { reason: reason.into(), ..group }
     };
     let mut groups: Vec<WaitingPods> = joined.into_values().map(with_nodes).collect();

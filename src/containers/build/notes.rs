@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clustersim_base::SortedSet;
+use clustersim_base::words::at_most;
 use clustersim_manifest::nearest;
 
 use super::Options;
@@ -13,7 +14,6 @@ use super::image_file::fit;
 use super::inputs::Inputs;
 use super::outcome::{Built, Input, Kind};
 use super::platform::Platform;
-use super::report::listed;
 use super::since::{Doubt, Doubts};
 use super::stages::Plan;
 
@@ -58,7 +58,8 @@ impl Notes {
     pub fn same_arguments(&mut self, options: &Options) {
         let names: Vec<String> = options.arguments.iter().map(|(name, _)| name.clone()).collect();
         if !names.is_empty() {
-            self.lines.push(format!("Assumed unchanged: the value of {} (see --change-arg)", listed(&names, 5, "and")));
+            self.lines
+                .push(format!("Assumed unchanged: the value of {} (see --change-arg)", at_most(&names, 5, "and")));
         }
     }
 
@@ -77,7 +78,7 @@ impl Notes {
         let address = |input: &Input| if let Input::Source(address, _) = input { Some(address.clone()) } else { None };
         let addresses: Vec<String> = downloads.flat_map(|(step, _)| &step.inputs).filter_map(address).collect();
         if !addresses.is_empty() {
-            self.doubt(format!("Assumed unchanged, because nothing is downloaded: {}", listed(&addresses, 3, "and")));
+            self.doubt(format!("Assumed unchanged, because nothing is downloaded: {}", at_most(&addresses, 3, "and")));
         }
         if pulls {
             self.doubt("Assumed unchanged: the base images that --pull asks the registry for".to_owned());
@@ -115,7 +116,7 @@ impl Notes {
             if names.is_empty() {
                 continue;
             }
-            let list = listed(&names, 5, "and");
+            let list = at_most(&names, 5, "and");
             self.doubt(match kind {
                 Doubt::Untracked => {
                     format!("Assumed unchanged, because Git does not track them: {list}")

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use clustersim_base::words::at_most;
 use clustersim_base::{Digest, Duration, SortedMap};
 use serde_json::{Value, json};
 
@@ -56,12 +57,12 @@ impl Report<'_> {
     /// `step 3 of 4 of stage web or step 2 of 2 of stage api`.
     fn places(&self, steps: &[usize]) -> String {
         let name = |(index, at): (usize, &usize)| if index < MAX_PLACES { self.place(*at) } else { String::new() };
-        listed(&steps.iter().enumerate().map(name).collect::<Vec<_>>(), MAX_PLACES, "or")
+        at_most(&steps.iter().enumerate().map(name).collect::<Vec<_>>(), MAX_PLACES, "or")
     }
 
     fn reason(&self, reason: &Reason) -> String {
         match reason {
-            Reason::Files(files) => format!("{} changed", listed(files, 2, "and")),
+            Reason::Files(files) => format!("{} changed", at_most(files, 2, "and")),
             Reason::Instruction => "the instruction changed".to_owned(),
             Reason::Variable(name) => format!("{name} changed"),
             Reason::Base(name) => format!("{name} changed"),
@@ -198,7 +199,7 @@ impl Report<'_> {
     fn advice(&self) -> Vec<String> {
         let quoted = |at: usize| format!("\"{}\"", short(&self.built.steps[at].text, 40));
         let sentence = |Advice { edit, keeps }: Advice| {
-            let kept = listed(&keeps.iter().map(|at| quoted(*at)).collect::<Vec<_>>(), 2, "and");
+            let kept = at_most(&keeps.iter().map(|at| quoted(*at)).collect::<Vec<_>>(), 2, "and");
             let time = with_time(self.clock.sum(keeps.iter().copied()));
             let effect = match self.fates {
                 _ if keeps.is_empty() => String::new(),
@@ -212,7 +213,7 @@ impl Report<'_> {
                     let why = if is_git { " Each commit changes .git." } else { "" };
                     format!(
                         "add {} to .dockerignore, unless the build or the image needs it.{why}",
-                        listed(&paths, 5, "and")
+                        at_most(&paths, 5, "and")
                     )
                 }
                 Edit::MoveCopy { copy, first, split } => {
@@ -226,12 +227,15 @@ impl Report<'_> {
                         [] => format!("{moved}, unless the commands before it need its files."),
                         _ => format!(
                             "{moved}. Copy only {} first, unless the installation needs more.",
-                            listed(&first, 5, "and")
+                            at_most(&first, 5, "and")
                         ),
                     }
                 }
                 Edit::MoveVariables(names) => {
-                    format!("declare {} below {last}, unless the commands before it read it.", listed(&names, 5, "and"))
+                    format!(
+                        "declare {} below {last}, unless the commands before it read it.",
+                        at_most(&names, 5, "and")
+                    )
                 }
             };
             edit + &effect
@@ -363,15 +367,6 @@ impl Report<'_> {
             });
         }
         value
-    }
-}
-
-/// `a`, `a and b`, `a, b and c`, or with more than `most` items `a, b and 3 more`.
-pub(super) fn listed(items: &[String], most: usize, word: &str) -> String {
-    match items {
-        _ if items.len() > most => format!("{} {word} {} more", items[..most].join(", "), items.len() - most),
-        [first @ .., last] if !first.is_empty() => format!("{} {word} {last}", first.join(", ")),
-        _ => items.concat(),
     }
 }
 

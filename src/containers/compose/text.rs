@@ -2,7 +2,7 @@
 
 use clustersim_base::digest::{Digest, Digester};
 use clustersim_base::text::printable;
-use clustersim_base::words::plain_count;
+use clustersim_base::words::{plain_count, span};
 use clustersim_base::{Duration, Order, SortedMap, Time};
 use serde_json::json;
 
@@ -161,7 +161,7 @@ impl<'a> Summary<'a> {
             paint(BOLD, &printable(&project.name)),
             self.played.seed,
             plain_count(self.services.len(), "service"),
-            span(self.played.until.since(Time::ZERO)),
+            span(Duration::from_secs(self.played.until.since(Time::ZERO).as_secs())),
         );
         text.push_str(&self.table(room.rows));
         if !self.lines.is_empty() {
@@ -335,12 +335,4 @@ fn end(container: &ContainerLife) -> String {
 fn seconds(at: Time) -> String {
     let tenths = at.nanos() / 100_000_000;
     format!("{}.{} s", tenths / 10, tenths % 10)
-}
-
-fn span(duration: Duration) -> String {
-    match (duration.as_secs() / 60, duration.as_secs() % 60) {
-        (0, seconds) => format!("{seconds} s"),
-        (minutes, 0) => format!("{minutes} min"),
-        (minutes, seconds) => format!("{minutes} min {seconds} s"),
-    }
 }

@@ -1,7 +1,7 @@
 //! The Cluster Autoscaler of a dump: its node groups, their nodes, and its flags.
 
 use clustersim_autoscalers::catalog::Provider;
-use clustersim_base::words::count;
+use clustersim_base::words::{count, line_of};
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::Kind;
 use clustersim_scenario::Source;
@@ -14,7 +14,6 @@ use serde_json::{Map, Value, json};
 use super::Recognition;
 use super::clues::{Clue, Machine, Program};
 use super::status::Listed;
-use crate::notes::some_of;
 
 /// The beginnings of the flags that change no decision, or that give the groups.
 const OTHER_FLAGS: &str = "\
@@ -77,7 +76,7 @@ impl<'a> Recognition<'a> {
                     it.listed.max
                 )
             });
-            self.found.summary.push(format!("Cluster Autoscaler, node groups: {}", some_of(groups, self.verbose)));
+            self.found.summary.push(format!("Cluster Autoscaler, node groups: {}", line_of(groups, self.verbose)));
         }
         fields.insert("groups".into(), written.into());
         self.found.autoscaling.insert("clusterAutoscaler".into(), fields.into());

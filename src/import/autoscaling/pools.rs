@@ -1,7 +1,7 @@
 //! The Karpenter of a dump: its NodePools, its settings, and what its NodeClaims show.
 
 use clustersim_autoscalers::catalog::{NODE_POOL, Provider};
-use clustersim_base::words::count;
+use clustersim_base::words::{count, line_of};
 use clustersim_base::{Duration, Order};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind};
@@ -11,7 +11,6 @@ use serde_json::{Map, Value, json};
 
 use super::Recognition;
 use super::clues::{Claim, Clue, Program};
-use crate::notes::some_of;
 
 /// Karpenter gives up on a node after 15 minutes. A longer delay is a condition that was rewritten.
 const LONGEST_DELAY: Duration = Duration::from_secs(900);
@@ -49,7 +48,7 @@ impl Recognition<'_> {
         if pools.is_empty() {
             return;
         }
-        self.found.summary.push(format!("Karpenter, NodePools: {}", some_of(pools, self.verbose)));
+        self.found.summary.push(format!("Karpenter, NodePools: {}", line_of(pools, self.verbose)));
         let clues = || self.clues.iter().copied();
         let programs = clues().filter_map(|it| if let Clue::Karpenter(it) = it { Some(it) } else { None });
         let program = programs.min_by_key(|program| program.rank());

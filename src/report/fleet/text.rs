@@ -3,7 +3,7 @@
 use std::mem::discriminant;
 
 use clustersim_base::text::printable;
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::{count, grouped, some_of, tenths};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{Need, Price, Scaling, Stay};
@@ -12,7 +12,7 @@ use clustersim_simulator::engine::record::Rental;
 use super::Fleet;
 use crate::Report;
 use crate::model::path_name;
-use crate::text::{FAINT, Line, Paint, listed, tenths};
+use crate::text::{FAINT, Line, Paint};
 
 /// Orders or returns for the same kind of reason share a line if they are this close.
 const TOGETHER: Duration = Duration::from_secs(60);
@@ -42,11 +42,11 @@ impl Fleet<'_> {
                     self.rentals.iter().filter(|it| it.price.is_none()).map(|it| &*it.offering.instance_type);
                 let name =
                     |it: &str| if it.is_empty() { "nodes without an instanceType".to_owned() } else { it.to_owned() };
-                let types = listed(unpriced.collect::<SortedSet<_>>().into_iter().map(name));
+                let types = some_of(unpriced.collect::<SortedSet<_>>().into_iter().map(name));
                 format!("unknown: no price for {types}; the others cost {}", Price::from_dollars(bill.dollars))
             }
         };
-        let moved = listed(self.moved.iter().map(|(key, pods)| format!("{} of {}", grouped(*pods), path_name(key))));
+        let moved = some_of(self.moved.iter().map(|(key, pods)| format!("{} of {}", grouped(*pods), path_name(key))));
         let moved = match self.moved[..] {
             [] => "no pod".to_owned(),
             [(key, pods)] => format!("{} of {}", count(pods as usize, "pod"), path_name(key)),
@@ -118,7 +118,7 @@ pub fn add(report: &Report, lines: &mut Vec<Line>) {
         let types = if types.is_empty() {
             String::new()
         } else {
-            format!(" ({})", listed(types.into_iter().map(str::to_owned)))
+            format!(" ({})", some_of(types.into_iter().map(str::to_owned)))
         };
         let ready = match batch.iter().filter(|it| it.2.joined.is_none()).count() {
             0 => format!(

@@ -1,13 +1,13 @@
 //! The verdict of a run, the figures beside it, and its summary.
 
-use clustersim_base::words::{count, grouped};
+use clustersim_base::words::{count, grouped, span};
 use clustersim_base::{Name, Time};
 use clustersim_simulator::engine::record::{Record, UnfinishedStep, Verdict};
 
 use super::harm::{self, Class, Harm};
 use super::{Answer, Figure, Interest, Line, Millis, Page, Section, Tone};
 use crate::model::Bucket;
-use crate::text::{self, Paint, span};
+use crate::text::{self, Paint};
 use crate::{Report, recovery_table, trace_lines};
 
 /// The most problems below the headline. The summary has the others.

@@ -1,6 +1,6 @@
 //! Finds what went wrong in a run, and the facts whose causes explain it.
 
-use clustersim_base::words::count;
+use clustersim_base::words::{count, some_of, span, tenths};
 use clustersim_base::{Duration, Time};
 use clustersim_clients::operator::Drain;
 use clustersim_objects::Kind;
@@ -14,7 +14,6 @@ use crate::failures::Failures;
 use crate::model::{Bucket, Workload, path_name};
 use crate::origin::Origin;
 use crate::story::{self, Narrator};
-use crate::text::{listed, span, tenths};
 
 /// A shortage that ends sooner is no harm.
 const BRIEF: Duration = Duration::from_secs(1);
@@ -330,6 +329,6 @@ fn of_unnoticed_loss(items: &Items, interest: Interest) -> Option<Harm> {
     let lost: Vec<_> =
         truths.filter(|(_, it)| it.from >= items.millis(interest.since) && truth::is_loss(items.model, it)).collect();
     let first = lost.iter().map(|(_, truth)| truth.fact).min()?;
-    let names = listed(lost.iter().filter(|(_, it)| it.fact == first).map(|(id, _)| items[*id].name.clone()));
+    let names = some_of(lost.iter().filter(|(_, it)| it.fact == first).map(|(id, _)| items[*id].name.clone()));
     Some(at_cause(items, Class::Machines, first.0, format!("The cluster lost {names}")))
 }

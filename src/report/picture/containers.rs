@@ -1,5 +1,6 @@
 //! `docker-containers.png`: one lane per container of a Docker host, coloured by its state.
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::count;
 use clustersim_base::{Name, SortedSet, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
@@ -7,7 +8,7 @@ use clustersim_containers::docker::host::{HostFact, What};
 use clustersim_containers::docker::state::{ContainerState, Health, Status};
 
 use super::axis::Panel;
-use super::{header, shorten};
+use super::header;
 use crate::Report;
 
 const LEGEND: [(Colour, &str); 7] = [

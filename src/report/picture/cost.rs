@@ -1,10 +1,11 @@
 //! `cost.png`: the nodes and their price over time, above the disturbed pods and requests.
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::grouped;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::{Panel, round_up};
-use super::{header, marks, shorten};
+use super::{header, marks};
 use crate::Report;
 use crate::fleet::Point;
 

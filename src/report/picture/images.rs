@@ -1,11 +1,12 @@
 //! `images.png`: one lane per node with its pulls, divided into phases, and one per built image.
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::count;
 use clustersim_base::{SortedMap, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::Panel;
-use super::{header, marks, shorten};
+use super::{header, marks};
 use crate::Report;
 use crate::images::PHASES;
 

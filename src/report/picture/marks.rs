@@ -1,12 +1,12 @@
 //! The faults and steps of the scenario in the pictures: labels above a panel, bands and lines in
 //! it.
 
+use clustersim_base::text::shorten;
 use clustersim_base::{Order, Time};
 use clustersim_canvas::{Canvas, Colour, palette};
 use clustersim_simulator::engine::record::FaultInfo;
 
 use super::axis::{Panel, Stagger};
-use super::shorten;
 use crate::Report;
 use crate::origin::Step;
 

@@ -20,6 +20,7 @@ use std::io;
 use std::path::Path;
 
 use axis::Panel;
+use clustersim_base::text::shorten;
 use clustersim_base::words::count;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
@@ -119,14 +120,6 @@ fn nothing(report: &Report, title: &str, why: &str) -> Canvas {
     header(&mut canvas, report, title, &[]);
     canvas.text(WIDTH / 2.0, HEADER + 90.0, why).size(18.0).colour(palette::SUBTLE).centre().draw();
     canvas
-}
-
-/// The text, cut to `length` characters with an ellipsis if it is longer.
-pub fn shorten(text: &str, length: usize) -> String {
-    if text.chars().count() <= length {
-        return text.to_string();
-    }
-    text.chars().take(length - 1).chain(['…']).collect()
 }
 
 /// A row of a heat map: one node or several.

@@ -1,11 +1,12 @@
 //! `placement.png`: the pods on each node over time. Each node has a lane and each pod a bar. Large
 //! clusters get a heat map of ready pods.
 
+use clustersim_base::text::shorten;
 use clustersim_base::{Order, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::Panel;
-use super::{Band, bands, colour_bar, header, marks, nothing, shorten, zone_labels, zones};
+use super::{Band, bands, colour_bar, header, marks, nothing, zone_labels, zones};
 use crate::Report;
 use crate::model::{Pod, PodState};
 

@@ -1,12 +1,13 @@
 //! `recovery.png`: wanted, ready and available replicas over time, and how the cluster reacted to
 //! each fault.
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Order, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 
 use super::axis::{Panel, Stagger, clock, round_up};
-use super::{header, marks, nothing, shorten};
+use super::{header, marks, nothing};
 use crate::Report;
 use crate::model::Replicas;
 use crate::recovery::Recovery;

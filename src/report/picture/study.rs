@@ -3,13 +3,13 @@
 //! its seeds.
 
 use clustersim_base::Time;
+use clustersim_base::text::shorten;
 use clustersim_base::words::count;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_simulator::engine::record::{Column, Curve};
 
 use super::super::Report;
 use super::axis::Panel;
-use super::shorten;
 
 const TITLE: &str = "How much of the GPUs can be handed out";
 /// The colours of the lines. Further lines repeat them and are dashed.

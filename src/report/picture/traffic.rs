@@ -1,13 +1,14 @@
 //! `traffic.png`: the results, failures and latencies of requests per second. `clients.png`: the
 //! same for the operations of etcd clients, with the changes of etcd's leader.
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Order, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_protocol::wire::fact::What;
 
 use super::axis::{Panel, round_up};
-use super::{header, marks, nothing, shorten};
+use super::{header, marks, nothing};
 use crate::Report;
 use crate::model::{Bucket, Traffic, path_name};
 

@@ -1,12 +1,13 @@
 //! `utilisation.png`: the CPU and memory that pods request, for the cluster and for each node.
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::grouped;
 use clustersim_base::{SortedMap, Time};
 use clustersim_canvas::{Canvas, Colour, HEADER, Swatch, WIDTH, palette};
 use clustersim_simulator::engine::record::Sample;
 
 use super::axis::{Panel, round_up};
-use super::{bands, colour_bar, header, marks, nothing, shorten, zone_labels};
+use super::{bands, colour_bar, header, marks, nothing, zone_labels};
 use crate::Report;
 
 const TITLE: &str = "What the pods requested of the nodes";

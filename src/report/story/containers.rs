@@ -1,6 +1,7 @@
 //! `sim explain` for the containers of a Docker host.
 
 use clustersim_base::text::printable;
+use clustersim_base::words::{some_of, tenths, thousandths};
 use clustersim_base::{Name, SortedSet, Time};
 use clustersim_containers::docker::host::UpResult;
 use clustersim_containers::docker::images::tags_at;
@@ -9,9 +10,6 @@ use clustersim_containers::docker::story::{Note, NoteId};
 use clustersim_manifest::{short, suggestion};
 use clustersim_simulator::engine::record::ScenarioInfo;
 use serde_json::{Value, json};
-
-use super::words::{tenths, thousandths};
-use crate::text::listed;
 
 /// The name of an image has a tag or a digest. That of a container cannot have a colon.
 fn is_image(name: &str) -> bool {
@@ -56,7 +54,7 @@ impl<'r> ContainerStories<'r> {
         if containers.is_empty() {
             containers.extend(all.iter().copied().filter(|it| it.starts_with(name.trim_end_matches('*'))));
             if containers.len() > 1 && !name.ends_with('*') {
-                let names = listed(containers.iter().map(ToString::to_string));
+                let names = some_of(containers.iter().map(ToString::to_string));
                 return Err(format!("\"{}\" matches several containers: {names} (add * for all)", short(name)));
             }
         }

@@ -1,6 +1,6 @@
 //! Selects the facts of a story and turns them into lines.
 
-use clustersim_base::words::plain_count;
+use clustersim_base::words::{plain_count, tenths};
 use clustersim_base::{Duration, FactId, Name, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::Address;
@@ -319,18 +319,15 @@ fn line<'r>(record: &Record, topic: &Topic, group: &Group<'r>) -> Line<'r> {
         let words = words::words(record, &last.fact.subject, &last.fact.what).happened;
         let mut text = sentence(record, topic, last, &words);
         if all.len() > 1 {
-            text.push_str(&format!(", after {} changes since {} s", all.len(), words::tenths(first.at.since(start))));
+            text.push_str(&format!(", after {} changes since {} s", all.len(), tenths(first.at.since(start))));
         }
         return Line { at: last.at, text, entry: Some(last), stands_for };
     }
     let words = words::words(record, &first.fact.subject, &first.fact.what).happened;
     let words =
         words.strip_prefix("was ").map_or(words.clone(), |rest| format!("were {rest}")).replace(" its ", " their ");
-    let until = if last.at == first.at {
-        String::new()
-    } else {
-        format!(", the last at {} s", words::tenths(last.at.since(start)))
-    };
+    let until =
+        if last.at == first.at { String::new() } else { format!(", the last at {} s", tenths(last.at.since(start))) };
     let kind = match &first.fact.subject {
         Subject::Object(key) if key.kind() != Kind::Pod => key.kind().name().to_owned(),
         _ => "pod".to_owned(),
@@ -374,7 +371,7 @@ fn traffic<'r>(record: &'r Record, service: &Key, lines: &mut Vec<Line<'r>>) {
                     kinds.push(format!("{number} {kind}"));
                 }
             }
-            let until = words::tenths(run.at.since(model.start));
+            let until = tenths(run.at.since(model.start));
             let text = format!(
                 "until {until} s {} failed ({})",
                 plain_count(run.failed() as usize, "request"),

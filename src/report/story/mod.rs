@@ -20,19 +20,21 @@ mod waiting;
 mod words;
 
 use clustersim_base::text::printable;
+use clustersim_base::words::{tenths, thousandths};
 use clustersim_base::{Duration, FactId, Order, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::{Address, NodeId};
 use clustersim_simulator::engine::record::{Entry, Record};
-pub(crate) use conclusion::{World, never_ran, origin};
-pub use containers::ContainerStories;
 use facts::Line;
-pub(crate) use facts::is_slice;
-pub(crate) use narrator::Narrator;
-pub(crate) use object::{Led, Topic};
 use words::{Aspect, Ends};
 
 use crate::{images, timeline};
+
+pub(crate) use conclusion::{World, never_ran, origin};
+pub use containers::ContainerStories;
+pub(crate) use facts::is_slice;
+pub(crate) use narrator::Narrator;
+pub(crate) use object::{Led, Topic};
 
 /// The facts that a text has shown so far.
 struct Shown {
@@ -154,7 +156,7 @@ fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
 
 /// Why a container ended by itself. `None` for all other facts.
 pub(crate) fn own_end(record: &Record, exited: &Entry) -> Option<String> {
-    let ran = words::tenths(ran_for(record, exited)?);
+    let ran = tenths(ran_for(record, exited)?);
     Some(match &exited.fact.what {
         What::ContainerExited { out_of_memory: Some(_), .. } => {
             format!("its use of memory had grown for {ran} s since its start")
@@ -238,8 +240,7 @@ impl Explanation<'_> {
             if number > 0 {
                 text.push('\n');
             }
-            let when =
-                self.at.map_or_else(String::new, |at| format!(", at {} s", words::tenths(at.since(scenario.start))));
+            let when = self.at.map_or_else(String::new, |at| format!(", at {} s", tenths(at.since(scenario.start))));
             let (title, name) = (printable(&story.title), printable(&scenario.name));
             text.push_str(&format!("{title}  ({name}, seed {}{when})\n", scenario.seed));
             for line in &story.conclusion {
@@ -260,13 +261,13 @@ impl Explanation<'_> {
                     let words = words::words(self.record, &entry.fact.subject, &entry.fact.what);
                     let state = words.lasts.map_or(words.happened, |(_, state)| state);
                     let line = facts::sentence(self.record, &story.topic, entry, &state);
-                    let since = words::tenths(entry.at.since(scenario.start));
+                    let since = tenths(entry.at.since(scenario.start));
                     text.push_str(&format!("  {}, since {since} s\n", printable(&line)));
                     self.write_causes(entry, "    ", &mut shown, &mut text);
                 }
             } else {
                 for line in &story.lines {
-                    let at = words::thousandths(line.at.since(scenario.start));
+                    let at = thousandths(line.at.since(scenario.start));
                     text.push_str(&format!("{at:>11} s  {}\n", printable(&line.text)));
                     let details =
                         |entry: &Entry| [considered::table(&entry.fact.what), images::details(self.record, entry)];

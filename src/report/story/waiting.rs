@@ -1,5 +1,6 @@
 //! What a Pending pod is waiting for, according to the latest events about it.
 
+use clustersim_base::words::tenths;
 use clustersim_base::{Order, SortedSet, Time};
 use clustersim_objects::{Kind, Phase};
 use clustersim_protocol::wire::fact::{Subject, What};
@@ -7,7 +8,6 @@ use clustersim_simulator::engine::record::{Entry, EventObject, EventVersion, Rec
 use serde_json::{Value, json};
 
 use super::object::Topic;
-use super::words;
 
 /// Number of events that are shown.
 const SHOWN: usize = 3;
@@ -48,7 +48,7 @@ impl Latest<'_> {
     /// `FailedScheduling (3 times, last at 12.0 s): 0/5 nodes are available: ...`
     pub fn text(&self, start: Time) -> String {
         let Latest { event, version } = self;
-        let at = words::tenths(version.last.since(start));
+        let at = tenths(version.last.since(start));
         let when =
             if version.count == 1 { format!("at {at} s") } else { format!("{} times, last at {at} s", version.count) };
         format!("{} ({when}): {}", event.reason, version.message.trim())

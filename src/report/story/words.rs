@@ -1,7 +1,8 @@
 //! The phrases for each kind of fact: one for the event, and one for the state that it begins. The
 //! match is exhaustive, so each new kind needs its phrases.
 
-use clustersim_base::{Duration, Name};
+use clustersim_base::Name;
+use clustersim_base::words::tenths;
 use clustersim_objects::{Change, Key, Kind};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What, out_of_memory_text};
@@ -82,8 +83,10 @@ pub fn words(record: &Record, subject: &Subject, what: &What) -> Words {
 
         What::Started => lasting("started", Aspect::Process, "was up").ending(Ends::All),
         What::Stopped => lasting("stopped", Aspect::Process, "was down").ending(Ends::All),
-        What::Silent { of, since } if of == subject => once(format!("had not been heard from for {}", span(*since))),
-        What::Silent { of, since } => once(format!("had not heard from {} for {}", who(record, of), span(*since))),
+        What::Silent { of, since } if of == subject => {
+            once(format!("had not been heard from for {} s", tenths(*since)))
+        }
+        What::Silent { of, since } => once(format!("had not heard from {} for {} s", who(record, of), tenths(*since))),
 
         What::RefusedToStart { reason } => once(format!("refused to start: {reason}")),
         What::BecameFollower { term } => {
@@ -328,21 +331,4 @@ pub fn object(key: &Key) -> String {
         namespace => format!("{namespace}/{}", key.name()),
     };
     if matches!(key.kind(), Kind::Pod | Kind::Node) { name } else { format!("{} {name}", key.kind()) }
-}
-
-/// `54.6 s`, truncated.
-fn span(duration: Duration) -> String {
-    format!("{} s", tenths(duration))
-}
-
-/// Seconds, truncated to tenths.
-pub fn tenths(duration: Duration) -> String {
-    let tenths = duration.nanos() / 100_000_000;
-    format!("{}.{}", tenths / 10, tenths % 10)
-}
-
-/// Seconds, truncated to thousandths.
-pub fn thousandths(duration: Duration) -> String {
-    let millis = duration.nanos() / 1_000_000;
-    format!("{}.{:03}", millis / 1000, millis % 1000)
 }

@@ -2,10 +2,10 @@
 //! pair of values.
 
 use clustersim_base::Order;
+use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::round_up;
-use clustersim_report::picture::shorten;
 
 use super::figure::{Source, What};
 use super::statistics::Distribution;

@@ -6,6 +6,7 @@
 
 use std::path::Path;
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::{count, grouped};
 use clustersim_base::{Order, SortedSet};
 use clustersim_canvas::{Canvas, Colour, palette};
@@ -13,7 +14,6 @@ use clustersim_manifest::{InputError, nearest};
 use clustersim_report::ReportError;
 use clustersim_report::files::{remove, write_whole};
 use clustersim_report::picture::axis::round_up;
-use clustersim_report::picture::shorten;
 
 use super::figure::{Figure, Source, What, figures};
 use super::statistics::Distribution;

@@ -1,8 +1,7 @@
 //! The terminal output of a sweep. Its last line is the digest.
 
-use clustersim_base::text::printable;
+use clustersim_base::text::{printable, shorten};
 use clustersim_base::words::grouped;
-use clustersim_report::picture::shorten;
 
 use super::figure::{Source, What};
 use super::study;

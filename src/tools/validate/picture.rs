@@ -3,10 +3,10 @@
 
 use clustersim_base::Time;
 use clustersim_base::ranks::{median, percentile};
+use clustersim_base::text::shorten;
 use clustersim_base::words::count;
 use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_report::picture::axis::{Panel, round_up};
-use clustersim_report::picture::shorten;
 
 use super::milestones::Unit;
 use super::table::number;

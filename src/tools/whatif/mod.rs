@@ -61,7 +61,8 @@ mod webhooks;
 
 use std::cell::OnceCell;
 
-use clustersim_base::{Duration, SortedSet};
+use clustersim_base::SortedSet;
+use clustersim_base::words::span_rounded_up as span;
 use clustersim_objects::Key;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Behaviour;
@@ -70,8 +71,9 @@ use clustersim_simulator::engine::record::steps::pods_left;
 use clustersim_simulator::engine::run::observer::Observer;
 use coverage::Coverage;
 use experiment::Experiment;
-pub use play::Unplayable;
 use play::{Measured, Player};
+
+pub use play::Unplayable;
 pub use runs::{answer, answers};
 
 /// Both runs of a seed, at their end.
@@ -122,14 +124,5 @@ impl Comparison<'_> {
         let keys = |drain| pods_left(drain, self.end).0.into_keys();
         let begun = drains.filter(|drain| is_cordoned(&drain.node));
         begun.flat_map(|drain| std::iter::once(Key::node(&drain.node)).chain(keys(drain))).collect()
-    }
-}
-
-/// `45 s`, `6 min 10 s`, `30 min`. Rounded up.
-fn span(time: Duration) -> String {
-    match time.as_millis().div_ceil(1000) {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds if seconds.is_multiple_of(60) => format!("{} min", seconds / 60),
-        seconds => format!("{} min {} s", seconds / 60, seconds % 60),
     }
 }

@@ -1,11 +1,12 @@
 //! `whatif.png`: both runs of one seed side by side, with one row for each object that differs.
 
+use clustersim_base::text::shorten;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, SortedMap, SortedSet, Time};
 use clustersim_canvas::{Canvas, HEADER, MARGIN, Swatch, WIDTH, palette};
 use clustersim_objects::{Key, Kind};
 use clustersim_report::picture::axis::{Panel, round_up};
-use clustersim_report::picture::{legend, shorten};
+use clustersim_report::picture::legend;
 
 use super::answer::Answer;
 use super::gauges::{Gauge, Level};

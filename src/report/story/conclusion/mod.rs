@@ -18,18 +18,19 @@ mod workload;
 mod world;
 
 use clustersim_base::Time;
+use clustersim_base::words::tenths;
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::{Entry, Record};
+
+use super::object::Topic;
+use super::{causes, words};
+
 pub use leaders::outages;
 pub use workload::never_ran;
 pub use world::World;
-
-use super::causes;
-use super::object::Topic;
-use super::words::{self, tenths};
 
 /// The sentences, without full stops. Empty if the facts say nothing about the topic. `outages` are
 /// those of [`outages`] at the same time.

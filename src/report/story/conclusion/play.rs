@@ -1,7 +1,7 @@
 //! The conclusions about faults and steps of the scenario: what they did to the workloads.
 
 use clustersim_base::SortedMap;
-use clustersim_base::words::plain_count;
+use clustersim_base::words::{plain_count, tenths};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::Entry;
@@ -13,7 +13,6 @@ use crate::model::{Model, path_name};
 use crate::origin::Origin;
 use crate::recovery::{Recoveries, Recovery, recoveries};
 use crate::story::facts::{Play, of_play};
-use crate::story::words::tenths;
 
 /// More workloads than this are only counted.
 const NAMED: usize = 4;

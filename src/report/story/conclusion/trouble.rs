@@ -1,5 +1,6 @@
 //! Why a pod doesn't serve, in words that fit all pods in the same situation.
 
+use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_objects::kinds::stateful_set::SetStrategyKind;
 use clustersim_objects::{Key, Kind, Object, Phase, PodDisruptionBudget, PodSpec, Quantity};
@@ -10,7 +11,7 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Container, Pod, World};
 use super::{capital, fault_behind};
-use crate::story::words::{object, tenths};
+use crate::story::words::object;
 
 /// How long a kubelet has after the grace period, before the end of a pod counts as overdue.
 const ENDING: Duration = Duration::from_secs(10);

@@ -1,7 +1,7 @@
 //! Short names for two runs: what differs between them.
 
 use clustersim_base::SortedSet;
-use clustersim_report::picture::shorten;
+use clustersim_base::text::shorten;
 use serde_json::Value;
 
 use super::Run;
