@@ -271,7 +271,7 @@ impl Run {
 
     fn print(&self, report: &clustersim_report::Report, folder: Option<&Path>) {
         if self.json {
-            print_out(&clustersim_report::summary::json(report));
+            print_out(&clustersim_report::summary::json::json(report));
         } else {
             let mut text = clustersim_report::text::summary(report, colour());
             if let Some(folder) = folder

@@ -10,9 +10,9 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use super::model::{FailedRequests, Model};
+use super::causes::causes;
+use super::model::{FailedRequests, Model, is_slice};
 use super::origin::Origin;
-use super::story::{causes, is_slice};
 
 /// The requests to one Service that failed because of one fault or step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -6,30 +6,32 @@
 //! gives the same bytes. Times are seconds since the start of the run, truncated to microseconds by
 //! integer arithmetic.
 //!
+//! The modules form three layers. Each uses only those before it.
+//!
+//! 1. [`model`] reads the facts once and builds timelines.
+//! 2. Findings that several outputs share: [`origin`] and [`causes`] of facts, [`failures`] of
+//!    requests, [`recovery`], [`jobs`], [`fleet`], [`waiting`] pods and others. [`Report`] holds
+//!    those that every run needs.
+//! 3. The outputs:
+//!
 //! | module | output |
 //! | --- | --- |
-//! | [`tables`], [`study`], [`docker`] | the CSV files |
-//! | [`summary`] | `summary.json` |
-//! | [`picture`] | the pictures |
-//! | [`page`] | `report.html` |
-//! | [`text`], [`timeline`], and a module for each family of lines | the summary on the terminal |
+//! | [`tables`] | the CSV files |
 //! | [`story`] | what happened to one object, and why |
-//! | [`saved`] | the record itself |
+//! | [`summary`] | the summary on the terminal, and `summary.json` |
+//! | [`picture`] | the pictures |
 //! | [`kubectl`] | what kubectl would print; takes objects as JSON, not a record |
+//! | [`page`] | `report.html` |
+//! | [`saved`] | the record itself |
 //!
-//! [`model`] reads the facts once and builds timelines. [`recovery`] computes the rows of
-//! `recovery.csv` from them, with the failed requests of [`failures`]. All outputs are made from
-//! these. To add a file, write an [`Exporter`] and list it in [`exporters`].
+//! To add a file, write an [`Exporter`] and list it in [`exporters`].
 
 #[doc(hidden)]
 pub mod audit;
-mod autoscalers;
+#[doc(hidden)]
+pub mod causes;
 #[doc(hidden)]
 pub mod clients;
-mod completeness;
-#[doc(hidden)]
-pub mod docker;
-mod docker_images;
 #[doc(hidden)]
 pub mod events;
 #[doc(hidden)]
@@ -39,54 +41,45 @@ pub mod files;
 pub mod fleet;
 #[doc(hidden)]
 pub mod folder;
-mod images;
-mod job_lines;
 #[doc(hidden)]
 pub mod jobs;
 #[doc(hidden)]
 pub mod kubectl;
-mod lost_pods;
 #[doc(hidden)]
 pub mod model;
 #[doc(hidden)]
 pub mod origin;
+mod overload;
 #[doc(hidden)]
 pub mod page;
-#[cfg(feature = "parquet")]
-mod parquet;
 #[doc(hidden)]
 pub mod picture;
-mod preemptions;
 #[doc(hidden)]
 pub mod recovery;
-mod recovery_table;
-mod requests;
-mod restarts;
-mod rollouts;
 #[doc(hidden)]
 pub mod saved;
 #[doc(hidden)]
 pub mod sheet;
-mod shortages;
-mod store_lines;
 #[doc(hidden)]
 pub mod story;
 #[doc(hidden)]
-pub mod study;
-#[doc(hidden)]
 pub mod summary;
-mod summary_workloads;
 #[doc(hidden)]
 pub mod tables;
-pub mod text;
 #[doc(hidden)]
 pub mod timeline;
-mod trace_lines;
+mod transfers;
+mod updates;
 pub mod waiting;
 mod window;
 
-#[cfg(test)]
-mod line_tests;
+/// The summary on the terminal.
+pub mod text {
+    pub use clustersim_base::words::some_of as listed;
+
+    pub use crate::summary::summary;
+}
+
 #[cfg(test)]
 mod synthetic;
 
@@ -94,8 +87,8 @@ use std::io;
 use std::path::Path;
 
 pub use clients::Clients;
-use clustersim_base::Order;
 use clustersim_base::words::count;
+use clustersim_base::{Duration, Order};
 use clustersim_simulator::engine::record::{HostResults, Record, Results, Sample};
 pub use files::ReportError;
 pub use model::Model;
@@ -187,6 +180,11 @@ impl<'r> Report<'r> {
         !self.clients.buckets.is_empty() || !self.clients.operations.is_empty()
     }
 
+    /// The duration of the run.
+    pub fn duration(&self) -> Duration {
+        self.model.end.since(self.model.start)
+    }
+
     /// Whether the window is only a part of the run.
     pub fn is_part(&self) -> bool {
         self.window != Window { start: self.model.start, end: self.model.end }
@@ -220,13 +218,18 @@ impl<'r> Report<'r> {
     }
 }
 
+/// `2 Docker hosts`, or one with this article.
+fn docker_hosts(results: &HostResults, article: &str) -> String {
+    match results.hosts.len() {
+        0 | 1 => format!("{article} Docker host"),
+        hosts => count(hosts, "Docker host"),
+    }
+}
+
 /// All exporters, in the order in which their files are written.
 pub fn exporters(plots: bool) -> Vec<Box<dyn Exporter>> {
     let mut all = tables::exporters();
-    all.extend(study::exporters());
-    all.extend(docker::exporters());
-    all.push(Box::new(docker_images::Transcript));
-    all.push(Box::new(summary::SummaryFile));
+    all.push(Box::new(summary::json::SummaryFile));
     if plots {
         all.extend(picture::exporters());
         all.push(Box::new(page::PageFile));
@@ -248,7 +251,7 @@ pub fn write_run(report: &Report, scenario_json: &str, dir: &Path, selection: Se
     for table in exporters(false).iter().filter_map(|exporter| exporter.file().strip_suffix(".csv")) {
         files::remove(dir, &format!("{table}.parquet"))?;
     }
-    window::remove_all(dir)?;
+    remove_windows(dir)?;
     if !selection.large_tables {
         LARGE_TABLES.iter().try_for_each(|table| files::remove(dir, table))?;
     }
@@ -275,12 +278,28 @@ pub fn write_selected(report: &Report, dir: &Path, selection: Selection) -> Resu
             #[cfg(feature = "parquet")]
             if let Some(table) = exporter.file().strip_suffix(".csv").filter(|_| selection.parquet) {
                 let csv = dir.join(exporter.file());
-                files::write_whole(dir, &format!("{table}.parquet"), |path| parquet::convert(&csv, path))?;
+                files::write_whole(dir, &format!("{table}.parquet"), |path| tables::parquet::convert(&csv, path))?;
             }
         } else {
             // Removes the file of an earlier run.
             files::remove(dir, exporter.file())?;
         }
+    }
+    Ok(())
+}
+
+/// Removes the reports of windows that belong to an earlier run. Other files stay.
+fn remove_windows(dir: &Path) -> Result<(), ReportError> {
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let windows = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(Window::FOLDER));
+    // A folder with a record is a run of its own.
+    for folder in windows.map(|it| it.path()).filter(|it| it.is_dir() && !it.join(saved::FILE).exists()) {
+        for exporter in exporters(true).iter().filter(|exporter| exporter.follows_window()) {
+            files::remove(&folder, exporter.file())?;
+            files::remove(&folder, &exporter.file().replace(".csv", ".parquet"))?;
+        }
+        // This fails if the folder has other files.
+        let _ = std::fs::remove_dir(folder);
     }
     Ok(())
 }

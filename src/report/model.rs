@@ -4,12 +4,12 @@
 //! Invariant: every series is in order of time, because the facts are.
 
 use clustersim_base::{Duration, Map, Name, Order, SortedMap, Time};
+use clustersim_clients::operator::WORKLOAD;
 use clustersim_objects::{Key, Kind, Phase};
 use clustersim_protocol::wire::Address;
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_simulator::engine::record::{FaultInfo, Record};
-
-use super::origin::{self, Step};
 
 /// The timelines of a record.
 pub struct Model<'r> {
@@ -113,6 +113,17 @@ pub struct Replicas {
     pub available: u64,
     /// The index of the fact that reports them.
     pub fact: usize,
+}
+
+/// A step of the scenario, in order of its beginning.
+pub struct Step<'r> {
+    pub number: u32,
+    /// `drain worker-1`
+    pub description: &'r str,
+    pub began: Time,
+    /// When it ended, successfully or not. `None` if it had not ended when the run ended.
+    pub ended: Option<Time>,
+    pub has_failed: bool,
 }
 
 /// The requests of all clients to one service.
@@ -282,12 +293,12 @@ impl<'r> Model<'r> {
             traffic: Vec::new(),
             reactions: Vec::new(),
             failed_requests: Vec::new(),
-            steps: origin::steps(record),
+            steps: steps(record),
             roots: roots(record),
             first_removal: record
                 .rentals
                 .first()
-                .and_then(|_| record.facts.iter().find(|entry| origin::is_chosen_removal(&entry.fact.what)))
+                .and_then(|_| record.facts.iter().find(|entry| is_chosen_removal(&entry.fact.what)))
                 .map_or(scenario.start, |entry| entry.at),
             fault_starts,
             fault_orders: Map::default(),
@@ -555,7 +566,7 @@ fn roots(record: &Record) -> Vec<u32> {
         let begins = matches!(
             entry.fact.what,
             What::FaultInjected { .. } | What::StepBegan { .. } | What::StepDone { .. } | What::StepFailed { .. }
-        ) || origin::is_chosen_removal(&entry.fact.what);
+        ) || is_chosen_removal(&entry.fact.what);
         let cause = entry.cause.filter(|_| !begins).and_then(|id| {
             // A cause has a lower id than its effect.
             record.facts[..index].binary_search_by_key(&id, |earlier| earlier.id).ok()
@@ -563,4 +574,42 @@ fn roots(record: &Record) -> Vec<u32> {
         roots.push(cause.map_or(index as u32, |cause| roots[cause]));
     }
     roots
+}
+
+/// Whether an autoscaler begins to remove a healthy node. What follows is its doing, even if an
+/// earlier fault or step has made the node unneeded.
+pub fn is_chosen_removal(what: &What) -> bool {
+    matches!(what.scaling(), Some(Scaling::Removing { why, .. }) if why.is_voluntary() || *why == Removal::Expired)
+}
+
+/// The steps that began. Records of the first release have only their ends.
+fn steps(record: &Record) -> Vec<Step<'_>> {
+    let mut steps: Vec<Step> = Vec::new();
+    let mut places: SortedMap<u32, usize> = SortedMap::new();
+    for entry in &record.facts {
+        let (number, description, ended) = match &entry.fact.what {
+            What::StepBegan { step, description } => (*step, description, None),
+            What::StepDone { step, description } => (*step, description, Some(entry.at)),
+            What::StepFailed { step, error } if *step != WORKLOAD => (*step, error, Some(entry.at)),
+            _ => continue,
+        };
+        let has_failed = matches!(entry.fact.what, What::StepFailed { .. });
+        match places.get(&number) {
+            Some(&place) => steps[place] = Step { ended: ended.or(steps[place].ended), has_failed, ..steps[place] },
+            None => {
+                places.insert(number, steps.len());
+                steps.push(Step { number, description, began: entry.at, ended, has_failed });
+            }
+        }
+    }
+    steps
+}
+
+/// Whether this is an EndpointSlice of the Service. Its name is that of the Service with five
+/// generated characters: `web-98g2d`.
+pub fn is_slice(slice: &Key, service: &Key) -> bool {
+    let suffix = slice.name().strip_prefix(service.name()).and_then(|rest| rest.strip_prefix('-'));
+    slice.kind() == Kind::EndpointSlice
+        && slice.namespace() == service.namespace()
+        && suffix.is_some_and(|letters| letters.len() == 5 && !letters.contains('-'))
 }

@@ -1,13 +1,13 @@
 //! The faults and steps of a run, as the causes of what happened.
 
-use clustersim_base::{SortedMap, Time};
-use clustersim_clients::operator::WORKLOAD;
+use clustersim_base::Time;
 use clustersim_protocol::wire::fact::What;
-use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
-use clustersim_simulator::engine::record::{FaultInfo, Record};
+use clustersim_simulator::engine::record::FaultInfo;
 
-use super::model::Model;
+use super::model::{Model, is_chosen_removal};
+
+pub use super::model::Step;
 
 /// What began a chain of causes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -22,46 +22,6 @@ pub enum Origin {
     Autoscaler,
     /// The record names no fault and no step.
     Unknown,
-}
-
-/// A step of the scenario, in order of its beginning.
-pub struct Step<'r> {
-    pub number: u32,
-    /// `drain worker-1`
-    pub description: &'r str,
-    pub began: Time,
-    /// When it ended, successfully or not. `None` if it had not ended when the run ended.
-    pub ended: Option<Time>,
-    pub has_failed: bool,
-}
-
-/// Whether an autoscaler begins to remove a healthy node. What follows is its doing, even if an
-/// earlier fault or step has made the node unneeded.
-pub fn is_chosen_removal(what: &What) -> bool {
-    matches!(what.scaling(), Some(Scaling::Removing { why, .. }) if why.is_voluntary() || *why == Removal::Expired)
-}
-
-/// The steps that began. Records of the first release have only their ends.
-pub fn steps(record: &Record) -> Vec<Step<'_>> {
-    let mut steps: Vec<Step> = Vec::new();
-    let mut places: SortedMap<u32, usize> = SortedMap::new();
-    for entry in &record.facts {
-        let (number, description, ended) = match &entry.fact.what {
-            What::StepBegan { step, description } => (*step, description, None),
-            What::StepDone { step, description } => (*step, description, Some(entry.at)),
-            What::StepFailed { step, error } if *step != WORKLOAD => (*step, error, Some(entry.at)),
-            _ => continue,
-        };
-        let has_failed = matches!(entry.fact.what, What::StepFailed { .. });
-        match places.get(&number) {
-            Some(&place) => steps[place] = Step { ended: ended.or(steps[place].ended), has_failed, ..steps[place] },
-            None => {
-                places.insert(number, steps.len());
-                steps.push(Step { number, description, began: entry.at, ended, has_failed });
-            }
-        }
-    }
-    steps
 }
 
 impl Model<'_> {

@@ -411,7 +411,7 @@ digest 0123456789abcdef0011223344556677
 #[test]
 fn the_summary_is_format_1() {
     let record = node_failure();
-    let summary: serde_json::Value = serde_json::from_str(&summary::json(&Report::new(&record))).unwrap();
+    let summary: serde_json::Value = serde_json::from_str(&summary::json::json(&Report::new(&record))).unwrap();
     assert_eq!(summary["format"], 1);
     assert_eq!(summary["digest"], "0123456789abcdef0011223344556677");
     assert_eq!(summary["held"], false);

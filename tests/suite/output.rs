@@ -239,7 +239,7 @@ fn the_summary_names_each_problem_with_its_reason() {
 }
 
 fn report_json(record: &Record) -> String {
-    clustersim_report::summary::json(&Report::new(record))
+    clustersim_report::summary::json::json(&Report::new(record))
 }
 
 #[test]

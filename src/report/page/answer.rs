@@ -6,16 +6,17 @@ use clustersim_simulator::engine::record::{Record, UnfinishedStep, Verdict};
 
 use super::harm::{self, Class, Harm};
 use super::{Answer, Figure, Interest, Line, Millis, Page, Section, Tone};
+use crate::Report;
 use crate::model::Bucket;
-use crate::text::{self, Paint};
-use crate::{Report, recovery_table, trace_lines};
+use crate::summary::line::Paint;
+use crate::summary::{self, recovery_table, trace};
 
 /// The most problems below the headline. The summary has the others.
 const MOST_OTHERS: usize = 2;
 
 pub fn add(report: &Report, interest: Interest, harms: &[Harm], page: &mut Page) {
     let (model, record) = (&report.model, report.model.record);
-    let story = if report.has_cluster() { text::story(report) } else { Vec::new() };
+    let story = if report.has_cluster() { summary::story(report) } else { Vec::new() };
     let checks = checks(record);
     page.subtitle = subtitle(report, interest);
     page.answer = verdict(report, interest, harms, &checks, &story);
@@ -29,7 +30,7 @@ pub fn add(report: &Report, interest: Interest, harms: &[Harm], page: &mut Page)
         (None, None) => (None, page.end),
     };
     page.figures = figures(report, interest);
-    let line = |line: text::Line| Line {
+    let line = |line: summary::line::Line| Line {
         at: line.at.map(|at| Millis::between(model.start, at)),
         ..Line::new(if line.grave { Tone::Warn } else { Tone::Plain }, line.text)
     };
@@ -38,8 +39,8 @@ pub fn add(report: &Report, interest: Interest, harms: &[Harm], page: &mut Page)
         Section::list(title, texts.map(|text| Line::new(tone, text.to_string())).collect())
     };
     let results = match report.has_cluster() {
-        true => trace_lines::text(model) + &recovery_table::text(report, &Paint(false)),
-        false => text::summary(report, false),
+        true => trace::text(model) + &recovery_table::text(report, &Paint(false)),
+        false => summary::summary(report, false),
     };
     let sections = [
         Section::list("What happened", story.into_iter().map(line).collect()),
@@ -87,7 +88,13 @@ fn checks(record: &Record) -> Vec<Line> {
         .collect()
 }
 
-fn verdict(report: &Report, interest: Interest, harms: &[Harm], checks: &[Line], story: &[text::Line]) -> Answer {
+fn verdict(
+    report: &Report,
+    interest: Interest,
+    harms: &[Harm],
+    checks: &[Line],
+    story: &[summary::line::Line],
+) -> Answer {
     let record = report.model.record;
     let checked = |tone: Tone| checks.iter().filter(move |line| line.tone == tone).map(|line| line.text.clone());
     let mut lines = Vec::from_iter(checked(Tone::Bad).chain(checked(Tone::Warn)).next());

@@ -9,6 +9,7 @@ use clustersim_simulator::engine::record::{Entry, Record};
 
 use super::items::Items;
 use super::{FactNumber, Line, Page, Tone};
+use crate::causes::cause;
 use crate::origin::Origin;
 use crate::story;
 
@@ -29,7 +30,7 @@ pub fn add(items: &mut Items, opening: Option<FactNumber>, page: &mut Page) {
     for first in opening.into_iter().chain(wanted) {
         let mut next = Some(first).filter(|_| count < MOST_FACTS);
         while let Some(fact) = next.filter(|fact| chosen[fact.0].is_none()) {
-            next = story::cause(record, &record.facts[fact.0]).map(|it| number(record, it)).filter(|it| *it < fact);
+            next = cause(record, &record.facts[fact.0]).map(|it| number(record, it)).filter(|it| *it < fact);
             chosen[fact.0] = Some(next);
             count += 1;
         }

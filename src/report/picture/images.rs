@@ -8,7 +8,7 @@ use clustersim_canvas::{Canvas, Colour, HEADER, MARGIN, Swatch, WIDTH, palette};
 use super::axis::Panel;
 use super::{header, marks};
 use crate::Report;
-use crate::images::PHASES;
+use crate::transfers::PHASES;
 
 const TITLE: &str = "Where the time of image pulls went";
 const COLOURS: [Colour; 4] = [palette::TERMINATING, palette::ORANGE, palette::BLUE, palette::GREEN];

@@ -83,7 +83,7 @@ fn header(canvas: &mut Canvas, report: &Report, title: &str, legend: &[(Swatch, 
         }
         subtitle.push_str(&format!("  ·  {}", count(model.pods.len(), "pod")));
     } else if let Some(results) = report.docker() {
-        subtitle.push_str(&super::docker_images::hosts(results, "one"));
+        subtitle.push_str(&crate::docker_hosts(results, "one"));
     } else {
         subtitle.push_str(&count(scenario.etcd_members.into(), "etcd member"));
     }

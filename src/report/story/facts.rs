@@ -10,8 +10,8 @@ use clustersim_simulator::engine::record::{Entry, FaultInfo, Record};
 
 use super::object::{Led, Topic};
 use super::words::{self, impersonal, who};
-use crate::images;
-use crate::model::{Bucket, Model, path_name};
+use crate::causes::fault_behind;
+use crate::model::{Bucket, Model, is_slice, path_name};
 
 /// Similar facts share a line if less time than this passes between them. The pods of a roll-out
 /// follow each other faster, and the steps of a recovery more slowly.
@@ -113,15 +113,6 @@ fn is_slice_of(entry: &Entry, service: &Key) -> bool {
     matches!(&entry.fact.subject, Subject::Object(slice) if is_slice(slice, service))
 }
 
-/// Whether this is an EndpointSlice of the Service. Its name is that of the Service with five
-/// generated characters: `web-98g2d`.
-pub fn is_slice(slice: &Key, service: &Key) -> bool {
-    let suffix = slice.name().strip_prefix(service.name()).and_then(|rest| rest.strip_prefix('-'));
-    slice.kind() == Kind::EndpointSlice
-        && slice.namespace() == service.namespace()
-        && suffix.is_some_and(|letters| letters.len() == 5 && !letters.contains('-'))
-}
-
 /// The pods and workloads that belong to a workload. The record names the top-level workload as
 /// their owner, so the pods of a workload in between, such as a Deployment's ReplicaSet, are
 /// recognised by their names.
@@ -186,7 +177,7 @@ pub fn of_play<'r>(record: &'r Record, play: &Play) -> Vec<&'r Entry> {
     let facts = record.facts.iter().filter(|entry| {
         let is_caused = is_own(&entry.fact.what)
             || entry.cause.is_some_and(|cause| caused.contains(&cause))
-            || images::fault_behind(record, entry).is_some_and(|fault| is_own(&fault.fact.what));
+            || fault_behind(record, entry).is_some_and(|fault| is_own(&fault.fact.what));
         if is_caused {
             caused.insert(entry.id);
         }

@@ -16,23 +16,24 @@ mod containers;
 mod facts;
 mod narrator;
 mod object;
+mod pulls;
 mod waiting;
 mod words;
 
 use clustersim_base::text::printable;
 use clustersim_base::words::{tenths, thousandths};
-use clustersim_base::{Duration, FactId, Order, SortedMap, SortedSet, Time};
+use clustersim_base::{FactId, Order, SortedMap, SortedSet, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_protocol::wire::{Address, NodeId};
 use clustersim_simulator::engine::record::{Entry, Record};
 use facts::Line;
 use words::{Aspect, Ends};
 
-use crate::{images, timeline};
+use crate::causes::ran_for;
+use crate::timeline;
 
+pub use crate::causes::causes;
 pub(crate) use conclusion::{World, never_ran, origin};
 pub use containers::ContainerStories;
-pub(crate) use facts::is_slice;
 pub(crate) use narrator::Narrator;
 pub(crate) use object::{Led, Topic};
 
@@ -105,55 +106,6 @@ pub fn explain<'r>(
     Ok(Explanation { record, stories, at })
 }
 
-/// The causes of a fact, the nearest first.
-///
-/// A kubelet that restarts reports its pods as not ready until their probes have succeeded again.
-/// The record then names the pod's earlier readiness as the cause. The true cause is the start of
-/// the kubelet.
-///
-/// A container that ends by itself does so because of its behaviour, and not because it was
-/// started. The record names the cause of its start, so the chain ends at such an exit.
-///
-/// If a fault made a pull fail, the chain goes from that pull to the fault.
-pub fn causes<'r>(record: &'r Record, entry: &'r Entry) -> Vec<&'r Entry> {
-    let mut chain = record.chain(entry.id);
-    if let Some((last, started)) = chain.iter().enumerate().find_map(|(at, it)| Some((at, restart_behind(record, it)?)))
-    {
-        chain.truncate(last + 1);
-        chain.extend(record.chain(started.id));
-    }
-    chain.drain(..chain.len().min(1));
-    if ran_for(record, entry).is_some() {
-        return Vec::new();
-    }
-    let mut links = [entry].into_iter().chain(chain.iter().copied()).enumerate();
-    if let Some((kept, fault)) = links.find_map(|(kept, link)| Some((kept, images::fault_behind(record, link)?))) {
-        chain.truncate(kept);
-        chain.push(fault);
-    }
-    let end = chain.iter().position(|cause| ran_for(record, cause).is_some());
-    chain.into_iter().take(end.map_or(usize::MAX, |end| end + 1)).collect()
-}
-
-/// The first of the [`causes`].
-pub(crate) fn cause<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
-    let corrected = images::fault_behind(record, entry).or_else(|| restart_behind(record, entry));
-    corrected.or_else(|| record.fact(entry.cause?)).filter(|_| ran_for(record, entry).is_none())
-}
-
-/// If a container ended by itself or for lack of memory: how long it had run.
-fn ran_for(record: &Record, exited: &Entry) -> Option<Duration> {
-    let What::ContainerExited { container, .. } = &exited.fact.what else { return None };
-    let before = record.facts.partition_point(|other| other.id < exited.id);
-    let mut since_cause = record.facts[..before].iter().rev().take_while(|it| Some(it.id) > exited.cause);
-    let started = since_cause.find(|started| {
-        matches!(&started.fact.what, What::ContainerStarted { container: name, .. } if name == container)
-            && started.fact.subject == exited.fact.subject
-    })?;
-    // Whoever stops a container is the cause of its end.
-    (started.cause == exited.cause).then(|| exited.at.since(started.at))
-}
-
 /// Why a container ended by itself. `None` for all other facts.
 pub(crate) fn own_end(record: &Record, exited: &Entry) -> Option<String> {
     let ran = tenths(ran_for(record, exited)?);
@@ -163,25 +115,6 @@ pub(crate) fn own_end(record: &Record, exited: &Entry) -> Option<String> {
         }
         _ => format!("its behaviour ends it {ran} s after its start"),
     })
-}
-
-/// The start of the pod's kubelet, if it came between a change of the pod's readiness and the
-/// earlier one that the record names as its cause.
-fn restart_behind<'r>(record: &'r Record, entry: &Entry) -> Option<&'r Entry> {
-    let cause = record.fact(entry.cause?)?;
-    let is_readiness = |entry: &Entry| matches!(entry.fact.what, What::PodReady { .. });
-    if !is_readiness(entry) || !is_readiness(cause) || cause.fact.subject != entry.fact.subject {
-        return None;
-    }
-    let before = |id: FactId| record.facts.partition_point(|other| other.id < id);
-    let node = record.facts[..before(cause.id)].iter().rev().find_map(|bound| match &bound.fact.what {
-        What::PodBound { node, .. } if bound.fact.subject == entry.fact.subject => Some(node),
-        _ => None,
-    })?;
-    let kubelet = record.scenario.nodes.iter().position(|info| info.name == *node)?;
-    let kubelet = Subject::Actor(Address::Kubelet(NodeId(kubelet as u32)));
-    let between = &record.facts[before(cause.id)..before(entry.id)];
-    between.iter().rev().find(|started| started.fact.what == What::Started && started.fact.subject == kubelet)
 }
 
 /// A fact in words, with its subject: "worker-3 became Ready=Unknown".
@@ -270,7 +203,7 @@ impl Explanation<'_> {
                     let at = thousandths(line.at.since(scenario.start));
                     text.push_str(&format!("{at:>11} s  {}\n", printable(&line.text)));
                     let details =
-                        |entry: &Entry| [considered::table(&entry.fact.what), images::details(self.record, entry)];
+                        |entry: &Entry| [considered::table(&entry.fact.what), pulls::details(self.record, entry)];
                     for row in line.entry.into_iter().flat_map(details).flatten() {
                         text.push_str(&format!("               {}\n", printable(&row)));
                     }
@@ -330,7 +263,7 @@ impl Explanation<'_> {
         };
         let whole = |story: &Story, entry: &Entry, words: &str| {
             let mut json = fact(entry, facts::sentence(self.record, &story.topic, entry, words));
-            let pull = images::details(self.record, entry);
+            let pull = pulls::details(self.record, entry);
             if !pull.is_empty() {
                 json["pull"] = pull.into();
             }

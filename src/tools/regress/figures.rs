@@ -53,7 +53,7 @@ pub fn others(record: &Record) -> Vec<Figure> {
     if let Some(study) = &record.study {
         let placed = study.placements.iter().filter(|placement| placement.node.is_some()).count();
         count("study.placed".to_owned(), placed as u64, "pods");
-        for percent in clustersim_report::study::shown_loads(study.curve.columns.len()) {
+        for percent in clustersim_report::summary::study::shown_loads(study.curve.columns.len()) {
             let column = study.curve.columns.get(percent).copied().unwrap_or_default();
             let mut share = |what: &str, hundredths: Option<u32>| {
                 let value = hundredths.map(|hundredths| i64::from(hundredths) * 10_000);

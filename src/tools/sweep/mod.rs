@@ -30,7 +30,8 @@ use std::path::Path;
 
 use clustersim_report::ReportError;
 use clustersim_report::files::write_whole;
-use clustersim_report::study::{allocation, fragmentation};
+use clustersim_report::tables::study::{allocation, fragmentation};
+
 pub use outcome::Outcome;
 pub use plan::{Sweep, Variation};
 pub use runner::{Finished, STACK, SweepError, play, play_with, run, run_shard};

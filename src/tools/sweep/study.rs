@@ -5,7 +5,8 @@ use clustersim_base::words::count;
 use clustersim_base::{SortedSet, maths};
 use clustersim_canvas::Canvas;
 use clustersim_report::picture::study::{Series, draw};
-use clustersim_report::study::{Row, shown_loads};
+use clustersim_report::summary::study::shown_loads;
+use clustersim_report::tables::study::Row;
 use clustersim_simulator::engine::record::{self, Column, Curve};
 use serde::{Deserialize, Serialize};
 

@@ -95,7 +95,7 @@ pub fn origin<'r>(record: &'r Record, entry: &'r Entry) -> Option<&'r Entry> {
         matches!(cause.fact.what, What::ContainerExited { .. })
             && matches!(Obstacle::of_fact(&record.facts, cause), Some(Obstacle::Probe { .. }))
     };
-    let removal = chain.iter().find(|cause| crate::origin::is_chosen_removal(&cause.fact.what));
+    let removal = chain.iter().find(|cause| crate::model::is_chosen_removal(&cause.fact.what));
     removal
         .or(root)
         .or_else(|| chain.iter().find(|cause| is_event(cause) && !is_killed(cause)))

@@ -10,11 +10,10 @@ use clustersim_protocol::wire::fact::{Subject, What};
 
 use super::world::{Pod, World};
 use super::{capital, play, shortage, workload};
-use crate::model::Model;
+use crate::model::{Model, is_slice};
 use crate::origin::Origin;
+use crate::overload::{Attempts, overload};
 use crate::recovery::recoveries;
-use crate::requests::{Attempts, overload};
-use crate::story::facts::is_slice;
 
 pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
     let service = world.record.object(key).and_then(Object::as_service);

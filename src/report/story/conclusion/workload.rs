@@ -10,7 +10,7 @@ use clustersim_simulator::engine::record::Entry;
 
 use super::world::{Pod, World};
 use super::{capital, others, reason, shortage, since, trouble};
-use crate::{job_lines, rollouts, waiting};
+use crate::{jobs, updates, waiting};
 
 /// Reasons of events about a controller that can't create pods.
 const REFUSED: [&str; 2] = ["FailedCreate", "ReplicaSetCreateError"];
@@ -56,7 +56,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.push("Wants no pods".to_owned());
     }
     lines.extend(roll_out(world, key, &pods, &obstacles));
-    let held = world.record.object(key).filter(|_| world.is_end()).and_then(rollouts::held);
+    let held = world.record.object(key).filter(|_| world.is_end()).and_then(updates::held);
     lines.extend(held.map(|why| format!("The roll-out waits: {why}")));
     if obstacles.is_empty() || matches!(key.kind(), Kind::Deployment | Kind::CronJob) {
         lines.extend(past(world, key, missing > 0));
@@ -64,8 +64,7 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.push(capital(&obstacles.join("; ")));
     }
     if key.kind() == Kind::DaemonSet
-        && let Some((_, at, what)) =
-            rollouts::at_once(world.record, world.at).into_iter().rfind(|(set, ..)| *set == key)
+        && let Some((_, at, what)) = updates::at_once(world.record, world.at).into_iter().rfind(|(set, ..)| *set == key)
     {
         lines.push(format!("At {}, {what}", since(world.record, at)));
     }
@@ -89,8 +88,8 @@ pub fn conclusion(world: &World, key: &Key) -> Vec<String> {
         lines.extend(evicted(world, key));
     }
     lines.extend(runs(world, key));
-    if job_lines::was_forbidden(world.record, key, world.at) {
-        lines.push(format!("Runs did not start when they were due: {}", job_lines::FORBIDDEN));
+    if jobs::was_forbidden(world.record, key, world.at) {
+        lines.push(format!("Runs did not start when they were due: {}", jobs::FORBIDDEN));
     }
     lines.extend(others::autoscaler_of(world, key));
     lines

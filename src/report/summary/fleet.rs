@@ -9,10 +9,10 @@ use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::scaling::{Need, Price, Scaling, Stay};
 use clustersim_simulator::engine::record::Rental;
 
-use super::Fleet;
+use super::line::{FAINT, Line, Paint};
 use crate::Report;
+use crate::fleet::Fleet;
 use crate::model::path_name;
-use crate::text::{FAINT, Line, Paint};
 
 /// Orders or returns for the same kind of reason share a line if they are this close.
 const TOGETHER: Duration = Duration::from_secs(60);

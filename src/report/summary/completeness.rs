@@ -7,9 +7,9 @@ use clustersim_base::words::count;
 use clustersim_base::{Order, Time};
 use clustersim_objects::Kind;
 
-use super::Report;
-use super::model::{Replicas, Workload, path_name};
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
+use crate::model::{Replicas, Workload, path_name};
 
 /// Up to this many workloads get a line each. More of them share one line.
 const FEW: usize = 2;

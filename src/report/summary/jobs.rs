@@ -4,26 +4,16 @@ use std::cell::OnceCell;
 
 use clustersim_base::Time;
 use clustersim_base::words::{count, grouped, some_of, tenths};
-use clustersim_objects::Key;
-use clustersim_simulator::engine::record::{MissedRuns, Record};
+use clustersim_simulator::engine::record::MissedRuns;
 
-use super::Report;
-use super::jobs::{Job, JobResult};
-use super::model::path_name;
-use super::story::{World, never_ran};
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
+use crate::jobs::{FORBIDDEN, Job, JobResult, was_forbidden};
+use crate::model::path_name;
+use crate::story::{World, never_ran};
 
 /// More Jobs than this share one line.
 const FEW: usize = 3;
-
-/// Why a CronJob did not start a run, if [`was_forbidden`] holds.
-pub(super) const FORBIDDEN: &str = "an earlier Job was still running, and concurrencyPolicy is Forbid";
-
-/// Whether the concurrency policy of a CronJob has held back a run until this time.
-pub(super) fn was_forbidden(record: &Record, cron_job: &Key, until: Time) -> bool {
-    let mut events = record.events.iter().filter(|event| event.about.key == *cron_job);
-    events.any(|event| *event.reason == "JobAlreadyActive" && event.first <= until)
-}
 
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
     for missed in &report.model.record.ending.missed_runs {

@@ -4,10 +4,10 @@ use clustersim_base::text::{printable, shorten};
 use clustersim_base::words::{grouped, tenths, tenths_of};
 use clustersim_base::{Duration, Time};
 
-use super::Report;
-use super::origin::Origin;
-use super::recovery::Recovery;
-use super::text::{FAINT, Paint};
+use super::line::{FAINT, Paint};
+use crate::Report;
+use crate::origin::Origin;
+use crate::recovery::Recovery;
 
 /// The maximum number of rows. `recovery.csv` and `disruptions.csv` have all of them.
 const MOST_ROWS: usize = 10;
@@ -26,7 +26,7 @@ const NONE: &str = "-";
 ///
 /// The control plane may take up to a minute to notice that a node has failed. Clients get no
 /// answers from the first moment. So a first line says whose view the columns show.
-pub(super) fn text(report: &Report, paint: &Paint) -> String {
+pub(crate) fn text(report: &Report, paint: &Paint) -> String {
     let losses = report.losses();
     let rows: Vec<&Recovery> = losses
         .into_iter()

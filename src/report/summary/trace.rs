@@ -4,13 +4,13 @@ use clustersim_base::ranks::percentile;
 use clustersim_base::words::grouped;
 use clustersim_base::{Duration, Order};
 
-use super::model::Model;
+use crate::model::Model;
 
 /// Fewer pods without a workload are no trace, and their percentiles would mean little.
 const FEWEST: usize = 100;
 
 /// How many pods got a node, and how long they waited for it. Empty without a trace.
-pub(super) fn text(model: &Model) -> String {
+pub(crate) fn text(model: &Model) -> String {
     let pods = || model.pods.iter().filter(|pod| pod.workload.is_none() && pod.created > model.start);
     let arrived = pods().count();
     if arrived < FEWEST {

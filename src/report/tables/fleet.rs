@@ -1,16 +1,12 @@
-//! `cost.csv`, `machines.csv`, and the field `cost` of `summary.json`. An unknown cost is an empty
-//! cell or `null`.
+//! `cost.csv` and `machines.csv`. An unknown cost is an empty cell.
 
 use std::io;
 
 use clustersim_base::Time;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::scaling::Scaling;
-use serde_json::{Value, json};
 
-use super::Fleet;
 use crate::Report;
-use crate::model::path_name;
 use crate::tables::{Rows, instant, seconds};
 
 pub const COST: &str =
@@ -61,27 +57,5 @@ pub fn machines(report: &Report, rows: &mut Rows) -> io::Result<()> {
             it.returned.map_or("", |(_, why)| why.name()).to_owned(),
             if let Some(Scaling::Stays(why)) = reason { why.to_string() } else { String::new() },
         ])
-    })
-}
-
-pub fn summary(fleet: &Fleet) -> Value {
-    let (first, total) = (&fleet.points[0], fleet.total());
-    let round = |number: f64| (number * 1e6).round() / 1e6;
-    let moved =
-        |(key, pods): &(&Key, u64)| json!({ "kind": key.kind().name(), "workload": path_name(key), "pods": pods });
-    json!({
-        "dollars": total.cost().map(round),
-        "hourly_at_start": first.hourly_cost(),
-        "hourly_at_end": total.hourly_cost(),
-        "node_hours": round(total.bill.node_hours),
-        "nodes_at_start": first.bill.nodes,
-        "nodes_at_peak": fleet.peak,
-        "nodes_at_end": total.bill.nodes,
-        "nodes_without_price": total.bill.unpriced,
-        "pods_moved": total.pods_moved,
-        "moved": fleet.moved.iter().map(moved).collect::<Value>(),
-        "pending_pod_seconds": round(total.pending_time.as_secs_f64()),
-        "longest_pending": round(fleet.longest_pending.as_secs_f64()),
-        "failed_requests": total.failed_requests,
     })
 }

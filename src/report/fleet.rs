@@ -1,8 +1,5 @@
 //! The machines of a run with a cloud: what they cost, and whom their coming and going disturbed.
 
-pub(crate) mod files;
-pub(crate) mod text;
-
 use std::cmp::Reverse;
 
 use clustersim_base::{Duration, Map, Order, SortedMap, Time};

@@ -6,9 +6,10 @@ use clustersim_objects::Key;
 use clustersim_simulator::engine::record::WaitingPods;
 use clustersim_simulator::engine::record::ending::{CREATING, NOT_READY, READY, TERMINATING};
 
-use super::model::{Workload, path_name};
-use super::text::Line;
-use super::{Report, restarts, rollouts, waiting};
+use super::line::Line;
+use super::{restarts, rollouts};
+use crate::model::{Workload, path_name};
+use crate::{Report, waiting};
 
 /// More workloads than this share a line.
 const FEW: usize = 2;
@@ -27,7 +28,8 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
         servers().filter(|workload| wants_pods(workload) && !unfinished.contains(workload.key)).partition(had_all);
     let later: Vec<&Workload> = later.into_iter().filter(lacks).collect();
     let mut because = |workload: &Workload| {
-        let (why, restarts) = (waiting::of_workload(record, workload.key), restarts::taken(restarts, workload.key));
+        let (why, restarts) =
+            (waiting::of_workload(record, workload.key), restarts::take_suffix(restarts, workload.key));
         if why.is_empty() { restarts } else { format!(": {why}{restarts}") }
     };
     if never.len() <= FEW {

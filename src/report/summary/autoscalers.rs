@@ -7,9 +7,9 @@ use clustersim_controllers::autoscaler::failure::Failure;
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 
-use super::Report;
-use super::model::{Model, path_name};
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
+use crate::model::{Model, path_name};
 
 /// Autoscalers beyond this number share a line.
 const FEW: usize = 2;

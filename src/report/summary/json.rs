@@ -5,12 +5,17 @@ use std::io;
 use std::path::Path;
 
 use clustersim_base::{Duration, SortedMap, Time};
+use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::record;
 use serde::Serialize;
+use serde_json::Value;
 
-use super::summary_workloads::{self, Workloads};
-use super::{Exporter, Report, docker, study};
+use super::json_workloads::{self, Workloads};
+use super::{docker, study};
+use crate::fleet::Fleet;
+use crate::model::path_name;
+use crate::{Exporter, Report};
 
 #[derive(Serialize)]
 struct Summary<'r> {
@@ -164,7 +169,7 @@ pub fn json(report: &Report) -> String {
     let model = &report.model;
     let record = model.record;
     let instant = |at: Time| seconds(u128::from(at.since(model.start).nanos()));
-    let losses = |losses: &'_ [super::Recovery]| {
+    let losses = |losses: &'_ [crate::Recovery]| {
         let rows = losses.iter().map(|row| {
             let requests = row.requests.as_ref();
             let (fault, target) = model.kind_and_targets(row.origin);
@@ -195,7 +200,7 @@ pub fn json(report: &Report) -> String {
         name: &record.scenario.name,
         seed: record.scenario.seed,
         digest: record.digest.to_string(),
-        duration: seconds(u128::from(duration(report).nanos())),
+        duration: seconds(u128::from(report.duration().nanos())),
         held: record.held(),
         faults: model
             .faults()
@@ -234,10 +239,10 @@ pub fn json(report: &Report) -> String {
             nodes: report.study().map_or(model.nodes.len(), |study| study.nodes as usize),
         },
         clients: report.has_clients().then(|| client_figures(report)),
-        workloads: summary_workloads::of(report, &instant),
+        workloads: json_workloads::workloads(report, &instant),
         study: report.study().map(study::figures),
         docker: report.docker().map(docker::figures),
-        cost: report.fleet.as_ref().map(super::fleet::files::summary),
+        cost: report.fleet.as_ref().map(cost),
     };
     let mut text = serde_json::to_string_pretty(&summary).expect("numbers and text can be written");
     text.push('\n');
@@ -280,13 +285,30 @@ fn client_figures(report: &Report) -> ClientFigures {
     }
 }
 
-/// The duration of the run.
-pub fn duration(report: &Report) -> Duration {
-    report.model.end.since(report.model.start)
-}
-
 /// Seconds for JSON, truncated to microseconds. A single division gives the same bits on every
 /// machine (IEEE 754), and so the same text.
 fn seconds(nanos: u128) -> f64 {
     (nanos / 1_000) as f64 / 1e6
+}
+
+/// The field `cost`. An unknown cost is `null`.
+fn cost(fleet: &Fleet) -> Value {
+    let (first, total) = (&fleet.points[0], fleet.total());
+    let round = |number: f64| (number * 1e6).round() / 1e6;
+    let moved = |(key, pods): &(&Key, u64)| serde_json::json!({ "kind": key.kind().name(), "workload": path_name(key), "pods": pods });
+    serde_json::json!({
+        "dollars": total.cost().map(round),
+        "hourly_at_start": first.hourly_cost(),
+        "hourly_at_end": total.hourly_cost(),
+        "node_hours": round(total.bill.node_hours),
+        "nodes_at_start": first.bill.nodes,
+        "nodes_at_peak": fleet.peak,
+        "nodes_at_end": total.bill.nodes,
+        "nodes_without_price": total.bill.unpriced,
+        "pods_moved": total.pods_moved,
+        "moved": fleet.moved.iter().map(moved).collect::<Value>(),
+        "pending_pod_seconds": round(total.pending_time.as_secs_f64()),
+        "longest_pending": round(fleet.longest_pending.as_secs_f64()),
+        "failed_requests": total.failed_requests,
+    })
 }

@@ -6,6 +6,13 @@
 //! that, it has rows only for nodes whose values have changed since the previous sample. One row
 //! per node and second would be millions of rows for a large cluster.
 
+mod docker;
+mod fleet;
+mod images;
+#[cfg(feature = "parquet")]
+pub(crate) mod parquet;
+pub mod study;
+
 use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::Path;
@@ -16,10 +23,9 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::history::Outcome;
 use clustersim_simulator::engine::record::{Entry, Role};
 
-use super::fleet::files as fleet;
 use super::model::{PodState, path_name};
 use super::sheet::Sheet;
-use super::{Exporter, Recovery, Report, clients, images};
+use super::{Exporter, Recovery, Report, clients};
 
 /// A CSV file: its name, its header, and the function that writes its rows.
 struct Table {
@@ -30,14 +36,14 @@ struct Table {
 }
 
 /// The rows of a table.
-pub(super) struct Rows {
+struct Rows {
     sheet: Sheet<BufWriter<File>>,
     /// If set, only rows whose first cell is within these seconds are written.
     times: Option<std::ops::RangeInclusive<f64>>,
 }
 
 impl Rows {
-    pub(super) fn row(&mut self, cells: impl IntoIterator<Item = impl AsRef<str>>) -> io::Result<()> {
+    fn row(&mut self, cells: impl IntoIterator<Item = impl AsRef<str>>) -> io::Result<()> {
         let mut cells = cells.into_iter().peekable();
         match (&self.times, cells.peek()) {
             (Some(times), Some(time)) if time.as_ref().parse().is_ok_and(|time| !times.contains(&time)) => Ok(()),
@@ -132,7 +138,8 @@ const TABLES: [Table; 14] = [
 ];
 
 pub fn exporters() -> Vec<Box<dyn Exporter>> {
-    TABLES.into_iter().map(|table| Box::new(table) as Box<dyn Exporter>).collect()
+    let tables = TABLES.into_iter().map(|table| Box::new(table) as Box<dyn Exporter>);
+    tables.chain(study::exporters()).chain(docker::exporters()).chain([Box::new(docker::Transcript) as _]).collect()
 }
 
 impl Table {
@@ -172,12 +179,12 @@ pub fn seconds(nanos: u128) -> String {
 }
 
 /// An instant as seconds since the start of the run.
-pub(super) fn instant(report: &Report, at: Time) -> String {
+fn instant(report: &Report, at: Time) -> String {
     elapsed(at.since(report.model.start))
 }
 
 /// A duration in seconds with six decimals.
-pub(super) fn elapsed(duration: Duration) -> String {
+fn elapsed(duration: Duration) -> String {
     seconds(u128::from(duration.nanos()))
 }
 

@@ -6,8 +6,8 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::{Address, InvolvedObject, NodeId};
 use clustersim_simulator::engine::record::{EventObject, EventVersion, Role, UnfinishedRollout, WaitingPods};
 
-use super::synthetic::{Story, at, etcd_samples};
-use super::*;
+use crate::synthetic::{Story, at, etcd_samples};
+use crate::*;
 
 fn record(story: Story) -> Record {
     story.record(etcd_samples(0..0))

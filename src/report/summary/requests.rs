@@ -3,17 +3,14 @@
 use std::cmp::Reverse;
 
 use clustersim_base::words::{count, grouped, tenths};
-use clustersim_base::{Duration, Map, Order, Time};
-use clustersim_objects::Key;
-use clustersim_protocol::wire::Address;
-use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_simulator::engine::record::{Imbalance, Record};
+use clustersim_base::{Duration, Order, Time};
 
-use super::Report;
-use super::failures::{self, Failures};
-use super::model::Model;
-use super::origin::Origin;
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
+use crate::failures::{self, Failures};
+use crate::model::Model;
+use crate::origin::Origin;
+use crate::overload::{Attempts, overload};
 
 /// Adds all lines about requests.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {
@@ -75,67 +72,6 @@ fn services(report: &Report, lines: &mut Vec<Line>) {
         if let Some(text) = overload(model.record, &attempts, traffic.service) {
             lines.push(Line { at: None, text: format!("  {text}"), grave: false });
         }
-    }
-}
-
-/// `its pods were overloaded between 61.0 s and 240.0 s: 120 attempts refused by full queues;
-/// retries multiplied the load by 3.5`. `None` if they never were.
-pub(super) fn overload(record: &Record, attempts: &Attempts, service: &Key) -> Option<String> {
-    let found = record.ending.overloads.iter().find(|overload| overload.service == *service)?;
-    let [first, last] = [found.first, found.last].map(|at| tenths(at.since(record.scenario.start)));
-    let when = if first == last { format!("at {first} s") } else { format!("between {first} s and {last} s") };
-    let (sent, repeated) = attempts.between(service, found.first, found.last + Duration::from_secs(1));
-    let noun = if repeated > 0 { "attempt" } else { "request" };
-    let counts = [(found.refused, "refused by full queues"), (found.timed_out, "timed out waiting for a busy pod")];
-    let words = |(number, what): (u64, &str)| format!("{} {what}", count(number as usize, noun));
-    let parts: Vec<String> = counts.into_iter().filter(|(number, _)| *number > 0).map(words).collect();
-    let who = match found.imbalance.map(|it| (it.busy, it.busy + it.idle)) {
-        None => "its pods were".to_owned(),
-        Some((busy, all)) => format!("{busy} of its {all} pods {}", if busy == 1 { "was" } else { "were" }),
-    };
-    let mut text = format!("{who} overloaded {when}: {}", parts.join(", "));
-    if let Some(Imbalance { idle, requests_of_idle, .. }) = found.imbalance {
-        let (pods, any) = (count(idle as usize, "pod"), if requests_of_idle == 0 { "no" } else { "hardly any" });
-        text.push_str(&format!("; {pods} got {any} request, because the clients keep their connections"));
-    }
-    // In tenths.
-    let factor = (sent + repeated) * 10 / sent.max(1);
-    if factor > 10 {
-        text.push_str(&format!("; retries multiplied the load by {}.{}", factor / 10, factor % 10));
-    }
-    Some(text)
-}
-
-/// The requests and retries of the clients of each Service.
-pub(super) struct Attempts<'a>(Map<&'a Key, Vec<Second>>);
-
-struct Second {
-    until: Time,
-    sent: u32,
-    retries: u32,
-}
-
-impl<'a> Attempts<'a> {
-    pub(super) fn of(record: &'a Record) -> Attempts<'a> {
-        let mut attempts = Attempts(Map::default());
-        for entry in &record.facts {
-            let Subject::Actor(Address::Traffic(client)) = entry.fact.subject else { continue };
-            let second = match entry.fact.what {
-                What::Traffic { until, sent, .. } => Second { until, sent, retries: 0 },
-                What::ResponseTimes { until, retries, .. } => Second { until, sent: 0, retries },
-                _ => continue,
-            };
-            if let Some(service) = record.scenario.traffic.get(client as usize) {
-                attempts.0.entry(service).or_default().push(second);
-            }
-        }
-        attempts
-    }
-
-    /// (requests, retries) in the seconds that end from `first` to `last`.
-    fn between(&self, service: &Key, first: Time, last: Time) -> (u64, u64) {
-        let seconds = self.0.get(service).into_iter().flatten().filter(|it| (first..=last).contains(&it.until));
-        seconds.fold((0, 0), |sum, second| (sum.0 + u64::from(second.sent), sum.1 + u64::from(second.retries)))
     }
 }
 

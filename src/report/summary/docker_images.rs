@@ -1,31 +1,18 @@
-//! The images of Docker hosts in the summary, and `docker-commands.txt` with what each command
-//! printed.
-
-use std::io;
-use std::path::Path;
+//! The images of Docker hosts in the summary.
 
 use clustersim_base::text::printable;
 use clustersim_base::words::{count, some_of, tenths};
 use clustersim_base::{Order, Time};
 use clustersim_containers::build::report::bytes;
-use clustersim_containers::docker::host::What;
 use clustersim_containers::docker::images::tags_at;
 use clustersim_containers::docker::results::HostResults;
 use serde::Serialize;
 
-use super::images::{durations, result};
-use super::{Exporter, Report};
+use crate::Report;
+use crate::transfers::{durations, result};
 
 /// The most lines about builds and transfers.
 const LINES: usize = 12;
-
-/// `2 Docker hosts`, or one with this article.
-pub fn hosts(results: &HostResults, article: &str) -> String {
-    match results.hosts.len() {
-        0 | 1 => format!("{article} Docker host"),
-        hosts => count(hosts, "Docker host"),
-    }
-}
 
 /// A tag in `summary.json`.
 #[derive(Serialize)]
@@ -76,33 +63,4 @@ pub fn text(report: &Report, results: &HostResults) -> String {
         text.push_str(&format!("  images at the end: {}\n", printable(if left.is_empty() { "none" } else { &left })));
     }
     if text.is_empty() { text } else { format!("\n{text}") }
-}
-
-/// `docker-commands.txt`: the commands in the order in which they returned.
-pub struct Transcript;
-
-impl Exporter for Transcript {
-    fn file(&self) -> &'static str {
-        "docker-commands.txt"
-    }
-
-    fn applies(&self, report: &Report) -> bool {
-        report
-            .docker()
-            .is_some_and(|results| results.record.facts.iter().any(|fact| matches!(fact.what, What::Answer { .. })))
-    }
-
-    fn export(&self, report: &Report, path: &Path) -> io::Result<()> {
-        let mut lines = Vec::new();
-        for fact in report.docker().iter().flat_map(|results| &results.record.facts) {
-            if let What::Answer { command, code, stdout, stderr } = &fact.what {
-                lines.push(format!("{}$ {command}", fact.subject.trim_end_matches('/')));
-                // Progress comes before a result, and an error comes last.
-                let parts = if *code == 0 { [stderr, stdout] } else { [stdout, stderr] };
-                lines.extend(parts.into_iter().flat_map(|text| text.lines()).map(str::to_owned));
-                lines.extend([format!("(exit code {code} at {} s)", tenths(fact.at.since(Time::ZERO))), String::new()]);
-            }
-        }
-        std::fs::write(path, lines.iter().map(|line| format!("{}\n", printable(line))).collect::<String>())
-    }
 }

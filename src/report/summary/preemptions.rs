@@ -5,9 +5,9 @@ use clustersim_base::{SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Subject, What};
 
-use super::Report;
-use super::model::{Pod, path_name};
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
+use crate::model::{Pod, path_name};
 
 /// Adds
 /// `4 pods of default/web evicted to make room for default/batch, which has a higher priority`.

@@ -8,9 +8,9 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::obstacle::{Eviction, Obstacle};
 use clustersim_simulator::engine::record::Entry;
 
-use super::Report;
-use super::model::{Model, path_name};
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
+use crate::model::{Model, path_name};
 
 /// Workloads and nodes beyond this number share a line.
 const FEW: usize = 2;
@@ -75,7 +75,7 @@ fn words(it: &Restarts) -> String {
 
 /// `, 11 restarts`, to end the line about a workload that lacks pods. Removes the workload, so that
 /// it gets no line of its own.
-pub(super) fn taken(all: &mut All, workload: &Key) -> String {
+pub(super) fn take_suffix(all: &mut All, workload: &Key) -> String {
     let Some(it) = all.remove(workload) else { return String::new() };
     let restarts = count(it.restarts as usize, "restart");
     match it.oom_kills {
@@ -85,7 +85,7 @@ pub(super) fn taken(all: &mut All, workload: &Key) -> String {
 }
 
 /// The restarts and OOM kills per workload, without the restarts that a fault caused.
-pub(super) fn of<'r>(model: &Model<'r>) -> All<'r> {
+pub(super) fn by_workload<'r>(model: &Model<'r>) -> All<'r> {
     let mut all: SortedMap<&Key, Restarts> = SortedMap::new();
     let mut owners: Map<&Key, &Key> = Map::default();
     for entry in &model.record.facts {
@@ -176,7 +176,7 @@ pub(super) fn evictions<'r>(model: &Model<'r>) -> SortedMap<&'r str, Evicted<'r>
 }
 
 /// `low on memory`. Pods that exceeded a limit of their own have no resource.
-fn why(resources: &[&str]) -> String {
+fn eviction_reason(resources: &[&str]) -> String {
     match resources {
         [first, rest @ ..] if rest.iter().any(|other| other != first) => "low on several resources".to_owned(),
         [""] | ["", ..] => "beyond their limits of local storage".to_owned(),
@@ -190,7 +190,7 @@ fn add_evictions(report: &Report, lines: &mut Vec<Line>) {
     if nodes.len() <= FEW {
         for (node, evicted) in nodes {
             let (pods, of) = (count(evicted.pods as usize, "pod"), some_of(evicted.of.into_iter()));
-            let text = format!("{pods} of {of} evicted from {node}: {}", why(&[evicted.resource]));
+            let text = format!("{pods} of {of} evicted from {node}: {}", eviction_reason(&[evicted.resource]));
             lines.push(Line::about_the_end(text));
         }
         return;
@@ -198,6 +198,6 @@ fn add_evictions(report: &Report, lines: &mut Vec<Line>) {
     let pods: u64 = nodes.values().map(|evicted| evicted.pods).sum();
     let names = some_of(nodes.keys().map(|node| (*node).to_owned()));
     let resources: Vec<&str> = nodes.values().map(|evicted| evicted.resource).collect();
-    let text = format!("{} evicted from {names}: {}", count(pods as usize, "pod"), why(&resources));
+    let text = format!("{} evicted from {names}: {}", count(pods as usize, "pod"), eviction_reason(&resources));
     lines.push(Line::about_the_end(text));
 }

@@ -1,5 +1,4 @@
-//! Results of runs that simulate only the scheduler: CSV tables in the format of the published
-//! study, the summary on the terminal, and the figures in `summary.json`.
+//! The tables of runs that simulate only the scheduler, in the format of the published study.
 //!
 //! `allocation.csv` and `fragmentation.csv` have one column for each per cent of all GPUs that pods
 //! have requested so far. The values are the percentages of GPUs in use, and of free GPUs that no
@@ -9,12 +8,10 @@
 use std::io;
 use std::path::Path;
 
-use clustersim_base::words::{count, grouped};
 use clustersim_scheduler::policies::Devices;
 use clustersim_simulator::engine::record::{Column, Curve, Results, Unplaced};
-use serde::Serialize;
 
-use super::{Exporter, Report, sheet};
+use crate::{Exporter, Report, sheet};
 
 /// The row of a run in a table.
 #[derive(Clone, Copy)]
@@ -63,7 +60,7 @@ fn table(rows: &[Row], with_gpus: bool, value: fn(&Column) -> Option<u32>) -> Ve
 }
 
 /// A decimal number with as few digits as necessary, but at least one: `90.0`, `1.25`.
-fn decimal(value: u64, digits: u32) -> String {
+pub(crate) fn decimal(value: u64, digits: u32) -> String {
     let scale = 10u64.pow(digits);
     let fraction = format!("{:0width$}", value % scale, width = digits as usize);
     let fraction = fraction.trim_end_matches('0');
@@ -118,100 +115,4 @@ fn placements(results: &Results) -> Vec<u8> {
         vec![(number + 1).to_string(), placement.pod.to_string(), node, gpus.join("-")]
     });
     sheet::to_bytes(std::iter::once(header).chain(body))
-}
-
-/// The figures in `summary.json`. Shares are in per cent.
-#[derive(Serialize)]
-pub struct Figures<'r> {
-    workload: &'r str,
-    policy: &'r str,
-    /// Always true: the run simulated only the scheduler.
-    scheduler_alone: bool,
-    order_drawn: bool,
-    nodes: u64,
-    gpus: u64,
-    pods: usize,
-    placed: usize,
-    /// The number of GPUs that were requested, and that are in use.
-    gpus_arrived: f64,
-    gpus_used: f64,
-    /// One value for each per cent of requested GPUs.
-    allocation: Vec<Option<f64>>,
-    fragmentation: Vec<Option<f64>>,
-}
-
-pub fn figures(results: &Results) -> Figures<'_> {
-    let percent = |value: fn(&Column) -> Option<u32>| -> Vec<Option<f64>> {
-        results
-            .curve
-            .columns
-            .iter()
-            .map(|column| value(column).map(|hundredths| f64::from(hundredths) / 100.0))
-            .collect()
-    };
-    Figures {
-        workload: &results.workload,
-        policy: &results.policy,
-        scheduler_alone: true,
-        order_drawn: results.drawn,
-        nodes: results.nodes,
-        gpus: results.gpus,
-        pods: results.placements.len(),
-        placed: placed(results),
-        gpus_arrived: results.arrived_milli as f64 / 1000.0,
-        gpus_used: results.used_milli as f64 / 1000.0,
-        allocation: percent(|column| column.allocation),
-        fragmentation: percent(|column| column.fragment),
-    }
-}
-
-fn placed(results: &Results) -> usize {
-    results.placements.iter().filter(|placement| placement.node.is_some()).count()
-}
-
-/// The loads that the terminal shows, in per cent: every ten from 50 on, 85, 95 and the last one.
-pub fn shown_loads(columns: usize) -> Vec<usize> {
-    let last = columns.saturating_sub(1);
-    let mut loads: Vec<usize> = (50..last).filter(|percent| percent % 10 == 0 || [85, 95].contains(percent)).collect();
-    loads.push(last);
-    loads
-}
-
-/// Hundredths of a per cent as `95.30`, or `-` if there is no value.
-pub fn percent(hundredths: Option<u32>) -> String {
-    hundredths.map_or_else(|| "-".to_owned(), |value| format!("{}.{:02}", value / 100, value % 100))
-}
-
-/// The part of the summary between its first line and the expectations.
-pub fn text(results: &Results) -> String {
-    let order = if results.drawn { "drawn from the seed by the study's protocol" } else { "as the order file says" };
-    let mut text = format!(
-        "  the scheduler alone, without a control plane and without time: pods arrive one after the other and stay\n  policy {}, {} with {}, {} of {}, order {order}\n\n",
-        results.policy,
-        count(results.nodes as usize, "node"),
-        count(results.gpus as usize, "GPU"),
-        count(results.placements.len(), "pod"),
-        results.workload,
-    );
-    text.push_str("  GPUs asked for    in use    free and of no use   (per cent of all)\n");
-    for at in shown_loads(results.curve.columns.len()) {
-        let column = results.curve.columns.get(at).copied().unwrap_or_default();
-        let (allocation, fragment) = (percent(column.allocation), percent(column.fragment));
-        text.push_str(&format!("  {at:>14}  {allocation:>8}  {fragment:>20}\n"));
-    }
-    let placed = placed(results);
-    let rest = results.placements.len() - placed;
-    text.push_str(&format!("\n  {} placed, {} found no node", count(placed, "pod"), grouped(rest as u64)));
-    if let Some(most) = results.unplaced.first() {
-        let gpus = match (most.gpus, most.gpu_milli) {
-            (0, _) => "no GPU".to_owned(),
-            (1, 1000) => "a GPU".to_owned(),
-            (1, milli) => format!("{milli}/1000 of a GPU"),
-            (gpus, _) => format!("{gpus} GPUs"),
-        };
-        let cores = decimal(most.cpu_milli, 3);
-        text.push_str(&format!(": {} of them asked for {gpus} and {cores} cores", grouped(most.pods)));
-    }
-    text.push('\n');
-    text
 }

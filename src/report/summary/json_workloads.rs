@@ -4,9 +4,10 @@
 use clustersim_base::Time;
 use serde::Serialize;
 
-use super::jobs::JobResult;
-use super::model::path_name;
-use super::{Report, restarts};
+use super::restarts;
+use crate::Report;
+use crate::jobs::JobResult;
+use crate::model::path_name;
 
 #[derive(Serialize)]
 pub(super) struct Workloads<'r> {
@@ -99,7 +100,7 @@ struct WaitingPods<'r> {
 }
 
 /// `instant` converts a time.
-pub(super) fn of<'r>(report: &Report<'r>, instant: &impl Fn(Time) -> f64) -> Workloads<'r> {
+pub(super) fn workloads<'r>(report: &Report<'r>, instant: &impl Fn(Time) -> f64) -> Workloads<'r> {
     let model = &report.model;
     let ending = &model.record.ending;
     let requests = model.traffic.iter().map(|traffic| Requests {
@@ -110,7 +111,7 @@ pub(super) fn of<'r>(report: &Report<'r>, instant: &impl Fn(Time) -> f64) -> Wor
         reset: traffic.sum(|bucket| bucket.reset),
         timed_out: traffic.sum(|bucket| bucket.timeout),
     });
-    let restarts = restarts::of(model).into_iter().map(|(workload, it)| Restarts {
+    let restarts = restarts::by_workload(model).into_iter().map(|(workload, it)| Restarts {
         workload: path_name(workload),
         restarts: it.restarts,
         exit_code: it.exit_code,

@@ -5,8 +5,8 @@ use clustersim_base::words::tenths;
 use clustersim_base::{Duration, Time};
 use clustersim_simulator::engine::record::{Role, Sample};
 
-use super::Report;
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
 
 /// An election takes a second or two. Only longer times without a leader get a line.
 const LONG: Duration = Duration::from_secs(5);

@@ -6,9 +6,9 @@ use clustersim_base::words::{count, some_of};
 use clustersim_clients::operator::Drain;
 use clustersim_protocol::wire::fact::What;
 
-use super::Report;
-use super::model::{Pod, PodState, path_name};
-use super::text::Line;
+use super::line::Line;
+use crate::Report;
+use crate::model::{Pod, PodState, path_name};
 
 /// Adds `drain worker-1 deleted 1 pod that nothing creates again: default/tool`.
 pub(super) fn add(report: &Report, lines: &mut Vec<Line>) {

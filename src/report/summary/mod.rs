@@ -1,11 +1,37 @@
 //! The summary that a terminal shows after a run: what happened in about ten lines, the recovery
 //! table, the expectations, and the digest as the last line.
 //!
+//! Each family of lines has a module with a function `add`. [`json`] has the same results for
+//! programs.
+//!
 //! Names and descriptions come from users' files. They are shown by [`printable`], so that they
 //! can't send escape sequences to the terminal.
 
+mod autoscalers;
+mod completeness;
+mod docker;
+mod docker_images;
+mod fleet;
+mod images;
+mod jobs;
+pub mod json;
+mod json_workloads;
+pub(crate) mod line;
+mod lost_pods;
+mod preemptions;
+pub(crate) mod recovery_table;
+mod requests;
+mod restarts;
+mod rollouts;
+mod shortages;
+mod store;
+pub mod study;
+#[cfg(test)]
+mod tests;
+pub(crate) mod trace;
+
 use clustersim_base::text::printable;
-use clustersim_base::words::{count, grouped, some_of, span, tenths};
+use clustersim_base::words::{count, grouped, span, tenths};
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_protocol::wire::fact::{Fact, Subject, What};
@@ -14,22 +40,13 @@ use clustersim_simulator::engine::plan::APPLY_WORKLOAD;
 use clustersim_simulator::engine::record::ending::NOT_CREATED;
 use clustersim_simulator::engine::record::{Entry, UnfinishedStep};
 
+use self::line::{BOLD, FAINT, GREEN, Line, Paint, RED, YELLOW};
 use super::model::{Model, path_name};
-use super::{
-    Report, autoscalers, completeness, docker, fleet, images, job_lines, lost_pods, preemptions, recovery_table,
-    requests, restarts, rollouts, shortages, store_lines, study, summary, timeline,
-};
-pub use clustersim_base::words::some_of as listed;
+use super::{Report, timeline};
 
 /// Maximum number of lines about events and problems. If there are more, events in the middle are
 /// omitted.
 const STORY: usize = 12;
-
-const GREEN: &str = "32";
-const RED: &str = "31";
-const YELLOW: &str = "33";
-const BOLD: &str = "1";
-pub(super) const FAINT: &str = "2";
 
 /// The whole summary. It ends in `digest <32 hex digits>` and a newline.
 pub fn summary(report: &Report, colours: bool) -> String {
@@ -41,20 +58,20 @@ pub fn summary(report: &Report, colours: bool) -> String {
     let mut text = match (report.study(), report.docker()) {
         (Some(results), _) => format!("{name}  seed {}\n{}", scenario.seed, study::text(results)),
         (None, Some(results)) => {
-            let length = span(summary::duration(report));
+            let length = span(report.duration());
             format!(
                 "{name}  seed {}, {}, {length} of virtual time\n{}{}",
                 scenario.seed,
-                super::docker_images::hosts(results, "a"),
+                crate::docker_hosts(results, "a"),
                 docker::text(results),
-                super::docker_images::text(report, results)
+                docker_images::text(report, results)
             )
         }
-        (None, None) => played(report, &paint),
+        (None, None) => cluster(report, &paint),
     };
-    text.push_str(&super::trace_lines::text(model));
+    text.push_str(&trace::text(model));
     text.push_str(&recovery_table::text(report, &paint));
-    text.push_str(&fleet::text::table(report, &paint));
+    text.push_str(&fleet::table(report, &paint));
     if !record.expectations.is_empty() {
         text.push('\n');
         for verdict in &record.expectations {
@@ -112,7 +129,7 @@ fn steps(steps: &[UnfinishedStep], happened: &str, paint: &Paint) -> String {
 }
 
 /// The first part of the summary: the faults, and what happened to the cluster.
-fn played(report: &Report, paint: &Paint) -> String {
+fn cluster(report: &Report, paint: &Paint) -> String {
     let model = &report.model;
     let record = model.record;
     let scenario = &record.scenario;
@@ -121,7 +138,7 @@ fn played(report: &Report, paint: &Paint) -> String {
         paint.with(BOLD, &printable(&scenario.name)),
         scenario.seed,
         if report.has_nodes() { report.size() } else { count(scenario.etcd_members.into(), "etcd member") },
-        span(summary::duration(report)),
+        span(report.duration()),
     );
     text.push_str(&paint.lines(YELLOW, &timeline::text(record, None)));
     text.push('\n');
@@ -139,44 +156,18 @@ fn played(report: &Report, paint: &Paint) -> String {
     text
 }
 
-pub(super) struct Paint(pub bool);
-
-impl Paint {
-    fn lines(&self, code: &str, text: &str) -> String {
-        text.lines().map(|line| format!("{}\n", self.with(code, line))).collect()
-    }
-
-    pub(super) fn with(&self, code: &str, text: &str) -> String {
-        if self.0 { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
-    }
-}
-
-/// A line about an event, or about the whole run if it has no time.
-pub(super) struct Line {
-    pub at: Option<Time>,
-    pub text: String,
-    pub grave: bool,
-}
-
-impl Line {
-    /// A problem that the whole run had, or that it still had at its end.
-    pub fn about_the_end(text: String) -> Line {
-        Line { at: None, text, grave: true }
-    }
-}
-
-pub(super) fn story(report: &Report) -> Vec<Line> {
+pub(crate) fn story(report: &Report) -> Vec<Line> {
     let model = &report.model;
     let mut lines = Vec::new();
-    store_lines::add(report, &mut lines);
-    let mut restarts = restarts::of(model);
+    store::add(report, &mut lines);
+    let mut restarts = restarts::by_workload(model);
     rollouts::add(report, &mut restarts, &mut lines);
     shortages::add(report, &mut restarts, &mut lines);
     lost_pods::add(report, &mut lines);
     restarts::add(report, &restarts, &mut lines);
-    job_lines::add(report, &mut lines);
+    jobs::add(report, &mut lines);
     autoscalers::add(report, &mut lines);
-    fleet::text::add(report, &mut lines);
+    fleet::add(report, &mut lines);
     completeness::add(report, &mut lines);
     images::add(report, &mut lines);
     notable_facts(model, &mut lines);
