@@ -74,6 +74,16 @@ pub fn cell(text: &str) -> Cow<'_, [u8]> {
     }
 }
 
+/// Quotes a word for a POSIX shell.
+pub fn quoted(word: &str) -> String {
+    let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=:,@%+".contains(letter);
+    if !word.is_empty() && word.chars().all(plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', "'\\''"))
+    }
+}
+
 /// Limits in thousandths, as `at most 2.5%`, `at least 1.0%` or `1.0% to 2.5%`.
 pub fn per_mille_range(at_least: u64, at_most: u64) -> String {
     let [least, most] = [at_least, at_most].map(|share| format!("{}.{}%", share / 10, share % 10));
@@ -110,6 +120,13 @@ mod tests {
         for (text, shown) in cases {
             assert_eq!(printable(text), shown);
         }
+    }
+
+    #[test]
+    fn words_are_quoted_for_a_shell() {
+        assert_eq!(quoted("duration=2m"), "duration=2m");
+        assert_eq!(quoted("faults[0].at=3m"), "'faults[0].at=3m'");
+        assert_eq!(quoted("it's"), "'it'\\''s'");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use clap::Args;
 use clustersim_base::Duration;
 use clustersim_base::text::printable;
+use clustersim_base::text::quoted;
 use clustersim_base::words::{listed, plain_count};
 use clustersim_objects::node::labels::ZONE;
 use clustersim_report::model::path_name;
@@ -11,9 +12,9 @@ use clustersim_scenario::{InputError, Loaded, plain};
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_tools::sizing::assumptions::Assumed;
 use clustersim_tools::sizing::{Answer, Effect, Found, Group, Groups, Search, Trial, main_group};
-use clustersim_tools::sweep::plan::{Seeds, quoted};
-use clustersim_tools::whatif::autoscaled::is_autoscaled;
-use clustersim_tools::whatif::change::Change;
+use clustersim_tools::sweep::plan::Seeds;
+use clustersim_whatif::autoscaled::is_autoscaled;
+use clustersim_whatif::change::Change;
 use serde::Serialize;
 
 use super::cluster::{Cluster, Wanted};

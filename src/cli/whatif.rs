@@ -5,7 +5,7 @@ use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{ArgMatches, Args, ValueEnum};
-use clustersim_base::text::printable;
+use clustersim_base::text::{printable, quoted};
 use clustersim_base::{Duration, Order};
 use clustersim_report::files::{make_folder, remove, write_whole};
 use clustersim_report::page::{self, Page};
@@ -13,12 +13,12 @@ use clustersim_scenario::InputError;
 use clustersim_scenario::loss::Loss;
 use clustersim_scenario::units::{parse_duration, parse_probability};
 use clustersim_simulator::engine;
-use clustersim_tools::sweep::plan::{Seeds, quoted};
-use clustersim_tools::whatif::answer::{Answer, Verdict};
-use clustersim_tools::whatif::change::Change;
-use clustersim_tools::whatif::each::{self, Survey, table};
-use clustersim_tools::whatif::experiment::{Experiment, Question};
-use clustersim_tools::whatif::{self, Unplayable, advice, markdown, picture, text};
+use clustersim_tools::sweep::plan::Seeds;
+use clustersim_whatif::answer::{Answer, Verdict};
+use clustersim_whatif::change::Change;
+use clustersim_whatif::each::{self, Survey, table};
+use clustersim_whatif::experiment::{Experiment, Question};
+use clustersim_whatif::{Unplayable, advice, markdown, picture, text};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::cluster::Wanted;
@@ -291,7 +291,7 @@ impl Whatif {
         let json = serde_json::to_string_pretty(&answer).expect("an answer is plain data") + "\n";
         print_out(&if self.json { json.clone() } else { text::text(&answer, self.verbose) });
         self.append_report(&|| markdown::markdown(&answer, &command(words)))?;
-        self.write_folder(&answer, &json, "Both runs", &|| whatif::page::page(&prepared.0, &answer))?;
+        self.write_folder(&answer, &json, "Both runs", &|| clustersim_whatif::page::page(&prepared.0, &answer))?;
         Ok(answer.verdict)
     }
 
@@ -323,7 +323,7 @@ impl Whatif {
         let style = ProgressStyle::with_template("{bar:40} {pos} of {len} runs, {eta} left");
         bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         bar.tick();
-        let ranking = survey.run(seeds, jobs, &|| bar.inc(1));
+        let ranking = survey.run(&Vec::from_iter(seeds.iter()), jobs, &|| bar.inc(1));
         bar.finish_and_clear();
         let ranking = ranking.map_err(unplayable)?;
         let json = serde_json::to_string_pretty(&ranking).expect("a ranking is plain data") + "\n";
@@ -448,7 +448,7 @@ fn play(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
     let fitting = fitting(experiment, seeds.count)?;
     // With one thread per core, the last of five seeds would leave all other cores idle.
     let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(SEEDS as usize).min(fitting);
-    let answer = whatif::answer(experiment, seeds, jobs).and_then(|mut answer| {
+    let answer = clustersim_whatif::answer(experiment, &Vec::from_iter(seeds.iter()), jobs).and_then(|mut answer| {
         advice::try_first(experiment, &mut answer)?;
         advice::try_others(experiment, &mut answer)?;
         Ok(answer)

@@ -3,10 +3,8 @@
 
 pub mod minimize;
 pub mod regress;
-mod room;
 pub mod sizing;
 pub mod sweep;
 pub mod two_samples;
 #[cfg(all(feature = "real", target_os = "linux"))]
 pub mod validate;
-pub mod whatif;

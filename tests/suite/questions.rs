@@ -4,7 +4,6 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use clustersim_tools::sweep::plan::Seeds;
 use serde_json::{Value, json};
 
 use crate::cli::{complaints, printed, sim_in, status};
@@ -181,14 +180,14 @@ fn zones_and_workloads_are_asked_in_turn() {
 
 #[test]
 fn the_ranking_does_not_depend_on_the_number_of_threads() {
-    use clustersim_tools::whatif::each::{Each, Survey};
-    use clustersim_tools::whatif::experiment::{Experiment, Question};
+    use clustersim_whatif::each::{Each, Survey};
+    use clustersim_whatif::experiment::{Experiment, Question};
     let sets =
         vec!["workload[0].manifest.spec.replicas=1".to_owned(), "workload[2].manifest.spec.minAvailable=0".to_owned()];
     let question = Question { sets, limit: clustersim_base::Duration::from_secs(70), ..Question::default() };
     let common = Experiment::new(&clustersim_scenario::find("tests/whatif/small.yaml").unwrap(), question).unwrap();
     let survey = Survey::new(common, Each::Node, None).unwrap();
-    let json = |jobs| serde_json::to_string(&survey.run(Seeds { first: 1, count: 2 }, jobs, &|| {}).unwrap()).unwrap();
+    let json = |jobs| serde_json::to_string(&survey.run(&[1, 2], jobs, &|| {}).unwrap()).unwrap();
     let alone = json(1);
     assert!(alone.contains("noEndpoint") && alone == json(4), "{alone}");
 }

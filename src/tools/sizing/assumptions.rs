@@ -10,8 +10,8 @@ use clustersim_scenario::pools;
 use clustersim_simulator::engine::plan::{NodePlan, Plan};
 
 use super::{Found, Group, Search, groups};
-use crate::whatif::autoscaled::is_autoscaled;
-use crate::whatif::node_changes::sizes_and_zones;
+use clustersim_whatif::autoscaled::is_autoscaled;
+use clustersim_whatif::node_changes::sizes_and_zones;
 
 /// The kinds that can change how many nodes the pods need.
 const KINDS: [&str; 7] =

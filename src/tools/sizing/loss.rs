@@ -20,7 +20,7 @@ use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
 
 use super::waiting::{self, Waiting};
-use crate::room::Room;
+use clustersim_whatif::room::Room;
 
 /// How long the run goes on after the loss. The garbage collector deletes pods without a node up to
 /// 60 s after it (kube-controller-manager `podgc/gc_controller.go`: 40 s of quarantine, and a pass

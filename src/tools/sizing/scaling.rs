@@ -7,7 +7,7 @@ use clustersim_scenario::Loaded;
 use clustersim_scenario::units::format_duration;
 use serde_json::{Value, json};
 
-use crate::whatif::change::{Change, find};
+use clustersim_whatif::change::{Change, find};
 
 /// The time for a step to create the workload.
 const PAUSE: Duration = Duration::from_secs(10);

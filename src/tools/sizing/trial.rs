@@ -14,7 +14,6 @@ use rayon::prelude::*;
 use super::loss::{self, Loss};
 use super::waiting::{self, Waiting};
 use super::{Remedy, Search};
-use crate::sweep;
 
 /// The results of a number of nodes, with all seeds.
 #[derive(Default)]
@@ -109,10 +108,8 @@ impl Search<'_> {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let fitting = self.memory.map_or(usize::MAX, |memory| usize::try_from(memory / each).unwrap_or(usize::MAX));
         let jobs = cores.min(seeds.len()).min(fitting).max(1);
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(jobs).stack_size(sweep::STACK).build();
-        let pool = pool.expect("the system gives as many threads as it has cores");
-        let runs: Vec<Result<Run, Vec<InputError>>> =
-            pool.install(|| seeds.par_iter().map(|seed| self.run_once(&source, *seed)).collect());
+        let runs: Vec<Result<Run, Vec<InputError>>> = clustersim_whatif::threads(jobs)
+            .install(|| seeds.par_iter().map(|seed| self.run_once(&source, *seed)).collect());
         let runs: Vec<Run> = runs.into_iter().collect::<Result<_, _>>()?;
         Ok(summed(added, self.groups.all.iter().map(|group| group.nodes).sum(), remedies, runs))
     }

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use clustersim_base::Digest;
 use clustersim_base::digest::Digester;
+use clustersim_base::text::quoted;
 use clustersim_manifest::{Errors, InputError};
 use clustersim_scenario::{Loaded, Source, Warning};
 use clustersim_simulator::engine::plan::Plan;
@@ -301,16 +302,6 @@ fn variations(source: &Source, vary: &[Vary], sets: &[String]) -> Result<Vec<Var
     if errors.is_empty() { Ok(variations) } else { Err(errors.into_vec()) }
 }
 
-/// Quotes a word for a POSIX shell.
-pub fn quoted(word: &str) -> String {
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=:,@%+".contains(letter);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -349,12 +340,5 @@ mod tests {
         ] {
             assert!(Vary::parse(text).unwrap_err().to_string().contains(wrong), "{text}");
         }
-    }
-
-    #[test]
-    fn words_are_quoted_for_a_shell() {
-        assert_eq!(quoted("duration=2m"), "duration=2m");
-        assert_eq!(quoted("faults[0].at=3m"), "'faults[0].at=3m'");
-        assert_eq!(quoted("it's"), "'it'\\''s'");
     }
 }

@@ -13,14 +13,11 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
+pub use clustersim_whatif::STACK;
 
 use super::resume::Resume;
 use super::shard::Shard;
 use super::{Outcome, Results, Sweep};
-
-/// The stack of a thread: as much as the main thread has on most systems, because the parsers
-/// recurse up to their depth limit.
-pub const STACK: usize = 8 << 20;
 
 /// Why a sweep is not complete.
 #[derive(Debug)]

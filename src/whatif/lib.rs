@@ -1,0 +1,136 @@
+//! Answers "what does this change do to my cluster?": simulates the same seeds with and without the
+//! change, and judges the difference.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`change`], [`experiment`], [`node_changes`], `bad_image` | the changes become steps and faults without a time |
+//! | `arrival`, `managed` | how manifests reach the cluster |
+//! | `runs`, `unchanged`, `trial`, [`each`] | which runs are simulated |
+//! | `play`, `motion` | begins each change when the cluster is steady, and ends the run |
+//! | `gauges`, `requests`, `coverage` | what is measured in both runs |
+//! | `blocked`, `harm`, `failures`, `control_plane`, `system` | the harm in one seed |
+//! | `later`, `later_pods` | the harm to the next drain or pod |
+//! | `unknown`, `fields`, `references`, `services`, `webhooks`, `reviewers` | what is not known |
+//! | `causes`, `growth`, [`advice`] | why pods are missing, and what helps |
+//! | [`autoscaled`] | what node autoscalers do, with and without the change |
+//! | [`answer`], `assumptions` | the verdict over all seeds |
+//! | [`text`], [`markdown`], [`picture`], [`page`] | the outputs |
+//!
+//! Invariant: both runs of a seed are equal until the first change begins.
+
+pub mod advice;
+pub mod answer;
+mod arrival;
+mod assumptions;
+pub mod autoscaled;
+mod bad_image;
+mod blocked;
+mod causes;
+pub mod change;
+mod control_plane;
+mod coverage;
+pub mod each;
+pub mod experiment;
+mod failures;
+mod fields;
+mod gauges;
+mod growth;
+mod harm;
+mod later;
+mod later_pods;
+mod managed;
+pub mod markdown;
+mod masked;
+mod motion;
+pub mod node_changes;
+pub mod page;
+pub mod picture;
+mod play;
+mod references;
+mod requests;
+mod reviewers;
+pub mod room;
+mod runs;
+mod services;
+mod state;
+mod system;
+pub mod text;
+mod trial;
+mod unchanged;
+mod unknown;
+mod webhooks;
+
+use std::cell::OnceCell;
+
+use clustersim_base::{Duration, SortedSet};
+use clustersim_objects::Key;
+use clustersim_report::model::path_name;
+use clustersim_simulator::engine::plan::Behaviour;
+use clustersim_simulator::engine::record::Ending;
+use clustersim_simulator::engine::record::steps::pods_left;
+use clustersim_simulator::engine::run::observer::Observer;
+use coverage::Coverage;
+use experiment::Experiment;
+pub use play::Unplayable;
+use play::{Measured, Player};
+pub use runs::{STACK, answer, answers, threads};
+
+/// Both runs of a seed, at their end.
+struct Comparison<'c> {
+    experiment: &'c Experiment,
+    seed: u64,
+    /// The run with the change.
+    with: &'c Player<'c>,
+    /// Its objects, and the pods that are not available.
+    end: &'c Observer,
+    ending: Ending,
+    without: &'c Measured,
+    alone: Option<&'c autoscaled::alone::Alone>,
+    coverage: Coverage<'c>,
+    /// Computed when the first Pending pod needs it.
+    growth: OnceCell<SortedSet<Key>>,
+}
+
+impl Comparison<'_> {
+    fn findings(&self) -> Vec<answer::Finding> {
+        let mut blocked = self.blocked();
+        blocked.iter_mut().for_each(|finding| finding.gauges.extend(self.holding_a_drain(&finding.subject)));
+        let mut found = [blocked, self.harm(), self.blocking_budgets(), self.later_pods(), self.unknowns()].concat();
+        found.extend(self.gaps_in_manifests());
+        found.extend(self.changed_autoscalers());
+        self.explain_bad_images(&mut found);
+        if !self.experiment.is_trial && found.iter().all(|it| it.class.verdict() > answer::Verdict::Harm) {
+            found.extend(self.without_next_pod());
+            found.extend(self.hidden_roll_outs());
+        }
+        found
+    }
+
+    /// How the containers of a workload behave, if the scenario says so.
+    fn behaviour(&self, key: &Key) -> Option<&Behaviour> {
+        let all = &self.experiment.plan.behaviours;
+        all.get(path_name(key).as_str()).or_else(|| all.get(key.name()))
+    }
+
+    /// The node that the change with this description has not finished to drain, and the budgets
+    /// that hold its pods.
+    fn holding_a_drain(&self, description: &str) -> Vec<Key> {
+        let unfinished = self.with.steps.iter().filter(|(_, result)| result.is_none());
+        let steps = unfinished.map(|(step, _)| &self.experiment.plan.steps[*step as usize]);
+        let drains =
+            steps.filter(|step| step.description == *description).flat_map(|step| gauges::drains(&step.action));
+        let is_cordoned = |name: &str| state::node(self.end, name).is_some_and(|node| node.spec.unschedulable);
+        let keys = |drain| pods_left(drain, self.end).0.into_keys();
+        let begun = drains.filter(|drain| is_cordoned(&drain.node));
+        begun.flat_map(|drain| std::iter::once(Key::node(&drain.node)).chain(keys(drain))).collect()
+    }
+}
+
+/// `45 s`, `6 min 10 s`, `30 min`. Rounded up.
+fn span(time: Duration) -> String {
+    match time.as_millis().div_ceil(1000) {
+        seconds @ 0..120 => format!("{seconds} s"),
+        seconds if seconds.is_multiple_of(60) => format!("{} min", seconds / 60),
+        seconds => format!("{} min {} s", seconds / 60, seconds % 60),
+    }
+}
