@@ -8,8 +8,8 @@ use clustersim_scenario::manifest_files::{self, ManifestFile, Skip, Skipped};
 use clustersim_scenario::plain::{self, Plain, Target};
 use clustersim_scenario::{InputError, Loaded, Source, warnings};
 use clustersim_simulator::engine::plan::Action;
-use clustersim_whatif::experiment::{Gap, Manifests};
-use clustersim_whatif::node_changes::sizes_and_zones;
+use clustersim_whatif::change::experiment::{Gap, Manifests};
+use clustersim_whatif::change::nodes::sizes_and_zones;
 use serde_json::{Value, json};
 
 /// The cluster that the command line names, with the options for reading it.

@@ -9,8 +9,8 @@ use clustersim_import::Options;
 use clustersim_report::ReportError;
 use clustersim_report::files::write_whole;
 use clustersim_scenario::{InputError, Source};
-use clustersim_whatif::autoscaled;
-use clustersim_whatif::experiment::{Experiment, Question};
+use clustersim_whatif::change::experiment::{Experiment, Question};
+use clustersim_whatif::judge::autoscaled;
 
 use super::{Outcome, print_data, print_errors, print_out, saved};
 

@@ -13,8 +13,8 @@ use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_tools::sizing::assumptions::Assumed;
 use clustersim_tools::sizing::{Answer, Effect, Found, Group, Groups, Search, Trial, main_group};
 use clustersim_tools::sweep::plan::Seeds;
-use clustersim_whatif::autoscaled::is_autoscaled;
 use clustersim_whatif::change::Change;
+use clustersim_whatif::judge::autoscaled::is_autoscaled;
 use serde::Serialize;
 
 use super::cluster::{Cluster, Wanted};

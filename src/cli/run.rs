@@ -145,7 +145,7 @@ impl Run {
         let is_unsure = !unsimulated.is_empty()
             && self.scenario.as_deref().is_some_and(clustersim_scenario::plain::names_manifests);
         let mut plan = loaded.plan;
-        clustersim_whatif::autoscaled::name_assumptions(&mut plan);
+        clustersim_whatif::judge::autoscaled::name_assumptions(&mut plan);
         if let Some(until) = &self.until {
             match clustersim_scenario::units::parse_duration(until) {
                 Some(span) => plan.stop_after = Some(span),

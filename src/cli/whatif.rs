@@ -16,9 +16,10 @@ use clustersim_simulator::engine;
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::answer::{Answer, Verdict};
 use clustersim_whatif::change::Change;
-use clustersim_whatif::each::{self, Survey, table};
-use clustersim_whatif::experiment::{Experiment, Question};
-use clustersim_whatif::{Unplayable, advice, markdown, picture, text};
+use clustersim_whatif::change::experiment::{Experiment, Question};
+use clustersim_whatif::each::{self, Survey};
+use clustersim_whatif::output::{markdown, picture, table, text};
+use clustersim_whatif::{Unplayable, advice};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::cluster::Wanted;
@@ -291,7 +292,9 @@ impl Whatif {
         let json = serde_json::to_string_pretty(&answer).expect("an answer is plain data") + "\n";
         print_out(&if self.json { json.clone() } else { text::text(&answer, self.verbose) });
         self.append_report(&|| markdown::markdown(&answer, &command(words)))?;
-        self.write_folder(&answer, &json, "Both runs", &|| clustersim_whatif::page::page(&prepared.0, &answer))?;
+        self.write_folder(&answer, &json, "Both runs", &|| {
+            clustersim_whatif::output::page::page(&prepared.0, &answer)
+        })?;
         Ok(answer.verdict)
     }
 

@@ -9,8 +9,8 @@ use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::{Value, json};
 
 use super::answer::{Answer, Finding, Verdict};
-use super::experiment::Experiment;
-use super::play::Unplayable;
+use crate::change::experiment::Experiment;
+use crate::run::simulation::Unplayable;
 
 /// How many pieces of advice may be needed for one finding, as when several budgets block a drain.
 const MOST_STEPS: usize = 3;
@@ -158,7 +158,8 @@ fn edit(plan: &mut Plan, key: &Key, change: &dyn Fn(&mut Value)) {
 
 fn add_budget(trial: &mut Experiment, workload: &Key) {
     let Some(object) = trial.plan.manifests().find(|object| object.key() == *workload) else { return };
-    if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && super::state::covers(it, object)) {
+    if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && crate::run::state::covers(it, object))
+    {
         return;
     }
     let meta = json!({ "name": workload.name(), "namespace": workload.namespace() });

@@ -9,11 +9,11 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
-use super::assumptions::{self, Assumption};
-use super::autoscaled::FleetChange;
-use super::causes::Explanation;
-use super::experiment::Experiment;
-use super::play::Measured;
+use crate::change::experiment::Experiment;
+use crate::judge::assumptions::{self, Assumption};
+use crate::judge::autoscaled::FleetChange;
+use crate::judge::causes::Explanation;
+use crate::run::simulation::Measured;
 
 /// The gravest comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]

@@ -3,65 +3,26 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | [`change`], [`experiment`], [`node_changes`], `bad_image` | the changes become steps and faults without a time |
-//! | `arrival`, `managed` | how manifests reach the cluster |
-//! | `runs`, `unchanged`, `trial`, [`each`] | which runs are simulated |
-//! | `play`, `motion` | begins each change when the cluster is steady, and ends the run |
-//! | `gauges`, `requests`, `coverage` | what is measured in both runs |
-//! | `blocked`, `harm`, `failures`, `control_plane`, `system` | the harm in one seed |
-//! | `later`, `later_pods` | the harm to the next drain or pod |
-//! | `unknown`, `fields`, `references`, `services`, `webhooks`, `reviewers` | what is not known |
-//! | `causes`, `growth`, [`advice`] | why pods are missing, and what helps |
-//! | [`autoscaled`] | what node autoscalers do, with and without the change |
-//! | [`answer`], `assumptions` | the verdict over all seeds |
-//! | [`text`], [`markdown`], [`picture`], [`page`] | the outputs |
+//! | [`change`] | the changes become steps and faults without a time |
+//! | `run` | simulates and measures both runs |
+//! | [`judge`] | finds the harm and the unknowns in one seed |
+//! | [`mod@answer`], [`advice`], [`each`] | the verdict over all seeds, what helps, and many questions at once |
+//! | [`output`] | text, Markdown, picture and page |
 //!
 //! Invariant: both runs of a seed are equal until the first change begins.
 
 pub mod advice;
 pub mod answer;
-mod arrival;
-mod assumptions;
-pub mod autoscaled;
-mod bad_image;
-mod blocked;
-mod causes;
 pub mod change;
-mod control_plane;
-mod coverage;
 pub mod each;
-pub mod experiment;
-mod failures;
-mod fields;
-mod gauges;
-mod growth;
-mod harm;
-mod later;
-mod later_pods;
-mod managed;
-pub mod markdown;
-mod masked;
-mod motion;
-pub mod node_changes;
-pub mod page;
-pub mod picture;
-mod play;
-mod references;
-mod requests;
-mod reviewers;
+pub mod judge;
+pub mod output;
 pub mod room;
-mod runs;
-mod services;
-mod state;
-mod system;
-pub mod text;
-mod trial;
-mod unchanged;
-mod unknown;
-mod webhooks;
+mod run;
 
 use std::cell::OnceCell;
 
+use change::experiment::Experiment;
 use clustersim_base::{Duration, SortedSet};
 use clustersim_objects::Key;
 use clustersim_report::model::path_name;
@@ -69,11 +30,10 @@ use clustersim_simulator::engine::plan::Behaviour;
 use clustersim_simulator::engine::record::Ending;
 use clustersim_simulator::engine::record::steps::pods_left;
 use clustersim_simulator::engine::run::observer::Observer;
-use coverage::Coverage;
-use experiment::Experiment;
-pub use play::Unplayable;
-use play::{Measured, Player};
-pub use runs::{STACK, answer, answers, threads};
+use judge::coverage::Coverage;
+pub use run::simulation::Unplayable;
+use run::simulation::{Measured, Player};
+pub use run::{STACK, answer, answers, threads};
 
 /// Both runs of a seed, at their end.
 struct Comparison<'c> {
@@ -85,7 +45,7 @@ struct Comparison<'c> {
     end: &'c Observer,
     ending: Ending,
     without: &'c Measured,
-    alone: Option<&'c autoscaled::alone::Alone>,
+    alone: Option<&'c run::alone::Alone>,
     coverage: Coverage<'c>,
     /// Computed when the first Pending pod needs it.
     growth: OnceCell<SortedSet<Key>>,
@@ -118,8 +78,8 @@ impl Comparison<'_> {
         let unfinished = self.with.steps.iter().filter(|(_, result)| result.is_none());
         let steps = unfinished.map(|(step, _)| &self.experiment.plan.steps[*step as usize]);
         let drains =
-            steps.filter(|step| step.description == *description).flat_map(|step| gauges::drains(&step.action));
-        let is_cordoned = |name: &str| state::node(self.end, name).is_some_and(|node| node.spec.unschedulable);
+            steps.filter(|step| step.description == *description).flat_map(|step| run::gauges::drains(&step.action));
+        let is_cordoned = |name: &str| run::state::node(self.end, name).is_some_and(|node| node.spec.unschedulable);
         let keys = |drain| pods_left(drain, self.end).0.into_keys();
         let begun = drains.filter(|drain| is_cordoned(&drain.node));
         begun.flat_map(|drain| std::iter::once(Key::node(&drain.node)).chain(keys(drain))).collect()

@@ -180,8 +180,8 @@ fn zones_and_workloads_are_asked_in_turn() {
 
 #[test]
 fn the_ranking_does_not_depend_on_the_number_of_threads() {
+    use clustersim_whatif::change::experiment::{Experiment, Question};
     use clustersim_whatif::each::{Each, Survey};
-    use clustersim_whatif::experiment::{Experiment, Question};
     let sets =
         vec!["workload[0].manifest.spec.replicas=1".to_owned(), "workload[2].manifest.spec.minAvailable=0".to_owned()];
     let question = Question { sets, limit: clustersim_base::Duration::from_secs(70), ..Question::default() };

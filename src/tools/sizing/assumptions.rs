@@ -10,8 +10,8 @@ use clustersim_scenario::pools;
 use clustersim_simulator::engine::plan::{NodePlan, Plan};
 
 use super::{Found, Group, Search, groups};
-use clustersim_whatif::autoscaled::is_autoscaled;
-use clustersim_whatif::node_changes::sizes_and_zones;
+use clustersim_whatif::change::nodes::sizes_and_zones;
+use clustersim_whatif::judge::autoscaled::is_autoscaled;
 
 /// The kinds that can change how many nodes the pods need.
 const KINDS: [&str; 7] =

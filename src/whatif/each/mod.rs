@@ -1,11 +1,9 @@
 //! `--each`: asks one question per node, zone or workload, and ranks the cluster's weak points.
 //!
-//! This module makes the questions, `ranking` folds their findings, and [`table`] prints them. The
+//! This module makes the questions, `ranking` folds their findings, and `output` prints them. The
 //! cluster is loaded once: all questions share one plan, which has the steps of all.
 
-mod page;
 mod ranking;
-pub mod table;
 
 use clustersim_base::{Name, SortedSet, Time};
 use clustersim_manifest::InputError;
@@ -20,8 +18,10 @@ use serde::Serialize;
 
 use super::answer::Answer;
 use super::change::{Change, object_name};
-use super::experiment::{Experiment, PlannedChange};
-use super::{Unplayable, advice, node_changes, runs};
+use super::{Unplayable, advice};
+use crate::change::experiment::{Experiment, PlannedChange};
+use crate::change::nodes;
+use crate::run;
 
 /// The most questions that are held in memory at a time. Each has a copy of the plan.
 const BATCH: usize = 100;
@@ -101,7 +101,7 @@ impl Survey {
     }
 
     /// One question alone.
-    fn experiment(&self, number: usize) -> Experiment {
+    pub(crate) fn experiment(&self, number: usize) -> Experiment {
         let (mut experiment, (_, change, planned)) = (self.common.clone(), &self.questions[number]);
         experiment.question.changes.push(change.clone());
         experiment.changes.push(planned.clone());
@@ -114,7 +114,7 @@ impl Survey {
         let mut answers = Vec::new();
         for batch in (0..self.questions()).collect::<Vec<_>>().chunks(BATCH) {
             let experiments: Vec<Experiment> = batch.iter().map(|number| self.experiment(*number)).collect();
-            answers.extend(runs::answers(&experiments, seeds, jobs, done)?);
+            answers.extend(run::answers(&experiments, seeds, jobs, done)?);
         }
         let mut points = ranking::weak_points(self, &answers);
         self.try_advice(&mut points, &mut answers, jobs)?;
@@ -151,7 +151,7 @@ fn changes(common: &Experiment, each: Each, by: By) -> Vec<(String, Change)> {
         let is_drained = actions.iter().any(|it| matches!(it, Action::Drain(drain) if drain.node == node.shape.name));
         !lost.contains(&node.machine) && !is_drained && !is_deleted(&Key::node(&node.shape.name))
     };
-    let (old, added) = node_changes::present(plan);
+    let (old, added) = nodes::present(plan);
     let nodes = old.into_iter().chain(added).filter(is_left);
     let place = |domain: Domain, name: &Name, selector: String| {
         let loss = Change::Lose(Loss { domain, name: name.to_string(), at: None });

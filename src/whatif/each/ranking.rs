@@ -10,8 +10,8 @@ use serde::Serialize;
 
 use super::{By, Each, Survey};
 use crate::answer::{Answer, Class, FOR_GOOD, Finding, Verdict};
-use crate::assumptions;
-use crate::autoscaled::FleetChange;
+use crate::judge::assumptions;
+use crate::judge::autoscaled::FleetChange;
 
 /// Findings with the same remedy, or of the same class with the same cause or objects.
 #[derive(Debug, Serialize)]
@@ -27,10 +27,10 @@ pub struct WeakPoint {
     pub likewise: Vec<String>,
     /// The number of the question with the gravest finding.
     #[serde(skip)]
-    pub(super) question: usize,
+    pub(crate) question: usize,
     /// The index of that finding in its answer.
     #[serde(skip)]
-    pub(super) position: usize,
+    pub(crate) position: usize,
 }
 
 /// The answer to one question.
@@ -125,7 +125,7 @@ fn main_findings(answer: &Answer) -> impl Iterator<Item = (usize, &Finding)> {
 }
 
 impl Ranking {
-    pub(super) fn new(survey: &Survey, weak_points: Vec<WeakPoint>, mut answers: Vec<Answer>) -> Ranking {
+    pub(crate) fn new(survey: &Survey, weak_points: Vec<WeakPoint>, mut answers: Vec<Answer>) -> Ranking {
         let name = |number: usize| survey.questions[number].0.clone();
         let case = |(number, answer): (usize, &Answer)| Case {
             name: name(number),
@@ -160,7 +160,7 @@ impl Ranking {
 }
 
 /// The gravest comes first.
-pub(super) fn weak_points(survey: &Survey, answers: &[Answer]) -> Vec<WeakPoint> {
+pub(crate) fn weak_points(survey: &Survey, answers: &[Answer]) -> Vec<WeakPoint> {
     let all = answers.iter().enumerate().flat_map(|(number, it)| main_findings(it).map(move |it| (number, it)));
     let mut all: Vec<(usize, (usize, &Finding))> = all.collect();
     all.order_by_key(|(_, (_, finding))| finding.gravity());

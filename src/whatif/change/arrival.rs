@@ -1,0 +1,270 @@
+//! How the manifests of a change reach the cluster: in which namespace, through which tool, and
+//! which of them don't.
+
+use std::sync::Arc;
+
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_manifest::{InputError, Node, Step, Value};
+use clustersim_objects::imported::LAST_APPLIED;
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_protocol::wire::api::Propagation;
+use clustersim_report::model::path_name;
+use clustersim_report::text::listed;
+use clustersim_scenario::manifest_files::{self, ManifestFile, Refused};
+use clustersim_scenario::plain;
+use clustersim_simulator::engine::plan::{Action, Plan};
+
+use super::experiment::{Experiment, PlannedChange, Question, add_step, targets};
+use super::managed::{self, Manager};
+use crate::Comparison;
+use crate::answer::{Class, Finding};
+use crate::judge::assumptions::Assumption;
+use crate::judge::causes::Explanation;
+use crate::run::state;
+
+/// An object as a file names it.
+#[derive(Clone)]
+struct Given {
+    file: String,
+    kind: String,
+    name: String,
+    has_namespace: bool,
+}
+
+impl Given {
+    fn is(&self, key: &Key) -> bool {
+        self.kind == key.kind().name() && self.name == key.name()
+    }
+}
+
+/// What is known about the manifests besides their objects.
+#[derive(Clone, Default)]
+pub(crate) struct Arrival {
+    /// The input that was not read, each with the reason.
+    pub skipped: Vec<(String, String)>,
+    /// The files beside the manifests that have none, each with the reason.
+    unused: Vec<(String, String)>,
+    given: Vec<Given>,
+    /// The objects whose old manifests are derived from them.
+    derived: SortedMap<Manager, SortedSet<Key>>,
+    /// The objects that only the base has, and that their manager may delete.
+    prunable: Vec<(Key, Manager)>,
+    /// The objects of an upgraded Helm release that the manifests lack, if there is no base. Each
+    /// has the number of objects of its release that they have.
+    left_out: Vec<(Key, usize)>,
+    /// How many paths were read.
+    reads: usize,
+}
+
+/// Whether an action applies or deletes objects.
+pub(crate) fn changes_manifests(action: &Action) -> bool {
+    matches!(action, Action::Apply(_) | Action::Delete { .. })
+}
+
+impl Arrival {
+    /// Reads the manifests of `--apply` or `--base`. Also returns the objects that kubectl refuses.
+    pub fn read(
+        &mut self,
+        path: &str,
+        question: &Question,
+    ) -> Result<(Vec<ManifestFile>, Vec<Refused>), Vec<InputError>> {
+        let mut refused = Vec::new();
+        let (mut files, skipped) = manifest_files::read_and_skip(path, question.recursive)?;
+        for (file, why) in skipped {
+            if why.may_hide_objects() { &mut self.skipped } else { &mut self.unused }.push((file, why.to_string()));
+        }
+        self.reads += 1;
+        for file in &mut files {
+            file.documents.retain(|document| !plain::is_idle_hook(document));
+            refused.extend(file.take_refused());
+            let shown = file.shown.clone();
+            for object in file.objects_mut() {
+                rename_hook(object, self.reads);
+                let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default().to_owned();
+                let is_named = !text("metadata.namespace").is_empty();
+                let has_namespace = is_named || question.namespace.is_some();
+                self.given.push(Given {
+                    file: shown.clone(),
+                    kind: text("kind"),
+                    name: text("metadata.name"),
+                    has_namespace,
+                });
+                if let Some(namespace) = question.namespace.as_ref().filter(|_| !is_named) {
+                    set_in_metadata(object, "namespace", namespace);
+                }
+            }
+        }
+        files.retain(|file| !file.documents.is_empty() || !file.warnings.is_empty());
+        Ok((files, refused))
+    }
+
+    /// Adapts a plan that has the steps of all changes.
+    pub fn complete(mut self, plan: &mut Plan, base: Option<u32>, changes: &mut [PlannedChange]) -> Arrival {
+        let objects = |step: &u32| match &plan.steps[*step as usize].action {
+            Action::Apply(objects) => objects.clone(),
+            _ => Vec::new(),
+        };
+        let by_key = |all: Vec<Arc<Object>>| all.into_iter().map(|it| (it.key(), it)).collect::<SortedMap<_, _>>();
+        let old = by_key(base.iter().flat_map(objects).collect());
+        let new = by_key(changes.iter().flat_map(|change| &change.steps).flat_map(objects).collect());
+        let last = changes.iter().rposition(|change| change.steps.iter().any(|step| !objects(step).is_empty()));
+        let read: SortedSet<(&str, &str)> =
+            old.keys().chain(new.keys()).map(|key| (key.kind().name(), key.name())).collect();
+        for Given { file, kind, name, .. } in self.given.iter().filter(|it| !read.contains(&(&*it.kind, &*it.name))) {
+            self.skipped.push((file.clone(), format!("its {kind} \"{name}\" can't be stored")));
+        }
+        self.skipped.dedup();
+        let Some(last) = last else { return self };
+        self.derive_old_manifests(plan, &old, &new);
+        let deleted: Vec<Key> =
+            changes.iter().flat_map(|it| &it.steps).flat_map(|it| targets(&plan.steps[*it as usize].action)).collect();
+        let installed =
+            || plan.imported.iter().flat_map(|it| &it.objects).filter_map(|it| Some((it, managed::release(it)?)));
+        let upgraded: Vec<_> =
+            installed().filter(|(it, _)| base.is_none() && new.contains_key(&it.key())).map(|it| it.1).collect();
+        for (object, release) in installed().filter(|(it, _)| !managed::is_kept(it) && !deleted.contains(&it.key())) {
+            let given = upgraded.iter().filter(|other| **other == release).count();
+            self.left_out.extend((given > 0).then(|| (object.key(), given)));
+        }
+        for (key, manifest) in old.iter().filter(|(key, _)| !new.contains_key(*key) && !deleted.contains(key)) {
+            let live = plan.manifests().find(|object| object.key() == *key).and_then(Manager::of);
+            let is_kept = managed::is_kept(manifest);
+            // A manifest of another release shows nothing about this one.
+            let release =
+                |it: &Object| (it.meta().namespace.clone(), it.meta().label("app.kubernetes.io/instance").cloned());
+            let is_upgraded = new.values().any(|other| release(other) == release(manifest));
+            match live.or(Manager::of(manifest)).filter(|_| !is_kept && is_upgraded) {
+                Some(Manager::Helm) => {
+                    let action =
+                        Action::Delete { key: key.clone(), grace_seconds: None, propagation: Propagation::Background };
+                    let step = add_step(plan, &changes[last].description, action);
+                    changes[last].steps.push(step);
+                }
+                Some(manager) => self.prunable.push((key.clone(), manager)),
+                None => {}
+            }
+        }
+        self
+    }
+
+    /// Gives each managed object that the base lacks the annotation from which `apply` learns what
+    /// to remove.
+    fn derive_old_manifests(
+        &mut self,
+        plan: &mut Plan,
+        base: &SortedMap<Key, Arc<Object>>,
+        new: &SortedMap<Key, Arc<Object>>,
+    ) {
+        let Some(imported) = &mut plan.imported else { return };
+        let target = |object: &Arc<Object>| {
+            let target = &object.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
+            Some(Key::new(Kind::from_name(&target.kind)?, &object.meta().namespace, &target.name))
+        };
+        let autoscaled: SortedSet<Key> = imported.objects.iter().filter_map(target).collect();
+        for live in &mut imported.objects {
+            let key = live.key();
+            let Some(manifest) = new.get(&key).filter(|_| !base.contains_key(&key) && !managed::has_last_applied(live))
+            else {
+                continue;
+            };
+            let Some(manager) = Manager::of(live).or(Manager::of(manifest)) else { continue };
+            let Some(old) = managed::old_manifest(live, manifest, autoscaled.contains(&key)) else { continue };
+            let annotations = &mut Arc::make_mut(live).meta_mut().annotations;
+            annotations.update(|all| drop(all.insert(LAST_APPLIED.into(), Name::from(old.to_string()))));
+            self.derived.entry(manager).or_default().insert(key);
+        }
+    }
+}
+
+/// Helm creates the Job or pod of a hook anew for each upgrade, so it gets a name of its own.
+fn rename_hook(object: &mut Node, number: usize) {
+    let text = |path: &str| object.at(path).and_then(Node::as_str).unwrap_or_default();
+    let is_hook = object.at("metadata.annotations").is_some_and(|all| all.get("helm.sh/hook").is_some());
+    if is_hook && ["Job", "Pod"].contains(&text("kind")) && !text("metadata.name").is_empty() {
+        let name: String = text("metadata.name").chars().take(54).collect();
+        set_in_metadata(object, "name", &format!("{name}-hook{number}"));
+    }
+}
+
+fn set_in_metadata(object: &mut Node, field: &str, value: &str) {
+    let Some(place) = object.get("metadata").map(|meta| meta.place) else { return };
+    let path = ["metadata", field].map(|key| Step::Key(key.to_owned()));
+    // If `metadata` is no object, the check of the manifest reports that.
+    let _ = clustersim_manifest::set(object, &path, Node { value: Value::String(value.to_owned()), place });
+}
+
+impl Experiment {
+    /// The files and folders of the dump and of the changes that were not read, with the reasons.
+    pub(crate) fn skipped(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.knowledge.skipped_files.iter().chain(self.arrival.skipped.iter().map(|(file, why)| (file, why)))
+    }
+
+    /// The files of the changes that have no manifests, such as notes, with the reasons.
+    pub fn unused_in_changes(&self) -> &[(String, String)] {
+        &self.arrival.unused
+    }
+}
+
+impl Comparison<'_> {
+    /// The doubts about whether the real cluster gets the same objects.
+    pub(crate) fn doubtful_arrivals(&self) -> Vec<Finding> {
+        let arrival = &self.experiment.arrival;
+        let mut found = Vec::new();
+        for (file, why) in self.experiment.skipped() {
+            let why = Explanation::new(format!("{why}, so a part of the cluster or of the change may be missing"));
+            found.push(Finding::new(Class::Unknown, file, format!("{file} was skipped"), why).named(file));
+        }
+        for key in self.with.written.iter().filter(|key| self.with.old(key).is_none()) {
+            found.extend(self.twin(key).or_else(|| self.assumed_namespace(key)));
+        }
+        for (key, _) in arrival.left_out.iter().filter(|(_, given)| *given > 1) {
+            let why = Explanation::new("the manifests have other objects of its Helm release, but not this one")
+                .instead(format!("add --delete {} if the chart drops it, or --base", super::object_name(key)));
+            found.push(Finding::new(Class::Unknown, key, format!("Helm may delete {key}"), why));
+        }
+        for (key, manager) in &arrival.prunable {
+            let why =
+                Explanation::new(format!("only the base has it, and {} deletes it if pruning is on", manager.name()));
+            let instead = format!("add --delete {}", super::object_name(key));
+            found.push(Finding::new(Class::Unknown, key, format!("{key} may be deleted"), why.instead(instead)));
+        }
+        found
+    }
+
+    /// A new object in the namespace "default" that was probably meant for another one.
+    fn twin(&self, key: &Key) -> Option<Finding> {
+        let given = &self.experiment.arrival.given;
+        given.iter().find(|it| key.namespace() == "default" && !it.has_namespace && it.is(key))?;
+        let twins = state::all(self.end, key.kind()).map(|(other, _)| other);
+        let twins: Vec<&Key> = twins.filter(|it| it.name() == key.name() && self.with.old(it).is_some()).collect();
+        let (namespace, names) = (twins.first()?.namespace(), listed(twins.iter().map(|it| path_name(it))));
+        let why = Explanation::new(format!("its manifest has no namespace, so {names} stays as it is"))
+            .instead(format!("add -n {namespace}; or -n default, if a second one is meant"));
+        Some(Finding::new(Class::Unknown, key, format!("the change creates {key}, a twin of {names}"), why))
+    }
+
+    /// A namespace that manifests use, and that neither they nor the cluster have.
+    fn assumed_namespace(&self, key: &Key) -> Option<Finding> {
+        let is_given = self.experiment.arrival.given.iter().any(|it| it.is(key));
+        let why = Explanation::new("the API server refuses objects in a namespace that does not exist")
+            .instead("correct its name, or add the Namespace to the manifests");
+        (key.kind() == Kind::Namespace && !is_given)
+            .then(|| Finding::new(Class::Unknown, key, format!("the cluster has no namespace {}", key.name()), why))
+    }
+
+    pub(crate) fn arrival_assumptions(&self) -> Vec<Assumption> {
+        let alone = self.experiment.arrival.left_out.iter().filter(|(_, given)| *given == 1);
+        let names: SortedSet<String> = alone.map(|(key, _)| key.to_string()).collect();
+        let mut all = Vec::from_iter((!names.is_empty()).then(|| ("the Helm chart still has {}".to_owned(), names)));
+        for (manager, keys) in &self.experiment.arrival.derived {
+            let names: SortedSet<String> =
+                keys.iter().filter(|key| self.with.written.contains(*key)).map(path_name).collect();
+            let text = format!(
+                "{} has set all fields of {{}}, and removes those that the manifests lack (--base tells)",
+                manager.name()
+            );
+            all.extend((!names.is_empty()).then_some((text, names)));
+        }
+        all
+    }
+}

@@ -1,0 +1,447 @@
+//! Turns a cluster and changes into one plan. The changes are steps and faults without a time, so
+//! the same plan serves the runs with and without them.
+
+use std::cell::LazyCell;
+
+use clustersim_base::{Duration, Name, SortedMap, Time};
+use clustersim_clients::operator::in_template;
+use clustersim_manifest::{InputError, Syntax, Warning};
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_protocol::wire::api::Propagation;
+use clustersim_scenario::loss::{Domain, Loss};
+use clustersim_scenario::manifest_files::ManifestFile;
+use clustersim_scenario::units::{format_duration, parse_duration};
+use clustersim_scenario::{Loaded, Source};
+use clustersim_simulator::engine::plan::imported::Knowledge;
+use clustersim_simulator::engine::plan::{APPLY_WORKLOAD, Action, Drain, FaultPlan, Plan, Step};
+use serde_json::{Value, json};
+
+use super::arrival::Arrival;
+use super::bad_image::BadImage;
+use super::nodes;
+use super::{Change, find, wrong};
+use crate::judge::autoscaled::{is_autoscaled, pools};
+use crate::run::alone::Alone;
+use crate::run::requests;
+use crate::run::simulation::WARM_UP;
+
+/// What the user asks.
+#[derive(Clone, Debug, Default)]
+pub struct Question {
+    pub changes: Vec<Change>,
+    /// Manifests that are applied in both runs.
+    pub base: Option<String>,
+    /// Whether folders of manifests are read with their subfolders.
+    pub recursive: bool,
+    /// The namespace of manifests and objects that name none.
+    pub namespace: Option<String>,
+    /// The names of the unknowns that don't make the verdict unsure.
+    pub accepted: Vec<String>,
+    /// Whether every heartbeat and every run without the changes is simulated.
+    pub exact: bool,
+    /// Changes of the scenario, as `PATH=VALUE`.
+    pub sets: Vec<String>,
+    /// Whether drains delete pods without a controller.
+    pub force: bool,
+    pub surge: Option<u64>,
+    pub provisioning: Option<Duration>,
+    /// Another size for new nodes, as the `capacity` of a scenario.
+    pub node_size: Option<Value>,
+    /// Set if the cluster was built around plain manifests.
+    pub manifests: Option<Manifests>,
+    /// The longest time from the first change to the end of a run.
+    pub limit: Duration,
+    /// Replaces `limit` in a cluster with a node autoscaler.
+    pub autoscaled_limit: Option<Duration>,
+    /// The share of a Service's requests that may fail in a minute, from 0 to 1.
+    pub max_failed: f64,
+    /// Whether a kind without objects in the dump has none in the cluster.
+    pub complete: bool,
+    /// The files of the cluster that have no objects, such as logs, each with the reason.
+    pub unused_files: Vec<(String, String)>,
+}
+
+/// What is known about a cluster that was built around plain manifests.
+#[derive(Clone, Debug)]
+pub struct Manifests {
+    /// Its nodes, and the objects that were added or left out.
+    pub assumptions: Vec<String>,
+    pub gaps: Vec<Gap>,
+}
+
+/// Manifests whose pods the simulation lacks.
+#[derive(Clone, Debug)]
+pub struct Gap {
+    /// The folder or kind.
+    pub name: String,
+    pub summary: String,
+    pub instead: Option<String>,
+}
+
+/// A change in the terms of the plan.
+#[derive(Clone)]
+pub(crate) struct PlannedChange {
+    pub description: String,
+    /// The numbers of its steps. Each begins when the one before has ended.
+    pub steps: Vec<u32>,
+    pub loss: Option<(Loss, FaultPlan)>,
+}
+
+/// A question, ready to be simulated.
+#[derive(Clone)]
+pub struct Experiment {
+    pub plan: Plan,
+    /// Warnings about the manifests of the changes.
+    pub warnings: Vec<Warning>,
+    /// The parts of imported NodePools that are not simulated as they are written.
+    pub(crate) pool_doubts: Vec<String>,
+    pub(crate) question: Question,
+    pub(crate) changes: Vec<PlannedChange>,
+    /// The number of the step that applies the base.
+    pub(crate) base: Option<u32>,
+    pub(crate) bad_images: Vec<BadImage>,
+    pub(crate) knowledge: Knowledge,
+    pub(crate) arrival: Arrival,
+    /// Whether it is a variant of the user's question: see `trial.rs`.
+    pub(crate) is_trial: bool,
+    pub(crate) has_test_traffic: bool,
+    /// When the scenario has applied its workload and started its traffic.
+    pub(crate) ready_at: Time,
+    /// The end of the scenario, if it has faults or steps of its own.
+    pub(crate) own_end: Option<Time>,
+}
+
+impl Experiment {
+    pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
+        let (loaded, added) = load(source, &question)?;
+        let Loaded { mut plan, mut warnings, assumptions, .. } = loaded;
+        question.limit = question.autoscaled_limit.filter(|_| is_autoscaled(&plan)).unwrap_or(question.limit);
+        warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
+        // NodePools are the only imported objects that get warnings about their fields.
+        let of_pools = warnings.iter().filter(|it| it.file == source.file && it.path.starts_with("spec."));
+        let pool_doubts = of_pools.map(|warning| warning.message.clone()).collect();
+        warnings.extend(assumptions);
+        warnings.retain(|warning| added.files.iter().any(|file| file.shown == warning.file));
+        // The added steps and faults are at the scenario's end, so they are the last ones.
+        let mut steps = plan.steps.split_off(plan.steps.len() - added.steps.len()).into_iter();
+        let mut faults = plan.faults.split_off(plan.faults.len() - added.faults.len()).into_iter();
+        let (workload, own): (Vec<&Step>, Vec<&Step>) =
+            plan.steps.iter().partition(|step| step.description == APPLY_WORKLOAD);
+        let first_request = plan.traffic.iter().map(|source| source.start).min();
+        let ready_at = workload.iter().map(|step| step.at).chain(first_request).fold(plan.start, Time::max);
+        let own_end = (!own.is_empty() || !plan.faults.is_empty()).then_some(plan.start + plan.duration);
+        let mut lowered = || steps.next().expect("each added step is lowered");
+        let base = question.base.as_ref().map(|_| add_step(&mut plan, "apply the base", lowered().action));
+        let has_test_traffic = plan.traffic.is_empty() && requests::add_test_traffic(&mut plan);
+        let (mut changes, mut bad_images) = (Vec::new(), Vec::new());
+        for change in &question.changes {
+            let change = &change.in_namespace(question.namespace.as_deref());
+            let (description, mut actions) = actions(&plan, change, question.force, &mut lowered)
+                .map_err(|error| vec![InputError { file: change.flag().to_owned(), ..error }])?;
+            if let Change::Apply(path) = change {
+                actions.extend(added.refusals.get(path).cloned().map(Action::Refused));
+            }
+            if let Change::BadImage { flaw, .. } = change {
+                bad_images.extend(actions.iter().filter_map(|action| BadImage::register(action, *flaw, &mut plan)));
+            }
+            let steps = actions.into_iter().map(|action| add_step(&mut plan, &description, action)).collect();
+            let loss = if let Change::Lose(loss) = change { faults.next().map(|it| (loss.clone(), it)) } else { None };
+            changes.push(PlannedChange { description, steps, loss });
+        }
+        let arrival = added.arrival.complete(&mut plan, base, &mut changes);
+        plan.expectations.clear();
+        // Readiness gates without a behaviour are reported as unknown.
+        plan.timings.kubelet.gates.otherwise = Some(Duration::ZERO);
+        plan.duration = ready_at.since(plan.start) + WARM_UP * 2 + question.limit;
+        let knowledge = plan.imported.as_ref().map(|imported| imported.knowledge.clone()).unwrap_or_default();
+        Ok(Experiment {
+            plan,
+            warnings,
+            pool_doubts,
+            question,
+            changes,
+            base,
+            bad_images,
+            knowledge,
+            arrival,
+            is_trial: false,
+            has_test_traffic,
+            ready_at,
+            own_end,
+        })
+    }
+
+    /// Adds the steps of a drain, a restart or a loss to the plan, but not the change to the
+    /// question.
+    pub(crate) fn plan_further(
+        &mut self,
+        change: &Change,
+        fault: Option<FaultPlan>,
+    ) -> Result<PlannedChange, InputError> {
+        let lowered = &mut || unreachable!("{} needs the lowering of the scenario", change.flag());
+        let (description, actions) = actions(&self.plan, change, self.question.force, lowered)
+            .map_err(|error| InputError { file: "--each".to_owned(), ..error })?;
+        let steps = actions.into_iter().map(|action| add_step(&mut self.plan, &description, action)).collect();
+        let loss = if let Change::Lose(loss) = change { fault.map(|fault| (loss.clone(), fault)) } else { None };
+        Ok(PlannedChange { description, steps, loss })
+    }
+
+    pub(crate) fn action(&self, step: u32) -> &Action {
+        &self.plan.steps[step as usize].action
+    }
+
+    pub(crate) fn consolidates(&self) -> bool {
+        self.question.changes.contains(&Change::Consolidate)
+    }
+
+    /// Whether the runs begin with autoscalers that remove no node. A scenario with faults or steps
+    /// of its own keeps its timing.
+    pub(crate) fn keeps_nodes_at_first(&self) -> bool {
+        is_autoscaled(&self.plan) && (self.own_end.is_none() || self.consolidates())
+    }
+
+    /// Whether that lasts until the changes have settled. Nodes that a change brings are empty at
+    /// first, and would be removed at once.
+    pub(crate) fn postpones_removals(&self, alone: Option<&Alone>) -> bool {
+        self.keeps_nodes_at_first() && (alone.is_none_or(Alone::removes_nodes) || self.brings_nodes())
+    }
+
+    pub(crate) fn brings_nodes(&self) -> bool {
+        self.question.changes.iter().any(|change| matches!(change, Change::AddNodes { .. } | Change::ReplaceNodes(_)))
+    }
+
+    /// Whether the cluster may have objects of this kind that the dump lacks.
+    pub(crate) fn lacks(&self, kind: &str) -> bool {
+        self.knowledge.unknown_kinds(self.question.complete).any(|unknown| unknown == kind)
+    }
+}
+
+/// The objects that an action writes.
+pub(crate) fn targets(action: &Action) -> Vec<Key> {
+    match action {
+        Action::Apply(objects) => objects.iter().map(|object| object.key()).collect(),
+        Action::Delete { key, .. }
+        | Action::Scale { key, .. }
+        | Action::SetImage { key, .. }
+        | Action::Patch { key, .. }
+        | Action::Restart { key } => vec![key.clone()],
+        Action::Cordon { .. }
+        | Action::Uncordon { .. }
+        | Action::Drain(_)
+        | Action::Taint(_)
+        | Action::ReplaceNodes(_)
+        | Action::AddNodes(_)
+        | Action::Refused(_) => Vec::new(),
+    }
+}
+
+pub(crate) fn add_step(plan: &mut Plan, description: &str, action: Action) -> u32 {
+    plan.steps.push(Step { at: Time::NEVER, description: Name::new(description), action, may_fail: true });
+    plan.steps.len() as u32 - 1
+}
+
+/// The changes that need the lowering of a scenario, because they bring manifests or concern
+/// machines. Each has its flag.
+#[derive(Default)]
+struct Added {
+    steps: Vec<(&'static str, Value)>,
+    faults: Vec<(&'static str, Value)>,
+    files: Vec<ManifestFile>,
+    arrival: Arrival,
+    /// For each path of `--apply`, why kubectl refuses some of its objects.
+    refusals: SortedMap<String, Name>,
+}
+
+impl Added {
+    fn of(question: &Question) -> Result<Added, Vec<InputError>> {
+        let mut added = Added::default();
+        let base = question.base.clone().map(Change::Apply);
+        let changes = question.changes.iter().map(|change| (change.flag(), change));
+        let with_machines = |mut step: Value| {
+            question.provisioning.iter().for_each(|it| step["provisioningDelay"] = json!(format_duration(*it)));
+            question.node_size.iter().for_each(|size| step["capacity"] = size.clone());
+            step
+        };
+        let mut lost_zones = Vec::new();
+        for (flag, change) in base.iter().map(|base| ("--base", base)).chain(changes) {
+            match change {
+                Change::Apply(path) => {
+                    let read = added.arrival.read(path, question);
+                    let (files, refused) = read.map_err(|errors| for_flag(errors, flag))?;
+                    let reasons: Vec<String> =
+                        refused.iter().map(|it| format!("{}: {}", it.object, it.reason)).collect();
+                    if flag == "--base" {
+                        added.arrival.skipped.extend(reasons.into_iter().map(|reason| (path.clone(), reason)));
+                    } else if !reasons.is_empty() {
+                        added.refusals.insert(path.clone(), reasons.join("; ").into());
+                    }
+                    let entries: Vec<Value> = files.iter().map(|file| json!({ "file": file.name })).collect();
+                    added.steps.push((flag, json!({ "apply": entries })));
+                    added.files.extend(files);
+                }
+                Change::ReplaceNodes(selector) => {
+                    let mut step = json!({ "selector": selector, "force": question.force });
+                    question.surge.iter().for_each(|surge| step["surge"] = json!(surge));
+                    added.steps.push((flag, json!({ "replaceNodes": with_machines(step) })));
+                }
+                Change::AddNodes { selector, count } => {
+                    let mut step = json!({ "count": count, "exceptZones": lost_zones });
+                    selector.iter().for_each(|selector| step["selector"] = json!(selector));
+                    added.steps.push((flag, json!({ "addNodes": with_machines(step) })));
+                }
+                Change::Lose(loss) if loss.at.is_some_and(|at| at >= question.limit) => {
+                    let error = InputError::new(flag, None, "", format!("{loss} is after the end of the run"));
+                    let limit = format_duration(question.limit);
+                    return Err(vec![error.expecting(format!("a time before {limit}, or a longer --until"))]);
+                }
+                Change::Lose(loss) => {
+                    lost_zones.extend((loss.domain == Domain::Zone).then_some(&loss.name));
+                    added.faults.push((flag, loss.fault(Duration::ZERO)));
+                }
+                Change::Delete(_)
+                | Change::Scale { .. }
+                | Change::SetImage { .. }
+                | Change::BadImage { .. }
+                | Change::Restart(_)
+                | Change::Drain(_)
+                | Change::Cordon(_)
+                | Change::Uncordon(_)
+                | Change::Consolidate
+                | Change::Taint(_) => {}
+            }
+        }
+        Ok(added)
+    }
+}
+
+/// Adapts the commands that errors suggest for charts and kustomizations.
+fn for_flag(mut errors: Vec<InputError>, flag: &str) -> Vec<InputError> {
+    for error in &mut errors {
+        error.message = error.message.replace("| sim run -", &format!("| sim whatif CLUSTER {flag} -"));
+    }
+    errors
+}
+
+/// Loads the scenario with further steps and faults at its end.
+fn load(source: &Source, question: &Question) -> Result<(Loaded, Added), Vec<InputError>> {
+    let added = Added::of(question)?;
+    let parsed = |file: &str, text: &[u8]| clustersim_manifest::parse(file, text, Syntax::of(file, text)).ok()?.pop();
+    let root = match question.sets.is_empty() {
+        true => parsed(&source.file, &source.text),
+        false => parsed("resolved.json", clustersim_scenario::load(source, &question.sets)?.resolved.as_bytes()),
+    };
+    // If the scenario is not valid, loading it reports why.
+    let field =
+        |name: &str| root.as_ref().and_then(|root| root.get(name)).map(|node| node.to_json()).unwrap_or_default();
+    let end = format_duration(field("duration").as_str().and_then(parse_duration).unwrap_or(Duration::ZERO));
+    let (mut sets, mut flags) = (question.sets.clone(), Vec::new());
+    for (list, entries) in [("steps", &added.steps), ("faults", &added.faults)] {
+        for (index, (flag, entry)) in (field(list).as_array().map_or(0, Vec::len)..).zip(entries) {
+            let mut entry = entry.clone();
+            entry["at"] = json!(end);
+            sets.push(format!("{list}[{index}]={entry}"));
+            flags.push((format!("{list}[{index}]"), *flag));
+        }
+    }
+    let with_flag = |error: InputError| match flags.iter().find(|(path, _)| error.path.starts_with(path)) {
+        Some((_, flag)) => {
+            let flag = if error.path.contains("Nodes.capacity") { "--node-size" } else { flag };
+            InputError { file: flag.to_owned(), place: None, path: String::new(), ..error }
+        }
+        None => error,
+    };
+    let loaded = clustersim_scenario::load_with(source, &sets, &added.files);
+    let loaded = loaded.map_err(|errors| errors.into_iter().map(with_flag).collect::<Vec<_>>())?;
+    loaded.needs_cluster("change").map_err(|error| vec![error])?;
+    if loaded.plan.is_etcd_only() {
+        let error = InputError::new(&source.file, None, "", "the cluster has only etcd".to_owned());
+        return Err(vec![error.expecting("a cluster with nodes")]);
+    }
+    Ok((loaded, added))
+}
+
+/// The description of a change, and what the operator does for it. `lowered` returns the next
+/// step in [`Added`].
+fn actions(
+    plan: &Plan,
+    change: &Change,
+    force: bool,
+    lowered: &mut dyn FnMut() -> Step,
+) -> Result<(String, Vec<Action>), InputError> {
+    let objects: LazyCell<SortedMap<Key, &Object>, _> =
+        LazyCell::new(|| plan.manifests().map(|object| (object.key(), object)).collect());
+    let names = |selector: &str| -> Result<Vec<Name>, InputError> {
+        Ok(nodes::select(plan, selector)?.iter().map(|node| node.shape.name.clone()).collect())
+    };
+    Ok(match change {
+        Change::Apply(path) => (format!("apply {path}"), vec![lowered().action]),
+        Change::ReplaceNodes(_) | Change::AddNodes { .. } => {
+            let step = lowered();
+            (step.description.to_string(), vec![step.action])
+        }
+        Change::Cordon(selector) => {
+            (format!("cordon {selector}"), names(selector)?.into_iter().map(|node| Action::Cordon { node }).collect())
+        }
+        Change::Uncordon(selector) => {
+            let actions = names(selector)?.into_iter().map(|node| Action::Uncordon { node });
+            (format!("uncordon {selector}"), actions.collect())
+        }
+        Change::Consolidate => ("consolidate".to_owned(), pools::consolidate(plan)?),
+        Change::Taint(tainting) => tainting.actions(plan)?,
+        Change::Lose(loss) => (format!("lose {loss}"), Vec::new()),
+        Change::Delete(object) => {
+            let node =
+                object.strip_prefix("node/").filter(|name| plan.nodes.iter().any(|node| node.shape.name == **name));
+            let key = node.map_or_else(|| find(&objects, object, |_| true), |name| Ok(Key::node(name)))?;
+            let propagation = Propagation::Background;
+            (format!("delete {key}"), vec![Action::Delete { key, grace_seconds: None, propagation }])
+        }
+        Change::Scale { object, replicas } => {
+            let key = find(&objects, object, Kind::is_scalable)?;
+            (format!("scale {key} to {replicas}"), vec![Action::Scale { key, replicas: *replicas }])
+        }
+        Change::Restart(object) => {
+            let key = find(&objects, object, Kind::has_rollouts)?;
+            (format!("restart {key}"), vec![Action::Restart { key }])
+        }
+        Change::SetImage { object, container, image } => {
+            let key = find(&objects, object, Kind::is_workload)?;
+            (format!("set the image of {key} to {image}"), vec![set_image(objects[&key], container.as_deref(), image)?])
+        }
+        Change::BadImage { object, container, flaw } => {
+            let key = find(&objects, object, Kind::has_rollouts)?;
+            flaw.roll_out(objects[&key], container.as_deref())?
+        }
+        Change::Drain(selector) => {
+            let nodes = names(selector)?;
+            let names = || nodes.iter().cloned();
+            // kubectl cordons all nodes before it drains the first one.
+            let cordons = names().filter(|_| nodes.len() > 1).map(|node| Action::Cordon { node });
+            let drains = names().map(|node| Action::Drain(Drain { force, ..Drain::forced(node, None) }));
+            (format!("drain {selector}"), cordons.chain(drains).collect())
+        }
+    })
+}
+
+/// Without a name, the container is the only one, or the one with another version of the image.
+fn set_image(workload: &Object, name: Option<&str>, image: &str) -> Result<Action, InputError> {
+    let key = workload.key();
+    let mut init_containers = workload.pod_spec().into_iter().flat_map(|spec| &spec.init_containers);
+    if init_containers.any(|container| Some(container.name.as_str()) == name) {
+        let fields = in_template(&key, json!({ "spec": { "initContainers": [{ "name": name, "image": image }] } }));
+        return Ok(Action::Patch { key, fields });
+    }
+    let containers = workload.pod_spec().map_or(&[][..], |spec| spec.containers.as_slice());
+    let repository =
+        |image: &str| image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).map(Name::new);
+    let mut meant = containers.iter().filter(|container| match name {
+        Some(name) => container.name == *name,
+        None => containers.len() == 1 || repository(&container.image) == repository(image),
+    });
+    if let (Some(container), None) = (meant.next(), meant.next()) {
+        return Ok(Action::SetImage { key, container: container.name.clone(), image: Name::new(image) });
+    }
+    let names: Vec<&str> = containers.iter().map(|container| container.name.as_str()).collect();
+    let has = name.map_or_else(|| "several containers".to_owned(), |name| format!("no container \"{name}\""));
+    Err(wrong(format!("{key} has {has}")).expecting(format!("OBJECT:CONTAINER=IMAGE with one of {}", names.join(", "))))
+}

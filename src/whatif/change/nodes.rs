@@ -1,0 +1,242 @@
+//! The changes of nodes: which nodes they concern, what the operator does, and what is assumed.
+
+use clustersim_base::words::count;
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_clients::operator::TaintChange;
+use clustersim_manifest::{InputError, short, suggestion};
+use clustersim_objects::{Taint, TaintEffect, validation};
+use clustersim_protocol::wire::NodeId;
+use clustersim_report::text::listed;
+use clustersim_scenario::node_selection;
+use clustersim_simulator::engine::plan::{Action, NodePlan, Plan};
+
+use super::experiment::Gap;
+use super::wrong;
+use crate::answer::{Class, Finding};
+use crate::judge::causes::Explanation;
+use crate::{Comparison, span};
+
+const FORM: &str = "SELECTOR=KEY[=VALUE]:EFFECT, as in pool=general=dedicated=db:NoSchedule; \
+                    SELECTOR=KEY[:EFFECT]- removes a taint";
+const EFFECTS: [(&str, TaintEffect); 3] = [
+    ("NoSchedule", TaintEffect::NoSchedule),
+    ("PreferNoSchedule", TaintEffect::PreferNoSchedule),
+    ("NoExecute", TaintEffect::NoExecute),
+];
+
+/// The value of `--taint`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Tainting {
+    /// `SELECTOR=KEY[=VALUE]`. Only the names of the nodes show where the selector ends.
+    target: String,
+    /// `None`: the taints with any effect are removed.
+    effect: Option<TaintEffect>,
+    removes: bool,
+}
+
+impl Tainting {
+    pub(crate) fn parse(text: &str) -> Result<Tainting, String> {
+        let (text, removes) = text.strip_suffix('-').map_or((text, false), |text| (text, true));
+        let (target, effect) = match text.rsplit_once(':') {
+            Some((target, word)) => {
+                let names = EFFECTS.map(|(name, _)| name);
+                let effect = EFFECTS.iter().find(|(name, _)| *name == word).map(|(_, effect)| *effect);
+                let wrong = || format!("expected one of the effects {}{}", names.join(", "), suggestion(word, names));
+                (target, Some(effect.ok_or_else(wrong)?))
+            }
+            None => (text, None),
+        };
+        let is_complete = target.contains('=') && (removes || effect.is_some());
+        is_complete.then(|| Tainting { target: target.to_owned(), effect, removes }).ok_or(format!("expected {FORM}"))
+    }
+
+    /// The selector, the key and the value. In `a=b=c`, the selector is `a` if that is the name of
+    /// a node or a pool, and else `a=b`.
+    fn parts(&self, nodes: &[&NodePlan]) -> (&str, &str, &str) {
+        let (before, last) = self.target.rsplit_once('=').expect("the form was checked");
+        let is_whole = |selector: &str| {
+            let term = selector.rsplit(',').next().unwrap_or_default();
+            let has_operator = term.trim_end_matches('=').contains(['=', ')']) || term.starts_with('!');
+            has_operator || !node_selection::named(nodes, selector).is_empty()
+        };
+        match before.rsplit_once('=') {
+            Some((selector, key)) if is_whole(selector) => (selector, key, last),
+            _ => (before, last, ""),
+        }
+    }
+
+    /// The description of the change, and its actions after the steps that `plan` has so far.
+    pub(crate) fn actions(&self, plan: &Plan) -> Result<(String, Vec<Action>), InputError> {
+        let (selector, key, value) = self.parts(&plan.nodes.iter().collect::<Vec<_>>());
+        let nodes = select(plan, selector)?;
+        for (what, text, fault) in [
+            ("key", key, validation::qualified_name(key).is_some()),
+            ("value", value, validation::label_value(value).is_some()),
+        ] {
+            if fault {
+                return Err(wrong(format!("\"{}\" is not a valid {what} of a taint", short(text))).expecting(FORM));
+            }
+        }
+        let action = |node: &NodePlan, effect: TaintEffect| {
+            let taint = Taint { key: key.into(), value: value.into(), effect, time_added: None };
+            Action::Taint(TaintChange { node: node.shape.name.clone(), taint, remove: self.removes })
+        };
+        let effect = self.effect.map_or_else(String::new, |effect| format!(":{effect:?}"));
+        let taint = format!("{key}{}{value}{effect}", if value.is_empty() { "" } else { "=" });
+        if let Some(effect) = self.effect.filter(|_| !self.removes) {
+            let actions = nodes.iter().map(|node| action(node, effect));
+            return Ok((format!("taint {selector} with {taint}"), actions.collect()));
+        }
+        let known = || nodes.iter().flat_map(|node| taints(plan, node).into_iter().map(move |taint| (*node, taint)));
+        let meant = known().filter(|(_, it)| it.key == *key && self.effect.is_none_or(|effect| effect == it.effect));
+        let actions: Vec<Action> = meant.map(|(node, taint)| action(node, taint.effect)).collect();
+        if actions.is_empty() {
+            let error = wrong(format!("no node of \"{}\" has the taint {taint}", short(selector)));
+            let known: SortedSet<String> = known().map(|(_, it)| format!("{}:{:?}", it.key, it.effect)).collect();
+            return Err(match known.is_empty() {
+                true => error,
+                false => error.expecting(format!("one of {}", known.into_iter().collect::<Vec<_>>().join(", "))),
+            });
+        }
+        Ok((format!("remove the taint {taint} from {selector}"), actions))
+    }
+}
+
+/// The taints of a node after the steps that the plan has so far.
+fn taints<'p>(plan: &'p Plan, node: &'p NodePlan) -> Vec<&'p Taint> {
+    let imported = plan.imported.iter().flat_map(|imported| &imported.objects).filter_map(|object| object.as_node());
+    let dumped = imported.filter(|it| it.meta.name == node.shape.name).map(|it| &it.spec.taints[..]).next();
+    let mut taints: Vec<&Taint> = dumped.unwrap_or(&node.shape.taints).iter().collect();
+    for step in &plan.steps {
+        if let Action::Taint(change) = &step.action
+            && change.node == node.shape.name
+        {
+            taints.retain(|other| other.key != change.taint.key || other.effect != change.taint.effect);
+            taints.extend((!change.remove).then_some(&change.taint));
+        }
+    }
+    taints
+}
+
+fn node(plan: &Plan, id: NodeId) -> &NodePlan {
+    &plan.nodes[id.0 as usize]
+}
+
+/// The nodes after the steps that the plan has so far: the old ones or their successors, and the
+/// added ones.
+pub(crate) fn present(plan: &Plan) -> (Vec<&NodePlan>, Vec<&NodePlan>) {
+    let (mut nodes, mut added): (Vec<&NodePlan>, Vec<&NodePlan>) = (plan.first_nodes().collect(), Vec::new());
+    // The scenario's own steps may come after the changes.
+    for step in plan.steps.iter().filter(|step| step.at == clustersim_base::Time::NEVER) {
+        if let Action::AddNodes(addition) = &step.action {
+            added.extend(addition.nodes.iter().map(|(id, _)| node(plan, *id)));
+        } else if let Action::ReplaceNodes(replacement) = &step.action {
+            let successors: SortedMap<&Name, NodeId> =
+                replacement.pairs.iter().map(|pair| (&pair.drain.node, pair.new)).collect();
+            for old in nodes.iter_mut().chain(&mut added) {
+                *old = successors.get(&old.shape.name).map_or(*old, |new| node(plan, *new));
+            }
+        }
+    }
+    (nodes, added)
+}
+
+/// Returns the [`present`] nodes that a selector matches. Added nodes count only if it matches
+/// no others, so that pods can move from the old nodes of a pool to its new ones.
+pub(crate) fn select<'p>(plan: &'p Plan, selector: &str) -> Result<Vec<&'p NodePlan>, InputError> {
+    let (nodes, added) = present(plan);
+    node_selection::select(&nodes, selector)
+        .or_else(|error| node_selection::select(&added, selector).map_err(|_| error))
+}
+
+/// `4 CPUs and 15.6Gi`, as far as pods can use them.
+pub fn size(node: &NodePlan) -> String {
+    let amount = |name: &str| node.shape.allocatable.get(name).copied().unwrap_or_default();
+    let gibibytes = (amount("memory").value() as f64 / f64::from(1 << 30) * 10.0).round() / 10.0;
+    format!("{} CPUs and {gibibytes}Gi", amount("cpu").milli_value() as f64 / 1000.0)
+}
+
+/// `4 CPUs and 16Gi for pods, in the zones a and b`
+pub fn sizes_and_zones(plan: &Plan, nodes: &[&NodePlan]) -> String {
+    let sizes: SortedSet<String> = nodes.iter().map(|node| size(node)).collect();
+    let has_zone = |node: &&&NodePlan| node.shape.labels.contains_key(clustersim_objects::node::labels::ZONE);
+    let zone = |node: &&NodePlan| plan.machines[node.machine.0 as usize].zone.to_string();
+    let zones: SortedSet<String> = nodes.iter().filter(has_zone).map(zone).collect();
+    let zones = match zones.len() {
+        0 => String::new(),
+        1 => format!(", in the zone {}", listed(zones.into_iter())),
+        _ => format!(", in the zones {}", listed(zones.into_iter())),
+    };
+    format!("{} for pods{zones}", sizes.into_iter().collect::<Vec<_>>().join(" or "))
+}
+
+impl Comparison<'_> {
+    /// The plain manifests whose pods the cluster lacks.
+    pub(crate) fn gaps_in_manifests(&self) -> Vec<Finding> {
+        let finding = |gap: &Gap| {
+            let why = Explanation::new("the change may hit these pods, and they may need room");
+            let why = Explanation { instead: gap.instead.clone().map(Into::into), ..why };
+            Finding::new(Class::Unknown, &gap.name, gap.summary.clone(), why).named(&gap.name)
+        };
+        self.experiment.question.manifests.iter().flat_map(|it| &it.gaps).map(finding).collect()
+    }
+
+    /// What is assumed about the cluster of plain manifests, and about new nodes.
+    pub(crate) fn about_nodes(&self) -> Vec<String> {
+        let (plan, question) = (&self.experiment.plan, &self.experiment.question);
+        let mut all: Vec<String> = question.manifests.iter().flat_map(|it| it.assumptions.clone()).collect();
+        let mut has_added = false;
+        for action in self.with.actions() {
+            let delay = span(action.provisioning());
+            if let Action::AddNodes(addition) = action {
+                let nodes: Vec<&NodePlan> = addition.nodes.iter().map(|(id, _)| node(plan, *id)).collect();
+                let sizes = sizes_and_zones(plan, &nodes);
+                all.push(format!(
+                    "added nodes have the labels and taints of their pool and {sizes}, and start in {delay}"
+                ));
+                has_added = true;
+            } else if let Action::ReplaceNodes(replacement) = action {
+                let sizes: SortedSet<String> = replacement.pairs.iter().map(|it| size(node(plan, it.new))).collect();
+                all.push(match question.node_size {
+                    None => format!("each new node has the zone, labels, taints and size of the old one, and starts in {delay}"),
+                    Some(_) => format!(
+                        "each new node has the zone, labels and taints of the old one and {} for pods, and starts in {delay}",
+                        sizes.into_iter().collect::<Vec<_>>().join(" or ")
+                    ),
+                });
+            } else if has_added && matches!(action, Action::Cordon { .. } | Action::Drain(_) | Action::Taint(_)) {
+                all.push("a selector leaves out the added nodes, unless it matches only those".to_owned());
+            }
+        }
+        if question.node_size.is_some() && plan.imported.is_some() {
+            all.push(
+                "new nodes reserve as much for the system as the old ones, and have another instance type".to_owned(),
+            );
+        }
+        all
+    }
+
+    /// What the changes have done to nodes, apart from drains and replacements.
+    pub(crate) fn effects_on_nodes(&self) -> Vec<String> {
+        let mut nodes: Vec<(&str, Vec<String>)> =
+            ["added", "cordoned", "uncordoned", "tainted", "with a taint removed"].map(|it| (it, Vec::new())).into();
+        let done = self.with.steps.iter().filter(|(_, result)| matches!(result, Some(Ok(()))));
+        let drained = |name: &Name| self.with.actions().any(|it| matches!(it, Action::Drain(it) if it.node == *name));
+        for action in done.map(|(step, _)| self.experiment.action(*step)) {
+            if let Action::AddNodes(addition) = action {
+                nodes[0].1.extend(addition.nodes.iter().map(|(_, name)| name.to_string()));
+            } else if let Action::Cordon { node } = action {
+                nodes[1].1.extend((!drained(node)).then(|| node.to_string()));
+            } else if let Action::Uncordon { node } = action {
+                nodes[2].1.push(node.to_string());
+            } else if let Action::Taint(change) = action {
+                nodes[3 + usize::from(change.remove)].1.push(change.node.to_string());
+            }
+        }
+        let effect = |(what, mut names): (&str, Vec<String>)| {
+            names.dedup();
+            (!names.is_empty()).then(|| format!("{} {what}: {}", count(names.len(), "node"), listed(names.into_iter())))
+        };
+        nodes.into_iter().filter_map(effect).collect()
+    }
+}

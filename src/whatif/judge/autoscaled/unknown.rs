@@ -1,0 +1,162 @@
+//! What a dump does not tell about its node autoscalers, and how the user can tell it.
+
+use std::sync::Arc;
+
+use clustersim_autoscalers::catalog::{NODE_POOL, offering_of};
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_objects::Kind;
+use clustersim_protocol::wire::scaling::{Owner, Stay};
+use clustersim_report::text::listed;
+use clustersim_scenario::pools::is_control_plane;
+use clustersim_simulator::engine::plan::imported::{KARPENTER, PoolTrouble};
+use clustersim_simulator::engine::plan::{Assumed, NodePlan, Plan};
+
+use crate::Comparison;
+use crate::answer::{Class, Finding};
+use crate::change::experiment::Experiment;
+use crate::judge::causes::Explanation;
+
+pub const FEW_TYPES: &str = "the cloud has more instance types than are simulated";
+const GROUPS: &str = "autoscaling.clusterAutoscaler.groups";
+
+/// The pools of a dump that may scale in the real cluster and don't here, with their nodes.
+pub fn pools_without_limits(plan: &Plan) -> SortedMap<&Name, Vec<&Name>> {
+    let mut pools: SortedMap<&Name, Vec<&Name>> = SortedMap::new();
+    let Some(imported) = &plan.imported else { return pools };
+    let known = &imported.knowledge;
+    let node_pools: Vec<_> = plan.manifests().filter(|it| it.kind() == Kind::node_pool()).collect();
+    let is_known = |node: &NodePlan| match plan.cloud.as_ref().and_then(|it| it.owners.get(&node.shape.name)) {
+        Some(Owner::Group(_)) => true,
+        Some(Owner::Pool(name)) => node_pools.iter().any(|pool| pool.meta().name == *name),
+        None => is_control_plane(node) || known.fixed_pools.iter().any(|pool| node.group == **pool),
+    };
+    let may_scale = known.node_autoscaler.is_some() || known.managed_by.is_some();
+    for node in plan.first_nodes().filter(|node| may_scale && !is_known(node)) {
+        pools.entry(&node.group).or_default().push(&node.shape.name);
+    }
+    pools
+}
+
+/// The groups in the autoscaler's status that the scenario lacks, with their maximum sizes.
+pub fn groups_without_nodes(plan: &Plan) -> Vec<(&String, u64)> {
+    let groups = || plan.cloud.iter().flat_map(|cloud| &cloud.autoscalers.groups).flat_map(|config| &config.groups);
+    let listed = plan.imported.iter().flat_map(|imported| &imported.knowledge.unknown_groups);
+    listed.filter(|(name, _)| groups().all(|group| group.name != ***name)).map(|(name, max)| (name, *max)).collect()
+}
+
+pub fn how_to_give_limits(plan: &Plan, pool: &Name) -> String {
+    match plan.first_nodes().any(|node| node.shape.labels.get(NODE_POOL) == Some(pool)) {
+        true => "export the NodePools, too: sim import --help has the command".to_owned(),
+        false => format!("give the limits with --set '{GROUPS}.{pool}={{\"min\":MIN,\"max\":MAX}}'"),
+    }
+}
+
+pub fn how_to_give_shape(group: &str, max: u64) -> String {
+    format!("describe them with --set '{GROUPS}.{group}={{\"min\":0,\"max\":{max},\"instanceType\":\"TYPE\"}}'")
+}
+
+/// What is assumed about the autoscalers of a dump, each with the way to set it.
+pub fn assumptions(experiment: &Experiment) -> Vec<String> {
+    [of_plan(&experiment.plan), experiment.pool_doubts.clone()].concat()
+}
+
+/// Lets the record of a run name these assumptions.
+pub fn name_assumptions(plan: &mut Plan) {
+    let all = if super::is_autoscaled(plan) { of_plan(plan) } else { Vec::new() };
+    if let Some(cloud) = plan.cloud.as_mut().map(Arc::make_mut) {
+        cloud.assumptions.extend(all.into_iter().map(|text| (Assumed::Anything, text.into())));
+    }
+}
+
+/// The words follow "in the dump".
+fn words(trouble: PoolTrouble) -> &'static str {
+    match trouble {
+        PoolTrouble::NotReady => "it is not ready",
+        PoolTrouble::BacksOff => "it backs off after a failed scale-up",
+        PoolTrouble::NoController => "no Karpenter runs",
+    }
+}
+
+fn of_plan(plan: &Plan) -> Vec<String> {
+    let (pools, groups, mut all) = (pools_without_limits(plan), groups_without_nodes(plan), Vec::new());
+    if let Some(first) = pools.keys().next() {
+        let names = listed(pools.keys().map(ToString::to_string));
+        all.push(format!(
+            "no autoscaler resizes {names}, whose limits are unknown ({})",
+            how_to_give_limits(plan, first)
+        ));
+    }
+    if let Some((first, max)) = groups.first() {
+        let names = listed(groups.iter().map(|(name, _)| name.to_string()));
+        all.push(format!(
+            "no node comes from {names}, whose machines are unknown ({})",
+            how_to_give_shape(first, *max)
+        ));
+    }
+    let Some((imported, cloud)) =
+        plan.imported.as_ref().zip(plan.cloud.as_ref()).filter(|_| super::is_autoscaled(plan))
+    else {
+        return all;
+    };
+    for name in &imported.knowledge.hidden_autoscalers {
+        let field = if name == KARPENTER { "karpenter" } else { "clusterAutoscaler" };
+        all.push(format!("{name} has the provider's default settings (--set autoscaling.{field}.FIELD=VALUE)"));
+    }
+    if !imported.knowledge.ignored_settings.is_empty() {
+        let names = imported.knowledge.ignored_settings.join(", ");
+        all.push(format!("the autoscaler acts as without {names} (sim schema autoscaling lists what --set takes)"));
+    }
+    if cloud.autoscalers.pools.is_some() {
+        all.push(
+            "node classes allow the cluster's zones, and usual sizes (--set cloud.zones, cloud.instanceTypes)".into(),
+        );
+    }
+    for (pool, trouble) in &imported.knowledge.troubled_pools {
+        all.push(format!("{pool} scales, although in the dump {}", words(*trouble)));
+    }
+    let types = plan.first_nodes().map(|node| offering_of(&node.shape.labels).instance_type);
+    let unpriced: SortedSet<Name> = types.filter(|it| !it.is_empty() && cloud.catalog.find(it).is_none()).collect();
+    if !unpriced.is_empty() {
+        let names = listed(unpriced.iter().map(Name::to_string));
+        all.push(format!("the price of {names} is unknown (--set cloud.prices=FILE)"));
+    }
+    all.push(match cloud.max_machines.or(cloud.max_cores) {
+        Some(_) => "the cloud has machines in stock (the fault noCapacity)".to_owned(),
+        None => "the cloud has stock, addresses and quota (--set cloud.maxMachines=N, cloud.maxCores=N)".to_owned(),
+    });
+    all
+}
+
+impl Comparison<'_> {
+    /// The first pool that has scaled for the changes, and may not do so in reality.
+    pub(crate) fn troubled_pool(&self) -> Option<Finding> {
+        let mut troubled = self.experiment.knowledge.troubled_pools.iter().peekable();
+        let change = troubled.peek().and_then(|_| self.fleet_change()).filter(|it| !it.summary.is_empty())?;
+        let (pool, trouble) = troubled.find(|(pool, trouble)| {
+            let removed = change.removed.iter().filter(|_| **trouble == PoolTrouble::NoController);
+            change.added.iter().chain(removed).any(|it| it.pool == ***pool)
+        })?;
+        let why = Explanation::new(format!("in the dump {}", words(*trouble)))
+            .instead("repair that first, or --set 'imported.knowledge.troubledPools={}'");
+        Some(Finding::new(Class::Unknown, "troubled-pool", format!("whether {pool} scales is not known"), why))
+    }
+
+    /// The assumptions about the autoscalers, if the answer depends on these.
+    pub(crate) fn about_autoscalers(&self) -> Vec<String> {
+        let (plan, with) = (&self.experiment.plan, self.with);
+        let is_short = with.touched.keys().any(|key| self.end.pods(key).any(|it| it.is_active() && it.node.is_none()));
+        let has_acted = with.rentals().iter().any(|rental| rental.ordered.is_some() || rental.returned.is_some());
+        let is_priced = super::is_autoscaled(plan)
+            && (has_acted || self.is_about_pools() || self.alone.is_some_and(|alone| alone.change.is_some()));
+        let mut all = if is_short || is_priced { assumptions(self.experiment) } else { Vec::new() };
+        let of_cloud = plan.cloud.iter().filter(|_| is_priced).flat_map(|it| with.recorder().ledger.assumptions(it));
+        all.extend(of_cloud.map(Name::to_string));
+        let waiting = with.watch.stays.iter().filter(|(_, (_, why))| matches!(why, Stay::Waits { .. }));
+        let waiting = Some(listed(waiting.map(|(node, _)| node.to_string()))).filter(|names| !names.is_empty());
+        all.extend(waiting.map(|names| format!("no harm comes from a later removal of {names} (--until)")));
+        if self.experiment.postpones_removals(self.alone) && !self.experiment.consolidates() {
+            all.push("the autoscaler removes no node until the change has settled".to_owned());
+        }
+        all
+    }
+}

@@ -1,0 +1,63 @@
+//! Finds the workloads that a Service or budget selects, and the reverse, without reading all of
+//! them. A large change has findings about each.
+
+use clustersim_base::{Name, SortedSet};
+use clustersim_objects::{Key, Kind, LabelIndex, Object, SelectorIndex};
+
+use crate::run::simulation::Player;
+use crate::run::state;
+
+/// Indexes of a run at its end.
+pub struct Coverage<'c> {
+    /// The workloads, each with a pod for each set of labels that its pods have or had.
+    samples: Vec<(&'c Key, &'c Object)>,
+    by_label: LabelIndex<usize>,
+    /// The Services and budgets.
+    selecting: Vec<&'c Object>,
+    by_selector: SelectorIndex<usize>,
+}
+
+/// The labels that each pod of a Service or budget must have.
+fn required(selecting: &Object) -> Vec<(&Name, &Name)> {
+    let of_service = selecting.as_service().into_iter().flat_map(|service| service.spec.selector.iter());
+    let budget = selecting.as_pod_disruption_budget().and_then(|budget| budget.spec.selector.as_ref());
+    of_service.chain(budget.into_iter().flat_map(|selector| selector.required())).collect()
+}
+
+impl<'c> Coverage<'c> {
+    pub fn of(run: &'c Player) -> Coverage<'c> {
+        let end = run.observer();
+        let pods = run.owners.iter().filter_map(|(pod, owner)| Some((owner, state::get(end, pod).or(run.old(pod))?)));
+        let mut samples: Vec<_> = pods.collect();
+        samples.dedup_by_key(|(owner, pod)| (*owner, pod.pod_labels()));
+        let selecting = state::all(end, Kind::Service).chain(state::all(end, Kind::PodDisruptionBudget));
+        let selecting: Vec<&Object> = selecting.map(|(_, object)| object).collect();
+        let (mut by_label, mut by_selector) = (LabelIndex::default(), SelectorIndex::default());
+        for (number, (_, pod)) in samples.iter().enumerate() {
+            by_label.insert(&pod.meta().namespace, &pod.meta().labels, &number);
+        }
+        for (number, object) in selecting.iter().enumerate() {
+            by_selector.insert(&object.meta().namespace, required(object), &number);
+        }
+        Coverage { samples, by_label, selecting, by_selector }
+    }
+
+    /// The workloads with a pod that one of these Services or budgets selects, in key order.
+    pub fn behind<'o>(&self, selecting: impl Iterator<Item = &'o Object>) -> Vec<&'c Key> {
+        let mut found = SortedSet::new();
+        for object in selecting {
+            let candidates = self.by_label.candidates(&object.meta().namespace, required(object));
+            let samples = candidates.map(|number| self.samples[*number]);
+            found.extend(samples.filter(|(_, pod)| state::covers(object, pod)).map(|(owner, _)| owner));
+        }
+        found.into_iter().collect()
+    }
+
+    /// Whether an object of this kind selects this pod, or the pods of this workload.
+    pub fn has(&self, kind: Kind, object: &Object) -> bool {
+        let Some(labels) = object.pod_labels() else { return false };
+        let mut candidates =
+            self.by_selector.candidates(&object.meta().namespace, labels).map(|it| self.selecting[*it]);
+        candidates.any(|selecting| selecting.kind() == kind && state::covers(selecting, object))
+    }
+}

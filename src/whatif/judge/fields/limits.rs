@@ -1,0 +1,97 @@
+//! Finds limits that may be too low. What a container needs is known only from measurements.
+
+use clustersim_objects::pod::{ResourceList, Resources};
+use clustersim_objects::{Key, Object, Quantity};
+use clustersim_report::model::path_name;
+
+use super::containers;
+use crate::Comparison;
+use crate::answer::{Class, Finding};
+use crate::judge::causes::Explanation;
+use crate::run::state;
+
+/// A limit that is lower than before, or new.
+struct Lowered<'o> {
+    /// `the container web`, or `the pod`.
+    of: String,
+    resource: &'o str,
+    limit: Quantity,
+    /// The limit and the request before.
+    old: [Option<Quantity>; 2],
+}
+
+fn lowered<'o>(old: Option<&'o Object>, new: &'o Object) -> Vec<Lowered<'o>> {
+    let (Some(old), Some(spec)) = (old, new.pod_spec()) else { return Vec::new() };
+    let mut found = Vec::new();
+    let mut add = |of: &str, new: &'o Resources, before: [&ResourceList; 2]| {
+        for (resource, limit) in &new.limits {
+            let old = before.map(|all| all.get(resource).copied());
+            if old[0].is_none_or(|old| *limit < old)
+                && ["cpu", "memory", "ephemeral-storage"].contains(&resource.as_str())
+            {
+                found.push(Lowered { of: of.to_owned(), resource, limit: *limit, old });
+            }
+        }
+    };
+    for container in containers(new) {
+        if let Some(old) = containers(old).find(|old| old.name == container.name) {
+            let before = [&old.resources.limits, &old.resources.requests];
+            add(&format!("the container {}", container.name), &container.resources, before);
+        }
+    }
+    if let Some((resources, old)) = spec.resources.as_ref().zip(old.pod_spec()) {
+        add("the pod", resources, [&old.limits(), &old.requests()]);
+    }
+    found
+}
+
+impl Comparison<'_> {
+    fn knows_usage(&self, workload: &Key) -> bool {
+        self.behaviour(workload).is_some_and(|it| {
+            it.usage.memory.is_some() || it.containers.values().any(|container| container.usage.memory.is_some())
+        })
+    }
+
+    /// Whether the verdict assumes that a workload's new limits suffice.
+    pub(super) fn has_untested_limit(&self, key: &Key, old: Option<&Object>, new: &Object) -> bool {
+        let is_limited = || containers(new).any(|it| it.resources.limits.contains_key("memory"));
+        (old.is_none() && is_limited() && !self.knows_usage(key))
+            || lowered(old, new).iter().any(|it| it.resource != "memory" || !self.knows_usage(key))
+    }
+
+    /// Without measurements, only a first limit that covers the old request is assumed to suffice.
+    pub(super) fn doubtful_limit(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let is_doubtful = |it: &Lowered| {
+            let covers_request = matches!(it.old, [None, Some(request)] if request <= it.limit);
+            !(covers_request || (it.resource == "memory" && self.knows_usage(key)))
+        };
+        let Lowered { of, resource, limit, old } = lowered(old, new).into_iter().find(is_doubtful)?;
+        let before = match old {
+            [Some(limit), _] => format!("could use {limit}"),
+            [None, Some(request)] => format!("requested {request}"),
+            [None, None] => "had no limit".to_owned(),
+        };
+        let summary = format!("the {resource} limit of {} may be too low", path_name(key));
+        let cause = format!("{of} {before}, and now gets at most {limit}; its need is not known");
+        Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)).named("limits"))
+    }
+
+    /// A LimitRange that gives a new or lower default to containers without a limit of their own.
+    pub(super) fn doubtful_default(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let defaults = |range: &Object| -> ResourceList {
+            let items = range.as_limit_range().into_iter().flat_map(|range| &range.spec.limits);
+            items.flat_map(|item| item.default_limit.clone()).collect()
+        };
+        let before = old.map(defaults).unwrap_or_default();
+        let mut lower =
+            defaults(new).into_iter().filter(|(name, limit)| before.get(name).is_none_or(|old| limit < old));
+        lower.find_map(|(resource, limit)| {
+            let lacks = |object: &Object| containers(object).any(|it| !it.resources.limits.contains_key(&resource));
+            let (workload, _) =
+                state::workloads(self.end).find(|(it, object)| it.namespace() == key.namespace() && lacks(object))?;
+            let summary = format!("the default {resource} limit of {key} may be too low");
+            let cause = format!("new pods of {} get at most {limit}; their need is not known", path_name(workload));
+            Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)))
+        })
+    }
+}

@@ -1,0 +1,220 @@
+//! Finds the changed fields and objects whose effect is not simulated. "No harm found" needs all
+//! others to be simulated, or unable to affect placement, admission, start and readiness.
+
+mod classes;
+mod difference;
+mod limits;
+
+use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::print::look::Look;
+use clustersim_objects::{Container, Key, Kind, Object};
+use clustersim_report::model::path_name;
+use clustersim_report::text::listed;
+use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
+use difference::Changed;
+
+use super::assumptions::Assumption;
+use super::causes::Explanation;
+use super::system;
+use crate::Comparison;
+use crate::answer::{Class, Finding};
+use crate::run::state;
+
+/// Kinds without behaviour that matter only through the objects that name them.
+const ONLY_NAMED: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "RuntimeClass"];
+/// Kinds without behaviour that no pod depends on.
+const INERT: [&str; 4] = ["Event", "PodTemplate", "CertificateSigningRequest", "Ingress"];
+
+impl Comparison<'_> {
+    /// The objects that the changes have created or altered, with their versions before.
+    fn altered(&self) -> impl Iterator<Item = (&Key, Option<&Object>, &Object)> {
+        self.with.written.iter().filter_map(|key| Some((key, self.with.old(key), state::get(self.end, key)?)))
+    }
+
+    pub(crate) fn unknown_fields(&self) -> Vec<Finding> {
+        let mut found: Vec<Finding> = self.with.written.iter().filter_map(unknown_kind).collect();
+        let mut by_name: SortedMap<String, Vec<(&Key, String)>> = SortedMap::new();
+        for (key, old, new) in self.altered() {
+            let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
+            for Changed { path, name, .. } in changed(old, new).filter(is_unknown) {
+                by_name.entry(name).or_default().push((key, path));
+            }
+            found.extend(unlisted_probe_port(key, old, new));
+            found.extend(self.doubtful_limit(key, old, new));
+            found.extend(self.unknown_scaling(key, old, new));
+            found.extend(self.stopped_autoscaler(key, old, new));
+            found.extend(self.doubtful_default(key, old, new));
+            found.extend(shared_port(key, old, new));
+            found.extend(changed_immutable(key, old, new));
+        }
+        for (name, mut places) in by_name {
+            let (first, path) = places[0].clone();
+            places.dedup_by_key(|(key, _)| *key);
+            let objects = listed(places.iter().map(|(key, _)| key.to_string()));
+            let effect = match self.object(first).and_then(Object::pod_spec) {
+                Some(_) => "it can keep pods from starting or from getting ready",
+                None => "it can affect pods or their clients",
+            };
+            let why = Explanation::new(format!("{path} is not simulated, and {effect}"));
+            found.push(Finding::new(
+                Class::Unknown,
+                &name,
+                format!("the effect of {name} in {objects} is not known"),
+                why,
+            ));
+        }
+        found
+    }
+
+    pub(crate) fn field_assumptions(&self) -> Vec<Assumption> {
+        let (mut settings, mut annotations, mut limits) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
+        for (key, old, new) in self.altered() {
+            for field in changed(old, new).filter(|it| it.is_assumed) {
+                match field.is_annotation {
+                    true => annotations.insert(field.name),
+                    false => settings.insert(path_name(key)),
+                };
+            }
+            limits.extend(self.has_untested_limit(key, old, new).then(|| path_name(key)));
+        }
+        let all = [
+            ("the programs of {} work with their changed settings", settings),
+            ("no program acts on the annotations {}", annotations),
+            ("the containers of {} need no more than their new limits", limits),
+        ];
+        all.into_iter().filter(|(_, names)| !names.is_empty()).map(|(text, names)| (text.to_owned(), names)).collect()
+    }
+
+    /// A workload that loses the requests from which its autoscaler computes the utilization.
+    fn stopped_autoscaler(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let autoscaler = state::autoscaler(self.end, key)?;
+        let json = state::get(self.end, autoscaler)?.to_json();
+        let metrics = json.list("spec.metrics").iter().filter(|it| it.has("resource.target.averageUtilization"));
+        let lacks = |object: &Object, resource: &str| {
+            let mut all = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).map(|it| &it.resources);
+            all.any(|it| !it.requests.contains_key(resource) && !it.limits.contains_key(resource))
+        };
+        let old = old?;
+        let resource = metrics.map(|it| it.text("resource.name")).find(|it| lacks(new, it) && !lacks(old, it))?;
+        let why =
+            Explanation::new(format!("a container has no {resource} request, so the utilization can't be computed"))
+                .instead(format!("give each container a {resource} request"));
+        Some(Finding::new(Class::Latent, autoscaler, format!("{autoscaler} stops scaling"), why).of(key, &[key]))
+    }
+
+    /// An autoscaler whose decisions change. A dump has no load to simulate them with.
+    fn unknown_scaling(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+        let target = &new.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
+        let [old, new] = [old, Some(new)].map(|it| it.map(Object::to_json).unwrap_or_default());
+        let differs = |field: &&str| old["spec"][*field] != new["spec"][*field];
+        let scaled = Kind::from_name(&target.kind).map(|kind| Key::new(kind, key.namespace(), &target.name));
+        let cause = if differs(&"scaleTargetRef") && scaled.is_none_or(|it| self.end.get(&it).is_none()) {
+            format!("its target, the {} {}, is not in the cluster", target.kind, target.name)
+        } else {
+            let field = ["metrics", "behavior"].into_iter().find(differs);
+            let field = field.filter(|_| self.experiment.plan.imported.is_some() && old.has("spec"))?;
+            format!("spec.{field} is changed, and a dump has no load")
+        };
+        Some(Finding::new(Class::Unknown, key, format!("what {key} does is not known"), Explanation::new(cause)))
+    }
+}
+
+/// Whether a program that can affect pods acts on this annotation.
+pub(crate) fn is_unknown_annotation(key: &str) -> bool {
+    classes::of_annotation(key) == classes::FieldClass::Unknown
+}
+
+fn changed(old: Option<&Object>, new: &Object) -> impl Iterator<Item = Changed> + use<> {
+    // `runAsNonRoot` depends on the image only if the manifest names no user.
+    let has_user = |context: Option<&serde_json::Value>| context.is_some_and(|it| it.int("runAsUser") > 0);
+    let names_users = new.pod_spec().is_some_and(|spec| has_user(spec.rest.get("securityContext")))
+        || containers(new).all(|it| has_user(it.rest.get("securityContext")));
+    let all = difference::between(old, new).into_iter().flatten();
+    all.filter(move |it| !(names_users && it.name == "securityContext.runAsNonRoot"))
+}
+
+/// Two containers of a pod that begin to list the same port. They share one address.
+fn shared_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let shared = |object: &Object| {
+        let (mut owners, mut twice) = (SortedMap::new(), SortedSet::new());
+        let spec = object.pod_spec().into_iter();
+        for container in
+            spec.flat_map(|it| it.init_containers.iter().filter(|it| it.is_sidecar()).chain(&it.containers))
+        {
+            for port in &container.ports {
+                let owner = owners.insert((port.container_port, port.protocol.clone()), container.name.clone());
+                twice.extend(owner.filter(|it| *it != container.name).map(|_| port.container_port));
+            }
+        }
+        twice
+    };
+    let before = old.map(shared).unwrap_or_default();
+    let port = shared(new).into_iter().find(|port| !before.contains(port))?;
+    let summary = format!("two containers of {} list the port {port}", path_name(key));
+    Some(Finding::new(Class::Unknown, key, summary, Explanation::new("only one can listen on it")).named("ports"))
+}
+
+/// A ConfigMap or Secret whose data the real API server does not let change.
+fn changed_immutable(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let [old, new] = [old.filter(|it| matches!(it, Object::Data(_)))?, new].map(Object::to_json);
+    let differs = ["data", "binaryData", "immutable"].iter().any(|field| old[field] != new[field]);
+    let why = Explanation::new("it is immutable").instead("create it under a new name");
+    (old.flag("immutable") && differs)
+        .then(|| Finding::new(Class::Blocked, key, format!("the change of {key} is refused"), why))
+}
+
+/// An object of a built-in kind that is only stored, although pods can depend on it.
+fn unknown_kind(key: &Key) -> Option<Finding> {
+    let kind = key.kind();
+    let is_known = ONLY_NAMED.contains(&kind.name()) || INERT.contains(&kind.name()) || kind.group() == ADMISSION_GROUP;
+    if is_known || Kind::MODELLED.contains(&kind) || !Kind::built_in().any(|other| other == kind) {
+        return None;
+    }
+    let (summary, cause) = match (kind.name(), kind.group()) {
+        ("NetworkPolicy", _) => ("requests", "network policies are not modelled".to_owned()),
+        (_, "rbac.authorization.k8s.io") => ("programs", "permissions are not modelled".to_owned()),
+        (name, _) => ("pods", format!("the kind {name} is only stored")),
+    };
+    Some(Finding::new(
+        Class::Unknown,
+        key,
+        format!("what {key} does to {summary} is not known"),
+        Explanation::new(cause),
+    ))
+}
+
+fn containers(object: &Object) -> impl Iterator<Item = &Container> {
+    object.pod_spec().into_iter().flat_map(|spec| spec.containers.iter().chain(&spec.init_containers))
+}
+
+/// The probes that ask a port which no container lists, as container, probe and port.
+fn unlisted_ports(object: &Object) -> SortedSet<(String, &'static str, String)> {
+    let ports = || containers(object).flat_map(|container| &container.ports);
+    let mut found = SortedSet::new();
+    for container in containers(object) {
+        let probes = [
+            ("readinessProbe", &container.readiness_probe),
+            ("livenessProbe", &container.liveness_probe),
+            ("startupProbe", &container.startup_probe),
+        ];
+        for (name, probe) in probes.into_iter().filter_map(|(name, probe)| Some((name, probe.as_ref()?))) {
+            let handlers = [&probe.http_get, &probe.tcp_socket, &probe.grpc].into_iter().flatten();
+            // A container may listen on a number that it doesn't list, above all if it lists none.
+            let is_unlisted = |port: &&serde_json::Value| match port.as_str() {
+                Some(name) => !container.ports.iter().any(|it| it.name == *name),
+                None => ports().next().is_some() && !ports().any(|it| **port == it.container_port),
+            };
+            let unlisted = handlers.filter_map(|handler| handler.get("port")).filter(is_unlisted);
+            found.extend(unlisted.map(|port| (container.name.to_string(), name, port.plain(""))));
+        }
+    }
+    found
+}
+
+fn unlisted_probe_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let before = old.map(unlisted_ports).unwrap_or_default();
+    let (container, probe, port) = unlisted_ports(new).into_iter().find(|it| !before.contains(it))?;
+    let summary = format!("the {probe} of {} asks the port {port}, which no container lists", path_name(key));
+    let why = Explanation::new(format!("unless {container} listens there, the probe never succeeds"));
+    Some(Finding::new(Class::Unknown, key, summary, why).named(format!("{probe}.port")))
+}

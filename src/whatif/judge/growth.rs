@@ -1,0 +1,60 @@
+//! Whether a larger node pool would help a Pending pod. The scheduler's message does not show that:
+//! it has only the first reason of each node, and a volume or an anti-affinity may exclude new
+//! nodes, too. So the scheduler gets an empty copy of each node, as in the cluster autoscaler.
+
+use std::sync::Arc;
+
+use clustersim_base::{Name, SortedSet};
+use clustersim_objects::node::labels::HOSTNAME;
+use clustersim_objects::{Key, Node, Object};
+use clustersim_scenario::loss::Domain;
+
+use crate::Comparison;
+use crate::room::Room;
+use crate::run::state;
+
+impl Comparison<'_> {
+    /// The workloads, and pods without one, with a Pending pod that would fit on a new node.
+    pub(crate) fn helped_by_growth(&self) -> &SortedSet<Key> {
+        self.growth.get_or_init(|| self.fit_on_copies(&|_| true, &|_| true))
+    }
+
+    /// The same for some workloads, and for copies of some nodes.
+    pub(crate) fn fit_on_copies(
+        &self,
+        is_meant: &dyn Fn(&Key) -> bool,
+        grows: &dyn Fn(&Name) -> bool,
+    ) -> SortedSet<Key> {
+        let room = Room::of(self.end, &self.experiment.plan.timings.scheduler);
+        let with_copy = |node: &Arc<Object>| {
+            [
+                Some(Arc::clone(node)),
+                node.as_node().filter(|it| grows(&it.meta.name)).and_then(|it| self.empty_copy(it)),
+            ]
+        };
+        let nodes: Vec<Arc<Object>> = room.nodes.iter().flat_map(with_copy).flatten().collect();
+        let mut asked = SortedSet::new();
+        let pending = state::pods(self.end).filter(|(_, pod)| pod.node.is_none());
+        let pending = pending.map(|(key, pod)| (self.end.workload_of_pod(key).unwrap_or(key), pod));
+        let fitting = pending
+            .filter(|(owner, pod)| is_meant(owner) && asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
+        fitting.map(|(owner, _)| owner.clone()).collect()
+    }
+
+    /// `None` if the node's zone is lost.
+    fn empty_copy(&self, node: &Node) -> Option<Arc<Object>> {
+        let mut losses = self.experiment.changes.iter().filter_map(|change| change.loss.as_ref());
+        if losses.any(|(loss, _)| loss.domain == Domain::Zone && loss.name == node.zone()) {
+            return None;
+        }
+        let (mut copy, name) = (node.clone(), Name::from(format!("{}+", node.meta.name)));
+        copy.meta.labels.update(|labels| {
+            labels.values_mut().filter(|value| **value == node.meta.name).for_each(|value| *value = name.clone());
+            labels.insert(HOSTNAME.into(), name.clone());
+        });
+        copy.meta.name = name;
+        copy.spec.unschedulable = false;
+        copy.spec.taints.retain(|taint| !taint.key.starts_with("node.kubernetes.io/"));
+        Some(Arc::new(Object::Node(copy)))
+    }
+}

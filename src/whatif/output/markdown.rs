@@ -1,0 +1,72 @@
+//! The answer as Markdown, for a pull request or the summary of a CI job.
+
+use clustersim_base::text::printable;
+
+use super::text::{advice, duration, headline, node_lists, sentence, some, summary};
+use crate::answer::{Answer, Finding};
+
+/// The workloads in the table. The others are folded.
+const MOST_WORKLOADS: usize = 10;
+/// The entries of a folded list. A comment on GitHub has at most 65,536 characters.
+const MOST_FOLDED: usize = 60;
+
+/// `command` repeats the question. The report begins and ends with an empty line, so that it can be
+/// appended to any file.
+pub fn markdown(answer: &Answer, command: &str) -> String {
+    let (judged, dips) = answer.judged_and_dips();
+    let mut blocks = Vec::from_iter(list("Skipped", &answer.skipped));
+    blocks.push(format!("### {}", escaped(&headline(answer))));
+    let mut field =
+        |name: &str, text: &str| blocks.extend((!text.is_empty()).then(|| format!("**{name}:** {}", escaped(text))));
+    field("Change", &answer.changes.join(", then "));
+    if let Some(first) = judged.first() {
+        field("Cause", &first.cause);
+        field("Instead", &advice(first).unwrap_or_default());
+    }
+    field("Time", &duration(answer));
+    field("Harmed", if answer.harmed.is_empty() { "none" } else { "" });
+    let (shown, further) = answer.harmed.split_at(answer.harmed.len().min(MOST_WORKLOADS));
+    let row = |name: &String| {
+        let harm = judged.iter().find(|finding| finding.workloads.contains(name))?;
+        Some(format!("\n| {} | {} | {} |", escaped(name), escaped(&summary(answer, harm)), escaped(&harm.cause)))
+    };
+    if !shown.is_empty() {
+        let rows: String = shown.iter().filter_map(row).collect();
+        blocks.push(format!("| harmed workload | gravest harm | cause |\n| --- | --- | --- |{rows}"));
+    }
+    blocks.extend((!further.is_empty()).then(|| format!("And {} more: see the details.", further.len())));
+    blocks.extend(node_lists(answer, MOST_WORKLOADS).iter().filter_map(|(title, entries)| list(title, entries)));
+    blocks.extend(list("Assumed", &answer.assumptions));
+    // The command is one line that begins with a word, so it can't end the block.
+    blocks.push(format!("```sh\n{}\n```", printable(command)));
+    blocks.push("<details><summary>Details</summary>".to_owned());
+    let words =
+        |all: &[Finding], of: fn(&Answer, &Finding) -> String| all.iter().map(|it| of(answer, it)).collect::<Vec<_>>();
+    blocks.extend(list("Further harmed workloads", further));
+    blocks.extend(list("All findings", &words(judged, sentence)));
+    blocks.extend(list("Effects", &answer.effects));
+    blocks.extend(list("Smaller dips", &words(dips, summary)));
+    blocks.extend(list("Unhealthy before the change", &answer.unhealthy_before));
+    blocks.extend(list("Files that are not used", &answer.unused_files));
+    format!("\n{}\n\n</details>\n\n", blocks.join("\n\n"))
+}
+
+pub(crate) fn list(title: &str, entries: &[String]) -> Option<String> {
+    let items: Vec<String> = some(entries, MOST_FOLDED).iter().map(|entry| format!("- {}", escaped(entry))).collect();
+    (!items.is_empty()).then(|| format!("**{title}:**\n\n{}", items.join("\n")))
+}
+
+/// One line of text in which nothing is markup.
+pub(crate) fn escaped(text: &str) -> String {
+    let mut escaped = String::new();
+    for letter in printable(text).chars() {
+        match letter {
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '&' => escaped.push_str("&amp;"),
+            '\\' | '`' | '*' | '_' | '[' | ']' | '|' | '#' | '~' | '$' => escaped.extend(['\\', letter]),
+            _ => escaped.push(letter),
+        }
+    }
+    escaped
+}

@@ -1,0 +1,132 @@
+//! The answer for a terminal, and the sentences that all outputs share.
+
+use clustersim_base::Duration;
+use clustersim_base::text::printable;
+use clustersim_base::words::count;
+use clustersim_simulator::engine::remedy::Remedy;
+
+use crate::answer::{Answer, Finding, SeedVerdict, Verdict};
+use crate::judge::autoscaled::FleetChange;
+use crate::span;
+use clustersim_base::text::quoted;
+
+/// The entries of a list that are shown without `--verbose`.
+const FEW: usize = 8;
+
+pub(crate) fn word(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Blocked => "blocked",
+        Verdict::Harm => "harm",
+        Verdict::Unsure => "unsure",
+        Verdict::NoHarmFound => "no harm found",
+    }
+}
+
+/// `BLOCKED (5 of 5 seeds): the drain does not finish within 30 min`
+pub(crate) fn headline(answer: &Answer) -> String {
+    let agree = answer.seeds.iter().filter(|seed| seed.verdict == answer.verdict).count();
+    let (verdict, seeds) = (word(answer.verdict), format!("{agree} of {}", count(answer.seeds.len(), "seed")));
+    match answer.judged_and_dips().0.first() {
+        Some(first) if first.seeds.len() < agree => {
+            format!("{} ({seeds}): {}", verdict.to_uppercase(), summary(answer, first))
+        }
+        Some(first) => format!("{} ({seeds}): {}", verdict.to_uppercase(), first.summary),
+        None => format!("{verdict} in {seeds}{}", about_nodes(answer).map(|it| format!(": {it}")).unwrap_or_default()),
+    }
+}
+
+pub(crate) fn about_nodes(answer: &Answer) -> Option<&String> {
+    answer.nodes.as_ref().map(|nodes| &nodes.summary).filter(|summary| !summary.is_empty())
+}
+
+/// The lists about node autoscalers, each with its title.
+pub(crate) fn node_lists(answer: &Answer, most: usize) -> Vec<(&'static str, Vec<String>)> {
+    let Some(mut lists) = answer.nodes.as_ref().map(|nodes| nodes.lists(most).to_vec()) else { return Vec::new() };
+    // Without a finding, the headline has the summary.
+    lists[0].1.splice(..0, about_nodes(answer).filter(|_| !answer.judged_and_dips().0.is_empty()).cloned());
+    lists[0].1.extend(FleetChange::spread(&answer.seeds.iter().flat_map(|seed| &seed.nodes).collect::<Vec<_>>()));
+    lists.extend(answer.left_alone.iter().map(|alone| ("Left alone", alone.in_brief(most))));
+    lists
+}
+
+/// The summary of a finding, with its number of seeds unless all have it.
+pub(crate) fn summary(answer: &Answer, finding: &Finding) -> String {
+    match (finding.seeds.len(), answer.seeds.len()) {
+        (some, all) if some < all => format!("{} (in {some} of {all} seeds)", finding.summary),
+        _ => finding.summary.clone(),
+    }
+}
+
+/// `harm: shop/web stays at 2 of 3 pods: 1 pod of shop/web stays Pending: 3 nodes lack CPU`
+pub(crate) fn sentence(answer: &Answer, finding: &Finding) -> String {
+    let cause = if finding.cause.is_empty() { String::new() } else { format!(": {}", finding.cause) };
+    let accept = finding.accept.as_ref().map(|name| format!(" (--accept {})", quoted(name))).unwrap_or_default();
+    format!("{}: {}{cause}{accept}", word(finding.class.verdict()), summary(answer, finding))
+}
+
+/// The advice of a finding, with the result of its simulation.
+pub(crate) fn advice(finding: &Finding) -> Option<String> {
+    let result = finding.verdict_with_advice.map(|verdict| match verdict {
+        Verdict::NoHarmFound => " (simulated: no harm found)",
+        Verdict::Unsure => " (simulated: it helps, and the verdict is then unsure)",
+        Verdict::Harm | Verdict::Blocked => " (simulated: it helps, but other harm remains)",
+    });
+    Some(format!("{}{}", finding.instead.as_ref()?, result.unwrap_or_default()))
+}
+
+/// The lines below the headline: the cause of a finding, and what to do.
+pub(crate) fn explanation(finding: &Finding) -> Vec<String> {
+    let cause = (!finding.cause.is_empty()).then(|| format!("  {}", finding.cause));
+    let instead = advice(finding).map(|instead| format!("Instead: {instead}"));
+    let accept = finding.accept.as_ref().map(|name| format!("If you know that it is safe: --accept {}", quoted(name)));
+    [cause, instead, accept].into_iter().flatten().collect()
+}
+
+/// How long the change takes, and how long the runs lasted.
+pub(crate) fn duration(answer: &Answer) -> String {
+    let range = |of: fn(&SeedVerdict) -> u64| {
+        let all = || answer.seeds.iter().map(of);
+        let [least, most] = [all().min(), all().max()].map(|seconds| span(Duration::from_secs(seconds.unwrap_or(0))));
+        if least == most { least } else { format!("{least} to {most}") }
+    };
+    let took = range(|seed| seed.took_seconds);
+    let is_under_way = answer.findings.iter().any(|finding| finding.remedy == Some(Remedy::MoreTime));
+    let took = match answer.seeds.iter().all(|seed| seed.steady) {
+        true if is_under_way => "the change is still under way at the end".to_owned(),
+        true if answer.verdict == Verdict::Blocked => format!("no progress after {took}"),
+        true => format!("the change takes {took}"),
+        false => "the cluster is not steady at the end".to_owned(),
+    };
+    let limit = span(Duration::from_secs(answer.limit_seconds));
+    format!("{took} (simulated {}, limit {limit})", range(|seed| seed.simulated_seconds))
+}
+
+/// The first `most` entries, and the number of the others.
+pub(crate) fn some(entries: &[String], most: usize) -> Vec<String> {
+    let more = (entries.len() > most).then(|| format!("and {} more", entries.len() - most));
+    entries.iter().take(most).cloned().chain(more).collect()
+}
+
+pub fn text(answer: &Answer, verbose: bool) -> String {
+    let most = if verbose { usize::MAX } else { FEW };
+    let (judged, dips) = answer.judged_and_dips();
+    let mut lines: Vec<String> = some(&answer.skipped, most).iter().map(|it| format!("Skipped: {it}")).collect();
+    lines.push(headline(answer));
+    lines.extend(judged.first().into_iter().flat_map(explanation));
+    let names = |all: &[String]| if all.is_empty() { "none".to_owned() } else { some(all, most).join(", ") };
+    let (harmed, unhealthy) = (names(&answer.harmed), names(&answer.unhealthy_before));
+    lines.push(format!("Harmed: {harmed}. Unhealthy before the change: {unhealthy}"));
+    let others: Vec<String> = judged.iter().skip(1).map(|finding| sentence(answer, finding)).collect();
+    let dips: Vec<String> = dips.iter().map(|finding| summary(answer, finding)).collect();
+    let last = [
+        ("Effects", some(&answer.effects, most)),
+        ("Smaller dips", some(&dips, most)),
+        ("Time", vec![duration(answer)]),
+        ("Assumed", answer.assumptions.clone()),
+    ];
+    for (title, entries) in [("Also", some(&others, most))].into_iter().chain(node_lists(answer, most)).chain(last) {
+        let margin = |number: usize| if number == 0 { format!("{title}:") } else { " ".repeat(title.len() + 1) };
+        lines.extend(entries.iter().enumerate().map(|(number, entry)| format!("{} {entry}", margin(number))));
+    }
+    lines.iter().map(|line| printable(line).into_owned() + "\n").collect()
+}

@@ -1,0 +1,206 @@
+//! What the autoscalers do to a cluster that is left alone.
+//!
+//! If they remove nodes, they wait with that in the other runs: for ever without the change, and
+//! with it until it has settled. So their moves never excuse the harm of the change itself. The
+//! moves that follow count as harm only if the change has brought them about or made them worse.
+
+use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
+use clustersim_objects::{Key, Kind, Object};
+use clustersim_simulator::engine::cloud::bill::Rental;
+use clustersim_simulator::engine::plan::Plan;
+
+use super::watch::{Drains, Move, Watch, group_of, pool_of};
+use crate::change::experiment::Experiment;
+use crate::judge::autoscaled::FleetChange;
+use crate::judge::coverage::Coverage;
+use crate::judge::harm::is_worse;
+use crate::run::gauges::Gauge;
+use crate::run::simulation::{Measured, Player, Touched, Unplayable};
+use crate::run::state;
+use crate::run::unchanged::is_idle;
+
+/// A cluster that is not idle is left alone at least this long. Few changes take longer to settle.
+const WATCHED: Duration = Duration::from_secs(1800);
+
+/// A run without the changes, in which the autoscalers are free.
+pub struct Alone {
+    pub measured: Measured,
+    pub rentals: Vec<Rental>,
+    watch: Watch,
+    drains: Drains,
+    /// The nodes that are ordered for each workload.
+    pub orders: SortedMap<Key, Vec<Name>>,
+    /// When the autoscalers first came to rest.
+    pub settled: Option<Time>,
+    /// `None` if no node comes or goes.
+    pub change: Option<FleetChange>,
+    pub assumptions: Vec<Name>,
+}
+
+/// What the changes had done when the autoscalers began to remove nodes.
+pub struct Release {
+    pub at: Time,
+    pub touched: SortedMap<Key, Touched>,
+    pub last_effect: Time,
+}
+
+impl Alone {
+    /// `None` without an autoscaler, or if its work is the question.
+    pub fn simulate(experiment: &Experiment, plan: &Plan) -> Result<Option<Alone>, Unplayable> {
+        if !crate::judge::autoscaled::is_autoscaled(plan) || experiment.consolidates() {
+            return Ok(None);
+        }
+        let mut plan = plan.clone();
+        crate::run::requests::end_needless(experiment, &mut plan);
+        let (player, settled) = Player::simulate(experiment, &plan, &|player| {
+            player.leave_to_autoscalers(earliest_end(experiment, player))
+        })?;
+        let (rentals, change) = (player.rentals().to_vec(), FleetChange::left_alone(experiment, &player));
+        let assumptions = plan.cloud.iter().flat_map(|it| player.recorder().ledger.assumptions(it)).cloned().collect();
+        let drains = player.watch.drains(&player.recorder().ledger);
+        Ok(Some(Alone {
+            orders: super::fleet::orders(&player),
+            drains,
+            measured: player.measured,
+            rentals,
+            watch: player.watch,
+            settled,
+            change,
+            assumptions,
+        }))
+    }
+
+    pub fn removes_nodes(&self) -> bool {
+        !self.watch.removals.is_empty()
+    }
+
+    /// Removes the autoscalers' own moves from what was measured in the run with the changes.
+    pub fn excuse(&self, with: &mut Player) {
+        let Some(release) = with.release.take().filter(|_| self.removes_nodes()) else { return };
+        let unusual = self.unusual_drains(with);
+        let later = with.touched.iter().filter(|(key, now)| release.touched.get(*key) != Some(*now));
+        let (own, blamed): (Vec<Key>, Vec<Key>) =
+            later.map(|(key, _)| key.clone()).partition(|key| self.is_own(key, with, release.at, &unusual));
+        let (own, blamed) = (SortedSet::from_iter(own), SortedSet::from_iter(blamed));
+        let coverage = Coverage::of(with);
+        let is_excused = |(_, object): &(&Key, &Object)| {
+            let behind = coverage.behind([*object].into_iter());
+            behind.iter().any(|it| own.contains(*it)) && !behind.iter().any(|it| blamed.contains(*it))
+        };
+        let selecting = [Kind::Service, Kind::PodDisruptionBudget].map(|kind| state::all(with.observer(), kind));
+        let selecting: Vec<Key> = selecting.into_iter().flatten().filter(is_excused).map(|it| it.0.clone()).collect();
+        let measured = &mut with.measured;
+        for key in own.iter().chain(&selecting) {
+            if let Some(gauge) = measured.gauges.get_mut(key) {
+                gauge.level_out(release.at);
+            }
+            let seconds = measured.requests.get_mut(key).into_iter().flatten();
+            seconds.skip(release.at.since(measured.begin).as_secs() as usize).for_each(|second| second.failed = 0);
+        }
+        for key in &own {
+            match release.touched.get(key) {
+                Some(touched) => drop(with.touched.insert(key.clone(), touched.clone())),
+                None => drop((with.touched.remove(key), measured.lost_pods.remove(key))),
+            }
+        }
+        if blamed.is_empty() {
+            with.last_effect = release.last_effect;
+        }
+        with.excused = own;
+    }
+
+    /// Whether the fate of a workload since the release is none of the changes' doing.
+    fn is_own(&self, workload: &Key, with: &Player, release: Time, unusual: &Drains) -> bool {
+        let (gauge, usual) = (with.measured.gauges.get(workload), self.measured.gauges.get(workload));
+        let lacking = |it: Option<&Gauge>| it.map_or(0, |it| it.last().wanted.saturating_sub(it.last().ready));
+        if lacking(gauge).max(lacking(gauge.and_then(|it| it.until(release)).as_ref())) > lacking(usual) {
+            return false;
+        }
+        let moves = with.watch.moves.get(workload).map_or(&[][..], Vec::as_slice);
+        let usual_drains = |it: &Move| self.drains.get(&(group_of(&with.recorder().ledger, &it.node), it.why));
+        let lowest = |it: Option<&Gauge>, from| it.map(|gauge| gauge.lowest_since(from).1);
+        let is_no_worse = self.watch.moves.get(workload).is_some_and(|usual| moves.len() <= usual.len())
+            && moves.iter().all(|it| usual_drains(it).is_some())
+            && lowest(gauge, release) >= lowest(usual, self.measured.begin);
+        if moves.is_empty() {
+            let follows_nodes = workload.kind() == Kind::DaemonSet || with.touched[workload].preempted_for.is_some();
+            return follows_nodes && unusual.is_empty();
+        }
+        // Pods that are placed a little differently make the autoscaler choose other nodes.
+        let is_by_chance = |it: &Move| !unusual.contains_key(&(group_of(&with.recorder().ledger, &it.node), it.why));
+        is_no_worse || (moves.iter().all(is_by_chance) && !is_exposed(workload, with))
+    }
+
+    /// The drains in the run with the changes that are unlike those of this one.
+    fn unusual_drains(&self, with: &Player) -> Drains {
+        let (mut drains, has_new_demand) = (with.watch.drains(&with.recorder().ledger), changes_demand(with, self));
+        drains.retain(|kind, count| {
+            self.drains.get(kind).is_none_or(|usual| has_new_demand && is_worse(*count, *usual))
+                || has_new_rules(&Key::new(Kind::node_pool(), "", &kind.0), with)
+        });
+        drains
+    }
+}
+
+/// Whether the changes have altered more of a NodePool than its limits.
+fn has_new_rules(pool: &Key, with: &Player) -> bool {
+    let [old, new] =
+        [with.old(pool), state::get(with.observer(), pool)].map(|it| it.map(Object::to_json).unwrap_or_default());
+    ["disruption", "template", "weight"].iter().any(|field| old["spec"][field] != new["spec"][field])
+}
+
+/// Whether the changes concern which nodes the pods need, or which of them may go.
+pub(crate) fn changes_demand(with: &Player, alone: &Alone) -> bool {
+    let has_nodes = |pool: &Key| with.rentals().iter().chain(&alone.rentals).any(|it| it.group == *pool.name());
+    let demand = |object: Option<&Object>| {
+        let mut spec = (**object?.pod_spec()?).clone();
+        let requests = spec.requests();
+        (spec.containers, spec.init_containers) = Default::default();
+        Some((object?.pods(), requests, spec))
+    };
+    with.written.iter().any(|key| {
+        [Kind::PodDisruptionBudget, Kind::Node].contains(&key.kind())
+            || (key.kind() == Kind::node_pool() && has_nodes(key))
+            || demand(with.old(key)) != demand(state::get(with.observer(), key))
+            || is_exposed(key, with)
+    })
+}
+
+/// Until when an autoscaler that is at rest may act again by itself: the last expiry of a node
+/// within the limit, or the time in which Jobs and the like are watched.
+fn earliest_end(experiment: &Experiment, run: &Player) -> Time {
+    let expiry = |(_, node): (&Key, &Object)| {
+        let (config, meta) = (experiment.plan.cloud.as_ref()?.autoscalers.pools.as_ref()?, node.meta());
+        let of_pool = || pool_of(run.observer(), &meta.name)?.template.expire_after;
+        Some(meta.creation_timestamp? + config.expire_after.get(&meta.name).copied().or_else(of_pool)?)
+    };
+    let expiries = state::all(run.observer(), Kind::Node).filter_map(expiry);
+    let watched = if is_idle(experiment, run) { Duration::ZERO } else { WATCHED };
+    expiries.filter(|at| *at < run.now() + experiment.question.limit).fold(run.now() + watched, Time::max)
+}
+
+/// Whether the changes concern what protects a workload from an autoscaler.
+fn is_exposed(workload: &Key, with: &Player) -> bool {
+    let (old, new) = (with.old(workload), state::get(with.observer(), workload));
+    let protection = |object: &Object| {
+        let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
+        let is_read = |key: &Name| key.starts_with("karpenter.sh/") || key.starts_with("cluster-autoscaler.");
+        annotations.iter().filter(|it| is_read(it.0)).map(|it| (it.0.clone(), it.1.clone())).collect::<Vec<_>>()
+    };
+    with.written.iter().any(|key| match old.zip(new) {
+        Some((old, new)) if key == workload => new.pods() < old.pods() || protection(old) != protection(new),
+        _ if key.kind() == Kind::PodDisruptionBudget => {
+            with.old(key).zip(old).is_some_and(|it| state::covers(it.0, it.1))
+        }
+        _ => false,
+    })
+}
+
+impl Experiment {
+    /// What the autoscalers do without a change in the scenario's seed, and what that assumes.
+    pub fn left_alone(&self) -> Result<(Vec<String>, Vec<String>), Unplayable> {
+        let Some(alone) = Alone::simulate(self, &self.plan)? else { return Ok(Default::default()) };
+        let lines = alone.change.as_ref().map_or_else(|| vec!["no node comes or goes".to_owned()], |it| it.in_brief(3));
+        Ok((lines, alone.assumptions.iter().map(Name::to_string).collect()))
+    }
+}
