@@ -19,7 +19,7 @@ use clustersim_whatif::change::Change;
 use clustersim_whatif::change::experiment::{Experiment, Question};
 use clustersim_whatif::each::{self, Survey};
 use clustersim_whatif::output::{markdown, picture, table, text};
-use clustersim_whatif::{Unplayable, advice};
+use clustersim_whatif::{NoAnswer, advice};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::cluster::Wanted;
@@ -288,7 +288,7 @@ impl Whatif {
     }
 
     fn ask_one(&self, prepared: (Experiment, Seeds), words: &[OsString]) -> Result<Verdict, Outcome> {
-        let answer = play(&prepared.0, prepared.1)?;
+        let answer = simulate(&prepared.0, prepared.1)?;
         let json = serde_json::to_string_pretty(&answer).expect("an answer is plain data") + "\n";
         print_out(&if self.json { json.clone() } else { text::text(&answer, self.verbose) });
         self.append_report(&|| markdown::markdown(&answer, &command(words)))?;
@@ -328,7 +328,7 @@ impl Whatif {
         bar.tick();
         let ranking = survey.run(&Vec::from_iter(seeds.iter()), jobs, &|| bar.inc(1));
         bar.finish_and_clear();
-        let ranking = ranking.map_err(unplayable)?;
+        let ranking = ranking.map_err(no_answer)?;
         let json = serde_json::to_string_pretty(&ranking).expect("a ranking is plain data") + "\n";
         print_out(&if self.json { json.clone() } else { table::text(&ranking, self.verbose) });
         let written = self.append_report(&|| table::markdown(&ranking, &command(words)));
@@ -410,7 +410,7 @@ impl Whatif {
         answer: &Answer,
         json: &str,
         title: &str,
-        page: &dyn Fn() -> Result<Page, Unplayable>,
+        page: &dyn Fn() -> Result<Page, NoAnswer>,
     ) -> Result<(), Outcome> {
         if self.no_output {
             return Ok(());
@@ -423,7 +423,7 @@ impl Whatif {
         if self.no_plots {
             return Ok(());
         }
-        let html = page().map_err(unplayable)?.html();
+        let html = page().map_err(no_answer)?.html();
         let written = write_whole(&folder, page::FILE, |path| std::fs::write(path, html))
             .and_then(|()| write_whole(&folder, PICTURE, |path| picture::draw(answer).save(path)));
         saved(written.map(|()| None))?;
@@ -447,7 +447,7 @@ fn fitting(experiment: &Experiment, runs: u64) -> Result<usize, Outcome> {
 }
 
 /// Simulates as many seeds at a time as cores and memory allow.
-fn play(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
+fn simulate(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
     let fitting = fitting(experiment, seeds.count)?;
     // With one thread per core, the last of five seeds would leave all other cores idle.
     let jobs = std::thread::available_parallelism().map_or(1, usize::from).max(SEEDS as usize).min(fitting);
@@ -456,13 +456,13 @@ fn play(experiment: &Experiment, seeds: Seeds) -> Result<Answer, Outcome> {
         advice::try_others(experiment, &mut answer)?;
         Ok(answer)
     });
-    answer.map_err(unplayable)
+    answer.map_err(no_answer)
 }
 
-fn unplayable(error: Unplayable) -> Outcome {
+fn no_answer(error: NoAnswer) -> Outcome {
     match error {
-        Unplayable::Base(error) => print_errors(&[InputError::new("--base", None, "", error)]),
-        Unplayable::Violation(violation) => {
+        NoAnswer::Base(error) => print_errors(&[InputError::new("--base", None, "", error)]),
+        NoAnswer::Violation(violation) => {
             eprintln!("error: a broken invariant: {violation}");
             Outcome::Failed
         }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::answer::{Answer, Finding, Verdict};
 use crate::change::experiment::Experiment;
-use crate::run::simulation::Unplayable;
+use crate::run::simulation::NoAnswer;
 
 /// How many pieces of advice may be needed for one finding, as when several budgets block a drain.
 const MOST_STEPS: usize = 3;
@@ -19,7 +19,7 @@ const MOST_STEPS: usize = 3;
 const MORE_NODES: usize = 1000;
 
 /// Tries the advice for the gravest finding by itself, in a seed that has the finding.
-pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), Unplayable> {
+pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoAnswer> {
     let Some(finding) = answer.findings.first().filter(|it| it.class.verdict() <= Verdict::Harm) else { return Ok(()) };
     let (mut trial, mut remedies) = (experiment.trial(), Vec::new());
     let mut next = finding.remedy.clone();
@@ -49,7 +49,7 @@ pub fn try_first(experiment: &Experiment, answer: &mut Answer) -> Result<(), Unp
 }
 
 /// Tries the advice for all further findings, together in one run.
-pub fn try_others(experiment: &Experiment, answer: &mut Answer) -> Result<(), Unplayable> {
+pub fn try_others(experiment: &Experiment, answer: &mut Answer) -> Result<(), NoAnswer> {
     let (mut trial, mut followed, seed) = (experiment.trial(), Vec::new(), answer.shown_seed);
     let is_harm = |finding: &&Finding| finding.class.verdict() <= Verdict::Harm && finding.seeds.contains(&seed);
     for remedy in answer.findings.iter().filter(is_harm).filter_map(|finding| finding.remedy.as_ref()) {

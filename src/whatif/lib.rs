@@ -23,7 +23,8 @@ mod run;
 use std::cell::OnceCell;
 
 use change::experiment::Experiment;
-use clustersim_base::{Duration, SortedSet};
+use clustersim_base::SortedSet;
+use clustersim_base::words::span_rounded_up as span;
 use clustersim_objects::Key;
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Behaviour;
@@ -31,8 +32,8 @@ use clustersim_simulator::engine::record::Ending;
 use clustersim_simulator::engine::record::steps::pods_left;
 use clustersim_simulator::engine::run::observer::Observer;
 use judge::coverage::Coverage;
-pub use run::simulation::Unplayable;
-use run::simulation::{Measured, Player};
+pub use run::simulation::NoAnswer;
+use run::simulation::{Measured, Simulation};
 pub use run::{STACK, answer, answers, threads};
 
 /// Both runs of a seed, at their end.
@@ -40,7 +41,7 @@ struct Comparison<'c> {
     experiment: &'c Experiment,
     seed: u64,
     /// The run with the change.
-    with: &'c Player<'c>,
+    with: &'c Simulation<'c>,
     /// Its objects, and the pods that are not available.
     end: &'c Observer,
     ending: Ending,
@@ -83,14 +84,5 @@ impl Comparison<'_> {
         let keys = |drain| pods_left(drain, self.end).0.into_keys();
         let begun = drains.filter(|drain| is_cordoned(&drain.node));
         begun.flat_map(|drain| std::iter::once(Key::node(&drain.node)).chain(keys(drain))).collect()
-    }
-}
-
-/// `45 s`, `6 min 10 s`, `30 min`. Rounded up.
-fn span(time: Duration) -> String {
-    match time.as_millis().div_ceil(1000) {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds if seconds.is_multiple_of(60) => format!("{} min", seconds / 60),
-        seconds => format!("{} min {} s", seconds / 60, seconds % 60),
     }
 }

@@ -18,7 +18,7 @@ use serde::Serialize;
 
 use super::answer::Answer;
 use super::change::{Change, object_name};
-use super::{Unplayable, advice};
+use super::{NoAnswer, advice};
 use crate::change::experiment::{Experiment, PlannedChange};
 use crate::change::nodes;
 use crate::run;
@@ -110,7 +110,7 @@ impl Survey {
 
     /// Simulates all questions on `jobs` threads. The result does not depend on their number.
     /// `done` is called once per question and seed.
-    pub fn run(&self, seeds: &[u64], jobs: usize, done: &(dyn Fn() + Sync)) -> Result<Ranking, Unplayable> {
+    pub fn run(&self, seeds: &[u64], jobs: usize, done: &(dyn Fn() + Sync)) -> Result<Ranking, NoAnswer> {
         let mut answers = Vec::new();
         for batch in (0..self.questions()).collect::<Vec<_>>().chunks(BATCH) {
             let experiments: Vec<Experiment> = batch.iter().map(|number| self.experiment(*number)).collect();
@@ -122,7 +122,7 @@ impl Survey {
     }
 
     /// Simulates the advice for each weak point, in the question that has its gravest finding.
-    fn try_advice(&self, points: &mut [WeakPoint], answers: &mut [Answer], jobs: usize) -> Result<(), Unplayable> {
+    fn try_advice(&self, points: &mut [WeakPoint], answers: &mut [Answer], jobs: usize) -> Result<(), NoAnswer> {
         let mut work: Vec<(&mut Answer, Vec<&mut WeakPoint>)> = answers.iter_mut().map(|it| (it, Vec::new())).collect();
         for point in points.iter_mut().filter(|point| point.finding.instead.is_some()) {
             work[point.question].1.push(point);

@@ -4,7 +4,7 @@
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Key, Kind, LabelIndex, Object, SelectorIndex};
 
-use crate::run::simulation::Player;
+use crate::run::simulation::Simulation;
 use crate::run::state;
 
 /// Indexes of a run at its end.
@@ -25,7 +25,7 @@ fn required(selecting: &Object) -> Vec<(&Name, &Name)> {
 }
 
 impl<'c> Coverage<'c> {
-    pub fn of(run: &'c Player) -> Coverage<'c> {
+    pub fn of(run: &'c Simulation) -> Coverage<'c> {
         let end = run.observer();
         let pods = run.owners.iter().filter_map(|(pod, owner)| Some((owner, state::get(end, pod).or(run.old(pod))?)));
         let mut samples: Vec<_> = pods.collect();

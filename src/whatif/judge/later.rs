@@ -18,7 +18,7 @@ use super::causes::Explanation;
 use super::masked::UNMASK;
 use crate::Comparison;
 use crate::answer::{Class, Finding, Verdict};
-use crate::run::simulation::Unplayable;
+use crate::run::simulation::NoAnswer;
 use crate::run::state;
 
 /// The kinds that decide whether the pods of their namespace are admitted.
@@ -152,7 +152,7 @@ impl Comparison<'_> {
                 None => return Ok(answer.findings),
                 Some(unfinished) => unfinished.cause.clone(),
             },
-            Err(Unplayable::Base(error) | Unplayable::Violation(error)) => error,
+            Err(NoAnswer::Base(error) | NoAnswer::Violation(error)) => error,
         };
         let summary = format!("whether the workloads can {what} after the change is not known");
         Err(Box::new(Finding::new(Class::Unknown, "next-pod", summary, Explanation::new(cause))))

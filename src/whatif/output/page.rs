@@ -13,7 +13,7 @@ use super::{picture, text};
 use crate::answer::{Answer, Class, Finding, Verdict};
 use crate::change::experiment::Experiment;
 use crate::run::gauges::Level;
-use crate::run::simulation::{Measured, Player, Unplayable};
+use crate::run::simulation::{Measured, NoAnswer, Simulation};
 
 /// The most moved workloads, and reasons of staying nodes.
 const MOST_LISTED: usize = 200;
@@ -28,10 +28,10 @@ pub(crate) fn tone(verdict: Verdict) -> Tone {
 }
 
 /// Simulates the shown seed again, since an answer keeps no facts.
-pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, Unplayable> {
+pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, NoAnswer> {
     let plan = Plan { seed: answer.shown_seed, ..experiment.plan.clone() };
     let postpones = experiment.postpones_removals(crate::run::unchanged::SharedRun::new(1).alone(experiment, &plan)?);
-    let record = Player::simulate(experiment, &plan, &|player| player.make_changes(postpones))?.0.into_record();
+    let record = Simulation::run(experiment, &plan, &|run| run.make_changes(postpones))?.0.into_record();
     let (begin, first) = (answer.runs[1].begin, answer.judged_and_dips().0.first());
     let interest = Interest { since: begin, workloads: first.map_or(&[], |first| &first.workloads), live: None };
     let mut page = Page::new(&Report::new(&record), interest);

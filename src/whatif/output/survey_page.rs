@@ -2,7 +2,7 @@
 
 use clustersim_report::page::{Figure, Line, Page, Section, Table, Tone};
 
-use crate::Unplayable;
+use crate::NoAnswer;
 use crate::each::{Case, Ranking, Survey, WeakPoint};
 use crate::output::page::{self, caveats, list, tone};
 use crate::output::text::{some, word};
@@ -11,7 +11,7 @@ use crate::output::text::{some, word};
 const MOST_NAMES: usize = 8;
 
 impl Survey {
-    pub fn page(&self, ranking: &Ranking) -> Result<Page, Unplayable> {
+    pub fn page(&self, ranking: &Ranking) -> Result<Page, NoAnswer> {
         let gravest = self.experiment(ranking.weak_points.first().map_or(0, |first| first.question));
         let mut page = page::page(&gravest, &ranking.gravest)?;
         let shown = format!("The map and the timeline show one case: {}", ranking.gravest.changes.join(", then "));

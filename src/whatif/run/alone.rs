@@ -15,7 +15,7 @@ use crate::judge::autoscaled::FleetChange;
 use crate::judge::coverage::Coverage;
 use crate::judge::harm::is_worse;
 use crate::run::gauges::Gauge;
-use crate::run::simulation::{Measured, Player, Touched, Unplayable};
+use crate::run::simulation::{Measured, NoAnswer, Simulation, Touched};
 use crate::run::state;
 use crate::run::unchanged::is_idle;
 
@@ -46,24 +46,23 @@ pub struct Release {
 
 impl Alone {
     /// `None` without an autoscaler, or if its work is the question.
-    pub fn simulate(experiment: &Experiment, plan: &Plan) -> Result<Option<Alone>, Unplayable> {
+    pub fn simulate(experiment: &Experiment, plan: &Plan) -> Result<Option<Alone>, NoAnswer> {
         if !crate::judge::autoscaled::is_autoscaled(plan) || experiment.consolidates() {
             return Ok(None);
         }
         let mut plan = plan.clone();
         crate::run::requests::end_needless(experiment, &mut plan);
-        let (player, settled) = Player::simulate(experiment, &plan, &|player| {
-            player.leave_to_autoscalers(earliest_end(experiment, player))
-        })?;
-        let (rentals, change) = (player.rentals().to_vec(), FleetChange::left_alone(experiment, &player));
-        let assumptions = plan.cloud.iter().flat_map(|it| player.recorder().ledger.assumptions(it)).cloned().collect();
-        let drains = player.watch.drains(&player.recorder().ledger);
+        let (run, settled) =
+            Simulation::run(experiment, &plan, &|run| run.leave_to_autoscalers(earliest_end(experiment, run)))?;
+        let (rentals, change) = (run.rentals().to_vec(), FleetChange::left_alone(experiment, &run));
+        let assumptions = plan.cloud.iter().flat_map(|it| run.recorder().ledger.assumptions(it)).cloned().collect();
+        let drains = run.watch.drains(&run.recorder().ledger);
         Ok(Some(Alone {
-            orders: super::fleet::orders(&player),
+            orders: super::fleet::orders(&run),
             drains,
-            measured: player.measured,
+            measured: run.measured,
             rentals,
-            watch: player.watch,
+            watch: run.watch,
             settled,
             change,
             assumptions,
@@ -75,7 +74,7 @@ impl Alone {
     }
 
     /// Removes the autoscalers' own moves from what was measured in the run with the changes.
-    pub fn excuse(&self, with: &mut Player) {
+    pub fn excuse(&self, with: &mut Simulation) {
         let Some(release) = with.release.take().filter(|_| self.removes_nodes()) else { return };
         let unusual = self.unusual_drains(with);
         let later = with.touched.iter().filter(|(key, now)| release.touched.get(*key) != Some(*now));
@@ -110,7 +109,7 @@ impl Alone {
     }
 
     /// Whether the fate of a workload since the release is none of the changes' doing.
-    fn is_own(&self, workload: &Key, with: &Player, release: Time, unusual: &Drains) -> bool {
+    fn is_own(&self, workload: &Key, with: &Simulation, release: Time, unusual: &Drains) -> bool {
         let (gauge, usual) = (with.measured.gauges.get(workload), self.measured.gauges.get(workload));
         let lacking = |it: Option<&Gauge>| it.map_or(0, |it| it.last().wanted.saturating_sub(it.last().ready));
         if lacking(gauge).max(lacking(gauge.and_then(|it| it.until(release)).as_ref())) > lacking(usual) {
@@ -132,7 +131,7 @@ impl Alone {
     }
 
     /// The drains in the run with the changes that are unlike those of this one.
-    fn unusual_drains(&self, with: &Player) -> Drains {
+    fn unusual_drains(&self, with: &Simulation) -> Drains {
         let (mut drains, has_new_demand) = (with.watch.drains(&with.recorder().ledger), changes_demand(with, self));
         drains.retain(|kind, count| {
             self.drains.get(kind).is_none_or(|usual| has_new_demand && is_worse(*count, *usual))
@@ -143,14 +142,14 @@ impl Alone {
 }
 
 /// Whether the changes have altered more of a NodePool than its limits.
-fn has_new_rules(pool: &Key, with: &Player) -> bool {
+fn has_new_rules(pool: &Key, with: &Simulation) -> bool {
     let [old, new] =
         [with.old(pool), state::get(with.observer(), pool)].map(|it| it.map(Object::to_json).unwrap_or_default());
     ["disruption", "template", "weight"].iter().any(|field| old["spec"][field] != new["spec"][field])
 }
 
 /// Whether the changes concern which nodes the pods need, or which of them may go.
-pub(crate) fn changes_demand(with: &Player, alone: &Alone) -> bool {
+pub(crate) fn changes_demand(with: &Simulation, alone: &Alone) -> bool {
     let has_nodes = |pool: &Key| with.rentals().iter().chain(&alone.rentals).any(|it| it.group == *pool.name());
     let demand = |object: Option<&Object>| {
         let mut spec = (**object?.pod_spec()?).clone();
@@ -168,7 +167,7 @@ pub(crate) fn changes_demand(with: &Player, alone: &Alone) -> bool {
 
 /// Until when an autoscaler that is at rest may act again by itself: the last expiry of a node
 /// within the limit, or the time in which Jobs and the like are watched.
-fn earliest_end(experiment: &Experiment, run: &Player) -> Time {
+fn earliest_end(experiment: &Experiment, run: &Simulation) -> Time {
     let expiry = |(_, node): (&Key, &Object)| {
         let (config, meta) = (experiment.plan.cloud.as_ref()?.autoscalers.pools.as_ref()?, node.meta());
         let of_pool = || pool_of(run.observer(), &meta.name)?.template.expire_after;
@@ -180,7 +179,7 @@ fn earliest_end(experiment: &Experiment, run: &Player) -> Time {
 }
 
 /// Whether the changes concern what protects a workload from an autoscaler.
-fn is_exposed(workload: &Key, with: &Player) -> bool {
+fn is_exposed(workload: &Key, with: &Simulation) -> bool {
     let (old, new) = (with.old(workload), state::get(with.observer(), workload));
     let protection = |object: &Object| {
         let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
@@ -198,7 +197,7 @@ fn is_exposed(workload: &Key, with: &Player) -> bool {
 
 impl Experiment {
     /// What the autoscalers do without a change in the scenario's seed, and what that assumes.
-    pub fn left_alone(&self) -> Result<(Vec<String>, Vec<String>), Unplayable> {
+    pub fn left_alone(&self) -> Result<(Vec<String>, Vec<String>), NoAnswer> {
         let Some(alone) = Alone::simulate(self, &self.plan)? else { return Ok(Default::default()) };
         let lines = alone.change.as_ref().map_or_else(|| vec!["no node comes or goes".to_owned()], |it| it.in_brief(3));
         Ok((lines, alone.assumptions.iter().map(Name::to_string).collect()))

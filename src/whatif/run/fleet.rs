@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::Comparison;
 use crate::change::experiment::Experiment;
-use crate::run::simulation::Player;
+use crate::run::simulation::Simulation;
 
 /// The nodes at one instant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -128,7 +128,7 @@ fn seconds(time: Duration) -> u64 {
 }
 
 /// The workloads with evicted pods, the longest outage first.
-pub(crate) fn moved(run: &Player) -> Vec<(Key, Moved)> {
+pub(crate) fn moved(run: &Simulation) -> Vec<(Key, Moved)> {
     let mut all = Vec::new();
     for (key, moves) in &run.watch.moves {
         let spans = run.measured.gauges.get(key).into_iter().flat_map(|gauge| gauge.spans(run.measured.end));
@@ -144,13 +144,13 @@ pub(crate) fn moved(run: &Player) -> Vec<(Key, Moved)> {
 }
 
 /// Whether the measuring has begun, and no autoscaler has evicted a pod of this pod's workload.
-fn is_unmoved(run: &Player, pod: &Key, at: Time) -> bool {
+fn is_unmoved(run: &Simulation, pod: &Key, at: Time) -> bool {
     let moves = run.owners.get(pod).and_then(|workload| run.watch.moves.get(workload));
     at >= run.measured.begin && moves.is_none_or(|moves| at < moves[0].at)
 }
 
 /// The nodes that are ordered for each workload, unless an autoscaler has moved its pods.
-pub(crate) fn orders(run: &Player) -> SortedMap<Key, Vec<Name>> {
+pub(crate) fn orders(run: &Simulation) -> SortedMap<Key, Vec<Name>> {
     let mut orders: SortedMap<Key, Vec<Name>> = SortedMap::new();
     for rental in run.rentals() {
         if let Some((at, Need::Pods { first, .. })) = &rental.ordered
@@ -164,7 +164,7 @@ pub(crate) fn orders(run: &Player) -> SortedMap<Key, Vec<Name>> {
 
 impl FleetChange {
     /// Without a summary. By default, `without` is the fleet at `begin`.
-    fn of(run: &Player, begin: Time, without: Option<Fleet>) -> FleetChange {
+    fn of(run: &Simulation, begin: Time, without: Option<Fleet>) -> FleetChange {
         let rentals = run.rentals();
         let is_new = |it: &Rental| it.ordered.as_ref().is_some_and(|(at, _)| *at >= begin);
         let before = Fleet::of(rentals, &|it| it.exists_at(begin) && !is_new(it));
@@ -191,7 +191,7 @@ impl FleetChange {
     }
 
     /// `None` if no node comes or goes.
-    pub(crate) fn left_alone(experiment: &Experiment, run: &Player) -> Option<FleetChange> {
+    pub(crate) fn left_alone(experiment: &Experiment, run: &Simulation) -> Option<FleetChange> {
         // The Pending pods of a dump get their nodes before a change would begin.
         let begin = if experiment.plan.imported.is_some() { experiment.plan.start } else { run.measured.begin };
         let change = Some(FleetChange::of(run, begin, None)).filter(|change| !change.is_empty())?;

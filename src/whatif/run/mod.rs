@@ -21,7 +21,7 @@ use super::Comparison;
 use super::answer::{Answer, SeedResult};
 use crate::change::experiment::Experiment;
 use crate::judge::coverage::Coverage;
-use crate::run::simulation::{Player, Unplayable};
+use crate::run::simulation::{NoAnswer, Simulation};
 use crate::run::unchanged::SharedRun;
 
 /// The stack of a thread: as much as the main thread has on most systems, because the parsers
@@ -35,7 +35,7 @@ pub fn threads(jobs: usize) -> rayon::ThreadPool {
 }
 
 /// Simulates all seeds on `jobs` threads. The answer does not depend on their number.
-pub fn answer(experiment: &Experiment, seeds: &[u64], jobs: usize) -> Result<Answer, Unplayable> {
+pub fn answer(experiment: &Experiment, seeds: &[u64], jobs: usize) -> Result<Answer, NoAnswer> {
     // A trial within a comparison stays on its thread. While it waited for another pool, the thread
     // would begin further comparisons, and keep all their runs in memory.
     if jobs == 1 && rayon::current_thread_index().is_some() {
@@ -52,7 +52,7 @@ pub fn answers(
     seeds: &[u64],
     jobs: usize,
     done: &(dyn Fn() + Sync),
-) -> Result<Vec<Answer>, Unplayable> {
+) -> Result<Vec<Answer>, NoAnswer> {
     let seeds: Vec<(u64, SharedRun)> = seeds.iter().map(|seed| (*seed, SharedRun::new(experiments.len()))).collect();
     let answer = |experiment: &Experiment| {
         let compare = |(seed, shared): &(u64, SharedRun)| compare(experiment, *seed, shared).inspect(|_| done());
@@ -62,12 +62,12 @@ pub fn answers(
     threads(jobs).install(|| experiments.par_iter().map(answer).collect::<Vec<_>>()).into_iter().collect()
 }
 
-fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<SeedResult, Unplayable> {
+fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<SeedResult, NoAnswer> {
     let plan = Plan { seed, ..experiment.plan.clone() };
     let alone = shared.alone(experiment, &plan)?;
-    let (mut with, start) = Player::simulate(experiment, &plan, &|player| {
-        let start = unchanged::Start::of(experiment, player);
-        player.make_changes(experiment.postpones_removals(alone)).map(|()| start)
+    let (mut with, start) = Simulation::run(experiment, &plan, &|run| {
+        let start = unchanged::Start::of(experiment, run);
+        run.make_changes(experiment.postpones_removals(alone)).map(|()| start)
     })?;
     alone.iter().for_each(|alone| alone.excuse(&mut with));
     let without = start.measure(experiment, plan, &with.measured, shared)?;

@@ -44,7 +44,7 @@ const SHORTEST: Duration = Duration::from_secs(60);
 
 /// Why there is no answer.
 #[derive(Clone, Debug)]
-pub enum Unplayable {
+pub enum NoAnswer {
     /// The API server refused the manifests of the base.
     Base(String),
     /// An invariant of the simulator broke.
@@ -79,7 +79,7 @@ pub struct Touched {
 }
 
 /// A run in progress.
-pub struct Player<'e> {
+pub struct Simulation<'e> {
     experiment: &'e Experiment,
     run: Run,
     /// The requests of each client, in each second since the first change.
@@ -129,32 +129,32 @@ pub struct Player<'e> {
     pub excused: SortedSet<Key>,
 }
 
-impl<'e> Player<'e> {
+impl<'e> Simulation<'e> {
     /// Simulates until the first change can begin, and lets `rest` go on. If heartbeats were
     /// counted that should have been simulated, both start again.
-    pub fn simulate<T>(
+    pub fn run<T>(
         experiment: &'e Experiment,
         plan: &Plan,
-        rest: &dyn Fn(&mut Player<'e>) -> Result<T, Unplayable>,
-    ) -> Result<(Player<'e>, T), Unplayable> {
+        rest: &dyn Fn(&mut Simulation<'e>) -> Result<T, NoAnswer>,
+    ) -> Result<(Simulation<'e>, T), NoAnswer> {
         let mut exact = experiment.question.exact;
         loop {
-            let mut player = Player::steady(experiment, plan.clone(), exact)?;
-            let result = rest(&mut player);
-            if exact || !player.run.engine.counting.is_void() {
-                return Ok((player, result?));
+            let mut run = Simulation::steady(experiment, plan.clone(), exact)?;
+            let result = rest(&mut run);
+            if exact || !run.run.engine.counting.is_void() {
+                return Ok((run, result?));
             }
             exact = true;
         }
     }
 
-    fn steady(experiment: &'e Experiment, plan: Plan, exact: bool) -> Result<Player<'e>, Unplayable> {
+    fn steady(experiment: &'e Experiment, plan: Plan, exact: bool) -> Result<Simulation<'e>, NoAnswer> {
         let mut run = Run::new(plan, Options::default());
         if !exact {
             run.count_heartbeats(experiment.changes.iter().filter(|change| change.loss.is_some()).count());
         }
         run.engine.actors.observer.collect_changes();
-        let mut player = Player {
+        let mut run = Simulation {
             experiment,
             requests: vec![Vec::new(); run.plan.traffic.len()],
             last_failure: None,
@@ -186,20 +186,20 @@ impl<'e> Player<'e> {
             excused: SortedSet::new(),
         };
         if experiment.keeps_nodes_at_first() {
-            player.run.run_until(experiment.plan.start);
-            player.run.keep_nodes(true);
+            run.run.run_until(experiment.plan.start);
+            run.run.keep_nodes(true);
         }
-        player.was_steady = player.settle(CALM, experiment.ready_at + WARM_UP)?;
+        run.was_steady = run.settle(CALM, experiment.ready_at + WARM_UP)?;
         if let Some(base) = experiment.base {
-            let limit = player.now() + WARM_UP;
-            player.run_step(base, limit)?;
-            player.was_steady = player.settle(CALM, limit)?;
-            if let Some(Some(Err(error))) = player.steps.remove(&base) {
-                return Err(Unplayable::Base(error.to_string()));
+            let limit = run.now() + WARM_UP;
+            run.run_step(base, limit)?;
+            run.was_steady = run.settle(CALM, limit)?;
+            if let Some(Some(Err(error))) = run.steps.remove(&base) {
+                return Err(NoAnswer::Base(error.to_string()));
             }
         }
-        player.begin_measuring();
-        Ok(player)
+        run.begin_measuring();
+        Ok(run)
     }
 
     pub fn now(&self) -> Time {
@@ -243,7 +243,7 @@ impl<'e> Player<'e> {
     }
 
     /// Simulates the run without the changes.
-    pub fn leave_alone(&mut self, end: Time) -> Result<(), Unplayable> {
+    pub fn leave_alone(&mut self, end: Time) -> Result<(), NoAnswer> {
         self.run.engine.counting.expect_no_further_faults();
         self.run_until(end)?;
         self.end_measuring();
@@ -252,7 +252,7 @@ impl<'e> Player<'e> {
 
     /// The same with autoscalers that may remove nodes, until they are at rest after
     /// `earliest_end`. Returns when they first came to rest.
-    pub fn leave_to_autoscalers(&mut self, earliest_end: Time) -> Result<Option<Time>, Unplayable> {
+    pub fn leave_to_autoscalers(&mut self, earliest_end: Time) -> Result<Option<Time>, NoAnswer> {
         let limit = self.now() + self.experiment.question.limit;
         self.run.engine.counting.expect_no_further_faults();
         self.free_autoscalers();
@@ -274,7 +274,7 @@ impl<'e> Player<'e> {
 
     /// Simulates the run with the changes. After a command that fails or does not end, no other
     /// begins. `postpones`: the autoscalers remove no node until the changes have settled.
-    pub fn make_changes(&mut self, postpones: bool) -> Result<(), Unplayable> {
+    pub fn make_changes(&mut self, postpones: bool) -> Result<(), NoAnswer> {
         let (experiment, begin) = (self.experiment, self.now());
         let limit = begin + experiment.question.limit;
         let time = |change: &PlannedChange| Some(begin + change.loss.as_ref()?.0.at?);
@@ -388,8 +388,8 @@ impl<'e> Player<'e> {
     }
 
     /// Simulates until a step has ended. Returns whether it succeeded.
-    fn run_step(&mut self, step: u32, limit: Time) -> Result<bool, Unplayable> {
-        let version = |player: &Player, key: &Key| player.observer().get(key).map(|stored| Arc::clone(&stored.object));
+    fn run_step(&mut self, step: u32, limit: Time) -> Result<bool, NoAnswer> {
+        let version = |run: &Simulation, key: &Key| run.observer().get(key).map(|stored| Arc::clone(&stored.object));
         let targets = targets(self.experiment.action(step));
         let versions: Vec<Option<Arc<Object>>> = targets.iter().map(|key| version(self, key)).collect();
         self.steps.insert(step, None);
@@ -438,7 +438,7 @@ impl<'e> Player<'e> {
 
     /// Simulates until the cluster is steady, and returns whether it is. `with_retries` is how long
     /// it must be calm while components retry something.
-    fn settle(&mut self, with_retries: Duration, limit: Time) -> Result<bool, Unplayable> {
+    fn settle(&mut self, with_retries: Duration, limit: Time) -> Result<bool, NoAnswer> {
         loop {
             self.run_until((self.now() + CHECK).min(limit))?;
             let (now, observer) = (self.now(), self.run.engine.actors.observer());
@@ -462,7 +462,7 @@ impl<'e> Player<'e> {
     }
 
     /// The same, until the autoscalers have removed the nodes that they don't need.
-    fn settle_with_autoscalers(&mut self, limit: Time) -> Result<bool, Unplayable> {
+    fn settle_with_autoscalers(&mut self, limit: Time) -> Result<bool, NoAnswer> {
         let mut waits_until = self.now();
         self.watch.last_action =
             self.watch.last_action.max(self.last_effect).max(self.release.as_ref().map_or(Time::ZERO, |it| it.at));
@@ -488,7 +488,7 @@ impl<'e> Player<'e> {
     }
 
     /// Lets the pods start that an autoscaler has just evicted. They would count as missing.
-    fn finish_moves(&mut self, limit: Time) -> Result<(), Unplayable> {
+    fn finish_moves(&mut self, limit: Time) -> Result<(), NoAnswer> {
         if !self.watch.moves.is_empty() && self.goals.is_empty() && self.steps.values().all(Option::is_some) {
             self.run.keep_nodes(true);
             self.settle(CALM, limit)?;
@@ -496,14 +496,14 @@ impl<'e> Player<'e> {
         Ok(())
     }
 
-    fn run_until(&mut self, end: Time) -> Result<(), Unplayable> {
+    fn run_until(&mut self, end: Time) -> Result<(), NoAnswer> {
         while self.now() < end {
             self.tick()?;
         }
         Ok(())
     }
 
-    fn tick(&mut self) -> Result<(), Unplayable> {
+    fn tick(&mut self) -> Result<(), NoAnswer> {
         let now = self.now() + TICK;
         while let Some(due) = self.timed.iter().position(|(at, _)| *at < now) {
             let (_, change) = self.timed.remove(due);
@@ -511,7 +511,7 @@ impl<'e> Player<'e> {
         }
         self.run.run_until(now);
         if let Some(violation) = self.recorder().violations.first() {
-            return Err(Unplayable::Violation(format!("{violation} ({})", self.run.engine.whereabouts())));
+            return Err(NoAnswer::Violation(format!("{violation} ({})", self.run.engine.whereabouts())));
         }
         while self.read < self.recorder().facts().len() {
             self.read_fact();

@@ -2,7 +2,7 @@
 
 use clustersim_simulator::engine::plan::Action;
 
-use super::simulation::Unplayable;
+use super::simulation::NoAnswer;
 use crate::answer::Answer;
 use crate::change::experiment::{Experiment, PlannedChange, add_step};
 
@@ -18,7 +18,7 @@ impl Experiment {
         self.changes.insert(position, PlannedChange { description: description.to_owned(), steps, loss: None });
     }
 
-    pub(crate) fn in_one_seed(&self, seed: u64) -> Result<Answer, Unplayable> {
+    pub(crate) fn in_one_seed(&self, seed: u64) -> Result<Answer, NoAnswer> {
         crate::answer(self, &[seed], 1)
     }
 }

@@ -16,7 +16,7 @@ use clustersim_objects::{Key, Kind, Object, Pod, TaintEffect};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan::{Behaviour, Network, Plan};
 
-use super::simulation::{Measured, Player, Unplayable};
+use super::simulation::{Measured, NoAnswer, Simulation};
 use super::{requests, state};
 use crate::change::experiment::Experiment;
 use crate::run::alone::Alone;
@@ -30,7 +30,7 @@ const LEAST_SHARERS: usize = 4;
 /// The runs without changes that the questions to a cluster share for one seed.
 pub struct SharedRun {
     unchanged: Option<OnceLock<Option<Measured>>>,
-    alone: OnceLock<Result<Option<Alone>, Unplayable>>,
+    alone: OnceLock<Result<Option<Alone>, NoAnswer>>,
 }
 
 impl SharedRun {
@@ -38,7 +38,7 @@ impl SharedRun {
         SharedRun { unchanged: (questions >= LEAST_SHARERS).then(OnceLock::new), alone: OnceLock::new() }
     }
 
-    pub fn alone(&self, experiment: &Experiment, plan: &Plan) -> Result<Option<&Alone>, Unplayable> {
+    pub fn alone(&self, experiment: &Experiment, plan: &Plan) -> Result<Option<&Alone>, NoAnswer> {
         self.alone.get_or_init(|| Alone::simulate(experiment, plan)).as_ref().map(Option::as_ref).map_err(Clone::clone)
     }
 
@@ -60,8 +60,8 @@ pub struct Start {
 }
 
 impl Start {
-    pub fn of(experiment: &Experiment, player: &Player) -> Start {
-        Start { measured: player.measured.clone(), is_idle: is_idle(experiment, player) }
+    pub fn of(experiment: &Experiment, run: &Simulation) -> Start {
+        Start { measured: run.measured.clone(), is_idle: is_idle(experiment, run) }
     }
 
     /// What is measured from here until the end of the run `with` the changes, if they are not
@@ -72,7 +72,7 @@ impl Start {
         mut plan: Plan,
         with: &Measured,
         shared: &SharedRun,
-    ) -> Result<Measured, Unplayable> {
+    ) -> Result<Measured, NoAnswer> {
         let mut measured = Measured { end: with.end, ..self.measured };
         let may_save = !experiment.question.exact;
         if self.is_idle && may_save {
@@ -97,8 +97,8 @@ impl Start {
     }
 }
 
-fn simulate(experiment: &Experiment, plan: &Plan, end: Time) -> Result<Measured, Unplayable> {
-    Ok(Player::simulate(experiment, plan, &|player| player.leave_alone(end))?.0.measured)
+fn simulate(experiment: &Experiment, plan: &Plan, end: Time) -> Result<Measured, NoAnswer> {
+    Ok(Simulation::run(experiment, plan, &|run| run.leave_alone(end))?.0.measured)
 }
 
 fn has_only_test_traffic(experiment: &Experiment) -> bool {
@@ -106,11 +106,11 @@ fn has_only_test_traffic(experiment: &Experiment) -> bool {
 }
 
 /// Whether the cluster stays as it is, and answers all requests, unless it is changed.
-pub fn is_idle(experiment: &Experiment, player: &Player) -> bool {
-    let (plan, observer) = (&experiment.plan, player.observer());
-    let is_quiet = player.was_steady
-        && player.unhealthy.is_empty()
-        && !player.requests_have_failed()
+pub fn is_idle(experiment: &Experiment, run: &Simulation) -> bool {
+    let (plan, observer) = (&experiment.plan, run.observer());
+    let is_quiet = run.was_steady
+        && run.unhealthy.is_empty()
+        && !run.requests_have_failed()
         && experiment.own_end.is_none()
         && has_only_test_traffic(experiment)
         && plan.etcd_load.is_empty()
@@ -131,7 +131,7 @@ pub fn is_idle(experiment: &Experiment, player: &Player) -> bool {
         && !state::all(observer, Kind::Job).any(is_running)
         && !state::all(observer, Kind::Node).any(evicts)
         && state::pods(observer).all(|(_, pod)| stays(pod))
-        && player.measured.gauges.values().all(|gauge| gauge.last().ready >= gauge.last().needed)
+        && run.measured.gauges.values().all(|gauge| gauge.last().ready >= gauge.last().needed)
 }
 
 /// Whether a behaviour only says how containers start and stop, and what they always use.
