@@ -49,6 +49,15 @@ pub fn is_official(name: &str) -> bool {
     !normal(name).contains('/')
 }
 
+/// Whether an image has only a system or an interpreter: it has no entrypoint, and its default
+/// command only reads its input. Mirrors of these official images count, and every `busybox`.
+pub fn is_bare(image: &str) -> bool {
+    const BARE: &str =
+        "almalinux alpine amazonlinux archlinux centos debian fedora golang python rockylinux ruby ubuntu";
+    let name = image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or(image);
+    name == "busybox" || BARE.split(' ').any(|bare| bare == name) && (is_official(image) || image.contains("/library/"))
+}
+
 /// Checks a name. The error has the words of the engine.
 pub fn check(name: &str) -> Result<(), &'static str> {
     if is_valid(name) {

@@ -175,10 +175,10 @@ pub fn services(services: &[Service], disabled: &[Disabled], errors: &mut Errors
     let path = |service: &Service| Path::new("services").key(&service.name);
     for service in services {
         for need in service.conduct.iter().flat_map(|conduct| &conduct.needs) {
-            if !index.contains_key(need.service.as_str()) {
-                let message = format!("service \"{}\" needs undefined service \"{}\"", service.name, need.service);
+            if !index.contains_key(need.container.as_str()) {
+                let message = format!("service \"{}\" needs undefined service \"{}\"", service.name, need.container);
                 let error = wrong(service.place, &path(service).key("x-sim"), message);
-                undefined(error, &need.service, &mut index.keys().copied(), errors);
+                undefined(error, &need.container, &mut index.keys().copied(), errors);
             }
         }
     }

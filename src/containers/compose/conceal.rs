@@ -66,6 +66,7 @@ fn role_in_service(path: &[&str]) -> Role {
         | ["image" | "container_name" | "scale" | "restart" | "stop_signal" | "stop_grace_period" | "pull_policy"]
         | ["cpus" | "cpu_shares" | "mem_limit" | "mem_reservation" | "pids_limit" | "init" | "tty" | "stdin_open"]
         | ["network_mode" | "ipc" | "pid" | "uts" | "cgroup" | "networks" | "volumes" | "provider" | "deploy"]
+        | ["read_only"]
         | ["depends_on" | "links" | "volumes_from" | "healthcheck", ..]
         | ["ports" | "pre_start" | "post_start" | "pre_stop"]
         | ["ports" | "pre_start" | "post_start" | "pre_stop", _]
@@ -186,6 +187,12 @@ impl Concealer<'_> {
         }
         if let ["services", _] = path {
             self.entrypoint = items_at(node, "entrypoint").iter().map(|word| scalar(word) + " ").collect();
+            // Such a mount loses its path, which may be the one that the command writes to.
+            if ["tmpfs", "volumes"].iter().any(|key| node.get(key).is_some_and(|list| self.origins.has_value(list)))
+                && let Value::Map(entries) = &mut node.value
+            {
+                entries.retain(|entry| entry.key != "read_only");
+            }
         }
         match (role(path), &mut node.value) {
             (Role::Unneeded, _) => return false,

@@ -65,7 +65,7 @@ use clustersim_manifest::{Errors, InputError, Node, Path, Value, parse_compose};
 use self::load::{Loaded, Loader, one};
 pub use self::ports::Port;
 pub use self::project::{Dependency, Disabled, Health, Project, Resource, Service};
-pub use self::settings::{Conduct, Need, Settings};
+pub use self::settings::Settings;
 use self::sources::folder_of;
 pub use self::sources::{ReadFile, read_disk};
 pub use self::text::Summary;

@@ -8,7 +8,6 @@ use clustersim_manifest::{nearest, short};
 use super::assumptions;
 use super::intent::{Intent, intents};
 use super::project::{Project, Service};
-use super::settings::Conduct;
 use super::software::{self, Software};
 use super::startup::DAEMON;
 use super::units::duration;
@@ -17,6 +16,7 @@ use crate::docker::host::{self, Act, Dependency, HostPlan, HostRecord, Machine, 
 use crate::docker::images::usage::ImageUse;
 use crate::docker::options::Config;
 use crate::docker::pace::LONGEST_RUN;
+use crate::docker::program::Conduct;
 use crate::docker::publishing::{PortConfig, binding};
 use crate::docker::signal::Signal;
 use crate::docker::spec::{ContainerSpec, Grace};
@@ -160,7 +160,10 @@ pub fn undisturbed(project: &Project) -> Project {
     (project.settings.steps, project.settings.duration) = (Vec::new(), None);
     for service in &mut project.services {
         if let Some(conduct) = &mut service.conduct {
-            service.command.take_if(|_| conduct.describes_end());
+            // Without a command, a bare image would end at once.
+            if conduct.describes_end() || service.command.is_none() && conduct.describes_anything() {
+                service.command = Some(vec!["described-program".to_owned()]);
+            }
             *conduct = Conduct { image_health_check: conduct.image_health_check, ..Conduct::default() };
         }
         let endpoints = service.startup.endpoints.iter_mut();
@@ -208,7 +211,11 @@ fn planned(project: &Project, software: &[Software], probes_rest: bool) -> Vec<h
             aliases: vec![Name::new(&service.name)],
             endpoints: service.startup.endpoints.clone(),
             bindings: bindings(service),
-            config: Config { ports: PortConfig::of(&service.ports), ..Config::default() },
+            config: Config {
+                ports: PortConfig::of(&service.ports),
+                mounts: service.mounts.clone(),
+                ..Config::default()
+            },
             image_use: ImageUse::of_service(service.build.is_some()),
             ..ContainerSpec::new(
                 &format!("{}-{}-", project.name, service.name),

@@ -4,9 +4,11 @@ use clustersim_base::{Duration, Order, SortedMap};
 use clustersim_manifest::{Place, Warning};
 
 use super::ports::Port;
-use super::settings::{Conduct, Settings};
+use super::settings::Settings;
 use super::startup::Startup;
 use crate::docker::host::Condition;
+use crate::docker::launch::Mounts;
+use crate::docker::program::Conduct;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
 
@@ -78,6 +80,7 @@ pub struct Service {
     pub networks: Vec<String>,
     /// The words of `entrypoint` and `command`. `None` if both are those of the image.
     pub command: Option<Vec<String>>,
+    pub mounts: Mounts,
     /// What its containers do, if the file says so.
     pub conduct: Option<Conduct>,
     pub startup: Startup,

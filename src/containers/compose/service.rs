@@ -10,7 +10,7 @@ use super::ports::{self, Port};
 use super::project::{Dependency, Health, Service};
 use super::settings;
 use super::tree::{entries, items, scalar, wrong};
-use super::words;
+use super::{volumes, words};
 use crate::docker::host::Condition;
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Limits, RestartPolicy};
@@ -52,6 +52,7 @@ pub fn read(entry: &Entry, network_names: &SortedMap<String, String>, errors: &m
         ports: published(node, &path, errors),
         networks: networks(entry, &path, network_names, errors),
         command: command(node, &path, errors),
+        mounts: volumes::mounts(node),
         startup: Default::default(),
         conduct: node.get("x-sim").map(|given| settings::conduct(given, &path.key("x-sim"), errors)),
     }

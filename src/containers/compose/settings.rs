@@ -10,6 +10,7 @@ use super::shape::Shape::{self, *};
 use super::shape::{check, key, required};
 use super::tree::{entries, items, scalar, wrong};
 use crate::docker::host::Act;
+use crate::docker::program::{Conduct, Need};
 use crate::docker::spec::DockerVersion;
 use crate::docker::up::Stack;
 
@@ -30,52 +31,6 @@ pub struct Settings {
     pub steps: Vec<(Time, Act)>,
     /// The commands whose failure does not fail the run.
     pub may_fail: SortedSet<String>,
-}
-
-/// The extension `x-sim` of a service: what its containers do.
-#[derive(Clone, PartialEq, Debug, Default)]
-pub struct Conduct {
-    /// From the start until health checks succeed. Default 2 s.
-    pub ready_after: Option<Duration>,
-    /// Health checks never succeed.
-    pub never_ready: bool,
-    /// How long a container runs before it exits by itself. Default: it never does.
-    pub exits_after: Option<Duration>,
-    pub exit_code: Option<i32>,
-    /// The number of runs of a container that exit by themselves. Later ones complete or run on.
-    pub failing_runs: Option<u32>,
-    /// It is a job, and exits with code 0 once it has had what it needs for this long.
-    pub completes_after: Option<Duration>,
-    /// From the stop signal to the exit. Default 0 s.
-    pub stops_after: Duration,
-    /// Only KILL ends it.
-    pub ignores_stop: bool,
-    /// In bytes.
-    pub memory: u64,
-    /// Whether the image has a health check of its own.
-    pub image_health_check: Option<bool>,
-    /// The services without which it does not work.
-    pub needs: Vec<Need>,
-}
-
-impl Conduct {
-    /// Whether it says how the process ends, so that the command doesn't decide that.
-    pub fn describes_end(&self) -> bool {
-        self.exits_after.or(self.completes_after).is_some() || self.exit_code.is_some() || self.failing_runs.is_some()
-    }
-
-    /// Whether it says when health checks succeed.
-    pub fn describes_readiness(&self) -> bool {
-        self.ready_after.is_some() || self.never_ready || !self.needs.is_empty()
-    }
-}
-
-/// What a container does while a service that it needs is not running and ready.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Need {
-    pub service: String,
-    /// It exits with this code after this time. `None`: it runs on, and its health checks fail.
-    pub exits: Option<(Duration, i32)>,
 }
 
 const SETTINGS: Shape = Map(&[
@@ -179,14 +134,13 @@ pub fn conduct(node: &Node, path: &Path, errors: &mut Errors) -> Conduct {
     let Some(needs) = node.get("needs") else { return found };
     let path = path.key("needs");
     if let Value::List(names) = &needs.value {
-        found.needs = names.iter().map(|name| Need { service: scalar(name), exits: None }).collect();
+        found.needs = names.iter().map(|name| Need::new(&scalar(name), None, None)).collect();
     }
     for entry in entries(needs) {
         let path = path.key(&entry.key);
         let mut fields = Fields { node: &entry.node, path: &path, errors };
-        let code = fields.whole("exitCode").unwrap_or(1);
-        let exits = fields.duration("exitsAfter").map(|after| (after, code));
-        found.needs.push(Need { service: entry.key.clone(), exits });
+        let code = fields.whole("exitCode");
+        found.needs.push(Need::new(&entry.key, fields.duration("exitsAfter"), code));
     }
     found
 }

@@ -1,23 +1,17 @@
 //! Decides what the software of each service does. A command and a health check are each simulated
 //! if they can be. `x-sim` replaces what it describes, and the rest is assumed.
 
-use clustersim_base::{Duration, Name, SortedMap, SortedSet};
-use clustersim_objects::image_reference::{is_official, repository};
+use clustersim_base::{Duration, SortedMap, SortedSet};
+use clustersim_objects::image_reference::{is_bare, is_official, repository};
 
 use super::project::{Health, Project, Service};
-use super::settings::Conduct;
 use crate::docker::host::Condition;
-use crate::docker::program::{Behaviour, Exit, Need, OnStop, Program, Without};
-use crate::docker::sandbox::Sandbox;
+use crate::docker::launch::Context;
+use crate::docker::program::{Conduct, Exit, Program, READY};
+use crate::docker::rehearsal::{Rehearsal, as_started, probe_source};
 use crate::docker::shell::survey::{Survey, is_no_program};
 use crate::docker::signal::Signal;
 use crate::docker::spec::{HealthCheck, Probe, RestartPolicy};
-
-/// From the start of an unknown server until it is ready, and of an unknown job until it ends.
-pub const READY: Duration = Duration::from_secs(2);
-
-/// Official images without an entrypoint, which therefore run a command as it is.
-const PLAIN_IMAGES: [&str; 8] = ["alpine", "busybox", "debian", "fedora", "golang", "python", "ruby", "ubuntu"];
 
 /// The software of a service.
 pub struct Software {
@@ -100,7 +94,7 @@ pub fn of_all(project: &Project) -> Vec<Software> {
                 Condition::Started => {}
             }
         }
-        demands.presence.extend(service.conduct.iter().flat_map(|it| &it.needs).map(|need| need.service.as_str()));
+        demands.presence.extend(service.conduct.iter().flat_map(|it| &it.needs).map(|need| need.container.as_str()));
         demands.presence.extend(service.network_owner());
     }
     project.services.iter().map(|service| software(service, &demands)).collect()
@@ -112,7 +106,7 @@ pub fn certain_failure(words: &[String]) -> Option<i32> {
     if is_no_program(words) {
         Some(127)
     } else if survey.is_predictable() {
-        Sandbox::rehearse(words).map(|(_, code)| code).filter(|code| *code != 0)
+        Rehearsal::end_of(words, &Context::default()).map(|end| end.code).filter(|code| *code != 0)
     } else {
         (!survey.may_succeed).then(|| survey.failure.unwrap_or(1))
     }
@@ -126,29 +120,37 @@ struct Course {
     end: Option<Exit>,
 }
 
+fn has_bare_image(service: &Service) -> bool {
+    service.build.is_none() && service.image.as_deref().is_some_and(is_bare)
+}
+
 fn runs_command_as_it_is(service: &Service) -> bool {
-    let is_plain = |image: &str| PLAIN_IMAGES.contains(&repository(image).as_str());
-    service.startup.has_entrypoint || service.build.is_none() && service.image.as_deref().is_some_and(is_plain)
+    service.startup.has_entrypoint || has_bare_image(service)
+}
+
+/// What the commands of a service know about their surroundings.
+fn context(service: &Service) -> Context {
+    Context::new("", &service.mounts, [])
 }
 
 fn course(service: &Service, is_awaited: bool) -> Course {
     let unknown = |code, after| Course { words: None, end: Some(Exit { after, code }) };
-    let Some(mut words) = service.command.clone() else {
+    // A bare image that `x-sim` describes stands for other software.
+    let is_shell_by_default =
+        has_bare_image(service) && !service.conduct.as_ref().is_some_and(Conduct::describes_anything);
+    let Some(words) = service.command.clone().or(is_shell_by_default.then(|| vec!["sh".to_owned()])) else {
         let greets =
             service.build.is_none() && service.image.as_deref().is_some_and(|it| repository(it) == "hello-world");
         return if is_awaited || greets { unknown(0, READY) } else { Course::default() };
     };
-    // A shell without a script reads its input, which is empty.
     let is_shell =
         |word: &str| matches!(word.trim_start_matches("/usr").trim_start_matches("/bin/"), "sh" | "ash" | "bash");
-    if words.len() == 1 && is_shell(&words[0]) && !service.startup.has_input {
-        words = vec!["true".to_owned()];
-    }
-    let survey = Survey::of(&words);
+    let (words, context) = (as_started(&words, service.startup.has_input), context(service));
+    let survey = Survey::within(&words, &context);
     // Much software has a command with this name.
     let is_subcommand = words[0] == "test" && !runs_command_as_it_is(service);
     if survey.is_predictable() && !is_subcommand {
-        return Course { end: Sandbox::rehearse(&words).map(|(after, code)| Exit { after, code }), words: Some(words) };
+        return Course { end: Rehearsal::end_of(&words, &context), words: Some(words) };
     }
     // Other software has commands such as `ls DIR`, too.
     let is_direct = runs_command_as_it_is(service) || is_shell(&words[0]);
@@ -162,9 +164,11 @@ fn software(service: &Service, demands: &Demands) -> Software {
     let name = service.name.as_str();
     let is_awaited = demands.completion.contains(name);
     let conduct = service.conduct.clone().unwrap_or_default();
-    let is_described = conduct != Conduct { image_health_check: conduct.image_health_check, ..Conduct::default() };
+    let is_described = conduct.describes_anything();
     let course = course(service, is_awaited);
-    let behaviour = behaviour(&conduct, course.end, demands);
+    let mut behaviour = conduct.behaviour(course.end);
+    // Any replica meets a need. Services without containers don't count.
+    behaviour.needs.retain(|need| demands.replicas.get(need.container.as_str()) > Some(&0));
     let mut assumed = Vec::new();
     if course.words.is_some() && !conduct.describes_end() {
         let is_shell = service.command.iter().flatten().next().is_some_and(|word| word.ends_with("sh"));
@@ -218,42 +222,9 @@ fn start_error(service: &Service) -> Option<String> {
     Some(format!("OCI runtime create failed: unable to start container process: exec: \"{}\": {why}", words[0]))
 }
 
-/// The behaviour that `x-sim` describes. `end` is how the process would end without it.
-fn behaviour(conduct: &Conduct, end: Option<Exit>, demands: &Demands) -> Behaviour {
-    let success = end.filter(|end| end.code == 0).map(|end| end.after.max(conduct.ready_after.unwrap_or_default()));
-    let completes_after = conduct.completes_after.or(success);
-    let exit = if conduct.exits_after.is_some() || conduct.exit_code.is_some() || conduct.failing_runs.is_some() {
-        let fails = conduct.failing_runs.is_some() && (completes_after.is_some() || conduct.exits_after.is_none());
-        let after = conduct.exits_after.or(end.map(|end| end.after)).unwrap_or(READY);
-        Some(Exit { after, code: conduct.exit_code.unwrap_or(i32::from(fails)) })
-    } else {
-        end.filter(|end| end.code != 0 && conduct.completes_after.is_none())
-    };
-    // A process takes its memory when it is ready, which must be before its end.
-    let ready = if conduct.memory > 0 && completes_after.is_some() { Duration::ZERO } else { READY };
-    // Any replica meets a need. Services without containers don't count.
-    let needs = conduct.needs.iter().filter(|need| demands.replicas.get(need.service.as_str()) > Some(&0));
-    let need = |need: &super::settings::Need| Need {
-        container: Name::new(&need.service),
-        without: need.exits.map_or(Without::Unready, |(after, code)| Without::Exits(Exit { after, code })),
-    };
-    Behaviour {
-        ready_after: (!conduct.never_ready).then(|| conduct.ready_after.unwrap_or(ready)),
-        completes_after: completes_after.filter(|_| exit.is_none() || conduct.failing_runs.is_some()),
-        exit,
-        failing_runs: conduct.failing_runs,
-        on_stop: match conduct.ignores_stop {
-            true => OnStop::Ignores,
-            false => OnStop::Exits(Exit { after: conduct.stops_after, code: 0 }),
-        },
-        memory: conduct.memory,
-        needs: needs.map(need).collect(),
-    }
-}
-
 fn health(service: &Service, conduct: &Conduct, program: &Program, demands: &Demands) -> (Option<HealthCheck>, Probe) {
     match &service.health {
-        Health::Check(check) => (Some(check.clone()), probe(&check.test, conduct, program)),
+        Health::Check(check) => (Some(check.clone()), probe(&check.test, conduct, program, &context(service))),
         Health::Off => (None, Probe::Assumed),
         Health::OfImage(timings) => {
             // Without a check, a wait for the service's health fails. Official images have none
@@ -272,21 +243,10 @@ pub fn has_official_image(service: &Service) -> bool {
     service.build.is_none() && service.image.as_deref().is_some_and(is_official)
 }
 
-fn probe(test: &[String], conduct: &Conduct, program: &Program) -> Probe {
-    let survey = Survey::of(test);
-    let mut files = survey.writes.clone();
-    if let Program::Command(words) = program {
-        files.extend(Survey::of(words).writes);
-    }
-    if is_no_program(test) || !survey.may_succeed && !survey.is_predictable() {
-        Probe::Fails
-    } else if !survey.is_predictable_with(&files) {
-        Probe::Assumed
-    } else if conduct.describes_readiness() {
-        Probe::OnceReady
-    } else if survey.reads.is_empty() {
-        Probe::Simulated
-    } else {
-        Probe::WithFiles
+fn probe(test: &[String], conduct: &Conduct, program: &Program, context: &Context) -> Probe {
+    let files = if let Program::Command(words) = program { Survey::of(words).writes } else { SortedSet::new() };
+    match probe_source(test, &files, context) {
+        Probe::Simulated | Probe::WithFiles if conduct.describes_readiness() => Probe::OnceReady,
+        source => source,
     }
 }

@@ -158,7 +158,12 @@ pub fn services(played: &Played) -> Vec<ServiceStory> {
     let failed: SortedSet<&String> =
         services().zip(&stories).filter(|(_, it)| it.wrong.is_some()).map(|(it, _)| &it.name).collect();
     for (service, story) in services().zip(&mut stories).filter(|(_, story)| story.blame == Blame::Cause) {
-        if service.conduct.iter().flat_map(|conduct| &conduct.needs).any(|need| failed.contains(&need.service)) {
+        if service
+            .conduct
+            .iter()
+            .flat_map(|conduct| &conduct.needs)
+            .any(|need| failed.contains(&need.container.to_string()))
+        {
             story.blame = Blame::Follower;
         }
     }

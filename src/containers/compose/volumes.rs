@@ -3,7 +3,9 @@
 use clustersim_manifest::{Node, Value};
 
 use super::sources::join;
-use super::tree::scalar;
+use super::tree::{items_at, scalar};
+use super::units;
+use crate::docker::launch::Mounts;
 
 /// Where a volume of a service comes from.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -24,6 +26,20 @@ pub fn target(node: &Node) -> String {
         }
     };
     join("", &written)
+}
+
+/// The paths to which the containers of a service can write.
+pub fn mounts(service: &Node) -> Mounts {
+    let is_locked = |node: &Node| node.get("read_only").is_some_and(|flag| units::flag(&scalar(flag)) == Ok(true));
+    // The paths of `volumes_from` are not known.
+    let mut mounts = Mounts([("/".to_owned(), !is_locked(service) || service.get("volumes_from").is_some())].into());
+    for written in items_at(service, "tmpfs").iter().map(scalar) {
+        mounts.add(parts(&written)[0].to_owned(), &written);
+    }
+    for volume in items_at(service, "volumes") {
+        mounts.add(target(volume), &if is_locked(volume) { ":ro".to_owned() } else { scalar(volume) });
+    }
+    mounts
 }
 
 /// The source of a volume. The error has Docker Compose's words.

@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
+use clustersim_objects::image_reference::is_bare;
 
 use super::container::Container;
 use super::endpoints::Leases;
@@ -17,12 +18,14 @@ use super::exec::{Exec, Process};
 use super::host::{HostFact, HostPlan, Machine, What};
 use super::images::HostImages;
 use super::images::written::visible;
-use super::launch::check_anywhere;
+use super::launch::{Context, check_anywhere};
 use super::network::Directory;
 use super::pace::Pace;
-use super::program::{Behaviour, Program};
+use super::program::{Conduct, Program};
+use super::rehearsal::Rehearsal;
 use super::resources::Resources;
 use super::sandbox::{FIRST, Notice};
+use super::shell::survey::Survey;
 use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
 use super::state::{EngineEvent, EventKind};
@@ -177,7 +180,7 @@ pub struct Engine {
     pub(super) machine: Machine,
     pub(super) images: SortedMap<String, Image>,
     pub(super) shelf: HostImages,
-    behaviours: BTreeMap<Name, Behaviour>,
+    behaviours: BTreeMap<Name, Conduct>,
     pub(super) containers: Vec<Container>,
     pub(super) requests: SortedMap<u64, Request>,
     pub(super) execs: SortedMap<u64, Exec>,
@@ -455,11 +458,12 @@ impl Engine {
             spec.name = Name::new(&format!("container-{}", self.containers.len() + 1));
         }
         check_name(&spec.name, &spec.name)?;
-        if let Some(behaviour) = self.behaviours.get(&spec.name) {
-            spec.program = Program::Behaviour(behaviour.clone());
-        } else if let Program::Command(words) = &mut spec.program {
+        if let Program::Command(words) = &mut spec.program
+            && !self.behaviours.contains_key(&spec.name)
+        {
             if words.is_empty() {
-                words.extend(known.map(|image| image.command.clone()).unwrap_or_default());
+                let shell = || is_bare(&spec.image).then(|| vec!["sh".to_owned()]);
+                words.extend(known.map(|image| image.command.clone()).or_else(shell).unwrap_or_default());
             }
             match known {
                 Some(_) if words.is_empty() => return Err(Failure::new("No command specified")),
@@ -488,6 +492,16 @@ impl Engine {
     fn create(&mut self, now: Time, mut spec: ContainerSpec) -> Result<Answer, Failure> {
         // Another request may have taken the name meanwhile.
         self.check(&mut spec)?;
+        if let Some(conduct) = self.behaviours.get(&spec.name) {
+            let context = Context::new(&spec.config.workdir, &spec.config.mounts, &spec.config.environment);
+            let end = match &spec.program {
+                Program::Command(words) if Survey::within(words, &context).is_predictable() => {
+                    Rehearsal::end_of(words, &context)
+                }
+                Program::Command(_) | Program::Behaviour(_) => None,
+            };
+            spec.program = Program::Behaviour(conduct.behaviour(end));
+        }
         let mut stream = self.seed.stream(&format!("docker/id/{}/{}", self.containers.len(), spec.name));
         let id: String = (0..4).map(|_| format!("{:016x}", stream.next_u64())).collect();
         self.networks.extend(spec.networks.iter().cloned());

@@ -116,7 +116,8 @@ impl Engine {
         let image = self.images.get(&container.spec.image);
         let config = &container.spec.config;
         let workdir = asked.workdir.as_deref().unwrap_or(&config.workdir);
-        container.sandbox.context = Context::new(workdir, config.environment.iter().chain(&asked.environment));
+        container.sandbox.context =
+            Context::new(workdir, &config.mounts, config.environment.iter().chain(&asked.environment));
         let started = asked.check(image, &config.workdir).and_then(|()| {
             let usable = if image.is_none() { check_anywhere(workdir, &asked.words) } else { Ok(()) };
             usable

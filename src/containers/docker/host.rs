@@ -38,7 +38,7 @@ use super::command::{Command, Refusal};
 use super::engine::Engine;
 use super::images::transfers::{Message, Shipped, TransferError, Transferred};
 use super::images::{Archive, ImagePlan, TagChange};
-use super::program::Behaviour;
+use super::program::Conduct;
 use super::signal::Signal;
 use super::spec::{DockerVersion, Image};
 use super::state::{ContainerState, EngineEvent};
@@ -64,7 +64,7 @@ pub struct HostPlan {
     /// Set if the host has only the images that it has pulled, built or loaded.
     pub managed: Option<Arc<ImagePlan>>,
     /// The behaviour of containers that commands create, by name.
-    pub behaviours: BTreeMap<Name, Behaviour>,
+    pub behaviours: BTreeMap<Name, Conduct>,
     /// Measured times, for repeating a real run. Usually empty.
     pub measured: Measured,
     /// The latencies of a user's host, instead of the recorded ones.

@@ -124,7 +124,7 @@ impl Container {
                 ("GroupAdd", Data::texts(&spec.config.groups)),
                 ("OomScoreAdj", Data::Int(spec.config.oom_score)),
                 ("Privileged", spec.config.privileged.into()),
-                ("ReadonlyRootfs", spec.config.read_only.into()),
+                ("ReadonlyRootfs", (spec.config.mounts.0.get("/") == Some(&false)).into()),
                 ("ShmSize", Data::Int(spec.config.shm_size.unwrap_or(64 << 20))),
                 ("Runtime", "runc".into()),
                 ("CPUShares:CpuShares", Data::Int(resources.cpu_shares)),

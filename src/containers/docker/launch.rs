@@ -16,12 +16,46 @@ pub const MOUNT_HINT: &str = "Are you trying to mount a directory onto a file (o
 pub struct Context {
     pub workdir: String,
     pub environment: SortedMap<String, String>,
+    pub mounts: Mounts,
+}
+
+/// For each volume of a container, by its path: whether it is writable. The path `/` stands for the
+/// container's own files, which are writable if it is left out.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Mounts(pub SortedMap<String, bool>);
+
+impl Mounts {
+    /// Adds a volume. `written` is its short form, as in `data:/data:ro` or `dst=/data,readonly`.
+    pub fn add(&mut self, path: String, written: &str) {
+        let is_lock = |option: &str| matches!(option.trim_end_matches("=true"), "ro" | "readonly");
+        self.0.insert(path, !written.split([':', ',']).skip(1).any(is_lock));
+    }
+
+    /// The mounts that can have a file, innermost first. A relative path can be in any of them.
+    fn around(&self, file: &str) -> impl Iterator<Item = (&String, &bool)> {
+        let has = move |path: &str| file.strip_prefix(path.trim_end_matches('/'));
+        let has = move |path: &str| has(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        self.0.iter().rev().filter(move |(path, _)| !file.starts_with('/') || has(path))
+    }
+
+    /// Whether other containers and earlier runs may have changed a file.
+    pub fn is_shared(&self, file: &str) -> bool {
+        self.around(file).any(|(path, _)| path != "/")
+    }
+
+    /// Whether a file is certain to be on a read-only file system.
+    pub fn is_read_only(&self, file: &str) -> bool {
+        let mut mounts = self.around(file).take(if file.starts_with('/') { 1 } else { usize::MAX });
+        let is_special = file.starts_with("/dev/") || file.starts_with("/proc/");
+        let is_covered = file.starts_with('/') || self.0.contains_key("/");
+        !is_special && is_covered && mounts.next().is_some_and(|first| !first.1) && mounts.all(|other| !other.1)
+    }
 }
 
 impl Context {
     /// Later `NAME=VALUE` entries replace earlier ones.
-    pub fn new<'a>(workdir: &str, entries: impl IntoIterator<Item = &'a String>) -> Context {
-        let mut context = Context { workdir: workdir.to_owned(), ..Context::default() };
+    pub fn new<'a>(workdir: &str, mounts: &Mounts, entries: impl IntoIterator<Item = &'a String>) -> Context {
+        let mut context = Context { workdir: workdir.to_owned(), mounts: mounts.clone(), ..Context::default() };
         for (name, value) in entries.into_iter().filter_map(|entry| entry.split_once('=')) {
             context.environment.insert(name.to_owned(), value.to_owned());
         }

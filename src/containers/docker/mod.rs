@@ -4,8 +4,8 @@
 //! [`host::play`] simulates a whole host and is the way in. It connects the [`engine`], a state
 //! machine without I/O, with the command line ([`client`]) and with `docker compose up` ([`up`]).
 //! What a container's processes do is in [`sandbox`]: a command that a small [`shell`] simulates,
-//! or a described behaviour ([`program`]). A host may manage its [`images`], and [`hosts`] joins
-//! the records of several hosts.
+//! or a described behaviour ([`program`]). A [`rehearsal`] runs a command without a host. A host
+//! may manage its [`images`], and [`hosts`] joins the records of several hosts.
 //!
 //! The engine behaves as a recorded one does, or as Docker's current documentation says
 //! ([`spec::DockerVersion`]).
@@ -40,6 +40,7 @@ pub mod pace;
 pub mod program;
 pub mod publishing;
 pub mod query;
+pub mod rehearsal;
 pub mod resources;
 pub mod results;
 pub mod sandbox;

@@ -8,7 +8,8 @@ use clustersim_base::{Duration, Name, SortedMap};
 
 use super::command::{Options, Reader, Refusal, is_set, last};
 use super::exec::Process;
-use super::images::usage::ImageUse;
+use super::images::usage::{self, ImageUse};
+use super::launch::Mounts;
 use super::program::Program;
 use super::publishing::PortConfig;
 use super::resources::Resources;
@@ -31,7 +32,7 @@ pub struct Config {
     pub interactive: bool,
     /// The engine keeps standard input open with no client attached, so a read from it blocks.
     pub awaits_input: bool,
-    pub read_only: bool,
+    pub mounts: Mounts,
     pub privileged: bool,
     pub shm_size: Option<i64>,
     pub oom_score: i64,
@@ -188,7 +189,7 @@ impl Reader<'_> {
             tty,
             interactive,
             awaits_input: (tty || interactive) && (self.verb == "create" || is_set(options, "detach")),
-            read_only: is_set(options, "read-only"),
+            mounts: usage::mounts(options),
             privileged: is_set(options, "privileged"),
             shm_size: number(options, "shm-size").filter(|size| *size > 0),
             oom_score: number(options, "oom-score-adj").unwrap_or(0),

@@ -2,8 +2,12 @@
 
 use clustersim_base::{Duration, Name, Time};
 
+use super::launch::only_reads_input;
 use super::shell::survey::Survey;
 use super::signal::Signal;
+
+/// From the start of an unknown server until it is ready, and of an unknown job until it ends.
+pub const READY: Duration = Duration::from_secs(2);
 
 /// What the first process of a container does.
 #[derive(Clone, Debug, PartialEq)]
@@ -18,13 +22,88 @@ impl Program {
     /// The program for a command line in an image of which nothing is known: the interpreter
     /// simulates the command if it knows every part. Otherwise the program is assumed to run on.
     pub fn of_unknown_image(words: &[String]) -> Program {
-        if is_simulated(words) { Program::Command(words.to_vec()) } else { Program::Behaviour(Behaviour::default()) }
+        if is_simulated(words) || only_reads_input(words) {
+            Program::Command(words.to_vec())
+        } else {
+            Program::Behaviour(Behaviour::default())
+        }
     }
 }
 
 /// Whether the interpreter knows every command of a command line.
 pub fn is_simulated(words: &[String]) -> bool {
     !Survey::of(words).has_unknown
+}
+
+/// What a user says about a container: in `x-sim` of a Compose service, or in `docker.containers`
+/// of a scenario. The container's command decides the rest.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Conduct {
+    /// From the start until health checks succeed. Default 2 s.
+    pub ready_after: Option<Duration>,
+    /// Health checks never succeed.
+    pub never_ready: bool,
+    /// How long a container runs before it exits by itself. Default: it never does.
+    pub exits_after: Option<Duration>,
+    pub exit_code: Option<i32>,
+    /// The number of runs of a container that exit by themselves. Later ones complete or run on.
+    pub failing_runs: Option<u32>,
+    /// It is a job, and exits with code 0 once it has had what it needs for this long.
+    pub completes_after: Option<Duration>,
+    /// From the stop signal to the exit. Default 0 s.
+    pub stops_after: Duration,
+    /// Only KILL ends it.
+    pub ignores_stop: bool,
+    /// In bytes.
+    pub memory: u64,
+    /// Whether the image has a health check of its own.
+    pub image_health_check: Option<bool>,
+    /// The containers without which it does not work.
+    pub needs: Vec<Need>,
+}
+
+impl Conduct {
+    /// Whether it says anything about the process.
+    pub fn describes_anything(&self) -> bool {
+        *self != Conduct { image_health_check: self.image_health_check, ..Conduct::default() }
+    }
+
+    /// Whether it says how the process ends, so that the command doesn't decide that.
+    pub fn describes_end(&self) -> bool {
+        self.exits_after.or(self.completes_after).is_some() || self.exit_code.is_some() || self.failing_runs.is_some()
+    }
+
+    /// Whether it says when health checks succeed.
+    pub fn describes_readiness(&self) -> bool {
+        self.ready_after.is_some() || self.never_ready || !self.needs.is_empty()
+    }
+
+    /// The described behaviour. `end` is how the command would end without the description.
+    pub fn behaviour(&self, end: Option<Exit>) -> Behaviour {
+        let success = end.filter(|end| end.code == 0).map(|end| end.after.max(self.ready_after.unwrap_or_default()));
+        let completes_after = self.completes_after.or(success);
+        let exit = if self.exits_after.is_some() || self.exit_code.is_some() || self.failing_runs.is_some() {
+            let fails = self.failing_runs.is_some() && (completes_after.is_some() || self.exits_after.is_none());
+            let after = self.exits_after.or(end.map(|end| end.after)).unwrap_or(READY);
+            Some(Exit { after, code: self.exit_code.unwrap_or(i32::from(fails)) })
+        } else {
+            end.filter(|end| end.code != 0 && self.completes_after.is_none())
+        };
+        // A process takes its memory when it is ready, which must be before its end.
+        let ready = if self.memory > 0 && completes_after.is_some() { Duration::ZERO } else { READY };
+        Behaviour {
+            ready_after: (!self.never_ready).then(|| self.ready_after.unwrap_or(ready)),
+            completes_after: completes_after.filter(|_| exit.is_none() || self.failing_runs.is_some()),
+            exit,
+            failing_runs: self.failing_runs,
+            on_stop: match self.ignores_stop {
+                true => OnStop::Ignores,
+                false => OnStop::Exits(Exit { after: self.stops_after, code: 0 }),
+            },
+            memory: self.memory,
+            needs: self.needs.clone(),
+        }
+    }
 }
 
 /// A described behaviour. The default is a server that is ready after 2 s, runs until it is
@@ -51,7 +130,7 @@ pub struct Behaviour {
 impl Default for Behaviour {
     fn default() -> Behaviour {
         Behaviour {
-            ready_after: Some(Duration::from_secs(2)),
+            ready_after: Some(READY),
             exit: None,
             failing_runs: None,
             completes_after: None,
@@ -83,6 +162,14 @@ pub struct Need {
     /// A name or an alias. One of the containers that have it is enough.
     pub container: Name,
     pub without: Without,
+}
+
+impl Need {
+    /// Without `exits_after`, the process runs on. The default of `exit_code` is 1.
+    pub fn new(container: &str, exits_after: Option<Duration>, exit_code: Option<i32>) -> Need {
+        let exits = |after| Without::Exits(Exit { after, code: exit_code.unwrap_or(1) });
+        Need { container: Name::new(container), without: exits_after.map_or(Without::Unready, exits) }
+    }
 }
 
 /// What a process does while a container that it needs is not running and ready.

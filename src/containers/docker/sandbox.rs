@@ -197,6 +197,7 @@ impl Sandbox {
         Ok(match Shell::of_command(words) {
             Some(Ok(mut shell)) => {
                 shell.variables.named.clone_from(&self.context.environment);
+                shell.variables.mounts.clone_from(&self.context.mounts);
                 Job::Shell(Box::new(shell))
             }
             Some(Err(error)) => {
@@ -204,7 +205,7 @@ impl Sandbox {
                 Job::Tool { effect, out_of_memory: false }
             }
             None => {
-                let effect = tools::run(words, &mut self.files).unwrap_or_default();
+                let effect = tools::run(words, &mut self.files, &self.context.mounts).unwrap_or_default();
                 self.tool(effect)
             }
         })
@@ -472,15 +473,13 @@ impl Sandbox {
             for other in others {
                 let process = self.processes.remove(&other);
                 if process.is_some_and(|process| process.parent.is_none()) {
-                    self.notices.push(Notice::Ended { process: other, code: Signal::KILL.exit_code() });
+                    self.report_end(other, Signal::KILL.exit_code());
                 }
             }
             self.ready.clear();
         }
         let Some(process) = self.processes.remove(&number) else { return };
-        let Some(parent) = process.parent else {
-            return self.notices.push(Notice::Ended { process: number, code });
-        };
+        let Some(parent) = process.parent else { return self.report_end(number, code) };
         match self.processes.get_mut(&parent).map(|parent| &mut parent.job) {
             Some(Job::Shell(shell)) => {
                 shell.child_ended(number, code);
@@ -491,19 +490,11 @@ impl Sandbox {
         }
     }
 
-    /// How a command ends if it is left alone: after which time, and with which code. `None` if it
-    /// does not end, or not within a thousand waits.
-    pub fn rehearse(words: &[String]) -> Option<(Duration, i32)> {
-        let (mut sandbox, mut now) = (Sandbox::new(u64::MAX - 1), Time::ZERO);
-        sandbox.start(now, words, &Image::default(), false).ok()?;
-        for _ in 0..1000 {
-            if let Some(Notice::Ended { process: FIRST, code }) = sandbox.notices.pop() {
-                return Some((now.since(Time::ZERO), code));
-            }
-            now = Some(sandbox.deadline()).filter(|due| *due < Time::NEVER && sandbox.work.computed < 20_000)?;
-            sandbox.wake(now);
-        }
-        None
+    /// Reports the end of a process that the engine started. Its last line needs no line feed.
+    fn report_end(&mut self, process: u32, code: i32) {
+        let line = self.unfinished.remove(&process).filter(|line| !line.is_empty());
+        self.notices.extend(line.map(|line| Notice::Printed { process, line }));
+        self.notices.push(Notice::Ended { process, code });
     }
 
     /// Reports complete lines.

@@ -4,8 +4,9 @@
 use clustersim_base::{Duration, Time};
 
 use super::engine::{Answer, Engine, Failure, FailureKind, Power, Timer};
-use super::launch::{Context, check_user, only_reads_input};
+use super::launch::{Context, check_user};
 use super::program::{BehaviourRun, Program};
+use super::rehearsal::as_started;
 use super::spec::DockerVersion;
 use super::steps::{Flow, Step};
 use super::story::Trail;
@@ -74,12 +75,12 @@ impl Engine {
         if let Some(text) = config.resources.refused_by_kernel(&container.id) {
             return self.not_started(now, at, Failure::start(128, format!("{cause}: {text}: unknown")));
         }
-        container.sandbox.context = Context::new(&config.workdir, &config.environment);
+        container.sandbox.context = Context::new(&config.workdir, &config.mounts, &config.environment);
         let image = self.images.get(&container.spec.image).cloned().unwrap_or_default();
         let init = container.spec.init;
         let launched = match &container.spec.program {
-            Program::Command(words) if config.awaits_input && only_reads_input(words) => {
-                container.sandbox.start(now, &["sleep", "infinity"].map(str::to_owned), &image, init)
+            Program::Command(words) if config.awaits_input => {
+                container.sandbox.start(now, &as_started(words, true), &image, init)
             }
             Program::Command(words) => container.sandbox.start(now, words, &image, init),
             Program::Behaviour(behaviour) => {

@@ -31,7 +31,7 @@ pub struct DockerHost {
     /// have completed if another one waits for that.
     pub compose: Option<ComposeFile>,
     /// How containers behave, by name. Without an entry, a simple command such as `sleep 5` or `sh
-    /// -c '...'` is played, and other software runs on and is ready after 2 s.
+    /// -c '...'` is simulated, and other software runs on and is ready after 2 s.
     pub containers: SortedMap<String, DockerContainer>,
     /// The names of up to 100 hosts, which share the registries and all other settings. Each
     /// command then names its `host`, and containers and images are named `HOST/NAME`. `compose`
@@ -131,7 +131,8 @@ impl JsonSchema for DockerRelease {
     }
 }
 
-/// How the program of a container behaves.
+/// How the program of a container behaves. The fields mean the same as in `x-sim` of a Compose
+/// service.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct DockerContainer {
@@ -139,13 +140,15 @@ pub struct DockerContainer {
     pub ready_after: Option<Span>,
     /// Whether health checks and requests never succeed. Default false.
     pub never_ready: bool,
-    /// How long it runs before it exits by itself. Default: it never does.
+    /// How long it runs before it exits by itself. Default: as its command says, or never.
     pub exits_after: Option<Span>,
     /// The exit code with which it exits by itself: 0 to 255. Default 0.
     #[schemars(range(min = 0, max = 255))]
-    pub exit_code: i32,
+    pub exit_code: Option<i32>,
     /// Only the first so many runs exit by themselves. Default: all.
     pub failing_runs: Option<u32>,
+    /// It is a job, and exits with code 0 once it has had what it needs for this long.
+    pub completes_after: Option<Span>,
     /// From the stop signal to the exit. Default 0s.
     pub stops_after: Option<Span>,
     /// Whether it ignores the stop signal, so that only SIGKILL ends it. Default false.

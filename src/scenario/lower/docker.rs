@@ -10,7 +10,7 @@ use clustersim_containers::compose::play;
 use clustersim_containers::docker::command::Verb;
 use clustersim_containers::docker::host::{Act, HostPlan, Machine, describe};
 use clustersim_containers::docker::hosts::on_host;
-use clustersim_containers::docker::program::{Behaviour, Exit, Need, OnStop, Without};
+use clustersim_containers::docker::program::{Conduct, Need};
 use clustersim_containers::docker::results::{Claim, Condition, Requests};
 use clustersim_containers::docker::signal::Signal;
 use clustersim_containers::docker::spec::DockerVersion;
@@ -68,8 +68,8 @@ impl Lowering<'_> {
         }
         acts.iter_mut().for_each(|acts| acts.order_by_key(|(at, _)| *at));
         words.order_by_key(|(at, _)| *at);
-        let behaviours: BTreeMap<Name, Behaviour> =
-            written.containers.iter().map(|(name, written)| (Name::new(name), behaviour(written))).collect();
+        let behaviours: BTreeMap<Name, Conduct> =
+            written.containers.iter().map(|(name, written)| (Name::new(name), conduct(written))).collect();
         let common = HostPlan {
             version,
             seed: Seed(scenario.seed),
@@ -391,24 +391,20 @@ fn condition(state: DockerState) -> Condition {
     }
 }
 
-fn behaviour(written: &DockerContainer) -> Behaviour {
-    let usual = Behaviour::default();
-    let need = |(name, need): (&String, &file::DockerNeed)| {
-        let code = need.exit_code.unwrap_or(1);
-        let exits = |span: crate::units::Span| Without::Exits(Exit { after: span.0, code });
-        Need { container: Name::new(name), without: need.exits_after.map_or(Without::Unready, exits) }
-    };
-    let ready_after = written.ready_after.map(|span| span.0).or(usual.ready_after);
-    Behaviour {
-        ready_after: ready_after.filter(|_| !written.never_ready),
-        exit: written.exits_after.map(|span| Exit { after: span.0, code: written.exit_code }),
+fn conduct(written: &DockerContainer) -> Conduct {
+    let span = |span: Option<crate::units::Span>| span.map(|span| span.0);
+    let need = |(name, need): (&String, &file::DockerNeed)| Need::new(name, span(need.exits_after), need.exit_code);
+    Conduct {
+        ready_after: span(written.ready_after),
+        never_ready: written.never_ready,
+        exits_after: span(written.exits_after),
+        exit_code: written.exit_code,
         failing_runs: written.failing_runs,
-        completes_after: None,
-        on_stop: match written.ignores_stop {
-            true => OnStop::Ignores,
-            false => OnStop::Exits(Exit { after: written.stops_after.map_or(Duration::ZERO, |span| span.0), code: 0 }),
-        },
+        completes_after: span(written.completes_after),
+        stops_after: span(written.stops_after).unwrap_or_default(),
+        ignores_stop: written.ignores_stop,
         memory: written.memory.map_or(0, |bytes| bytes.0),
+        image_health_check: None,
         needs: written.needs.iter().map(need).collect(),
     }
 }

@@ -4,6 +4,7 @@
 use clustersim_base::Digest;
 
 use crate::docker::command::{Options, is_set, last};
+use crate::docker::launch::Mounts;
 use crate::docker::options::all;
 
 /// `--pull`.
@@ -59,10 +60,6 @@ impl ImageUse {
                 ));
             }
         };
-        let in_memory = |text: &String| (Mounted::Other, text.split(':').next().unwrap_or(text).to_owned());
-        let mut mounts: Vec<_> = all(options, "tmpfs").iter().map(in_memory).collect();
-        mounts.extend(all(options, "volume").iter().map(|text| volume(text)));
-        mounts.extend(all(options, "mount").iter().map(|text| mount(text)));
         Ok(ImageUse {
             pull,
             platform: last(options, "platform").map(str::to_owned),
@@ -70,10 +67,24 @@ impl ImageUse {
             entrypoint: last(options, "entrypoint").map(str::to_owned),
             is_detached: is_set(options, "detach"),
             no_healthcheck: is_set(options, "no-healthcheck"),
-            mounts,
+            mounts: mounted(options).map(|(mount, _)| mount).collect(),
             id: None,
         })
     }
+}
+
+/// The mounts of a command line, each with the text that describes it.
+fn mounted(options: &Options) -> impl Iterator<Item = ((Mounted, String), String)> {
+    let in_memory: fn(&str) -> _ = |text| (Mounted::Other, text.split(':').next().unwrap_or(text).to_owned());
+    let readers = [("tmpfs", in_memory), ("volume", volume), ("mount", mount)];
+    readers.into_iter().flat_map(|(name, read)| all(options, name).into_iter().map(move |text| (read(&text), text)))
+}
+
+/// The paths to which the container of a command line can write.
+pub(in crate::docker) fn mounts(options: &Options) -> Mounts {
+    let mut mounts = Mounts([("/".to_owned(), !is_set(options, "read-only"))].into());
+    mounted(options).for_each(|((_, path), written)| mounts.add(path, &written));
+    mounts
 }
 
 /// Reads `[SOURCE:]TARGET[:OPTIONS]`.

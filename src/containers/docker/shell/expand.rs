@@ -8,6 +8,7 @@ use clustersim_base::SortedMap;
 use super::interpreter::output_of;
 use super::syntax::{Part, Word};
 use super::tools::Files;
+use crate::docker::launch::Mounts;
 
 /// The longest value, in bytes. A real shell goes on until memory runs out.
 pub const LONGEST: usize = 32 << 20;
@@ -19,6 +20,7 @@ const BYTES_PER_COMMAND: u64 = 64;
 #[derive(Clone, Debug, Default)]
 pub struct Variables {
     pub named: SortedMap<String, String>,
+    pub mounts: Mounts,
     /// `$?`.
     pub status: i32,
     /// `$$`.

@@ -361,18 +361,29 @@ impl Shell {
         }
         let (command, replaces) = if name == "exec" { (arguments, true) } else { (words.as_slice(), false) };
         if let Some(shell) = Shell::of_command(command) {
-            return Ok(Some(Turn::Shell { shell: Box::new(shell?), background: false }));
+            let mut shell = Box::new(shell?);
+            shell.variables.named.clone_from(&self.variables.named);
+            shell.variables.mounts.clone_from(&self.variables.mounts);
+            return Ok(Some(Turn::Shell { shell, background: false }));
         }
         let before = files.len();
-        let Some(mut effect) = tools::run(command, files) else {
+        let Some(mut effect) = tools::run(command, files, &self.variables.mounts) else {
             let is_there = Image::default().kind_of(&command[0]).is_some();
             let (status, why) = if is_there { (126, "Permission denied") } else { (127, "not found") };
             self.variables.status = status;
             self.printed.push_str(&format!("sh: {}: {why}\n", command[0]));
             return Ok(None);
         };
-        if let Some(redirection) = &simple.output {
-            let path = self.variables.text(&redirection.file, files)?;
+        let is_log = |path: &str| matches!(path, "/dev/stdout" | "/dev/stderr" | "/proc/1/fd/1" | "/proc/1/fd/2");
+        if let Some(redirection) = &simple.output
+            && let path = self.variables.text(&redirection.file, files)?
+            && !is_log(&path)
+        {
+            if self.variables.mounts.is_read_only(&path) {
+                self.variables.status = 1;
+                self.printed.push_str(&format!("sh: can't create {path}: Read-only file system\n"));
+                return Ok(None);
+            }
             let content = if redirection.append { files.remove(&path).unwrap_or_default() } else { String::new() };
             let is_dropped = path.starts_with("/dev/");
             if content.len() + effect.output.len() > LONGEST {

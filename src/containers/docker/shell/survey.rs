@@ -6,6 +6,7 @@ use clustersim_base::{Duration, SortedSet};
 use super::interpreter::MUCH;
 use super::syntax::{Call, Node, Part, Simple, Word, call, parse, strictness};
 use super::tools;
+use crate::docker::launch::{Context, Mounts};
 
 /// The deepest nesting of scripts in `sh -c`, `eval` and `trap`.
 const DEEPEST: u32 = 5;
@@ -24,6 +25,12 @@ pub struct Survey {
     pub writes: SortedSet<String>,
     /// It has a loop or a wait of unknown length.
     may_last: bool,
+    /// It has a loop that can end by itself.
+    pub has_finite_loop: bool,
+    /// It handles a signal.
+    pub has_trap: bool,
+    /// Its output lacks values that the interpreter doesn't know, such as the date.
+    pub prints_unknown: bool,
     /// The sum of its sleeps.
     pub sleeps: Duration,
     pub may_succeed: bool,
@@ -50,9 +57,20 @@ impl Ways {
 }
 
 impl Survey {
+    /// Surveys a command line whose surroundings are unknown.
     pub fn of(words: &[String]) -> Survey {
-        let mut walk = Walk::default();
+        Survey::within(words, &Context::default())
+    }
+
+    /// Surveys a command line that has the variables and the volumes of `context`.
+    pub fn within(words: &[String], context: &Context) -> Survey {
+        let mut walk = Walk {
+            assigned: context.environment.keys().cloned().collect(),
+            mounts: context.mounts.clone(),
+            ..Walk::default()
+        };
         let may_succeed = walk.program(words).ok;
+        walk.found.looks_outside |= walk.found.reads.iter().any(|file| context.mounts.is_shared(file));
         Survey { may_succeed, ..walk.found }
     }
 
@@ -87,6 +105,7 @@ pub fn is_no_program(words: &[String]) -> bool {
 struct Walk {
     found: Survey,
     assigned: SortedSet<String>,
+    mounts: Mounts,
     /// The ways in which the current shell ends before its last command.
     exits: Ways,
     is_strict: bool,
@@ -97,6 +116,8 @@ struct Walk {
     /// The output becomes a value.
     is_captured: bool,
     depth: u32,
+    /// The number of commands so far that can leave a loop.
+    ways_out: u32,
 }
 
 impl Walk {
@@ -108,6 +129,10 @@ impl Walk {
     fn outside(&mut self) -> Ways {
         self.found.looks_outside = true;
         BOTH
+    }
+
+    fn is_read_only(&self, path: &str) -> bool {
+        path != VARIABLE && self.mounts.is_read_only(path)
     }
 
     /// Reads a script that the current shell runs.
@@ -181,10 +206,12 @@ impl Walk {
                 let ways = self.only_if(ok, then);
                 ways.or(otherwise.as_ref().map_or(Ways { ok: failed, failed: false }, |it| self.only_if(failed, it)))
             }
-            Node::Loop { condition, body, .. } => {
+            Node::Loop { condition, body, until } => {
                 self.found.may_last = true;
-                self.tested(condition);
+                let (ways_out, Ways { ok, failed }) = (self.ways_out, self.tested(condition));
                 self.node(body);
+                self.found.has_finite_loop |=
+                    if *until { ok } else { failed } || self.is_strict || self.ways_out > ways_out;
                 BOTH
             }
             Node::For { variable, words, body } => {
@@ -193,6 +220,7 @@ impl Walk {
                     self.outside();
                 }
                 self.assigned.insert(variable.clone());
+                self.found.has_finite_loop = true;
                 self.node(body);
                 BOTH
             }
@@ -232,7 +260,8 @@ impl Walk {
 
     fn variable(&mut self, name: &str) {
         let is_name = name.starts_with(|first: char| first.is_alphabetic() || first == '_');
-        self.found.looks_outside |= is_name && !self.is_printed && !self.assigned.contains(name);
+        let found = if self.is_printed { &mut self.found.prints_unknown } else { &mut self.found.looks_outside };
+        *found |= is_name && !self.assigned.contains(name);
     }
 
     /// A concealed value such as `%DELAY%` is as unknown as one of the environment.
@@ -259,9 +288,13 @@ impl Walk {
             if path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/") {
                 return self.unknown();
             }
+            if self.is_read_only(&path) {
+                return FAILED;
+            }
             self.found.writes.insert(path);
         }
         let Some((name, arguments)) = words.split_first() else { return BOTH };
+        self.ways_out += u32::from(matches!(name.as_str(), "break" | "exec" | "exit" | "kill"));
         match name.as_str() {
             ":" | "break" | "continue" | "umask" | "unset" => OK,
             "cd" | "wait" => BOTH,
@@ -287,6 +320,7 @@ impl Walk {
                 NONE
             }
             "trap" => {
+                self.found.has_trap = true;
                 arguments.first().filter(|action| *action != "-").into_iter().for_each(|it| _ = self.script(it));
                 OK
             }
@@ -314,7 +348,7 @@ impl Walk {
         let has_flag = |letters: &[char]| arguments.iter().any(|word| word.starts_with('-') && word.contains(letters));
         match name {
             "seq" if !arguments.iter().any(|word| word == VARIABLE) => {
-                let effect = tools::run(words, &mut tools::Files::new()).unwrap_or_default();
+                let effect = tools::run(words, &mut tools::Files::new(), &Mounts::default()).unwrap_or_default();
                 if effect.code == 0 && effect.output.len() <= MUCH { OK } else { self.unknown() }
             }
             // The interpreter has no formats.
@@ -341,11 +375,13 @@ impl Walk {
                 self.found.looks_outside |= arguments.iter().any(is_other);
                 BOTH
             }
+            "touch" if operands().any(|path| self.is_read_only(&path)) => FAILED,
             "touch" => {
                 self.found.writes.extend(operands());
                 BOTH
             }
             "tail" if has_flag(&['f', 'F']) => {
+                self.found.prints_unknown |= operands().any(|path| path != "/dev/null");
                 self.found.may_last = true;
                 BOTH
             }
@@ -368,6 +404,7 @@ impl Walk {
             "date" | "env" | "hostname" | "id" | "ls" | "printenv" | "pwd" | "uname" | "whoami"
                 if !self.is_captured && operands().all(|word| word.starts_with('+')) =>
             {
+                self.found.prints_unknown = true;
                 OK
             }
             name if tools::exists(name) => self.outside(),

@@ -1,4 +1,4 @@
-//! The part of the shell's language that the interpreter plays: lists, `&&` and `||`, background
+//! The part of the shell's language that the interpreter simulates: lists, `&&` and `||`, background
 //! commands, `if`, `while`, `until`, `for`, groups, subshells, redirections, parameters, command
 //! substitution and arithmetic (POSIX "Shell Command Language"). Everything else is an error that
 //! names it: pipelines, functions, `case` and here-documents.
@@ -138,6 +138,7 @@ struct Reader {
     links: u32,
 }
 
+const BACKQUOTE: &str = "command substitution with ` is not simulated: use $(...)";
 const RESERVED: [&str; 12] = ["then", "else", "elif", "fi", "do", "done", "in", "case", "esac", "function", "{", "}"];
 
 fn is_operator(letter: char) -> bool {
@@ -411,7 +412,7 @@ impl Reader {
                     self.at = self.letters.len().min(self.at + 1);
                 }
                 '$' => self.dollar(&mut parts, false)?,
-                '`' => return Err("command substitution with ` is not simulated: use $(...)".to_owned()),
+                '`' => return Err(BACKQUOTE.to_owned()),
                 other => add(&mut parts, &other.to_string()),
             }
         }
@@ -437,6 +438,7 @@ impl Reader {
                 add(parts, &escaped.to_string());
             }
             ('$', _) => self.dollar(parts, true)?,
+            ('`', _) => return Err(BACKQUOTE.to_owned()),
             _ => add(parts, &letter.to_string()),
         }
         Ok(())

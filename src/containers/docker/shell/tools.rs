@@ -3,6 +3,7 @@
 use clustersim_base::{Duration, SortedMap};
 
 use crate::docker::images::written::placeholder;
+use crate::docker::launch::Mounts;
 use crate::docker::signal::Signal;
 
 /// The files that scripts have written: path to content.
@@ -41,19 +42,24 @@ pub fn exists(name: &str) -> bool {
 }
 
 /// Runs a tool. `None` if there is none with this name.
-pub fn run(words: &[String], files: &mut Files) -> Option<Effect> {
+pub fn run(words: &[String], files: &mut Files, mounts: &Mounts) -> Option<Effect> {
     let (path, arguments) = words.split_first()?;
     let name = path.rsplit('/').next().unwrap_or(path);
     let code = |code| Effect { after: TOOL, code, ..Effect::default() };
     let printed = |output: String| Effect { after: TOOL, output, ..Effect::default() };
+    let is_locked = |path: &&String| !path.starts_with('-') && mounts.is_read_only(path);
+    if let Some(path) = arguments.iter().find(is_locked).filter(|_| name == "touch") {
+        return Some(Effect { code: 1, ..printed(format!("touch: {path}: Read-only file system\n")) });
+    }
     Some(match name {
         "true" | ":" => code(0),
         "false" => code(1),
         "echo" => match arguments.split_first() {
             Some((first, rest)) if first == "-n" => printed(rest.join(" ")),
+            Some((first, rest)) if first == "-e" => printed(unescaped(&rest.join(" ")) + "\n"),
             _ => printed(arguments.join(" ") + "\n"),
         },
-        "printf" => printed(arguments.first().map(|text| text.replace("\\n", "\n")).unwrap_or_default()),
+        "printf" => printed(arguments.first().map(|text| unescaped(text)).unwrap_or_default()),
         "sleep" if arguments.iter().any(|text| text.parse() == Ok(f64::INFINITY)) => {
             Effect { after: Duration::MAX, ..Effect::default() }
         }
@@ -119,6 +125,10 @@ pub fn run(words: &[String], files: &mut Files) -> Option<Effect> {
         name if QUIET.contains(&name) => code(0),
         _ => return None,
     })
+}
+
+fn unescaped(text: &str) -> String {
+    text.replace("\\n", "\n").replace("\\t", "\t")
 }
 
 fn sequence(first: i64, step: i64, last: i64) -> String {

@@ -1,0 +1,118 @@
+//! Reads a plain command line without a Docker host: for Compose's verdicts, and for pods.
+//!
+//! [`as_started`] gives the words that the first process runs. If their [`Survey`] is predictable,
+//! a [`Rehearsal`] runs them in a [`Sandbox`] of its own, whose clock starts at zero.
+
+use clustersim_base::{Duration, SortedSet, Time};
+
+use super::launch::{Context, only_reads_input};
+use super::program::Exit;
+use super::sandbox::{FIRST, Notice, Sandbox};
+use super::shell::survey::{Survey, is_no_program};
+use super::shell::tools::Files;
+use super::signal::Signal;
+use super::spec::{Image, Probe};
+
+/// The work of a short rehearsal, in commands: enough for about a thousand rounds of a loop.
+pub const SHORT: u64 = 20_000;
+
+/// The words that do the same as a command line. A shell without a script waits if it has an input,
+/// and otherwise ends at once.
+pub fn as_started(words: &[String], has_input: bool) -> Vec<String> {
+    match (only_reads_input(words), has_input) {
+        (true, true) => vec!["sleep".to_owned(), "infinity".to_owned()],
+        (true, false) => vec!["true".to_owned()],
+        (false, _) => words.to_vec(),
+    }
+}
+
+/// Where the result of a probe comes from. `files` are those that the simulated program writes.
+pub fn probe_source(test: &[String], files: &SortedSet<String>, context: &Context) -> Probe {
+    let survey = Survey::within(test, context);
+    if is_no_program(test) || !survey.may_succeed && !survey.is_predictable() {
+        Probe::Fails
+    } else if !survey.is_predictable_with(&files.iter().chain(&survey.writes).cloned().collect()) {
+        Probe::Assumed
+    } else if survey.reads.is_empty() {
+        Probe::Simulated
+    } else {
+        Probe::WithFiles
+    }
+}
+
+/// One run of a command line.
+pub struct Rehearsal {
+    sandbox: Sandbox,
+    /// The time of the last step.
+    pub age: Duration,
+    pub end: Option<Exit>,
+    /// The printed lines with their times.
+    pub lines: Vec<(Duration, String)>,
+    /// The number of commands after which it takes no further step.
+    pub budget: u64,
+}
+
+impl Rehearsal {
+    /// Starts a command line as process 1, or below an init process, in a container with `files`.
+    pub fn start(words: &[String], context: &Context, files: Files, has_init: bool) -> Rehearsal {
+        let mut sandbox = Sandbox::new(u64::MAX - 1);
+        (sandbox.context, sandbox.files) = (context.clone(), files);
+        let failure = sandbox.start(Time::ZERO, words, &Image::default(), has_init).err();
+        let end = failure.map(|error| Exit { after: Duration::ZERO, code: error.below_init().code });
+        let mut rehearsal = Rehearsal { sandbox, age: Duration::ZERO, end, lines: Vec::new(), budget: SHORT };
+        rehearsal.read_notices();
+        rehearsal
+    }
+
+    /// How a command line ends if it is left alone. `None` if it runs on after a short rehearsal.
+    pub fn end_of(words: &[String], context: &Context) -> Option<Exit> {
+        Rehearsal::start(words, context, Files::new(), false).run(Duration::MAX)
+    }
+
+    /// Takes the next step, unless it comes after `until`. Returns whether it did.
+    pub fn step(&mut self, until: Duration) -> bool {
+        let due = self.sandbox.deadline();
+        let is_due = due < Time::NEVER && due <= Time::ZERO + until && !self.is_exhausted();
+        if is_due {
+            self.age = due.since(Time::ZERO);
+            self.sandbox.wake(due);
+            self.read_notices();
+        }
+        is_due
+    }
+
+    /// Takes all steps up to `until`. Returns the end, if it has come.
+    pub fn run(&mut self, until: Duration) -> Option<Exit> {
+        while self.step(until) {}
+        self.end
+    }
+
+    /// Sends SIGTERM at the age `at`, or after the last step within the budget. The reaction gets a
+    /// budget of its own.
+    pub fn terminate(&mut self, at: Duration) {
+        if self.run(at).is_none() && !self.is_exhausted() {
+            self.age = self.age.max(at);
+        }
+        self.budget += SHORT;
+        self.sandbox.signal(Time::ZERO + self.age, FIRST, Signal::TERM);
+        self.read_notices();
+    }
+
+    pub fn is_exhausted(&self) -> bool {
+        self.sandbox.work.commands + self.sandbox.work.computed >= self.budget
+    }
+
+    pub fn files(&self) -> &Files {
+        &self.sandbox.files
+    }
+
+    fn read_notices(&mut self) {
+        for notice in self.sandbox.notices.drain(..) {
+            match notice {
+                Notice::Ended { code, .. } => self.end = Some(Exit { after: self.age, code }),
+                Notice::Printed { line, .. } => self.lines.push((self.age, line)),
+                Notice::OutOfMemory { .. } => {}
+            }
+        }
+    }
+}
