@@ -3,7 +3,7 @@
 //! These items keep their paths and signatures: [`scenario::find`], [`scenario::load`],
 //! [`engine::Options`], [`host::sim::run`], [`engine::record::Record`] with the types of its
 //! fields, [`report::Report`], [`report::write_all`], [`report::text`] and [`report::files`].
-//! `docs/library.md` has a complete example. All other items change without notice.
+//! `docs/reference/library.md` has a complete example. All other items change without notice.
 //!
 //! The code is in the crates below `src/`, which `docs/architecture.md` describes.
 
@@ -28,5 +28,5 @@ pub use {
 
 /// Compiles and runs the example of the library's documentation.
 #[cfg(doctest)]
-#[doc = include_str!("../docs/library.md")]
+#[doc = include_str!("../docs/reference/library.md")]
 struct LibraryExample;

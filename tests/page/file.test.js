@@ -94,7 +94,7 @@ test("a phone shows one pane at a time, within its width", () =>
     { viewport: { width: 360, height: 740 }, colorScheme: "dark" },
   ));
 
-// With NODES=5000, this prints the figures of docs/page.md.
+// With NODES=5000, this prints the figures of docs/internals/measurements.md.
 test("a large cluster has tiles, keeps the harmed pods, and says what it leaves out", (context) => {
   const sizes = ["cluster.nodes[0].count", "workload[0].copies"].map((it) => `--set=${it}=${process.env.NODES ?? 400}`);
   const address = report(0, "run", "bench-cluster", ...sizes);

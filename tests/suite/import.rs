@@ -258,7 +258,7 @@ fn the_command_reads_standard_input_and_writes_a_scenario() {
     assert_eq!(sim(&["import", "My Cluster.json", "-o", "again.yaml"]), 2);
     assert_eq!(sim(&["import", "-", "-o", "no/folder.yaml"]), 3);
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
-    assert!(fs::read_to_string("docs/import.md").unwrap().contains(&clustersim_import::export_command()));
+    assert!(fs::read_to_string("docs/guides/import.md").unwrap().contains(&clustersim_import::export_command()));
 }
 
 #[test]

@@ -136,17 +136,17 @@ fn the_manual_lists_every_shipped_scenario() {
     let shipped: BTreeSet<String> =
         clustersim_scenario::shipped().iter().map(|scenario| scenario.name.to_string()).collect();
     assert_eq!(files, shipped);
-    let manual = page("docs/scenarios.md");
+    let manual = page("docs/reference/scenarios.md");
     for scenario in clustersim_scenario::shipped() {
         let row = format!("| `{}` | {} |\n", scenario.name, scenario.about);
-        assert!(manual.contains(&row), "docs/scenarios.md lacks {row}");
+        assert!(manual.contains(&row), "docs/reference/scenarios.md lacks {row}");
     }
 }
 
 #[test]
 fn the_manual_names_every_field_step_and_fault() {
     let schema: serde_json::Value = serde_json::from_str(&page("scenarios/schema/scenario.json")).unwrap();
-    let manual = page("docs/scenarios.md");
+    let manual = page("docs/reference/scenarios.md");
     for (what, properties) in [
         ("the file", &schema["properties"]),
         ("a fault", &schema["$defs"]["Fault"]["properties"]),
@@ -155,14 +155,14 @@ fn the_manual_names_every_field_step_and_fault() {
         let properties = properties.as_object().unwrap_or_else(|| panic!("the schema describes {what}"));
         for field in properties.keys() {
             let named = [format!("`{field}`"), format!("\"{field}\"")];
-            assert!(named.iter().any(|name| manual.contains(name)), "docs/scenarios.md lacks {field} of {what}");
+            assert!(named.iter().any(|name| manual.contains(name)), "docs/reference/scenarios.md lacks {field} of {what}");
         }
     }
 }
 
 #[test]
 fn the_example_of_the_manual_is_valid() {
-    let manual = page("docs/scenarios.md");
+    let manual = page("docs/reference/scenarios.md");
     let example = code_blocks(&manual).find(|block| block.contains("\"version\"")).expect("a complete example");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("one.json");

@@ -10,8 +10,8 @@ use super::program::Program;
 use super::shell::tools;
 use super::signal::Signal;
 
-/// The release of Docker Engine whose behaviour is simulated. `docs/docker-hosts.md` lists the
-/// differences.
+/// The release of Docker Engine whose behaviour is simulated. `docs/reference/docker-hosts.md`
+/// lists the differences.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub enum DockerVersion {
     /// Debian's 20.10.24, as recorded in `tests/docker-cases`.

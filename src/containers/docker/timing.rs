@@ -1,7 +1,7 @@
 //! How long the engine's operations take.
 //!
 //! The medians are of a real engine (20.10.24, overlay2, 2 cores; 100 samples each, in
-//! `docs/docker-hosts.md`), split where `docker events` shows a boundary. Draws come from one
+//! `docs/internals/fidelity.md`), split where `docker events` shows a boundary. Draws come from one
 //! stream per container, so that another container changes nothing.
 
 use std::collections::VecDeque;

@@ -2,7 +2,7 @@
 //!
 //! `SIM_RECORDED=DIR cargo test recorded -- --nocapture` simulates the recordings of another folder
 //! and prints the tables. `UPDATE_GOLDENS=1` writes all rows into `comparison.md` beside the
-//! recordings, and their counts into `docs/fidelity.md`.
+//! recordings, and their counts into `docs/internals/fidelity.md`.
 
 mod measures;
 mod pages;
@@ -158,7 +158,7 @@ fn simulated_runs_differ_from_recordings_only_as_documented() {
         return;
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let (folder, page) = (root.join("tests/real/recorded"), root.join("docs/fidelity.md"));
+    let (folder, page) = (root.join("tests/real/recorded"), root.join("docs/internals/fidelity.md"));
     let file = folder.join("differences.txt");
     let reasons = reasons::load(&file);
     let compared = compare(&folder);

@@ -41,7 +41,7 @@ fn passes(options: &[&str], command: &[&str]) -> String {
 
 /// Runs the session in a section of the manual. It must print the lines that the manual shows.
 fn session_passes(heading: &str) {
-    let manual = std::fs::read_to_string("docs/serve.md").unwrap();
+    let manual = std::fs::read_to_string("docs/guides/serve.md").unwrap();
     let session = manual.split_once(heading).and_then(|(_, rest)| rest.split_once("$ sim serve")).unwrap().1;
     let lines: Vec<&str> = session.lines().take_while(|line| *line != "```").collect();
     let (commands, shown): (Vec<&str>, Vec<&str>) = lines[2..].iter().partition(|line| line.starts_with("$ "));
@@ -83,17 +83,17 @@ fn the_bench_measures_a_server() {
 
 #[test]
 fn the_manual_shows_the_examples_as_they_are() {
-    let manual = std::fs::read_to_string("docs/serve.md").unwrap();
+    let manual = std::fs::read_to_string("docs/guides/serve.md").unwrap();
     for name in ["site_test.sh", "scheduler.py"] {
         let example = std::fs::read_to_string(Path::new("tests/serve/examples").join(name)).unwrap();
-        assert!(manual.contains(&example), "docs/serve.md lacks {name}");
+        assert!(manual.contains(&example), "docs/guides/serve.md lacks {name}");
     }
 }
 
 #[test]
 #[ignore = "needs SIM_KUBECTL"]
 fn kubectl_prints_what_the_manual_shows() {
-    session_passes("## Learn");
+    session_passes("## Lose a node");
 }
 
 #[test]
