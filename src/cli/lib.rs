@@ -193,9 +193,14 @@ pub fn main() -> ExitCode {
     run(std::env::args_os()).into()
 }
 
+/// The grammar of the command line, with which a command can be checked without running it.
+pub fn command() -> Command {
+    with_headings(Arguments::command())
+}
+
 fn run(arguments: impl IntoIterator<Item = OsString>) -> Outcome {
     let words: Vec<OsString> = arguments.into_iter().collect();
-    let matches = with_headings(Arguments::command()).try_get_matches_from(&words);
+    let matches = command().try_get_matches_from(&words);
     let (arguments, matches) = match matches.and_then(|it| Ok((Arguments::from_arg_matches(&it)?, it))) {
         Ok(parsed) => parsed,
         Err(error) => {

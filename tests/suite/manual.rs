@@ -1,10 +1,11 @@
 //! The README and the manual agree with the program: commands, files, links, scenarios, fields and
 //! the example.
 
+mod commands;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use clustersim_report::{Report, text};
 
@@ -13,26 +14,29 @@ use crate::runs::shipped;
 /// The README gets a new user running. Reference material belongs in docs/.
 const README_BYTES_MAX: usize = 6 * 1024;
 
-/// The README and each page of docs/, with its text.
+/// The README, the guide for contributors and each page below docs/, with its text.
 fn pages() -> Vec<(PathBuf, String)> {
-    let entries = fs::read_dir("docs").expect("docs/ can be read").map(|entry| entry.expect("an entry").path());
-    let mut paths: Vec<PathBuf> = entries.filter(|path| path.extension().is_some_and(|kind| kind == "md")).collect();
-    paths.push("README.md".into());
+    let (mut paths, mut folders) = (vec![PathBuf::from("README.md"), "CONTRIBUTING.md".into()], vec!["docs".into()]);
+    while let Some(folder) = folders.pop() {
+        for path in fs::read_dir::<PathBuf>(folder).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() {
+                folders.push(path);
+            } else if path.extension().is_some_and(|kind| kind == "md") {
+                paths.push(path);
+            }
+        }
+    }
     paths.sort();
-    let read = |path: PathBuf| {
-        let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        (path, text)
-    };
-    paths.into_iter().map(read).collect()
+    paths.into_iter().map(|path| (path.clone(), page(&path.to_string_lossy()))).collect()
 }
 
 fn page(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-/// The code blocks of a Markdown text.
-fn code_blocks(text: &str) -> impl Iterator<Item = &str> {
-    text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').map_or("", |(_, code)| code))
+/// The code blocks of a Markdown text: the words after the opening fence, and the code.
+fn code_blocks(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'))
 }
 
 #[test]
@@ -44,7 +48,8 @@ fn the_readme_is_short() {
 #[test]
 fn the_readme_shows_what_the_first_scenario_prints() {
     let readme = page("README.md");
-    let shown = code_blocks(&readme).find(|block| block.contains("fault began: ")).expect("an extract of the summary");
+    let (_, shown) =
+        code_blocks(&readme).find(|(_, code)| code.contains("fault began: ")).expect("an extract of the summary");
     let record = shipped("node-failure", 1);
     let summary = text::summary(&Report::new(&record), false);
     assert!(summary.contains(shown), "{shown}\nis not a part of\n{summary}");
@@ -60,7 +65,7 @@ fn the_readme_lists_every_page() {
 
 #[test]
 fn links_lead_to_files() {
-    for (path, text) in pages() {
+    for (path, text) in pages().into_iter().chain([("CHANGELOG.md".into(), page("CHANGELOG.md"))]) {
         let folder = path.parent().expect("a page is in a folder");
         for link in text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next()) {
             let outside = link.is_empty() || link.starts_with("http");
@@ -101,46 +106,23 @@ fn files_that_are_named_exist() {
 }
 
 #[test]
-fn commands_exist() {
-    let mut seen = 0;
+fn test_programs_that_are_named_exist() {
     for (path, text) in pages() {
-        for line in code_blocks(&text).flat_map(str::lines) {
-            let line = line.trim().split(" #").next().unwrap_or_default();
-            let command = line.trim_start_matches("- run: ");
-            let run = command.split_once(" -- ").filter(|(before, _)| before.starts_with("cargo run"));
-            let run = run.map(|(_, run)| run).or_else(|| command.strip_prefix("sim "));
-            if let Some(run) = run {
-                let words: Vec<&str> = run.split_whitespace().collect();
-                let help = Command::new(env!("CARGO_BIN_EXE_sim")).args([words[0], "--help"]).output();
-                let help = help.expect("sim starts");
-                assert!(help.status.success(), "{}: {line}: sim has no {}", path.display(), words[0]);
-                let help = String::from_utf8_lossy(&help.stdout);
-                for flag in words.iter().filter(|word| word.starts_with("--")) {
-                    assert!(help.contains(flag), "{}: {line}: sim {} has no {flag}", path.display(), words[0]);
-                }
-                seen += 1;
-            } else if let Some((_, rest)) = command.split_once(" --test ") {
-                let program = rest.split_whitespace().next().unwrap_or_default();
-                assert!(Path::new("tests").join(program).join("main.rs").exists(), "{}: {line}", path.display());
-            }
+        for program in text.split(" --test ").skip(1).filter_map(|rest| rest.split([' ', '`', '\n']).next()) {
+            assert!(Path::new("tests").join(program).join("main.rs").exists(), "{} names {program}", path.display());
         }
     }
-    assert!(seen >= 20, "{seen} commands");
 }
 
+/// The manual refers to `sim list` for the shipped scenarios.
 #[test]
-fn the_manual_lists_every_shipped_scenario() {
+fn every_scenario_file_is_listed() {
     let files = fs::read_dir("scenarios").expect("scenarios/ can be read");
     let files = files.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned());
     let files: BTreeSet<String> = files.filter_map(|name| name.strip_suffix(".json").map(str::to_owned)).collect();
     let shipped: BTreeSet<String> =
         clustersim_scenario::shipped().iter().map(|scenario| scenario.name.to_string()).collect();
     assert_eq!(files, shipped);
-    let manual = page("docs/reference/scenarios.md");
-    for scenario in clustersim_scenario::shipped() {
-        let row = format!("| `{}` | {} |\n", scenario.name, scenario.about);
-        assert!(manual.contains(&row), "docs/reference/scenarios.md lacks {row}");
-    }
 }
 
 #[test]
@@ -154,8 +136,8 @@ fn the_manual_names_every_field_step_and_fault() {
     ] {
         let properties = properties.as_object().unwrap_or_else(|| panic!("the schema describes {what}"));
         for field in properties.keys() {
-            let named = [format!("`{field}`"), format!("\"{field}\"")];
-            assert!(named.iter().any(|name| manual.contains(name)), "docs/reference/scenarios.md lacks {field} of {what}");
+            let named = [format!("`{field}`"), format!("\"{field}\""), format!(" {field}: ")];
+            assert!(named.iter().any(|name| manual.contains(name)), "the manual lacks {field} of {what}");
         }
     }
 }
@@ -163,9 +145,9 @@ fn the_manual_names_every_field_step_and_fault() {
 #[test]
 fn the_example_of_the_manual_is_valid() {
     let manual = page("docs/reference/scenarios.md");
-    let example = code_blocks(&manual).find(|block| block.contains("\"version\"")).expect("a complete example");
+    let (_, example) = code_blocks(&manual).find(|(_, code)| code.starts_with("version:")).expect("a complete example");
     let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("one.json");
+    let file = folder.path().join("example.yaml");
     fs::write(&file, example).unwrap();
     let source = clustersim_scenario::find(file.to_str().unwrap()).unwrap();
     let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{errors:?}"));
