@@ -9,8 +9,7 @@ use clustersim_protocol::wire::api::{Body, Verb};
 use clustersim_protocol::wire::{
     Address, ApiRequest, ApiResponse, Input, KeepAlive, MachineId, Message, NodeId, Outbox, Server, ServerMessage,
 };
-use clustersim_simulator::engine::plan::{FaultPlan, Plan};
-use clustersim_simulator::engine::record::recorder::Recorder;
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::{Actors, Engine, Event, Options};
 use clustersim_simulator::host::sim::SimHost;
 use clustersim_simulator::models::distribution::Distribution;

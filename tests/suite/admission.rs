@@ -7,8 +7,10 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim::{self, Run};
+use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
+
+use crate::runs::{self, simulate_plan};
 
 fn source(workload: &Value, steps: &Value) -> Source {
     let manifests: Vec<Value> =
@@ -24,9 +26,8 @@ fn source(workload: &Value, steps: &Value) -> Source {
     Source { file: "admission.json".into(), text: scenario.to_string().into_bytes(), folder: None }
 }
 
-fn play(workload: &Value, steps: &Value) -> Record {
-    let loaded = clustersim_scenario::load(&source(workload, steps), &[]).unwrap_or_else(|errors| panic!("{errors:?}"));
-    sim::run(loaded.plan, Options::default(), &mut |_| {})
+fn with_workload(workload: &Value, steps: &Value) -> Record {
+    simulate_plan(runs::load_source(&source(workload, steps), &[]).plan)
 }
 
 fn deployment(name: &str, replicas: u64) -> Value {
@@ -61,7 +62,7 @@ fn times(record: &Record, kind: Kind, is_meant: impl Fn(&What) -> bool) -> Vec<f
 #[test]
 fn a_deleted_namespace_loses_its_pods_first_and_then_everything_else() {
     let steps = json!([{ "at": "60s", "delete": { "kind": "Namespace", "name": "old" } }]);
-    let record = play(&json!([namespace(), deployment("web", 3)]), &steps);
+    let record = with_workload(&json!([namespace(), deployment("web", 3)]), &steps);
     let (marks, pods) = (marked(&record, Kind::Pod), removed(&record, Kind::Pod));
     assert_eq!((marks.len(), pods.len()), (3, 3), "no pod is replaced");
     assert!(marks.iter().all(|at| (65.0..65.5).contains(at)), "{marks:?}");
@@ -79,7 +80,7 @@ fn dependents_go_before_or_after_their_owner_or_stay() {
     });
     let workload =
         json!([namespace(), deployment("foreground", 1), deployment("background", 1), deployment("orphan", 1),]);
-    let record = play(&workload, &steps.collect());
+    let record = with_workload(&workload, &steps.collect());
     let (pods, sets, deployments) =
         (removed(&record, Kind::Pod), removed(&record, Kind::ReplicaSet), removed(&record, Kind::Deployment));
     assert_eq!((pods.len(), sets.len(), deployments.len()), (2, 2, 3), "the third ReplicaSet and its pod stay");

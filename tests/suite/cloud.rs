@@ -11,6 +11,8 @@ use clustersim_simulator::engine::record::{Record, Time, What};
 use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
+use crate::program::isolated;
+use crate::runs::simulate_plan;
 use crate::{runs, transcript};
 
 const SCENARIO: &str = "tests/planted/cloud.json";
@@ -23,10 +25,8 @@ fn load(sets: Value) -> Result<Plan, String> {
     loaded.map(|loaded| loaded.plan).map_err(|errors| errors[0].to_string())
 }
 
-fn play(sets: Value) -> Record {
-    let record = sim::run(load(sets).unwrap(), Options::default(), &mut |_| {});
-    assert!(record.violations.is_empty(), "{:?}", record.violations);
-    record
+fn with_settings(sets: Value) -> Record {
+    simulate_plan(load(sets).unwrap())
 }
 
 fn refusals(record: &Record) -> Vec<Refusal> {
@@ -35,14 +35,14 @@ fn refusals(record: &Record) -> Vec<Refusal> {
 }
 
 fn output(arguments: &[&str]) -> String {
-    let output = transcript::sim(".", arguments).output().unwrap();
+    let output = isolated(".", arguments).output().unwrap();
     assert!(output.status.success(), "{}", transcript::shown(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
 fn a_step_orders_from_the_cloud_and_waits_for_capacity() {
-    let record = play(json!({
+    let record = with_settings(json!({
         "autoscaling.use": "none",
         "steps": [{ "at": "10s", "replaceNodes": { "selector": "worker-1" } }],
         "faults": [{ "at": "0s", "for": "1m", "noCapacity": { "zones": ["a"] } }],
@@ -57,7 +57,7 @@ fn a_step_orders_from_the_cloud_and_waits_for_capacity() {
 fn the_limits_of_the_account_hold_for_both_autoscalers() {
     for (autoscaler, limit, most) in [("clusterAutoscaler", "cloud.maxMachines", 2), ("karpenter", "cloud.maxCores", 9)]
     {
-        let record = play(json!({ "autoscaling.use": autoscaler, limit: most }));
+        let record = with_settings(json!({ "autoscaling.use": autoscaler, limit: most }));
         let orders = record.rentals.iter().map(|it| it.ordered.as_ref().map_or(Time::ZERO, |(at, _)| *at));
         let peak = orders.map(|at| record.rentals.iter().filter(|it| it.exists_at(at)).count()).max();
         assert_eq!((peak, refusals(&record)[0]), (Some(2), Refusal::Quota), "{autoscaler}");
@@ -66,7 +66,7 @@ fn the_limits_of_the_account_hold_for_both_autoscalers() {
 
 #[test]
 fn a_lost_zone_takes_its_new_nodes_with_it_and_gives_no_others() {
-    let record = play(json!({
+    let record = with_settings(json!({
         "cluster.controlPlane.zones": ["b"],
         "steps[1].scale.replicas": 15,
         "faults": [{ "at": "2m", "powerLoss": { "zones": ["a"] } }],
@@ -83,7 +83,7 @@ fn a_spot_machine_ends_after_its_notice_and_its_group_replaces_it() {
         "steps": [],
         "faults": [{ "at": "1m", "spotInterruption": { "nodes": ["worker-2"] } }],
     });
-    let record = play(sets.clone());
+    let record = with_settings(sets.clone());
     let ends = Time::from_secs(180);
     assert_eq!(record.rentals[1].returned, Some((ends, Removal::Interrupted)));
     assert!(matches!(record.rentals[2].ordered, Some((at, Need::Replaces { .. })) if at == ends));
@@ -110,7 +110,7 @@ fn random_faults_of_the_cloud_keep_all_invariants_and_follow_the_seed() {
             "workload[1].manifest.spec.template.spec.requirements[0].values": ["spot"],
         });
         let full = Options { check_full: true, ..Options::default() };
-        let (record, checked) = (play(sets.clone()), sim::run(load(sets).unwrap(), full, &mut |_| {}));
+        let (record, checked) = (with_settings(sets.clone()), sim::run(load(sets).unwrap(), full, &mut |_| {}));
         assert_eq!((checked.violations, checked.digest), (Vec::new(), record.digest), "seed {seed}");
         record.digest
     });
@@ -127,8 +127,9 @@ fn no_expectation_holds_on_an_unknown_cost() {
         { "atEnd": true, "pendingPodSeconds": { "atMost": 100 } },
     ]);
     let held = |group: Value| {
-        let record =
-            play(json!({ "autoscaling.use": "none", "cluster.nodes[0]": group, "expectations": expectations }));
+        let record = with_settings(
+            json!({ "autoscaling.use": "none", "cluster.nodes[0]": group, "expectations": expectations }),
+        );
         record.expectations.iter().map(|verdict| verdict.held).collect::<Vec<_>>()
     };
     assert_eq!(
@@ -247,7 +248,7 @@ fn a_group_replaces_an_interrupted_machine_in_another_zone_or_later() {
     for (sold_out, min, expected) in
         [(&["b"][..], 0, Some((180, "a"))), (&["a", "b"], 2, Some((270, "b"))), (&["a", "b"], 0, None)]
     {
-        let record = play(json!({
+        let record = with_settings(json!({
             "cluster.nodes[0].spot": true,
             "autoscaling.clusterAutoscaler.groups.worker.min": min,
             "autoscaling.clusterAutoscaler.initialNodeGroupBackoffDuration": "20m",

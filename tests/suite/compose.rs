@@ -4,7 +4,8 @@
 use std::io::Write;
 use std::process::Stdio;
 
-use crate::transcript::{self, shown, sim};
+use crate::program::isolated;
+use crate::transcript::{self, shown};
 
 #[test]
 fn commands_with_compose_files_print_the_expected_output() {
@@ -13,7 +14,7 @@ fn commands_with_compose_files_print_the_expected_output() {
 
 #[test]
 fn standard_input_and_the_shell_are_read_as_by_docker_compose() {
-    let mut command = sim("tests/compose", &["run", "-", "--json"]);
+    let mut command = isolated("tests/compose", &["run", "-", "--json"]);
     let mut child = command
         .env("SHOP_TAG", "7")
         .stdin(Stdio::piped())
@@ -35,7 +36,7 @@ fn no_output_has_a_planted_value_and_the_run_folder_replays() {
     let out = folder.path().to_str().unwrap();
     let has_value = |bytes: &[u8]| bytes.windows(2).any(|pair| pair == b"ZQ");
     let printed = |arguments: &[&str]| {
-        let output = sim("tests/compose/planted", arguments).env("SHELL_SECRET", "ZQshell").output().unwrap();
+        let output = isolated("tests/compose/planted", arguments).env("SHELL_SECRET", "ZQshell").output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {}", shown(&output));
         let text = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
         // The random name of the folder can have the two letters.

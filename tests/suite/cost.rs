@@ -3,7 +3,8 @@
 
 use clustersim_simulator::engine::Options;
 
-use crate::runs::play;
+use crate::program::SIM;
+use crate::runs::simulate;
 
 const COUNTS: [&str; 3] = ["events", "allocations", "bytes at the peak"];
 
@@ -11,7 +12,7 @@ fn counts(sets: &[&str]) -> [u64; 3] {
     let sets = [&["faults=[]", "expectations=[]", "cluster.nodes[0].count=10"], sets].concat();
     let mut events = 0;
     let heap =
-        allocation_counter::measure(|| events = play("bench-cluster", 1, &sets, Options::default()).counts.events);
+        allocation_counter::measure(|| events = simulate("bench-cluster", 1, &sets, Options::default()).counts.events);
     [events, heap.count_total, heap.bytes_max]
 }
 
@@ -46,7 +47,7 @@ fn ten_idle_minutes_of_a_node_stay_within_their_limits() {
 
 #[test]
 fn no_count_grows_faster_than_linearly() {
-    let output = std::process::Command::new(env!("CARGO_BIN_EXE_sim")).args(["bench", "--growth"]).output().unwrap();
+    let output = std::process::Command::new(SIM).args(["bench", "--growth"]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && text.matches("  ok\n").count() == 10, "{text}");
 }
@@ -54,7 +55,7 @@ fn no_count_grows_faster_than_linearly() {
 #[test]
 fn the_scheduler_alone_places_starts_and_ends_every_pod_of_the_trace() {
     let arguments = ["bench", "--suite=placement", "--shrink=100", "--json"];
-    let output = std::process::Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).output().unwrap();
+    let output = std::process::Command::new(SIM).args(arguments).output().unwrap();
     let cost = serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["rows"][0]["measured"].take();
     // Each of 1,000 pods arrives, is bound, starts and ends.
     assert_eq!((cost["events"].as_u64(), cost["messages"].as_u64()), (Some(4_000), Some(0)));
@@ -63,7 +64,7 @@ fn the_scheduler_alone_places_starts_and_ends_every_pod_of_the_trace() {
 #[test]
 fn a_row_of_the_suite_has_the_same_digest_with_exact_and_more_events() {
     let measure = |more: &[&str]| {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_sim"));
+        let mut command = std::process::Command::new(SIM);
         let output = command.args(["bench", "--suite=running", "--shrink=500", "--json"]).args(more).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["rows"][0]["measured"].take()

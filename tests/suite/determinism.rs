@@ -11,7 +11,8 @@ use std::process::Command;
 use clustersim_base::Duration;
 use clustersim_simulator::engine::Options;
 
-use crate::runs::{for_each, for_seeds, play};
+use crate::program::SIM;
+use crate::runs::{self, for_each, for_seeds, simulate};
 
 /// The output of a run: its files by name, and what it printed.
 #[derive(PartialEq)]
@@ -20,7 +21,7 @@ struct Output {
     printed: String,
 }
 
-/// Plays a run in its own process.
+/// Simulates a run in its own process.
 fn run(program: &str, arguments: &[&str]) -> Output {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("run");
@@ -37,8 +38,6 @@ fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
     entries.map(|entry| (entry.file_name().into_string().unwrap(), std::fs::read(entry.path()).unwrap())).collect()
 }
 
-const SIM: &str = env!("CARGO_BIN_EXE_sim");
-
 #[track_caller]
 fn assert_equal(one: &Output, other: &Output, what: &str) {
     assert_eq!(one.printed, other.printed, "{what}");
@@ -49,11 +48,11 @@ fn assert_equal(one: &Output, other: &Output, what: &str) {
     }
 }
 
-/// Each shipped scenario with how long it is played here: until two minutes after its first fault
+/// Each shipped scenario with how long it is simulated here: until two minutes after its first fault
 /// or step.
 fn lengths() -> Vec<(&'static str, String)> {
     let length = |shipped: &clustersim_scenario::Shipped| {
-        let plan = clustersim_scenario::load(&clustersim_scenario::find(shipped.name).unwrap(), &[]).unwrap().plan;
+        let plan = runs::load(shipped.name, &[]).plan;
         let first = plan.faults.iter().map(|fault| fault.at).chain(plan.steps.iter().map(|step| step.at)).min();
         let span = first.map_or(Duration::from_secs(60), |at| at - plan.start + Duration::from_secs(120));
         // For a large cluster or a long run, a minute is enough.
@@ -105,8 +104,12 @@ fn another_build_of_the_program_gives_the_same_bytes() {
 #[test]
 fn both_digests_depend_on_the_seed_and_not_on_the_codec() {
     let digests = |seed: u64, codec: bool| {
-        let record =
-            play("node-failure", seed, &["duration=3m", "expectations=[]"], Options { codec, ..Options::default() });
+        let record = simulate(
+            "node-failure",
+            seed,
+            &["duration=3m", "expectations=[]"],
+            Options { codec, ..Options::default() },
+        );
         (record.digest, record.trace_digest)
     };
     let plain = digests(1, false);
@@ -121,7 +124,7 @@ fn expectations_hold_for_any_order_of_simultaneous_events() {
     for name in ["node-failure", "etcd-leader-loss", "rolling-update"] {
         let failed = for_seeds(5, |ties| {
             let record =
-                play(name, 1, &[], Options { shuffle_ties: Some(ties), check_full: true, ..Options::default() });
+                simulate(name, 1, &[], Options { shuffle_ties: Some(ties), check_full: true, ..Options::default() });
             let failed = record.expectations.iter().filter(|verdict| !verdict.held);
             failed.map(|verdict| format!("ties {ties}: {}: {}", verdict.description, verdict.seen)).collect::<Vec<_>>()
         });

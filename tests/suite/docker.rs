@@ -1,9 +1,9 @@
 //! Scenarios with a Docker host instead of a cluster.
 
 use clustersim_scenario::{InputError, Source};
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
+
+use crate::runs::{self, simulate_plan};
 
 const WEB: &str = r#""steps": [{ "at": "0s", "run": "docker run -d --name web nginx" }]"#;
 
@@ -16,7 +16,7 @@ fn load(fields: &str) -> Result<clustersim_scenario::Loaded, Vec<InputError>> {
 
 fn run(fields: &str) -> Record {
     let loaded = load(fields).unwrap_or_else(|errors| panic!("{errors:?}"));
-    sim::run(loaded.plan, Options::default(), &mut |_| {})
+    simulate_plan(loaded.plan)
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn a_compose_file_starts_its_services_and_implies_that_they_run() {
     let text = r#"{ "version": 1, "name": "shop", "duration": "1m", "docker": { "compose": "compose.yaml" } }"#;
     let source = |text: &str, folder| Source { file: "shop.json".to_owned(), text: text.into(), folder };
     let loaded = clustersim_scenario::load(&source(text, Some(folder.path().to_owned())), &[]).unwrap();
-    let resolved = clustersim_scenario::load(&source(&loaded.resolved, None), &[]).unwrap();
-    let run = |loaded: clustersim_scenario::Loaded| sim::run(loaded.plan, Options::default(), &mut |_| {});
+    let resolved = runs::load_source(&source(&loaded.resolved, None), &[]);
+    let run = |loaded: clustersim_scenario::Loaded| simulate_plan(loaded.plan);
     let record = run(loaded);
     let held: Vec<(&str, bool)> =
         record.expectations.iter().map(|verdict| (verdict.description.as_str(), verdict.held)).collect();
@@ -108,7 +108,7 @@ fn a_container_starts_as_slowly_as_the_profile_of_its_host_says() {
         "expectations": [runs_by("6.8s"), runs_by("7.2s")],
     });
     let source = clustersim_scenario::Source { text: scenario.to_string().into(), ..Default::default() };
-    let record = clustersim_tools::sweep::play(clustersim_scenario::load(&source, &[]).unwrap().plan).unwrap();
+    let record = clustersim_tools::sweep::play(runs::load_source(&source, &[]).plan).unwrap();
     assert_eq!(record.expectations.iter().map(|it| it.held).collect::<Vec<_>>(), [false, true]);
 }
 
@@ -119,7 +119,7 @@ fn a_memory_limit_can_be_updated_and_zero_is_no_limit() {
         steps: [{at: 0s, run: docker run -d --name db -m 50m x}, {at: 1s, run: docker run -d --name free -m 0 x},
                 {at: 10s, run: docker update -m 200m --memory-swap 400m db}, {at: 20s, run: docker start db}]}";
     let source = Source { file: "host.yaml".to_owned(), text: text.into(), folder: None };
-    let record = sim::run(clustersim_scenario::load(&source, &[]).unwrap().plan, Options::default(), &mut |_| {});
+    let record = simulate_plan(runs::load_source(&source, &[]).plan);
     let lives: Vec<_> = record.docker.unwrap().lives().into_iter().map(|life| (life.starts, life.exits)).collect();
     assert_eq!(lives, [(2, vec![137]), (1, vec![])]);
 }

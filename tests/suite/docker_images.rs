@@ -4,18 +4,14 @@ use std::path::Path;
 
 use clustersim_containers::docker::host::What;
 use clustersim_scenario::{InputError, Loaded, Source};
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
+
+use crate::runs::{self, simulate_plan};
 
 fn load_in(folder: Option<&Path>, text: String) -> Result<Loaded, Vec<InputError>> {
     let source = Source { file: "hosts.json".to_owned(), text: text.into_bytes(), folder: folder.map(Path::to_owned) };
     clustersim_scenario::load(&source, &[])
-}
-
-fn play(loaded: Result<Loaded, Vec<InputError>>) -> Record {
-    sim::run(loaded.unwrap_or_else(|errors| panic!("{errors:?}")).plan, Options::default(), &mut |_| {})
 }
 
 /// A scenario with one line every 100 s. A line is `[HOST: ]COMMAND`, or `edit PATH`.
@@ -33,7 +29,7 @@ fn scenario(docker: &Value, lines: &[&str]) -> Value {
 }
 
 fn run(scenario: &Value) -> Record {
-    play(load_in(None, scenario.to_string()))
+    simulate_plan(load_in(None, scenario.to_string()).unwrap().plan)
 }
 
 /// The exit code and output of each command, in the order in which they returned.
@@ -70,9 +66,10 @@ fn two_hosts() -> Value {
 
 #[test]
 fn the_shipped_scenario_moves_only_the_changed_layer_and_replays() {
-    let loaded = clustersim_scenario::load(&clustersim_scenario::find("docker-build-deploy").unwrap(), &[]).unwrap();
+    let loaded = runs::load("docker-build-deploy", &[]);
     assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
-    let (again, record) = (play(load_in(None, loaded.resolved.clone())), play(Ok(loaded)));
+    let (again, record) =
+        (simulate_plan(load_in(None, loaded.resolved.clone()).unwrap().plan), simulate_plan(loaded.plan));
     assert!(record.held() && record.assumptions.is_empty(), "{:?} {:?}", record.expectations, record.failed_steps);
     assert_eq!((record.digest, &record.docker, &record.images), (again.digest, &again.docker, &again.images));
     let summaries: Vec<&str> = record.images.builds.iter().map(|build| build.summary.as_str()).collect();
@@ -88,10 +85,9 @@ fn the_shipped_scenario_moves_only_the_changed_layer_and_replays() {
 
 #[test]
 fn a_run_that_stops_early_counts_no_later_requests() {
-    let mut loaded =
-        clustersim_scenario::load(&clustersim_scenario::find("docker-build-deploy").unwrap(), &[]).unwrap();
+    let mut loaded = runs::load("docker-build-deploy", &[]);
     loaded.plan.stop_after = Some(clustersim_base::Duration::from_secs(100));
-    let served = &play(Ok(loaded)).docker.unwrap().requests[0];
+    let served = &simulate_plan(loaded.plan).docker.unwrap().requests[0];
     assert!(served.failed.is_empty() && (150..250).contains(&served.sent), "{served:?}");
 }
 
@@ -200,7 +196,7 @@ fn compose_pulls_its_images_but_not_those_that_it_builds() {
     let mut docker = json!({ "hosts": ["a", "b"], "compose": { "services": services } });
     let loaded = load_in(None, scenario(&docker, &[]).to_string());
     assert!(loaded.iter().flat_map(|it| &it.assumptions).all(|it| !it.message.contains("all images")));
-    let record = play(loaded);
+    let record = simulate_plan(loaded.unwrap().plan);
     assert!(record.held(), "{:?}", record.expectations);
     assert_eq!(record.images.transfers.iter().map(|it| it.image.as_str()).collect::<Vec<_>>(), ["nginx:latest"]);
     docker["images"] = json!({ "list": { "nginx": { "missing": true } } });
@@ -231,7 +227,8 @@ fn a_context_on_disk_replays_without_the_disk() {
     }
     let lines = ["docker build -q -t web ./web", "docker images --format {{.Size}}"];
     let loaded = load_in(Some(folder.path()), scenario(&json!({}), &lines).to_string()).unwrap();
-    let (again, record) = (play(load_in(None, loaded.resolved.clone())), play(Ok(loaded)));
+    let (again, record) =
+        (simulate_plan(load_in(None, loaded.resolved.clone()).unwrap().plan), simulate_plan(loaded.plan));
     assert_eq!(answers(&record)[1], (0, "5B".to_owned()));
     assert_eq!(record.digest, again.digest);
 }

@@ -69,7 +69,7 @@ fn the_codec_changes_no_digest() {
 
 #[test]
 fn a_connection_delivers_requests_in_order_and_then_its_close() {
-    let log = setting(&[(1_000, Do::Dial), (2_000, Do::Say(1)), (2_001, Do::Say(3)), (2_001, Do::Close)]).play();
+    let log = setting(&[(1_000, Do::Dial), (2_000, Do::Say(1)), (2_001, Do::Say(3)), (2_001, Do::Close)]).run_and_log();
     // The client has closed its end when the answers arrive.
     assert_after_opening(&log, &["2.010s server request 1", "2.011s server request 3", "2.011s server closed Fin"]);
 }
@@ -77,7 +77,7 @@ fn a_connection_delivers_requests_in_order_and_then_its_close() {
 #[test]
 fn a_killed_process_resets_its_connections_and_refuses_new_ones_until_it_restarts() {
     let script = [(1_000, Do::Dial), (6_000, Do::Dial), (9_000, Do::Dial)];
-    let log = setting(&script).fault(5_000, 8_000, kill(&[SERVER])).play();
+    let log = setting(&script).fault(5_000, 8_000, kill(&[SERVER])).run_and_log();
     let expected = [
         "5.010s client closed Reset",
         "6.020s client refused",
@@ -91,7 +91,7 @@ fn a_killed_process_resets_its_connections_and_refuses_new_ones_until_it_restart
 #[test]
 fn keep_alive_closes_the_connection_to_a_machine_that_lost_power() {
     let script = [(1_000, Do::Dial), (2_000, Do::Say(1))];
-    let log = setting(&script).fault(5_000, None, power_loss()).play();
+    let log = setting(&script).fault(5_000, None, power_loss()).run_and_log();
     // The last data came at 2.020 s, the ping went out 30 s later, and no answer came within 15 s.
     assert_after_opening(
         &log,
@@ -102,24 +102,24 @@ fn keep_alive_closes_the_connection_to_a_machine_that_lost_power() {
 #[test]
 fn tcp_user_timeout_closes_a_connection_ten_seconds_after_unacknowledged_data() {
     let script = [(1_000, Do::DialAsEtcd), (8_000, Do::Say(1)), (9_000, Do::Say(3))];
-    let lost = setting(&script).fault(5_000, None, power_loss()).play();
+    let lost = setting(&script).fault(5_000, None, power_loss()).run_and_log();
     assert_after_opening(&lost, &["18.000s client closed TimedOut"]);
-    let partition = setting(&script).fault(5_000, 30_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).play();
+    let partition = setting(&script).fault(5_000, 30_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).run_and_log();
     assert!(partition.contains(&"18.000s client closed TimedOut".to_owned()), "{partition:#?}");
     // Data that arrives in time is acknowledged, which resets the timeout.
-    let healed = setting(&script).fault(5_000, 12_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).play();
+    let healed = setting(&script).fault(5_000, 12_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).run_and_log();
     assert!(!healed.iter().any(|line| line.contains("closed")), "{healed:#?}");
     // The kernel acknowledges data for a paused process.
-    let paused = setting(&script).fault(5_000, 30_000, pause(SERVER)).play();
+    let paused = setting(&script).fault(5_000, 30_000, pause(SERVER)).run_and_log();
     assert!(!paused.iter().any(|line| line.contains("closed")), "{paused:#?}");
     // Without unacknowledged data, only the keep-alive notices.
-    let idle = setting(&script[..1]).fault(5_000, None, power_loss()).play();
+    let idle = setting(&script[..1]).fault(5_000, None, power_loss()).run_and_log();
     assert_after_opening(&idle, &["41.020s client closed TimedOut"]);
 }
 
 #[test]
 fn pings_keep_an_idle_connection_open_until_the_peer_stops_answering() {
-    let log = setting(&[(1_000, Do::Dial)]).fault(100_000, None, power_loss()).play();
+    let log = setting(&[(1_000, Do::Dial)]).fault(100_000, None, power_loss()).run_and_log();
     // The pings at 31.020, 61.020 and 91.020 s are answered; the one at 121.020 s is not.
     assert_after_opening(&log, &["136.020s client closed TimedOut"]);
 }
@@ -127,7 +127,7 @@ fn pings_keep_an_idle_connection_open_until_the_peer_stops_answering() {
 #[test]
 fn a_rebooted_machine_resets_connections_from_before_the_reboot() {
     let script = [(1_000, Do::Dial), (20_000, Do::Say(1))];
-    let log = setting(&script).fault(5_000, 15_000, power_loss()).play();
+    let log = setting(&script).fault(5_000, 15_000, power_loss()).run_and_log();
     assert_after_opening(&log, &["15.000s server boot 2 with []", "20.020s client closed Reset"]);
 }
 
@@ -135,7 +135,8 @@ fn a_rebooted_machine_resets_connections_from_before_the_reboot() {
 fn a_paused_process_receives_everything_when_it_resumes() {
     for fault in [pause(SERVER), freeze()] {
         let script = [(1_000, Do::Dial), (4_995, Do::Say(1)), (6_000, Do::Say(3)), (7_000, Do::Say(5))];
-        let log = Setting { timer: Timer::At(ms(10_000)), ..setting(&script) }.fault(5_000, 15_000, fault).play();
+        let log =
+            Setting { timer: Timer::At(ms(10_000)), ..setting(&script) }.fault(5_000, 15_000, fault).run_and_log();
         let expected = [
             "15.000s server request 1",
             "15.000s server timer",
@@ -152,9 +153,9 @@ fn a_paused_process_receives_everything_when_it_resumes() {
 #[test]
 fn a_client_times_out_on_a_paused_server_but_the_server_keeps_a_paused_client() {
     let script = [(1_000, Do::Dial)];
-    let log = setting(&script).fault(5_000, 400_000, pause(SERVER)).play();
+    let log = setting(&script).fault(5_000, 400_000, pause(SERVER)).run_and_log();
     assert_after_opening(&log, &["46.020s client closed TimedOut", "400.010s server closed Fin"]);
-    let log = setting(&script).fault(5_000, 400_000, pause(CLIENT)).play();
+    let log = setting(&script).fault(5_000, 400_000, pause(CLIENT)).run_and_log();
     assert_after_opening(&log, &[]);
 }
 
@@ -165,7 +166,7 @@ fn cut(one_way: bool, from: MachineId, to: MachineId) -> Fault {
 #[test]
 fn data_written_during_a_partition_arrives_in_order_with_the_next_retransmission() {
     let script = [(1_000, Do::Dial), (6_000, Do::Say(1)), (7_000, Do::Say(3)), (26_000, Do::Say(5))];
-    let log = setting(&script).fault(5_000, 25_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).play();
+    let log = setting(&script).fault(5_000, 25_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).run_and_log();
     // First sent at 6 s, then again after 0.2, 0.4, 0.8 ... s. The retransmission at 18.6 s is
     // still lost; the one at 31.4 s arrives.
     let expected = [
@@ -182,7 +183,7 @@ fn data_written_during_a_partition_arrives_in_order_with_the_next_retransmission
 #[test]
 fn a_partition_longer_than_the_keep_alive_closes_connections() {
     let script = [(1_000, Do::Dial), (50_000, Do::Dial)];
-    let log = setting(&script).fault(5_000, 100_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).play();
+    let log = setting(&script).fault(5_000, 100_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE)).run_and_log();
     // The client closed at 46.020 s. Its FIN arrives with the retransmission at 46.020 + 102.2 s.
     let expected = ["46.020s client closed TimedOut", "80.000s client closed TimedOut", "148.230s server closed Fin"];
     assert_after_opening(&log, &expected);
@@ -193,7 +194,7 @@ fn a_ping_between_two_partitions_keeps_the_connection_open() {
     let log = setting(&[(1_000, Do::Dial)])
         .fault(20_000, 40_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE))
         .fault(45_000, 60_000, cut(false, CLIENT_MACHINE, SERVER_MACHINE))
-        .play();
+        .run_and_log();
     // The keep-alive would end at 1.020 + 45 s, in the second partition, but a ping was answered
     // before that began.
     assert_after_opening(&log, &[]);
@@ -202,14 +203,14 @@ fn a_ping_between_two_partitions_keeps_the_connection_open() {
 #[test]
 fn a_one_way_partition_drops_one_direction_and_both_ends_time_out() {
     let script = [(1_000, Do::Dial), (6_000, Do::Say(1))];
-    let log = setting(&script).fault(5_000, 20_000, cut(true, SERVER_MACHINE, CLIENT_MACHINE)).play();
+    let log = setting(&script).fault(5_000, 20_000, cut(true, SERVER_MACHINE, CLIENT_MACHINE)).run_and_log();
     // The request arrives. The answer, first sent at 6.010 s, arrives with the retransmission at
     // 6.010 + 25.4 s.
     assert_after_opening(&log, &["6.010s server request 1", "31.420s client answer 1"]);
-    let log = setting(&script).fault(5_000, 20_000, cut(true, CLIENT_MACHINE, SERVER_MACHINE)).play();
+    let log = setting(&script).fault(5_000, 20_000, cut(true, CLIENT_MACHINE, SERVER_MACHINE)).run_and_log();
     assert_after_opening(&log, &["31.410s server request 1", "31.420s client answer 1"]);
     for (from, to) in [(SERVER_MACHINE, CLIENT_MACHINE), (CLIENT_MACHINE, SERVER_MACHINE)] {
-        let log = setting(&script[..1]).fault(5_000, None, cut(true, from, to)).play();
+        let log = setting(&script[..1]).fault(5_000, None, cut(true, from, to)).run_and_log();
         assert!(log.contains(&"46.020s client closed TimedOut".to_owned()), "{log:?}");
     }
 }
@@ -217,7 +218,7 @@ fn a_one_way_partition_drops_one_direction_and_both_ends_time_out() {
 #[test]
 fn a_dial_without_answer_is_retried_and_times_out_after_30_seconds() {
     let script = [(1_000, Do::Dial)];
-    let dark = |until: Option<u64>| setting(&script).fault(500, until, power_loss()).play();
+    let dark = |until: Option<u64>| setting(&script).fault(500, until, power_loss()).run_and_log();
     assert_eq!(dark(None), ["31.000s client closed TimedOut"]);
     // SYN packets go out at 1, 2, 4, 8, 16 and 31 s.
     assert_eq!(
@@ -228,8 +229,10 @@ fn a_dial_without_answer_is_retried_and_times_out_after_30_seconds() {
 
 #[test]
 fn a_dial_ends_when_its_process_is_killed() {
-    let log =
-        setting(&[(1_000, Do::Dial)]).fault(500, 10_000, power_loss()).fault(9_000, 9_500, kill(&[CLIENT])).play();
+    let log = setting(&[(1_000, Do::Dial)])
+        .fault(500, 10_000, power_loss())
+        .fault(9_000, 9_500, kill(&[CLIENT]))
+        .run_and_log();
     assert_eq!(log, ["9.500s client boot 2", "10.000s server boot 2 with []"]);
 }
 
@@ -237,11 +240,11 @@ fn a_dial_ends_when_its_process_is_killed() {
 fn a_restarted_process_receives_nothing_that_was_meant_for_its_predecessor() {
     let script = [(1_000, Do::Dial), (2_000, Do::Say(2))];
     // The client is killed before the answer arrives, the server before its disk sync completes.
-    let log = setting(&script).fault(2_015, 2_016, kill(&[CLIENT])).play();
+    let log = setting(&script).fault(2_015, 2_016, kill(&[CLIENT])).run_and_log();
     let expected =
         ["2.010s server request 2", "2.016s client boot 2", "2.025s server closed Reset", "2.060s server synced"];
     assert_after_opening(&log, &expected);
-    let log = setting(&script).fault(2_030, 2_041, kill(&[SERVER])).play();
+    let log = setting(&script).fault(2_030, 2_041, kill(&[SERVER])).run_and_log();
     let expected = [
         "2.010s server request 2",
         "2.020s client answer 2",
@@ -255,12 +258,12 @@ fn a_restarted_process_receives_nothing_that_was_meant_for_its_predecessor() {
 fn a_kill_keeps_unsynced_writes_and_a_power_loss_keeps_a_prefix_of_them() {
     let script =
         [(1_000, Do::Dial), (2_000, Do::Say(1)), (2_100, Do::Say(2)), (3_000, Do::Say(3)), (3_000, Do::Say(5))];
-    let log = setting(&script).fault(4_000, 5_000, kill(&[SERVER])).play();
+    let log = setting(&script).fault(4_000, 5_000, kill(&[SERVER])).run_and_log();
     assert!(log.contains(&"5.000s server boot 2 with [1, 2, 3, 5]".to_owned()), "{log:?}");
     let mut seen = std::collections::BTreeSet::new();
     for seed in 0..30 {
         let dark = power_loss();
-        let log = Setting { seed, ..setting(&script) }.fault(4_000, 5_000, dark).play();
+        let log = Setting { seed, ..setting(&script) }.fault(4_000, 5_000, dark).run_and_log();
         let boot = log.iter().find(|line| line.contains("boot 2")).expect("the server restarts");
         seen.insert(boot.trim_start_matches("5.000s server boot 2 with ").to_owned());
     }
@@ -269,7 +272,7 @@ fn a_kill_keeps_unsynced_writes_and_a_power_loss_keeps_a_prefix_of_them() {
 
 #[test]
 fn a_process_does_not_start_on_a_machine_without_power() {
-    let log = setting(&[]).fault(1_000, 3_000, kill(&[SERVER])).fault(2_000, 5_000, power_loss()).play();
+    let log = setting(&[]).fault(1_000, 3_000, kill(&[SERVER])).fault(2_000, 5_000, power_loss()).run_and_log();
     assert_eq!(log, ["5.000s server boot 2 with []"]);
 }
 
@@ -282,7 +285,7 @@ fn assert_answered(faults: &[(u64, u64, Fault)], at: &str) {
         let setting = faults
             .into_iter()
             .fold(setting(&script), |setting, (from, until, fault)| setting.fault(from, until, fault));
-        let log = setting.play();
+        let log = setting.run_and_log();
         assert!(log.contains(&format!("{at} client answer 1")), "{log:?}");
     }
 }
@@ -318,7 +321,7 @@ fn the_latencies_of_overlapping_slow_links_add_up() {
         SlowLink { on, latency: Distribution::Constant(Duration::from_millis(millis)), loss: 0.0 }.into()
     };
     let script = [(1_000, Do::Dial), (6_000, Do::Say(1)), (8_000, Do::Say(3)), (10_000, Do::Say(5))];
-    let log = setting(&script).fault(3_000, 9_000, slow(100)).fault(5_000, 7_000, slow(200)).play();
+    let log = setting(&script).fault(3_000, 9_000, slow(100)).fault(5_000, 7_000, slow(200)).run_and_log();
     let expected = [
         "6.310s server request 1",
         "6.620s client answer 1",
@@ -334,7 +337,7 @@ fn the_latencies_of_overlapping_slow_links_add_up() {
 fn a_process_restarts_once_when_the_last_overlapping_fault_ends() {
     let dark = || power_loss();
     let restart = || reboot(Duration::from_secs(20));
-    let boots = |setting: Setting, at: &str| assert_eq!(setting.play(), [format!("{at} server boot 2 with []")]);
+    let boots = |setting: Setting, at: &str| assert_eq!(setting.run_and_log(), [format!("{at} server boot 2 with []")]);
     boots(setting(&[]).fault(5_000, 15_000, dark()).fault(10_000, 20_000, dark()), "20.000s");
     boots(setting(&[]).fault(5_000, 30_000, dark()).fault(10_000, 20_000, dark()), "30.000s");
     boots(setting(&[]).fault(5_000, 15_000, kill(&[SERVER])).fault(10_000, 20_000, kill(&[SERVER])), "20.000s");
@@ -356,13 +359,13 @@ fn a_fault_during_a_restart_cancels_the_restart() {
             .fault(from, until, fault)
     };
     let idle = || kill(&[]);
-    assert_eq!(slow(20_000, 21_000, idle()).play(), ["11.020s client refused", "12.000s server boot 2 with []"]);
+    assert_eq!(slow(20_000, 21_000, idle()).run_and_log(), ["11.020s client refused", "12.000s server boot 2 with []"]);
     let undone = ["11.020s client refused", "22.000s server boot 2 with []"];
-    assert_eq!(slow(11_500, 20_000, kill(&[SERVER])).play(), undone);
-    assert_eq!(slow(11_500, 20_000, power_loss()).play(), undone);
-    assert_eq!(slow(11_500, 20_000, freeze()).play(), undone);
+    assert_eq!(slow(11_500, 20_000, kill(&[SERVER])).run_and_log(), undone);
+    assert_eq!(slow(11_500, 20_000, power_loss()).run_and_log(), undone);
+    assert_eq!(slow(11_500, 20_000, freeze()).run_and_log(), undone);
     // Of two overlapping restarts, the first one counts.
-    assert_eq!(slow(10_500, 11_500, kill(&[SERVER])).play()[1], "12.000s server boot 2 with []");
+    assert_eq!(slow(10_500, 11_500, kill(&[SERVER])).run_and_log()[1], "12.000s server boot 2 with []");
 }
 
 #[test]
@@ -387,21 +390,21 @@ fn a_restart_ends_an_earlier_pause_of_the_process() {
     let expected = |reset: &'static str| {
         [reset, "10.000s server boot 2 with []", "12.010s server accepted operator", "12.020s client opened"]
     };
-    let log = setting(&script).fault(5_000, 20_000, pause(SERVER)).fault(8_000, 10_000, kill(&[SERVER])).play();
+    let log = setting(&script).fault(5_000, 20_000, pause(SERVER)).fault(8_000, 10_000, kill(&[SERVER])).run_and_log();
     assert_after_opening(&log, &expected("8.010s client closed Reset"));
-    let log = setting(&script).fault(5_000, 20_000, freeze()).fault(8_000, 10_000, power_loss()).play();
+    let log = setting(&script).fault(5_000, 20_000, freeze()).fault(8_000, 10_000, power_loss()).run_and_log();
     assert_after_opening(&log[..5], &expected("10.000s server boot 2 with []")[1..]);
 }
 
 #[test]
 fn a_kill_on_a_frozen_machine_takes_effect_when_the_machine_resumes() {
     let still = || setting(&[(1_000, Do::Dial)]).fault(5_000, 15_000, freeze());
-    let log = still().fault(8_000, 10_000, kill(&[SERVER])).play();
+    let log = still().fault(8_000, 10_000, kill(&[SERVER])).run_and_log();
     assert_after_opening(&log, &["15.000s server boot 2 with []", "15.010s client closed Reset"]);
-    let log = still().fault(8_000, 20_000, kill(&[SERVER])).play();
+    let log = still().fault(8_000, 20_000, kill(&[SERVER])).run_and_log();
     assert_after_opening(&log, &["15.010s client closed Reset", "20.000s server boot 2 with []"]);
     // A frozen machine restarts nothing either.
-    let log = still().fault(4_000, 10_000, kill(&[SERVER])).play();
+    let log = still().fault(4_000, 10_000, kill(&[SERVER])).run_and_log();
     assert_after_opening(&log, &["4.010s client closed Reset", "15.000s server boot 2 with []"]);
 }
 
@@ -409,7 +412,7 @@ fn a_kill_on_a_frozen_machine_takes_effect_when_the_machine_resumes() {
 fn a_reboot_syncs_files_and_resets_connections() {
     let script = [(1_000, Do::Dial), (2_000, Do::Say(1))];
     let restart = reboot(Duration::from_secs(10));
-    let log = setting(&script).fault(5_000, None, restart.clone()).play();
+    let log = setting(&script).fault(5_000, None, restart.clone()).run_and_log();
     let expected = [
         "2.010s server request 1",
         "2.020s client answer 1",
@@ -418,7 +421,7 @@ fn a_reboot_syncs_files_and_resets_connections() {
     ];
     assert_after_opening(&log, &expected);
     // A frozen machine can't shut down in order: it is reset and sends nothing.
-    let log = setting(&script).fault(4_000, 60_000, freeze()).fault(5_000, None, restart).play();
+    let log = setting(&script).fault(4_000, 60_000, freeze()).fault(5_000, None, restart).run_and_log();
     assert!(!log.contains(&"5.010s client closed Reset".to_owned()), "{log:?}");
 }
 
@@ -427,7 +430,7 @@ fn a_reset_arrives_with_the_first_retransmission_after_the_return_path_heals() {
     let log = setting(&[(1_000, Do::Dial), (20_000, Do::Say(1))])
         .fault(5_000, 15_000, power_loss())
         .fault(4_000, 30_000, cut(true, SERVER_MACHINE, CLIENT_MACHINE))
-        .play();
+        .run_and_log();
     // First sent at 20 s; the retransmission 12.6 s later is the first after 30 s.
     assert_after_opening(&log, &["15.000s server boot 2 with []", "32.610s client closed Reset"]);
 }
@@ -457,7 +460,7 @@ fn shuffled_ties_keep_the_order_within_a_connection() {
 fn postponing_a_deadline_causes_no_extra_wake() {
     let script: Vec<(u64, Do)> =
         std::iter::once((1_000, Do::Dial)).chain((2..=20).map(|n| (n * 1_000, Do::Say(n * 2 + 1)))).collect();
-    let log = Setting { timer: Timer::Idle(Duration::from_secs(5)), ..setting(&script) }.play();
+    let log = Setting { timer: Timer::Idle(Duration::from_secs(5)), ..setting(&script) }.run_and_log();
     let timers: Vec<&String> = log.iter().filter(|line| line.ends_with("timer")).collect();
     assert_eq!(timers, ["25.010s server timer"]);
 }

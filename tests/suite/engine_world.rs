@@ -13,7 +13,6 @@ use clustersim_protocol::wire::{
     ServerMessage,
 };
 use clustersim_simulator::engine::plan::{Fault, FaultPlan, Initial, Machine, Plan, Starts, Timings};
-use clustersim_simulator::engine::record::recorder::Recorder;
 use clustersim_simulator::engine::{Actors, Engine, Event, Options};
 use clustersim_simulator::host::sim::SimHost;
 use clustersim_simulator::models::distribution::Distribution;
@@ -360,8 +359,8 @@ impl Setting {
         Engine::new(world, host, &starts, Time::ZERO, self.seed, faults, self.options)
     }
 
-    /// Plays ten minutes and returns the log of all actors without the two initial boots.
-    pub fn play(&self) -> Vec<String> {
+    /// Simulates ten minutes and returns the log of all actors without the two initial boots.
+    pub fn run_and_log(&self) -> Vec<String> {
         let mut engine = self.engine();
         engine.run_until(Time::from_secs(600));
         assert_eq!(engine.actors.log[..2], ["0.000s client boot 1", "0.000s server boot 1 with []"]);

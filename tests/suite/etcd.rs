@@ -8,7 +8,7 @@ use clustersim_protocol::wire::Member;
 use clustersim_protocol::wire::etcd::*;
 use clustersim_protocol::wire::raft::Configuration;
 
-use crate::etcd_world::{World, member, play_directory, world_command};
+use crate::etcd_world::{World, member, run_directory, world_command};
 
 /// Reads a range of keys: `a` is one key, `a*` a prefix, `a..b` the keys from a up to b without b,
 /// and `a..` all keys from a on.
@@ -267,7 +267,7 @@ fn run(slot: &mut Option<World>, command: &str, output: &mut String) {
 
 #[test]
 fn members_answer_as_the_transcripts_say() {
-    play_directory("etcd", run);
+    run_directory("etcd", run);
 }
 
 #[test]

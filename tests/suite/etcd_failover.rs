@@ -13,12 +13,10 @@ use clustersim_base::{Duration, Time};
 use clustersim_protocol::wire::history::Outcome;
 use clustersim_report::Clients;
 use clustersim_scenario::Source;
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
 use clustersim_tools::two_samples::compare;
 
-use crate::runs::{fault, for_seeds, seeds};
+use crate::runs::{fault, for_seeds, seeds, simulate_plan};
 
 /// The result of one trial: the write outage in microseconds, and numbers of puts.
 #[derive(Clone, Copy, Debug)]
@@ -85,7 +83,7 @@ fn assert_as_recorded(mode: &str, fault: &str, figures: &[Figure]) {
         // Faults come at all phases of a tick, as in the recording.
         let sets = [format!("faults[0].at={}us", 8_000_000 + seed * 618_034 % 1_000_000), format!("seed={seed}")];
         let loaded = clustersim_scenario::load(&source, &sets).unwrap_or_else(|errors| panic!("{}", errors[0]));
-        trial(&sim::run(loaded.plan, Options::default(), &mut |_| {}))
+        trial(&simulate_plan(loaded.plan))
     });
     let real = recorded(mode);
     let sorted = |trials: &[Trial], figure: fn(&Trial) -> u64| {

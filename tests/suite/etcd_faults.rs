@@ -10,12 +10,10 @@ use clustersim_simulator::host::sim;
 
 use crate::runs;
 
-fn play(seed: u64, faults: &str, more: &[&str]) -> Record {
+fn with_faults(seed: u64, faults: &str, more: &[&str]) -> Record {
     let faults = format!("faults=[{faults}]");
     let sets = [&[faults.as_str(), "expectations=[]"], more].concat();
-    let record = runs::play("node-failure", seed, &sets, Options::default());
-    assert!(record.violations.is_empty(), "{faults}: {:?}", record.violations);
-    record
+    runs::simulate("node-failure", seed, &sets, Options::default())
 }
 
 /// The facts about a member, with their times in seconds since the start.
@@ -49,8 +47,8 @@ fn a_member_with_a_corrupted_log_runs_until_it_restarts_and_then_refuses_to_star
                {{ "at": "90s", "for": "5s", "kill": ["etcd-2"] }},
                {{ "at": "120s", "for": "5s", "powerLoss": {{ "components": ["etcd-2"] }} }}"#
         );
-        let played = play(1, &faults, &[]);
-        let told: Vec<(f64, String)> = of(&played, 2).into_iter().filter(|(at, _)| *at > 60.0).collect();
+        let record = with_faults(1, &faults, &[]);
+        let told: Vec<(f64, String)> = of(&record, 2).into_iter().filter(|(at, _)| *at > 60.0).collect();
         let refused = |at: f64| {
             told.iter().filter(|(when, what)| *when == at && what.starts_with("refused to start: record ")).count()
         };
@@ -59,7 +57,7 @@ fn a_member_with_a_corrupted_log_runs_until_it_restarts_and_then_refuses_to_star
             told.iter().map(|(_, what)| what.as_str()).filter(|what| matches!(*what, "started" | "stopped")).collect();
         assert_eq!(ups, ["stopped", "started", "stopped", "started", "stopped"], "each start fails at once");
         assert!(
-            last_commit(&played) > played.scenario.start + Duration::from_secs(200),
+            last_commit(&record) > record.scenario.start + Duration::from_secs(200),
             "the other two members continue to commit"
         );
     }
@@ -68,7 +66,7 @@ fn a_member_with_a_corrupted_log_runs_until_it_restarts_and_then_refuses_to_star
 #[test]
 fn a_refusal_to_start_has_the_start_as_its_cause() {
     let faults = r#"{ "at": "60s", "diskCorrupt": { "on": { "components": ["etcd-2"] } } }, { "at": "90s", "for": "5s", "kill": ["etcd-2"] }"#;
-    let record = play(1, faults, &[]);
+    let record = with_faults(1, faults, &[]);
     let refusal = record
         .facts
         .iter()
@@ -85,7 +83,7 @@ fn torn_logs_lose_no_acknowledged_write() {
     let all = r#"{ "at": "20s", "every": { "mtbf": "6s", "repair": { "constant": "2s" }, "each": "all" },
                    "powerLoss": { "components": ["etcd-1", "etcd-2", "etcd-3"] } }"#;
     for seed in 1..=3 {
-        let record = play(seed, all, &["duration=4m"]);
+        let record = with_faults(seed, all, &["duration=4m"]);
         assert!(record.scenario.faults.len() > 12);
         assert!(
             !record.facts.iter().any(|entry| matches!(entry.fact.what, What::RefusedToStart { .. })),
@@ -101,17 +99,20 @@ fn raft_makes_progress_over_a_link_that_drops_duplicates_and_reorders() {
             r#"{{ "at": "10s", "unreliableLink": {{ "from": {{ "components": [{from}] }}, {shares}, "delay": {{ "exponential": "50ms" }} }} }}"#
         )
     };
-    let elsewhere = play(1, &unreliable(r#""etcd-1", "etcd-2", "etcd-3""#, r#""drop": "50%""#), &[]);
+    let elsewhere = with_faults(1, &unreliable(r#""etcd-1", "etcd-2", "etcd-3""#, r#""drop": "50%""#), &[]);
     assert_eq!(leader_changes(&elsewhere), 0, "messages between members on the same side are not dropped");
     for seed in 1..=3 {
         let bad = unreliable(r#""etcd-leader""#, r#""drop": "5%", "duplicate": "5%", "reorder": "10%""#);
-        let mild = play(seed, &bad, &[]);
+        let mild = with_faults(seed, &bad, &[]);
         assert!(last_commit(&mild) > mild.scenario.start + Duration::from_secs(200), "the cluster continues to commit");
-        assert_eq!(mild.digest, play(seed, &bad, &[]).digest, "the same seed gives the same run");
-        let hard =
-            play(seed, &unreliable(r#""etcd-1""#, r#""drop": "60%", "duplicate": "50%", "reorder": "50%""#), &[]);
+        assert_eq!(mild.digest, with_faults(seed, &bad, &[]).digest, "the same seed gives the same run");
+        let hard = with_faults(
+            seed,
+            &unreliable(r#""etcd-1""#, r#""drop": "60%", "duplicate": "50%", "reorder": "50%""#),
+            &[],
+        );
         assert_ne!(mild.digest, hard.digest);
-        let lost = play(seed, &unreliable(r#""etcd-leader""#, r#""drop": "100%""#), &[]);
+        let lost = with_faults(seed, &unreliable(r#""etcd-leader""#, r#""drop": "100%""#), &[]);
         assert_eq!(leader_changes(&lost), 1, "a link that drops everything is a partition");
     }
 }
@@ -123,9 +124,9 @@ fn a_flapping_partition_changes_the_leader_once() {
             r#"{{ "at": "60s", "for": "60s", "partition": {{ "from": {{ "components": ["etcd-leader"] }}{flap} }} }}"#
         )
     };
-    let steady = play(1, &partition(""), &[]);
+    let steady = with_faults(1, &partition(""), &[]);
     let flaps = r#", "flap": { "down": { "constant": "4s" }, "up": { "uniform": { "low": "3s", "high": "6s" } } }"#;
-    let flapping = play(1, &partition(flaps), &[]);
+    let flapping = with_faults(1, &partition(flaps), &[]);
     let elections = |record: &Record| {
         record.facts.iter().filter(|entry| matches!(entry.fact.what, What::BecameFollower { .. })).count()
     };
@@ -134,9 +135,9 @@ fn a_flapping_partition_changes_the_leader_once() {
     // from causing elections.
     assert_eq!(leader_changes(&flapping), 1);
     assert!(elections(&flapping) >= elections(&steady));
-    assert_eq!(play(1, &partition(flaps), &[]).digest, flapping.digest);
+    assert_eq!(with_faults(1, &partition(flaps), &[]).digest, flapping.digest);
     let short = r#", "flap": { "down": { "constant": "200ms" }, "up": { "constant": "1s" } }"#;
-    assert_eq!(leader_changes(&play(1, &partition(short), &[])), 0, "cuts of 200 ms cause no election");
+    assert_eq!(leader_changes(&with_faults(1, &partition(short), &[])), 0, "cuts of 200 ms cause no election");
 }
 
 #[test]
@@ -179,7 +180,7 @@ fn the_control_plane_recovers_from_random_faults_of_all_kinds() {
             .map(|fault| fault.replacen(r#""at": "5s""#, r#""at": "5s", "until": "2m""#, 1))
             .collect::<Vec<_>>()
             .join(",");
-        let record = play(seed, &all, &["duration=5m"]);
+        let record = with_faults(seed, &all, &["duration=5m"]);
         assert!(record.scenario.faults.len() > 100, "{}", record.scenario.faults.len());
         assert!(
             last_commit(&record) > record.scenario.start + Duration::from_secs(240),
@@ -187,7 +188,7 @@ fn the_control_plane_recovers_from_random_faults_of_all_kinds() {
         );
     }
     for fault in &faults {
-        play(5, fault, &["duration=2m"]);
+        with_faults(5, fault, &["duration=2m"]);
     }
 }
 

@@ -260,7 +260,7 @@ impl World {
                 self.step(sleeper, Input::Wake);
             } else {
                 let (_, event) = self.queue.pop_first().unwrap();
-                self.play(event);
+                self.handle(event);
             }
         }
     }
@@ -273,7 +273,7 @@ impl World {
         self.machines[&member].incarnation == incarnation && self.is_up(member)
     }
 
-    fn play(&mut self, event: Event) {
+    fn handle(&mut self, event: Event) {
         match event {
             Event::Input(member, incarnation, input) if self.alive(member, incarnation) => self.step(member, input),
             Event::Synced(member, incarnation, id, covered) if self.alive(member, incarnation) => {
@@ -383,7 +383,7 @@ impl World {
 
 /// Runs every transcript in a folder of `tests/` and compares the output.
 #[expect(clippy::disallowed_methods, reason = "UPDATE_GOLDENS rewrites the expected output")]
-pub fn play_directory(directory: &str, run: impl Fn(&mut Option<World>, &str, &mut String)) {
+pub fn run_directory(directory: &str, run: impl Fn(&mut Option<World>, &str, &mut String)) {
     let update = std::env::var_os("UPDATE_GOLDENS").is_some();
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(directory);
     let mut paths: Vec<_> = std::fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).collect();

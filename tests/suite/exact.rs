@@ -1,4 +1,4 @@
-//! A run that counts heartbeats of nodes has the same record as one that plays them all
+//! A run that counts heartbeats of nodes has the same record as one that simulates them all
 //! (`--exact`), except for the numbers of events and messages. All reports are made from the
 //! record.
 
@@ -11,18 +11,15 @@ use clustersim_simulator::engine::record::{Counts, Record};
 use clustersim_simulator::host::sim;
 use serde_json::Value;
 
-use crate::cli::{complaints, sim_in};
-use crate::runs::{for_each, for_seeds, seeds};
+use crate::program::{complaints, sim};
+use crate::runs::{for_each, for_seeds, load, seeds, simulate_plan};
 use crate::swarm;
 
 /// The planted bugs that only the comparison finds.
 pub const BUGS: [&str; 4] = ["renewal-overtakes", "renewal-unseen", "renewal-not-compacted", "status-counted-in-fault"];
 
 fn plan_of(name: &str, sets: &[&str]) -> Plan {
-    let sets: Vec<String> = sets.iter().map(ToString::to_string).collect();
-    clustersim_scenario::load(&clustersim_scenario::find(name).unwrap(), &sets)
-        .unwrap_or_else(|errors| panic!("{name}: {}", errors[0]))
-        .plan
+    load(name, sets).plan
 }
 
 /// Runs a plan both ways. Returns the number of counted heartbeats, or the first difference.
@@ -41,7 +38,7 @@ fn compare(plan: Plan) -> Result<u64, String> {
     Err(format!("{}, seed {}: the records differ\n{fact:?}\n{sample:?}", plan.name, plan.seed))
 }
 
-/// The record without the parts that describe played events.
+/// The record without the parts that describe simulated events.
 fn outcome(mut record: Record) -> Record {
     record.counts = Counts { revisions: record.counts.revisions, ..Counts::default() };
     record.trace_digest = Default::default();
@@ -190,9 +187,9 @@ fn an_idle_node_takes_few_events_per_hour() {
     let events = |nodes: u64| {
         let count = format!("cluster.nodes[0].count={nodes}");
         let plan = plan_of("bench-cluster", &[&count, "workload=[]", "faults=[]", "expectations=[]", "duration=1h"]);
-        sim::run(plan, Options::default(), &mut |_| {}).counts.events
+        simulate_plan(plan).counts.events
     };
-    // Played, its 360 renewals, 12 statuses and 60 bookmarks take about 8,000.
+    // Simulated, its 360 renewals, 12 statuses and 60 bookmarks take about 8,000.
     let each = (events(105) - events(5)) / 100;
     assert!(each < 150, "{each}");
 }
@@ -258,7 +255,7 @@ fn a_run_is_repeated_if_the_control_plane_fails_without_a_planned_fault() {
 fn the_program_reports_that_it_repeats_a_run() {
     let stalls = r#"cluster.diskStalls={"meanInterval":"1m","lasts":{"constant":"5s"}}"#;
     let is_noted = |more: &[&str]| {
-        let output = sim_in(Path::new("."), &[&["run", "node-failure", "--no-output"], more].concat());
+        let output = sim(Path::new("."), &[&["run", "node-failure", "--no-output"], more].concat());
         complaints(&output).contains("The run starts again")
     };
     assert!(is_noted(&["--set", stalls]));

@@ -6,7 +6,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use crate::runs::{chain_text, facts_after, fault, for_seeds, is_about, object_name, play, shipped};
+use crate::runs::{chain_text, facts_after, fault, for_seeds, is_about, object_name, shipped, simulate};
 
 /// The number of seeds in each test.
 const SEEDS: u64 = 10;
@@ -140,7 +140,7 @@ fn the_takeover_by_the_standby_manager_is_explained_by_the_kill_of_the_leader() 
 fn new_leaders_during_a_zone_outage_are_explained_by_the_outage() {
     let found = for_seeds(SEEDS, |seed| {
         let sets = ["duration=4m", "traffic=[]", "expectations=[]"];
-        let record = play("zone-outage", seed, &sets, Options::default());
+        let record = simulate("zone-outage", seed, &sets, Options::default());
         let begun = fault(&record, 0).at;
         let leads: Vec<_> = facts_after(&record, begun, |entry| matches!(entry.fact.what, What::Leading)).collect();
         for leader in &leads {

@@ -6,12 +6,12 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
 
-use crate::runs;
+use crate::runs::{self, simulate_plan};
 
-/// Plays `node-failure` with other faults and without its expectations.
-fn play(faults: &str, more: &[&str]) -> Record {
+/// Simulates `node-failure` with other faults and without its expectations.
+fn with_faults(faults: &str, more: &[&str]) -> Record {
     let sets = [&[faults, "expectations=[]"], more].concat();
-    runs::play("node-failure", 1, &sets, Options::default())
+    runs::simulate("node-failure", 1, &sets, Options::default())
 }
 
 fn seconds(record: &Record, seconds: u64) -> Time {
@@ -26,7 +26,7 @@ fn the_registry_recovers_when_the_last_fault_on_it_ends() {
         { "at": "35s", "for": "20s", "registrySlow": "1Gbit/s" },
         { "at": "70s", "for": "170s", "registrySlow": "8Mbit/s" }
     ]"#;
-    let record = play(faults, &[]);
+    let record = with_faults(faults, &[]);
     let pulled: Vec<Time> = record
         .facts
         .iter()
@@ -45,7 +45,7 @@ fn the_registry_recovers_when_the_last_fault_on_it_ends() {
 fn an_answer_sent_during_a_short_partition_arrives_after_it() {
     let cut = r#"faults=[{ "at": "3m", "for": "2s", "partition": { "from": { "groups": ["worker"] }, "to": { "machines": ["client"] }, "oneWay": true } }]"#;
     let ends = |patience: &str| {
-        let record = play(cut, &[&format!("traffic[0].timeout={patience}")]);
+        let record = with_faults(cut, &[&format!("traffic[0].timeout={patience}")]);
         let (from, until) = (seconds(&record, 180), seconds(&record, 183));
         let mut ends = (0, 0, Duration::ZERO);
         for entry in &record.facts {
@@ -73,7 +73,7 @@ fn a_frozen_pod_answers_its_requests_when_it_resumes() {
     let frozen = r#"faults=[{ "at": "3m", "for": "3s", "freeze": { "groups": ["worker"] } }]"#;
     // Requests take half a second, so some are in progress when the freeze begins.
     let slow = r#"behaviours.web.serviceTime={ "constant": "500ms" }"#;
-    let record = play(frozen, &["traffic[0].timeout=20s", slow]);
+    let record = with_faults(frozen, &["traffic[0].timeout=20s", slow]);
     let failed: u32 = record
         .facts
         .iter()
@@ -99,7 +99,7 @@ fn the_timeouts_of_a_frozen_client_come_from_the_freeze_whatever_it_receives_fir
     ];
     let mut checked = 0;
     for seed in 1..=5 {
-        let facts = runs::play("node-failure", seed, &sets, Options::default()).facts;
+        let facts = runs::simulate("node-failure", seed, &sets, Options::default()).facts;
         let freeze = facts.iter().find(|entry| matches!(entry.fact.what, What::FaultInjected { .. })).unwrap();
         for entry in facts.iter().filter(|entry| matches!(entry.fact.what, What::Traffic { timeout: 1.., .. })) {
             assert_eq!(entry.cause, Some(freeze.id), "seed {seed}");
@@ -130,7 +130,7 @@ fn the_random_faults_of_a_machine_depend_on_the_seed_and_not_on_other_machines()
             r#"faults=[{{ "at": "1m", "every": {{ "mtbf": "2m", "repair": {{ "uniform": {{ "low": "10s", "high": "20s" }} }} }}, "powerLoss": {places} }}]"#
         )
     };
-    let all = play(&of(r#"{ "groups": ["worker"] }"#), &[]);
+    let all = with_faults(&of(r#"{ "groups": ["worker"] }"#), &[]);
     let losses_of_all = losses(&all);
     // Six machines for nine minutes with a loss every 2 min 15 s each: 24 are expected, and 999 of
     // 1,000 runs have 11 to 40.
@@ -149,17 +149,21 @@ fn the_random_faults_of_a_machine_depend_on_the_seed_and_not_on_other_machines()
     assert!(last.keys().all(|whom| whom.starts_with("worker-")), "each fault hits one worker: {last:?}");
 
     let of_one: Vec<_> = losses_of_all.iter().filter(|(.., whom)| whom == "worker-3").cloned().collect();
-    let alone = play(&of(r#"{ "nodes": ["worker-3"] }"#), &[]);
+    let alone = with_faults(&of(r#"{ "nodes": ["worker-3"] }"#), &[]);
     assert_eq!(losses(&alone), of_one, "faults on other machines don't affect worker-3");
-    let other =
-        runs::play("node-failure", 2, &[&of(r#"{ "nodes": ["worker-3"] }"#), "expectations=[]"], Options::default());
+    let other = runs::simulate(
+        "node-failure",
+        2,
+        &[&of(r#"{ "nodes": ["worker-3"] }"#), "expectations=[]"],
+        Options::default(),
+    );
     assert_ne!(losses(&other), of_one, "another seed gives other times");
 }
 
 #[test]
 fn a_shared_fault_hits_a_random_half_of_the_machines_at_once() {
     let shocks = r#"faults=[{ "at": "1m", "every": { "mtbf": "1m", "repair": { "constant": "5s" }, "each": "all", "share": "50%" }, "freeze": { "groups": ["worker"] } }]"#;
-    let record = play(shocks, &[]);
+    let record = with_faults(shocks, &[]);
     let hit: Vec<usize> = record.scenario.faults.iter().map(|fault| fault.targets.len()).collect();
     assert!(hit.len() >= 3 && hit.iter().all(|hit| *hit == 3), "{hit:?}");
     let first = &record.scenario.faults[0].targets;
@@ -172,7 +176,7 @@ fn the_seed_chooses_a_random_node_of_a_zone() {
     let mut chosen: Vec<String> = (0..8)
         .flat_map(|seed| {
             let record =
-                runs::play("node-failure", seed, &[fault, "expectations=[]", "duration=130s"], Options::default());
+                runs::simulate("node-failure", seed, &[fault, "expectations=[]", "duration=130s"], Options::default());
             let targets = record.scenario.faults[0].targets.clone();
             assert_eq!(targets.len(), 1, "{targets:?}");
             targets.iter().map(|name| name.to_string()).collect::<Vec<_>>()
@@ -196,7 +200,7 @@ fn a_fault_on_the_nodes_of_pods_or_on_the_leader_finds_its_targets_when_it_begin
         { "at": "4m", "for": "30s", "powerLoss": { "components": ["etcd-leader"] } },
         { "at": "5m", "for": "30s", "partition": { "from": { "components": ["etcd-leader"] } } }
     ]"#;
-    let record = play(faults, &["duration=6m"]);
+    let record = with_faults(faults, &["duration=6m"]);
     let hit = hit(&record);
     let of_web: std::collections::BTreeSet<&str> = record
         .facts
@@ -227,8 +231,10 @@ fn a_fault_on_the_nodes_of_pods_or_on_the_leader_finds_its_targets_when_it_begin
 
 #[test]
 fn containers_continue_to_serve_while_their_kubelet_is_down() {
-    let record =
-        play(r#"faults=[{ "at": "3m", "for": "4m", "kubeletDown": { "nodesOf": ["web"], "randomNodes": 1 } }]"#, &[]);
+    let record = with_faults(
+        r#"faults=[{ "at": "3m", "for": "4m", "kubeletDown": { "nodesOf": ["web"], "randomNodes": 1 } }]"#,
+        &[],
+    );
     let fault = &record.scenario.faults[0];
     assert_eq!((fault.kind.as_str(), fault.targets.len()), ("kill", 1));
     assert!(record.facts.iter().any(|entry| matches!(&entry.fact.what, What::NodeReady { .. }) && entry.at > fault.at));
@@ -247,7 +253,7 @@ fn containers_continue_to_serve_while_their_kubelet_is_down() {
 #[test]
 fn a_slow_machine_answers_requests_and_pulls_images_slowly() {
     let slowest = |faults: &str| {
-        let record = play(faults, &["traffic[0].timeout=30s", "duration=4m"]);
+        let record = with_faults(faults, &["traffic[0].timeout=30s", "duration=4m"]);
         let mut slowest = Duration::ZERO;
         for entry in &record.facts {
             if let What::Traffic { p99, .. } = entry.fact.what {
@@ -274,7 +280,7 @@ fn a_slow_machine_answers_requests_and_pulls_images_slowly() {
 
 #[test]
 fn etcd_commits_nothing_while_the_disks_of_all_members_stall() {
-    let record = play(
+    let record = with_faults(
         r#"faults=[{ "at": "2m", "for": "20s", "diskStall": { "machines": ["control-plane-1", "control-plane-2", "control-plane-3"] } }]"#,
         &["duration=4m"],
     );
@@ -294,8 +300,10 @@ fn etcd_commits_nothing_while_the_disks_of_all_members_stall() {
 
 #[test]
 fn an_etcd_member_with_a_full_disk_is_down_until_there_is_space() {
-    let record =
-        play(r#"faults=[{ "at": "2m", "for": "1m", "diskFull": { "components": ["etcd-1"] } }]"#, &["duration=4m"]);
+    let record = with_faults(
+        r#"faults=[{ "at": "2m", "for": "1m", "diskFull": { "components": ["etcd-1"] } }]"#,
+        &["duration=4m"],
+    );
     let of_etcd_1 = |entry: &&clustersim_simulator::engine::record::Entry| entry.fact.subject.to_string() == "etcd-1";
     let lives: Vec<(&str, Time)> = record
         .facts
@@ -312,7 +320,7 @@ fn an_etcd_member_with_a_full_disk_is_down_until_there_is_space() {
     );
     assert_eq!(lives[1].1, seconds(&record, 180));
     let pull = r#"faults=[{ "at": "1s", "for": "2m", "diskFull": { "groups": ["worker"] } }]"#;
-    let record = play(pull, &["duration=8m"]);
+    let record = with_faults(pull, &["duration=8m"]);
     let ready = record
         .facts
         .iter()
@@ -324,7 +332,7 @@ fn an_etcd_member_with_a_full_disk_is_down_until_there_is_space() {
 #[test]
 fn a_client_with_a_fast_clock_sends_more_requests_and_drift_breaks_no_invariant() {
     let sent = |faults: &str| {
-        let record = play(faults, &["duration=6m"]);
+        let record = with_faults(faults, &["duration=6m"]);
         let of = |entry: &clustersim_simulator::engine::record::Entry| match entry.fact.what {
             What::Traffic { sent, .. } if entry.at > seconds(&record, 180) => u64::from(sent),
             _ => 0,
@@ -344,13 +352,13 @@ fn a_client_with_a_fast_clock_sends_more_requests_and_drift_breaks_no_invariant(
     ]"#;
     let options = Options { check_full: true, ..Options::default() };
     let sets = [drift, "expectations=[{\"atEnd\": true, \"pods\": { \"workload\": \"web\", \"atLeast\": 10 } }]"];
-    let record = runs::play("node-failure", 3, &sets, options);
+    let record = runs::simulate("node-failure", 3, &sets, options);
     assert!(record.expectations.iter().all(|verdict| verdict.held), "{:?}", record.expectations);
 }
 
 #[test]
 fn a_fault_spread_over_a_minute_hits_half_of_the_nodes_at_different_times() {
-    let record = play(
+    let record = with_faults(
         r#"faults=[{ "at": "2m", "spreadOver": "1m", "for": "90s", "freeze": { "randomShare": "50%" } }]"#,
         &["duration=6m"],
     );
@@ -367,7 +375,7 @@ fn a_fault_spread_over_a_minute_hits_half_of_the_nodes_at_different_times() {
 #[test]
 fn a_random_fault_per_zone_hits_all_machines_of_the_zone() {
     let faults = r#"faults=[{ "at": "1s", "every": { "mtbf": "3m", "repair": { "constant": "10s" }, "each": "zone" }, "freeze": { "groups": ["worker"] } }]"#;
-    let record = play(faults, &[]);
+    let record = with_faults(faults, &[]);
     assert!(record.scenario.faults.len() >= 3, "{}", record.scenario.faults.len());
     for fault in &record.scenario.faults {
         assert_eq!(fault.targets.len(), 2, "six nodes in three zones: {fault:?}");
@@ -377,7 +385,7 @@ fn a_random_fault_per_zone_hits_all_machines_of_the_zone() {
 
 #[test]
 fn a_scenario_with_its_random_faults_written_out_gives_the_same_run() {
-    use clustersim::{host::sim, scenario};
+    use clustersim::scenario;
     let faults = r#"faults=[
         { "at": "1m", "every": { "mtbf": "3m", "repair": { "exponential": "20s" } }, "powerLoss": { "groups": ["worker"] } },
         { "at": "2m", "for": "20s", "kill": ["etcd-leader"] },
@@ -398,7 +406,7 @@ fn a_scenario_with_its_random_faults_written_out_gives_the_same_run() {
     let again = scenario::load(&source, &[]).unwrap();
     assert!(again.written_out.is_none());
     assert!(again.plan.faults.len() > 15, "{}", again.plan.faults.len());
-    let digest = |plan| sim::run(plan, Options::default(), &mut |_| {}).digest;
+    let digest = |plan| simulate_plan(plan).digest;
     assert_eq!(digest(again.plan), digest(loaded.plan));
 }
 
@@ -415,7 +423,7 @@ fn a_container_that_exits_while_its_kubelet_starts_is_restarted() {
             121_000 + millis
         );
         let end = r#"expectations=[{ "atEnd": true, "pods": { "workload": "web", "atLeast": 10 } }]"#;
-        let record = runs::play("node-failure", 1, &[&faults, end, "duration=4m"], Options::default());
+        let record = runs::simulate("node-failure", 1, &[&faults, end, "duration=4m"], Options::default());
         assert!(record.expectations[0].held, "{millis} ms after: {}", record.expectations[0].seen);
     }
 }
@@ -429,7 +437,7 @@ fn times_of(record: &Record, what: impl Fn(&What) -> bool) -> Vec<u64> {
 #[test]
 fn pods_on_a_node_with_a_paused_runtime_serve_until_they_are_evicted_and_stop_when_it_resumes() {
     let pause = r#"faults=[{ "at": "2m", "for": "9m", "runtimePause": { "nodes": ["worker-3"] } }]"#;
-    let record = play(pause, &["duration=14m"]);
+    let record = with_faults(pause, &["duration=14m"]);
     let of_node =
         |entry: &&clustersim_simulator::engine::record::Entry| entry.fact.subject.to_string().contains("worker-3");
     let ready: Vec<(u64, String)> = record
@@ -454,7 +462,7 @@ fn pods_on_a_node_with_a_paused_runtime_serve_until_they_are_evicted_and_stop_wh
     let gone = times_of(&record, |what| matches!(what, What::Removed { .. }));
     assert_eq!(gone.len(), evicted.len(), "{gone:?}");
     assert!(gone.iter().all(|at| (660..680).contains(at)), "{gone:?}");
-    let again = play(pause, &["duration=14m"]);
+    let again = with_faults(pause, &["duration=14m"]);
     assert_eq!(
         (again.digest, again.trace_digest),
         (record.digest, record.trace_digest),
@@ -465,7 +473,7 @@ fn pods_on_a_node_with_a_paused_runtime_serve_until_they_are_evicted_and_stop_wh
 #[test]
 fn a_pull_pauses_with_the_container_runtime() {
     let pulled = |faults: &str| {
-        let record = play(faults, &["duration=5m", r#"cluster.images.list={ "nginx:1.29": { "size": "2G" } }"#]);
+        let record = with_faults(faults, &["duration=5m", r#"cluster.images.list={ "nginx:1.29": { "size": "2G" } }"#]);
         let of_node =
             |entry: &&clustersim_simulator::engine::record::Entry| matches!(entry.fact.what, What::Pulled { .. });
         record.facts.iter().filter(of_node).map(|entry| entry.at).max().expect("pods pull their image")
@@ -487,7 +495,7 @@ fn a_paused_runtime_works_again_after_another_fault_on_its_machine() {
             ]"#
         );
         let ready = r#"expectations=[{ "atEnd": true, "pods": { "workload": "web", "atLeast": 10 } }, { "atEnd": true, "nodeReady": { "node": "worker-3", "ready": true } }]"#;
-        let record = runs::play("node-failure", 3, &[&faults, ready, "duration=9m"], options);
+        let record = runs::simulate("node-failure", 3, &[&faults, ready, "duration=9m"], options);
         assert!(record.violations.is_empty(), "{other}: {:?}", record.violations);
         assert!(record.expectations.iter().all(|verdict| verdict.held), "{other}: {:?}", record.expectations);
     }
@@ -497,7 +505,7 @@ fn a_paused_runtime_works_again_after_another_fault_on_its_machine() {
 fn a_reboot_waits_for_pods_if_the_kubelets_have_a_shutdown_grace_period() {
     let reboot = r#"faults=[{ "at": "3m", "for": "30s", "reboot": { "groups": ["worker"] } }]"#;
     let ended = |period: &str| {
-        let record = play(reboot, &[&format!("cluster.timings.kubelet.shutdownGracePeriod={period}")]);
+        let record = with_faults(reboot, &[&format!("cluster.timings.kubelet.shutdownGracePeriod={period}")]);
         let is_ended = |what: &What| matches!(what, What::PodPhase { reason, .. } if *reason == "Terminated");
         record.facts.iter().filter(|entry| is_ended(&entry.fact.what)).count()
     };
@@ -518,7 +526,7 @@ fn the_kubelet_of_a_deleted_node_ends_its_pods() {
         "expectations=[]",
     ];
     for seed in 1..=6 {
-        let record = runs::play("node-failure", seed, &sets, Options::default());
+        let record = runs::simulate("node-failure", seed, &sets, Options::default());
         let count = |is: fn(&What) -> bool| record.facts.iter().filter(|entry| is(&entry.fact.what)).count();
         let started = count(|what| matches!(what, What::ContainerStarted { .. }));
         let exited = count(|what| matches!(what, What::ContainerExited { .. }));
@@ -529,7 +537,7 @@ fn the_kubelet_of_a_deleted_node_ends_its_pods() {
 #[test]
 fn a_manager_that_resumes_after_minutes_may_act_on_old_changes() {
     let faults = r#"faults=[{ "at": "2m", "for": "6m", "pause": ["controller-manager-leader"] }]"#;
-    let record = play(faults, &[r#"steps=[{ "at": "3m", "drain": "worker-1" }]"#]);
+    let record = with_faults(faults, &[r#"steps=[{ "at": "3m", "drain": "worker-1" }]"#]);
     let resumed = seconds(&record, 480);
     assert!(record.facts.iter().any(|entry| entry.fact.what == What::StoppedLeading && entry.at >= resumed));
 }

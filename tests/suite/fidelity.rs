@@ -1,8 +1,8 @@
 //! Durations in simulated runs lie within bounds that were recorded from real clusters or follow
 //! from their source.
 //!
-//! By default, tests play 10 seeds, or 100 of `node-failure`.
-//! `SIM_SEEDS=100 cargo test --release --test suite fidelity` plays 100 of each.
+//! By default, tests simulate 10 seeds, or 100 of `node-failure`.
+//! `SIM_SEEDS=100 cargo test --release --test suite fidelity` simulates 100 of each.
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::Kind;
@@ -10,7 +10,7 @@ use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};
 
-use crate::runs::{facts_after, fault, for_seeds, is_about, object_name, play, seeds, shipped, spread};
+use crate::runs::{facts_after, fault, for_seeds, is_about, object_name, seeds, shipped, simulate, spread};
 
 /// The default number of seeds for scenarios other than `node-failure`.
 const OTHERS: u64 = 10;
@@ -103,7 +103,7 @@ fn fault_at(seed: u64) -> String {
 fn a_lost_node_is_detected_and_its_pods_are_replaced_as_fast_as_recorded() {
     let recoveries = for_seeds(seeds(100), |seed| {
         let sets = ["traffic=[]", "expectations=[]", &fault_at(seed)];
-        recovery(&play("node-failure", seed, &sets, Options::default()))
+        recovery(&simulate("node-failure", seed, &sets, Options::default()))
     });
     let all = |part: fn(&Recovery) -> &Vec<Duration>| -> Vec<Duration> {
         recoveries.iter().flat_map(part).copied().collect()
@@ -143,7 +143,7 @@ fn the_standby_manager_takes_over_as_fast_as_recorded() {
     let spans = for_seeds(seeds(OTHERS), |seed| {
         let kill = r#"faults=[{"at":"2m","kill":["controller-manager-leader"]}]"#;
         let sets = ["duration=2m40s", "traffic=[]", "steps=[]", "expectations=[]", kill, &fault_at(seed)];
-        let record = play("control-plane-loss", seed, &sets, Options::default());
+        let record = simulate("control-plane-loss", seed, &sets, Options::default());
         let begun = fault(&record, 0).at;
         let leads = |entry: &Entry| {
             matches!(entry.fact.what, What::Leading) && entry.fact.subject.to_string().starts_with("controller-manager")
@@ -161,7 +161,7 @@ fn the_standby_manager_takes_over_as_fast_as_recorded() {
 fn etcd_elects_a_leader_as_fast_as_recorded() {
     let spans = for_seeds(seeds(OTHERS), |seed| {
         let sets = ["duration=2m20s", "steps=[]", "traffic=[]", "expectations=[]", &fault_at(seed)];
-        let record = play("etcd-leader-loss", seed, &sets, Options::default());
+        let record = simulate("etcd-leader-loss", seed, &sets, Options::default());
         let begun = fault(&record, 0).at;
         first_after(&record, begun, "new leader of etcd", |entry| matches!(entry.fact.what, What::BecameLeader { .. }))
             .at
@@ -179,7 +179,7 @@ fn a_returning_node_is_ready_and_rid_of_its_old_pods_as_fast_as_recorded() {
     let returns = for_seeds(seeds(OTHERS), |seed| {
         let loss = r#"faults=[{"at":"2m","for":"390s","powerLoss":{"nodes":["worker-3"]}}]"#;
         let record =
-            play("node-failure", seed, &["duration=9m", "traffic=[]", "expectations=[]", loss], Options::default());
+            simulate("node-failure", seed, &["duration=9m", "traffic=[]", "expectations=[]", loss], Options::default());
         let back = Time::from_secs(120 + 390);
         let is_ready = |entry: &Entry| {
             is_about(entry, Kind::Node)
@@ -199,7 +199,8 @@ fn a_returning_node_is_ready_and_rid_of_its_old_pods_as_fast_as_recorded() {
 #[test]
 fn the_nodes_of_a_lost_zone_are_tainted_one_every_ten_seconds() {
     let outages = for_seeds(seeds(OTHERS), |seed| {
-        let record = play("zone-outage", seed, &["duration=5m", "traffic=[]", "expectations=[]"], Options::default());
+        let record =
+            simulate("zone-outage", seed, &["duration=5m", "traffic=[]", "expectations=[]"], Options::default());
         let begun = fault(&record, 0).at;
         let tainted: Vec<Time> = facts_after(&record, begun, is_no_execute).map(|entry| entry.at).collect();
         assert_eq!(tainted.len(), 3, "seed {seed}: three nodes of the zone");
@@ -250,7 +251,7 @@ fn the_expectations_of_shipped_scenarios_hold_for_every_seed() {
 }
 
 #[test]
-#[ignore = "half a minute per seed, and `sim regress` plays seed 1: .ci/full"]
+#[ignore = "half a minute per seed, and `sim regress` simulates seed 1: .ci/full"]
 fn the_expectations_hold_for_a_week_of_random_failures() {
     assert_eq!(failed_expectations("random-failures", seeds(2)), [""; 0]);
 }

@@ -3,14 +3,14 @@
 use clustersim_protocol::wire::fact::What;
 use clustersim_simulator::engine::Options;
 
-use crate::runs::play;
+use crate::runs::simulate;
 
 /// All facts of a rolling update with their times, without numbers of revisions. The images are on
 /// the nodes, since a node reports new images in its status.
 fn facts(seed: u64, sets: &[&str]) -> Vec<String> {
     let images = r#"cluster.images={"list":{"nginx:1.28":{"preloaded":true},"nginx:1.29":{"preloaded":true}}}"#;
     let common = [images, "duration=4m", "expectations=[]"];
-    let record = play("rolling-update", seed, &[&common[..], sets].concat(), Options::default());
+    let record = simulate("rolling-update", seed, &[&common[..], sets].concat(), Options::default());
     let line = |entry: &clustersim_simulator::engine::record::Entry| {
         let what = match &entry.fact.what {
             What::Compacted { .. } => "compacted".to_owned(),
@@ -46,7 +46,7 @@ fn kubelets_wait_between_renewals_that_a_full_etcd_refuses() {
     let counts = |quota: u64| {
         let quota = format!("cluster.timings.etcd.quotaBackendBytes={quota}");
         let sets = ["cluster.nodes[0].count=3", "workload=[]", "faults=[]", "expectations=[]", "duration=4m", &quota];
-        play("bench-cluster", 1, &sets, Options::default()).counts
+        simulate("bench-cluster", 1, &sets, Options::default()).counts
     };
     let (full, roomy) = (counts(60_000), counts(1 << 30));
     assert!(full.revisions * 2 < roomy.revisions, "{} of {} revisions", full.revisions, roomy.revisions);

@@ -9,7 +9,7 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim;
 
-use crate::runs;
+use crate::runs::{self, simulate_plan};
 
 /// A scenario with the nodes w-1, w-2 and arm-1. `rest` follows the last field of `cluster`.
 fn source(images: &str, rest: &str) -> Source {
@@ -117,10 +117,10 @@ fn images_are_collected_from_the_disk_of_the_node_by_default() {
 #[test]
 fn the_story_of_a_failed_pull_leads_to_the_fault() {
     let partition = "partition: {from: {nodes: [w-1]}, to: {nodes: [w-2]}";
-    let play =
+    let run_with =
         |fault: &str| run("", &format!("faults: [{{at: 25s, for: 20s, {fault}}}]"), &[pod(20, "a", "a", ON_FIRST)]);
     for fault in ["registryDown: true", &format!("{partition}, registries: true}}")] {
-        let record = play(fault);
+        let record = run_with(fault);
         let story = |name| clustersim_report::story::explain(&record, name, "default", None).unwrap().text();
         assert!(
             story("pod/a").contains("registry unavailable\n               because of a fault"),
@@ -131,7 +131,7 @@ fn the_story_of_a_failed_pull_leads_to_the_fault() {
         let failed: Vec<_> = record.images.transfers.iter().map(|pull| pull.fault.is_some()).collect();
         assert_eq!(failed, [true, true, false]);
     }
-    assert_eq!(play(&format!("{partition}}}")).images.transfers[0].error, None);
+    assert_eq!(run_with(&format!("{partition}}}")).images.transfers[0].error, None);
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn a_failed_push_fails_the_run_unless_it_may() {
     for may_fail in [false, true] {
         let build = format!("build: [{{tag: a, at: 5s, instructions: [FROM os], mayFail: {may_fail}}}]");
         let plan = load("", &format!("duration: 10s\n{build}\nfaults: [{{at: 1s, registryDown: true}}]")).unwrap().plan;
-        let record = sim::run(plan, Options::default(), &mut |_| {});
+        let record = simulate_plan(plan);
         assert_eq!((record.held(), &*record.failed_steps[0].reason), (may_fail, "registry unavailable"));
     }
 }
@@ -171,7 +171,7 @@ fn a_context_on_disk_becomes_part_of_the_resolved_scenario() {
     assert_eq!(push.build.summary, "1 of 1 steps ran, from COPY *.txt / (a.txt changed)");
     assert_eq!(push.index.blobs().map(|blob| blob.unpacked).collect::<Vec<_>>(), [5]);
     let resolved = Source { file: "scenario.json".to_owned(), text: loaded.resolved.into_bytes(), folder: None };
-    assert_eq!(clustersim_scenario::load(&resolved, &[]).unwrap().plan.images, loaded.plan.images);
+    assert_eq!(runs::load_source(&resolved, &[]).plan.images, loaded.plan.images);
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn the_layers_of_a_saved_image_are_read_from_its_file() {
     layer.append_path_with_name(folder.path().join("config.json"), "two-bytes").unwrap();
     layer.finish().unwrap();
     let written = Source { folder: Some(folder.path().to_owned()), ..source("list: {a: {file: .}, b: {file: .}}", "") };
-    let images = clustersim_scenario::load(&written, &[]).unwrap().plan.images;
+    let images = runs::load_source(&written, &[]).plan.images;
     assert_eq!(images.index("a").blobs().map(|blob| blob.unpacked).collect::<Vec<_>>(), [2]);
     assert_eq!(images.index("a"), images.index("b"));
 }
@@ -211,7 +211,7 @@ fn reports_show_where_the_time_went_and_are_the_same_for_one_seed() {
     };
     let record = runs::shipped("dockerfile-cache", 1);
     let written = files(&record);
-    assert!(written == files(&runs::play("dockerfile-cache", 1, &[], Options::default())));
+    assert!(written == files(&runs::simulate("dockerfile-cache", 1, &[], Options::default())));
     assert!(String::from_utf8_lossy(&written[0]).contains("\n30.000000,build,shop/naive:2,"));
     let summary = clustersim_report::text::summary(&Report::new(&record), false);
     assert!(summary.contains("built in 15.0 s: 2 of 5 steps ran, from COPY . . (src/main.js changed)"), "{summary}");

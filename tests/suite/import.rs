@@ -16,6 +16,7 @@ use clustersim_simulator::engine;
 use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
 
+use crate::program::SIM;
 use crate::runs::for_each;
 
 const SHOP: &str = "web-shop/dump.yaml.gz";
@@ -249,7 +250,7 @@ fn masking_hides_names_and_always_gives_the_same_run() {
 fn the_command_reads_standard_input_and_writes_a_scenario() {
     let folder = tempfile::tempdir().unwrap();
     let sim = |arguments: &[&str]| {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_sim"));
+        let mut command = std::process::Command::new(SIM);
         command.args(arguments).current_dir(&folder).stdin(fs::File::open("tests/dumps/must-gather.tar.gz").unwrap());
         command.output().unwrap().status.code().unwrap()
     };

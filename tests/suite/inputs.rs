@@ -8,6 +8,8 @@ use clustersim_objects::ContainerState;
 use clustersim_scenario::Source;
 use proptest::prelude::*;
 
+use crate::runs::{self, simulate_plan};
+
 #[expect(clippy::disallowed_methods, reason = "UPDATE_GOLDENS rewrites the expected output")]
 fn golden(path: &Path, actual: &str) -> Result<(), String> {
     if std::env::var_os("UPDATE_GOLDENS").is_some() {
@@ -194,15 +196,14 @@ fn timings() -> Vec<(String, [String; 2], &'static str)> {
 fn every_timing_is_refused_or_gives_a_run_that_ends() {
     let settings = timings();
     assert!(settings.len() >= 55, "{} settings", settings.len());
-    let (mut played, mut refused) = (0, 0);
+    let (mut accepted, mut refused) = (0, 0);
     for (path, [least, most], beyond) in settings {
         for value in ["0", "1ns", &least, &most, beyond] {
             match load_text(SMALL, &[format!("{path}={value}")]) {
                 Ok(loaded) => {
                     assert_ne!(value, beyond, "{path} has no upper bound");
-                    let record = clustersim_simulator::host::sim::run(loaded.plan, Default::default(), &mut |_| {});
-                    assert_eq!(record.violations, Vec::<clustersim_base::Name>::new(), "{path}={value}");
-                    played += 1;
+                    simulate_plan(loaded.plan);
+                    accepted += 1;
                 }
                 Err(errors) => {
                     assert!(errors[0].expected.is_some(), "{path}={value}: {}", errors[0]);
@@ -211,7 +212,7 @@ fn every_timing_is_refused_or_gives_a_run_that_ends() {
             }
         }
     }
-    assert!(played > 120 && refused > 100, "{played} played, {refused} refused");
+    assert!(accepted > 120 && refused > 100, "{accepted} accepted, {refused} refused");
 }
 
 #[test]
@@ -302,8 +303,7 @@ fn every_file_may_be_utf_16() {
     ];
     let resolved = |encode: &dyn Fn(&str) -> Vec<u8>| {
         let folder = folder(&files.map(|(name, text)| (name, encode(text))));
-        let source = clustersim_scenario::find(&folder.path().join("x.json").to_string_lossy()).unwrap();
-        clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0])).resolved
+        runs::load(&folder.path().join("x.json").to_string_lossy(), &[]).resolved
     };
     let plain = resolved(&|text| text.as_bytes().to_vec());
     assert_eq!(resolved(&utf16), plain);
@@ -316,8 +316,7 @@ fn the_resolved_scenario_holds_every_file_that_it_names() {
         SMALL.replace(r#""exitsAfter": { "constant": "100ms" }"#, r#""exitsAfter": { "empiricalFile": "times.json" }"#);
     let load = |times: &str| {
         let folder = folder(&[("x.json", text.clone().into_bytes()), ("times.json", times.as_bytes().to_vec())]);
-        let source = clustersim_scenario::find(&folder.path().join("x.json").to_string_lossy()).unwrap();
-        clustersim_scenario::load(&source, &[]).unwrap()
+        runs::load(&folder.path().join("x.json").to_string_lossy(), &[])
     };
     let first = load(r#"["1s", "1.5s", "20s"]"#);
     let alone = load_text(&first.resolved, &[]).unwrap();

@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Output;
 
 use clustersim_report::kubectl::describe::{Describe, describe};
 use clustersim_report::kubectl::get::{Get, get};
 use clustersim_report::kubectl::{Instant, Printed, World, age};
 use serde_json::{Value, json};
+
+use crate::program::sim;
 
 /// Recorded commands whose output differs, each with the reason. Add one only if the recording
 /// lacks objects that kubectl read.
@@ -258,13 +259,9 @@ fn objects_of_any_shape_are_printed_without_a_panic() {
     }
 }
 
-fn sim(args: &[&str]) -> Output {
-    std::process::Command::new(env!("CARGO_BIN_EXE_sim")).args(args).output().expect("sim starts")
-}
-
 /// Runs `sim` and returns its standard output, standard error and exit status.
 fn printed(args: &[&str]) -> (String, String, i32) {
-    let output = sim(args);
+    let output = sim(".", args);
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("UTF-8");
     (text(&output.stdout), text(&output.stderr), output.status.code().expect("sim exits by itself"))
 }

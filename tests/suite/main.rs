@@ -77,6 +77,7 @@ mod etcd_failover;
 mod etcd_world;
 mod history_world;
 mod kubelet_world;
+mod program;
 mod raft_group;
 mod runs;
 mod transcript;

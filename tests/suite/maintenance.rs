@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use crate::runs::{self, facts_after, is_about, object_name};
 
-fn play(steps: Value, more: &[&str]) -> Record {
+fn with_steps(steps: Value, more: &[&str]) -> Record {
     let steps = format!("steps={steps}");
-    runs::play("tests/whatif/small.yaml", 1, &[&[steps.as_str()], more].concat(), Options::default())
+    runs::simulate("tests/whatif/small.yaml", 1, &[&[steps.as_str()], more].concat(), Options::default())
 }
 
 /// `+NAME` for each object of the kind that was created in the run, and `-NAME` for each removal.
@@ -34,23 +34,24 @@ fn replace(surge: u64) -> Value {
 #[test]
 fn the_surge_decides_how_many_nodes_join_before_one_is_removed() {
     for (surge, order) in [(0, "-+-+-+"), (1, "+-+-+-"), (3, "+++---")] {
-        let record = play(replace(surge), &[r#"expectations=[{"always":{},"pods":{"workload":"web","atLeast":2}}]"#]);
+        let record =
+            with_steps(replace(surge), &[r#"expectations=[{"always":{},"pods":{"workload":"web","atLeast":2}}]"#]);
         assert!(record.held(), "{surge}: {:?} {:?}", record.unfinished, record.expectations);
         assert_eq!(turnover(&record, Kind::Node).iter().map(|change| &change[..1]).collect::<String>(), order);
         let zones: String = record.scenario.nodes.iter().map(|node| &*node.zone).collect();
         assert_eq!(zones, "abcabc");
     }
-    assert_eq!(play(replace(2), &[]), play(replace(2), &[]));
+    assert_eq!(with_steps(replace(2), &[]), with_steps(replace(2), &[]));
 }
 
 #[test]
 fn a_budget_stops_the_replacement_of_nodes() {
     let strict = "workload[2].manifest.spec.minAvailable=3";
-    let record = play(replace(1), &[strict]);
+    let record = with_steps(replace(1), &[strict]);
     assert_eq!(turnover(&record, Kind::Node), ["+worker-1-new"]);
     let reason = &record.unfinished[0].reason;
     assert!(reason.starts_with("0 of 3 nodes replaced") && reason.contains("budget default/web"), "{reason}");
-    let record = play(replace(2), &[strict, "steps[0].replaceNodes.drainTimeout=20s"]);
+    let record = with_steps(replace(2), &[strict, "steps[0].replaceNodes.drainTimeout=20s"]);
     assert_eq!(record.failed_steps.len(), 1);
     assert!(record.failed_steps[0].reason.contains("global timeout"));
 }
@@ -60,10 +61,10 @@ fn a_restart_loses_requests_unless_a_command_sleeps_before_the_end() {
     let steps = || json!([{ "at": "10s", "restart": { "workload": "web" } }]);
     let traffic = r#"traffic=[{"service":"web","rate":"40/s","start":"8s","end":"30s"}]"#;
     let fails = r#"expectations=[{"atEnd":true,"failedRequests":{"atLeast":"0.1%"}}]"#;
-    let record = play(steps(), &[traffic, fails]);
+    let record = with_steps(steps(), &[traffic, fails]);
     assert_eq!((turnover(&record, Kind::Pod).len(), held(&record)), (6, vec![false]));
     let no_hook = "workload[0].manifest.spec.template.spec.containers[0].lifecycle={}";
-    assert_eq!(held(&play(steps(), &[traffic, fails, no_hook])), [true]);
+    assert_eq!(held(&with_steps(steps(), &[traffic, fails, no_hook])), [true]);
 }
 
 #[test]
@@ -73,7 +74,7 @@ fn a_taint_evicts_pods_and_keeps_them_pending_until_it_is_removed() {
     let expectations = json!([pending("30s", "taint"), pending("30s", "memory"), pending("70s", "taint")]);
     let large = "workload[0].manifest.spec.template.spec.containers[0].resources.requests.cpu=1500m";
     let steps = json!([taint("10s", false), taint("40s", true), taint("80s", true)]);
-    let record = play(steps, &[large, &format!("expectations={expectations}")]);
+    let record = with_steps(steps, &[large, &format!("expectations={expectations}")]);
     assert_eq!(held(&record), [true, false, false]);
     let failures: Vec<&str> = record.failed_steps.iter().map(|step| &*step.reason).collect();
     assert_eq!(failures, ["taint \"repair:NoExecute\" not found"]);
@@ -85,5 +86,5 @@ fn restarts_still_count_when_their_pods_are_gone() {
     let expectations = format!("expectations={}", json!([restarts("20s"), restarts("2m")]));
     let crashes = r#"behaviours={"web":{"exitsAfter":{"constant":"40s"},"exitCode":1}}"#;
     let steps = json!([{ "at": "70s", "scale": { "workload": "web", "replicas": 0 } }]);
-    assert_eq!(held(&play(steps, &[crashes, &expectations])), [false, true]);
+    assert_eq!(held(&with_steps(steps, &[crashes, &expectations])), [false, true]);
 }

@@ -8,7 +8,9 @@ use clustersim_base::random::Seed;
 use clustersim_manifest::{Node, parse_manifests};
 use serde_json::{Value, json};
 
-use crate::transcript::{self, sim};
+use crate::program::isolated;
+use crate::runs;
+use crate::transcript;
 
 const FOLDER: &str = "tests/manifests";
 
@@ -67,7 +69,7 @@ fn special_forms_are_accepted_if_kubectl_applies_them() {
     let (folder, mut wrong) = (tempfile::tempdir().unwrap(), String::new());
     for Form { name, is_accepted, text, .. } in forms() {
         std::fs::write(folder.path().join(&name), text).unwrap();
-        let output = sim(folder.path().to_str().unwrap(), &["check", &name]).output().unwrap();
+        let output = isolated(folder.path().to_str().unwrap(), &["check", &name]).output().unwrap();
         if output.status.code() != Some(if is_accepted { 0 } else { 2 }) {
             write!(wrong, "{name}: {}", transcript::shown(&output)).unwrap();
         }
@@ -118,7 +120,7 @@ fn commands_name_what_kubectl_refuses_or_drops() {
 fn the_saved_scenario_refuses_the_same_objects() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().to_str().unwrap();
-    let run = |arguments: &[&str]| sim(FOLDER, &["run", "--quiet"]).args(arguments).output().unwrap();
+    let run = |arguments: &[&str]| isolated(FOLDER, &["run", "--quiet"]).args(arguments).output().unwrap();
     let first = run(&["removed-version.yaml", "--no-plots", "--out", out]);
     let again = run(&[&format!("{out}/scenario.json"), "--no-output"]);
     assert!(first.stdout.starts_with(b"digest "));
@@ -138,7 +140,7 @@ fn a_scenario_keeps_the_core_schema_and_its_files_are_read_as_by_kubectl() {
 fn a_dump_is_read_as_by_kubectl() {
     let dump = std::fs::read(format!("{FOLDER}/dump.yaml")).unwrap();
     let cluster = clustersim_import::bytes("dump.yaml", &dump, &Default::default()).unwrap();
-    let plan = clustersim_scenario::load(&cluster.source, &[]).unwrap().plan;
+    let plan = runs::load_source(&cluster.source, &[]).plan;
     let spec = |name: &str| plan.manifests().find(|it| it.meta().name == name).unwrap().to_json()["spec"].clone();
     assert_eq!((&spec("yaml")["paused"], &spec("yaml")["replicas"]), (&json!(true), &json!(8)));
     assert_eq!(spec("yaml")["template"]["metadata"]["labels"], json!({"app": "yaml"}));

@@ -3,6 +3,8 @@
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::plan::memory::estimate;
 
+use crate::runs;
+
 fn of(clients: &str) -> u64 {
     of_with_faults(clients, "")
 }
@@ -13,7 +15,7 @@ fn of_with_faults(clients: &str, faults: &str) -> u64 {
                {{"controlPlane": {{"apiServers": 0, "controllerManagers": 0, "schedulers": 0}}}}}}"#
     );
     let source = Source { file: "e.json".to_owned(), text: text.into_bytes(), folder: None };
-    estimate(&clustersim_scenario::load(&source, &[]).unwrap().plan) >> 20
+    estimate(&runs::load_source(&source, &[]).plan) >> 20
 }
 
 #[test]

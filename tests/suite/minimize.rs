@@ -2,9 +2,10 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
 
 use serde_json::Value;
+
+use crate::program::{sim, text};
 
 /// A scenario with twelve faults. The pods never start, because two of the faults kill two of three
 /// etcd members for good.
@@ -12,23 +13,15 @@ fn twelve() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/minimize/twelve-faults.json")
 }
 
-fn sim(arguments: &[&str], folder: &Path) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(folder).output().unwrap()
-}
-
-fn text(bytes: &[u8]) -> &str {
-    std::str::from_utf8(bytes).unwrap()
-}
-
 #[test]
 fn the_two_of_twelve_faults_that_cause_the_failure_remain() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = twelve();
     let scenario = scenario.to_str().unwrap();
-    let whole = sim(&["run", scenario, "--seed", "5", "--no-output", "--quiet"], folder.path());
+    let whole = sim(folder.path(), &["run", scenario, "--seed", "5", "--no-output", "--quiet"]);
     assert_eq!(whole.status.code(), Some(1));
 
-    let output = sim(&["minimize", scenario, "--seed", "5", "-o", "small.json", "--jobs", "2"], folder.path());
+    let output = sim(folder.path(), &["minimize", scenario, "--seed", "5", "-o", "small.json", "--jobs", "2"]);
     let told = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{told}{}", text(&output.stderr));
     for words in [
@@ -57,14 +50,14 @@ fn the_two_of_twelve_faults_that_cause_the_failure_remain() {
     assert!(small.get("traffic").is_none() && small.get("steps").is_none(), "{file}");
 
     // The small scenario fails in the same way, and in no other.
-    let again = sim(&["run", "small.json", "--seed", "5", "--no-output"], folder.path());
+    let again = sim(folder.path(), &["run", "small.json", "--seed", "5", "--no-output"]);
     assert_eq!(again.status.code(), Some(1));
     assert_eq!(text(&again.stdout).matches("✗ by").count(), 1, "{}", text(&again.stdout));
-    let healthy = sim(&["run", "small.json", "--set", "faults=[]", "--no-output", "--quiet"], folder.path());
+    let healthy = sim(folder.path(), &["run", "small.json", "--set", "faults=[]", "--no-output", "--quiet"]);
     assert_eq!(healthy.status.code(), Some(0), "without its faults the small scenario succeeds");
 
     // One thread finds the same scenario.
-    let one = sim(&["minimize", scenario, "--seed", "5", "-o", "one.json", "--jobs", "1", "--quiet"], folder.path());
+    let one = sim(folder.path(), &["minimize", scenario, "--seed", "5", "-o", "one.json", "--jobs", "1", "--quiet"]);
     assert_eq!(text(&one.stdout), "sim run one.json --seed 5\n");
     assert_eq!(fs::read_to_string(folder.path().join("one.json")).unwrap(), file);
 }
@@ -87,7 +80,7 @@ fn a_scenario_that_does_not_fail_is_rejected_and_nothing_is_written() {
             "no shipped scenario of this name",
         ),
     ] {
-        let output = sim(&arguments, folder.path());
+        let output = sim(folder.path(), &arguments);
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
         assert!(text(&output.stderr).contains(words), "{}", text(&output.stderr));
     }
@@ -101,8 +94,8 @@ fn a_bug_in_the_store_needs_neither_faults_nor_clients_to_show() {
     let folder = tempfile::tempdir().unwrap();
     let bug = "cluster.timings.plantedBug=acknowledged-before-fsync";
     let output = sim(
-        &["minimize", "etcd-chaos", "--seed", "0", "--check", "full", "--set", bug, "-o", "small.json"],
         folder.path(),
+        &["minimize", "etcd-chaos", "--seed", "0", "--check", "full", "--set", bug, "-o", "small.json"],
     );
     let told = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{told}{}", text(&output.stderr));
@@ -112,7 +105,7 @@ fn a_bug_in_the_store_needs_neither_faults_nor_clients_to_show() {
     // The first entry of the first leader is enough.
     assert_eq!(["faults", "etcdClients", "steps"].map(count), [0; 3], "{small:#}");
     let again = |more: &[&str]| {
-        sim(&[&["run", "small.json", "--seed", "0", "--no-output", "--quiet"], more].concat(), folder.path())
+        sim(folder.path(), &[&["run", "small.json", "--seed", "0", "--no-output", "--quiet"], more].concat())
     };
     let found = again(&["--check", "full"]);
     assert_eq!(found.status.code(), Some(1));

@@ -9,6 +9,8 @@ use clustersim_simulator::engine::record::{Entry, Phase, Record, What};
 use clustersim_simulator::host::sim;
 use clustersim_simulator::models::images::Defect;
 
+use crate::runs::simulate_plan;
+
 const SPEC: &str = "workload[0].manifest.spec.template.spec";
 const MAIN: &str = "workload[0].manifest.spec.template.spec.containers[0]";
 
@@ -20,9 +22,7 @@ fn load(file: &str, settings: &[&str]) -> Loaded {
 }
 
 fn run(file: &str, settings: &[&str]) -> Record {
-    let record = sim::run(load(file, settings).plan, Options::default(), &mut |_| {});
-    assert!(record.violations.is_empty(), "{:?}", record.violations);
-    record
+    simulate_plan(load(file, settings).plan)
 }
 
 fn facts(record: &Record, is_it: impl Fn(&What) -> bool) -> Vec<&Entry> {

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::cli::{complaints, printed, sim_in};
+use crate::program::{complaints, printed, sim};
 
 /// The JSON that `sim whatif` prints in `tests/obstacles`.
 fn ask(question: &str) -> String {
     let arguments = ["whatif", "--json", "--no-output", "--seeds", "1..=1"].into_iter().chain(question.split(' '));
-    let output = sim_in(Path::new("tests/obstacles"), &arguments.collect::<Vec<_>>());
+    let output = sim(Path::new("tests/obstacles"), &arguments.collect::<Vec<_>>());
     assert!(!printed(&output).is_empty(), "{question}: {}", complaints(&output));
     printed(&output).to_owned()
 }

@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
-use std::process::{Command, Output};
 
-use clustersim_simulator::engine::record::{Record, Results};
-use clustersim_simulator::host::sim;
+use clustersim_simulator::engine::record::Results;
+
+use crate::program::sim;
+use crate::runs::{self, simulate_plan};
 
 /// Each policy with the name that the study gives it.
 const LABELS: [(&str, &str); 6] = [
@@ -40,15 +41,10 @@ fn published() -> BTreeMap<(String, u64), Vec<i64>> {
     unpacked("expected_allo_default.csv.gz").lines().skip(1).map(row).collect()
 }
 
-fn play(name: &str, sets: &[String]) -> Record {
-    let plan = clustersim_scenario::load(&clustersim_scenario::find(name).unwrap(), sets).unwrap().plan;
-    sim::run(plan, Default::default(), &mut |_| {})
-}
-
 fn study(policy: &str, seed: u64, sets: &[&str]) -> Results {
     let mut all = vec![format!("seed={seed}"), format!("policy={policy}")];
     all.extend(sets.iter().map(|set| (*set).to_owned()));
-    play("openb-fgd", &all).study.unwrap()
+    simulate_plan(runs::load("openb-fgd", &all.iter().map(String::as_str).collect::<Vec<_>>()).plan).study.unwrap()
 }
 
 fn allocation(results: &Results) -> Vec<i64> {
@@ -132,10 +128,6 @@ fn fifty_runs_give_the_published_results_and_random_placement_the_published_mean
     let worst = off.iter().fold(0f64, |worst, off| worst.max(off.abs()));
     println!("random: the means over ten seeds differ by at most {worst:.3}, and by {:+.3} at the end", off[130]);
     assert!(worst < 0.3, "{off:?}");
-}
-
-fn sim(folder: &Path, arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(folder).output().unwrap()
 }
 
 /// Writes a small trace: two nodes, five pods, and an order.
@@ -317,9 +309,8 @@ fn placed(policy: &str, initial: &str, requests: &[(&str, u64)]) -> BTreeMap<Str
         text: scenario.to_string().into_bytes(),
         folder: None,
     };
-    let plan = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{errors:?}")).plan;
-    let record = sim::run(plan, Default::default(), &mut |_| {});
-    assert_eq!(record.violations, [] as [clustersim_base::Name; 0]);
+    let plan = runs::load_source(&source, &[]).plan;
+    let record = simulate_plan(plan);
     let model = clustersim_report::Model::new(&record);
     let mut nodes: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for pod in &model.pods {
@@ -390,8 +381,8 @@ fn a_timed_trace_creates_pods_at_their_arrival_and_skips_those_that_have_ended()
     let errors = clustersim_scenario::load(&source, &[]).unwrap_err();
     assert!(errors[0].to_string().contains("pods.csv:2:15: share: \"\" is not valid here"), "{errors:?}");
     write("pods.csv", &std::fs::read_to_string(folder.path().join("pods.csv")).unwrap().replace("0,,", "0,0,"));
-    let loaded = clustersim_scenario::load(&source, &[]).unwrap();
-    let record = sim::run(loaded.plan, Default::default(), &mut |_| {});
+    let loaded = runs::load_source(&source, &[]);
+    let record = simulate_plan(loaded.plan);
     let model = clustersim_report::Model::new(&record);
     let nodes: Vec<&str> = model.nodes.iter().map(|node| node.name).collect();
     assert_eq!(nodes, ["gpu-1", "gpu-2"]);

@@ -10,12 +10,10 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
-fn oracle(arguments: &[&Path]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sim")).arg("oracle").args(arguments).output().expect("sim can be run")
-}
+use crate::program::{SIM, text};
 
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
+fn oracle(arguments: &[&Path]) -> Output {
+    Command::new(SIM).arg("oracle").args(arguments).output().expect("sim can be run")
 }
 
 fn cases() -> PathBuf {
@@ -79,7 +77,7 @@ fn an_invalid_case_is_reported_with_the_place_of_the_error() {
     );
     // In a folder, files of another format are skipped. Here no case remains.
     let output = oracle(&[folder.path()]);
-    assert_eq!((output.status.code(), text(&output.stderr)), (Some(2), "error: no case was found\n".to_owned()));
+    assert_eq!((output.status.code(), text(&output.stderr)), (Some(2), "error: no case was found\n"));
 
     let bad_quantity =
         changed(&folder, |case| case["input"]["nodes"][0]["status"]["allocatable"]["cpu"] = Value::from("four"));

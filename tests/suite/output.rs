@@ -7,18 +7,17 @@ use std::process::{Command, Output};
 use clustersim_report::folder::{MARKER, Reserved};
 use clustersim_report::origin::Origin;
 use clustersim_report::{Report, story, text, write_all};
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
+
+use crate::program::{SIM, isolated, sim};
+use crate::runs::{self, simulate_plan};
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/output").join(format!("{name}.json"))
 }
 
-fn play(name: &str) -> Record {
-    let source = clustersim_scenario::find(file(name).to_str().unwrap()).unwrap();
-    let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
-    sim::run(loaded.plan, Options::default(), &mut |_| {})
+fn record_of(name: &str) -> Record {
+    simulate_plan(runs::load(file(name).to_str().unwrap(), &[]).plan)
 }
 
 fn summary(record: &Record) -> String {
@@ -38,7 +37,7 @@ fn assert_has(text: &str, part: &str) {
 /// formulas.
 #[test]
 fn text_from_a_scenario_stays_text_on_terminals_and_in_spreadsheets() {
-    let record = play("escape");
+    let record = record_of("escape");
     let stories = ["svc/web", "deploy/web", "pod/*", "node/worker-1"].map(|object| explained(&record, object));
     let printed = [summary(&record), stories.concat()].concat();
     assert!(!printed.chars().any(|letter| letter.is_control() && letter != '\n'), "{printed:?}");
@@ -76,8 +75,7 @@ fn text_from_a_scenario_stays_text_in_the_output_of_every_verb() {
         &["minimize", scenario, "-o", "small.json"],
     ];
     for arguments in commands {
-        let output =
-            Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(folder.path()).output().unwrap();
+        let output = sim(folder.path(), &arguments);
         let printed = String::from_utf8(output.stdout).unwrap();
         assert_has(&printed, "=1+1 | a,b | \\u001b[2Jcleared | \\u001b]0;title\\u0007 | line\\nbreak");
     }
@@ -85,7 +83,7 @@ fn text_from_a_scenario_stays_text_in_the_output_of_every_verb() {
 
 #[test]
 fn workloads_that_never_had_their_pods_are_reported_for_any_number_of_them() {
-    let told = summary(&play("pending"));
+    let told = summary(&record_of("pending"));
     assert_has(
         &told,
         "3 workloads never had all their pods available: default/lost-1, default/lost-2 and default/lost-3",
@@ -95,7 +93,7 @@ fn workloads_that_never_had_their_pods_are_reported_for_any_number_of_them() {
 
 #[test]
 fn pods_that_outlive_their_workload_are_not_counted_below_zero() {
-    let record = play("orphan-rs");
+    let record = record_of("orphan-rs");
     assert_has(&explained(&record, "rs/lone"), "was removed for good");
     for entry in &record.facts {
         let what = entry.fact.what.to_string();
@@ -105,7 +103,7 @@ fn pods_that_outlive_their_workload_are_not_counted_below_zero() {
 
 #[test]
 fn an_unfinished_drain_is_reported_with_the_pod_and_the_budget_that_hold_it_up() {
-    let record = play("drain-that-waits");
+    let record = record_of("drain-that-waits");
     let budget = " waits for the budget default/gate (minAvailable 1 of 1)\n";
     for text in [summary(&record), explained(&record, "node/worker-1")] {
         assert_has(&text, "drain worker-1 had not finished: gate-");
@@ -119,7 +117,7 @@ fn an_unfinished_drain_is_reported_with_the_pod_and_the_budget_that_hold_it_up()
 /// pod is available.
 #[test]
 fn the_recovery_table_says_that_its_figures_are_those_of_the_control_plane() {
-    let told = summary(&play("downtime-of-a-reboot"));
+    let told = summary(&record_of("downtime-of-a-reboot"));
     assert_has(&told, "seen by the control plane");
     assert_has(&told, "by clients");
     assert_has(&told, " timed out");
@@ -130,7 +128,7 @@ fn the_recovery_table_says_that_its_figures_are_those_of_the_control_plane() {
 /// requests to the pods of that node get no answer.
 #[test]
 fn failed_requests_belong_to_the_step_or_fault_behind_them() {
-    let record = play("drain-under-traffic");
+    let record = record_of("drain-under-traffic");
     let report = Report::new(&record);
     let all: u64 =
         report.model.traffic[0].buckets.iter().map(|bucket| u64::from(bucket.sent) - u64::from(bucket.ok)).sum();
@@ -151,10 +149,7 @@ fn failed_requests_belong_to_the_step_or_fault_behind_them() {
 fn a_sweep_counts_the_failed_requests_of_each_step_and_fault() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = file("drain-under-traffic");
-    let sim = |arguments: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
-        command.args(arguments).current_dir(folder.path()).output().unwrap()
-    };
+    let sim = |arguments: &[&str]| sim(folder.path(), arguments);
     let scenario = scenario.to_str().unwrap();
     let output = sim(&["sweep", scenario, "--seeds", "1..=2", "--figure", "failedRequests", "--out", "here"]);
     assert_eq!(output.status.code(), Some(1));
@@ -181,7 +176,7 @@ fn a_sweep_counts_the_failed_requests_of_each_step_and_fault() {
 
 #[test]
 fn a_pod_is_not_ready_because_its_kubelet_restarted() {
-    let story = explained(&play("kubelet-restart-cause"), "pod/one");
+    let story = explained(&record_of("kubelet-restart-cause"), "pod/one");
     let after: Vec<&str> =
         story.lines().skip_while(|line| !line.contains("was no longer ready")).map(str::trim).collect();
     assert_eq!(after[1], "because the kubelet of worker-1 was up since 122.0 s", "{story}");
@@ -190,7 +185,7 @@ fn a_pod_is_not_ready_because_its_kubelet_restarted() {
 
 fn run(folder: &Path) -> Output {
     let scenario = file("kubelet-restart-cause");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
+    let mut command = Command::new(SIM);
     command.arg("run").arg(scenario).args(["--no-plots", "--quiet", "--out"]).arg(folder).output().unwrap()
 }
 
@@ -211,7 +206,7 @@ fn a_folder_takes_the_files_of_one_run_at_a_time() {
 
 #[test]
 fn the_summary_names_each_problem_with_its_reason() {
-    let record = play("problems");
+    let record = record_of("problems");
     let told = summary(&record);
     for part in [
         "roll-out of default/shop not finished: 1 of 3 pods updated; shop-",
@@ -254,11 +249,7 @@ fn a_window_has_the_rows_of_its_time_and_large_tables_can_be_left_out() {
     assert!(read("pods.csv").is_err() && read("events.csv").is_err());
 
     let window = |text| {
-        crate::transcript::sim(folder.path().to_str().unwrap(), &["report", ".", "--window", text])
-            .output()
-            .unwrap()
-            .status
-            .code()
+        isolated(folder.path().to_str().unwrap(), &["report", ".", "--window", text]).output().unwrap().status.code()
     };
     assert_eq!(["2m..3m", "3m..2m", "1h..2h"].map(window), [Some(0), Some(2), Some(2)]);
     let inside = |line: &&str| line.split(',').next().unwrap().parse().map_or(true, |at| (120.0..=180.0).contains(&at));

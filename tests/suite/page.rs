@@ -11,14 +11,15 @@ use clustersim_report::{Report, story};
 use clustersim_simulator::engine::record::Record;
 use serde_json::Value;
 
-use crate::runs::{play, shipped};
+use crate::program::isolated;
+use crate::runs::{shipped, simulate};
 
 fn page(record: &Record) -> Page {
     Page::new(&Report::new(record), Interest::default())
 }
 
 fn changed(name: &str, sets: &[&str]) -> Page {
-    page(&play(name, 1, sets, Default::default()))
+    page(&simulate(name, 1, sets, Default::default()))
 }
 
 fn item<'p>(page: &'p Page, id: &str) -> &'p Item {
@@ -40,8 +41,8 @@ pub fn unpacked(file: &Path) -> String {
 }
 
 #[track_caller]
-fn sim(folder: &Path, line: &str, status: i32) -> Output {
-    let mut command = crate::transcript::sim(folder.to_str().unwrap(), &line.split(' ').collect::<Vec<_>>());
+fn sim_with_status(folder: &Path, line: &str, status: i32) -> Output {
+    let mut command = isolated(folder.to_str().unwrap(), &line.split(' ').collect::<Vec<_>>());
     let output = command.env("BROWSER", "no-such-browser").output().unwrap();
     assert_eq!(output.status.code(), Some(status), "{line}: {}", String::from_utf8_lossy(&output.stderr));
     output
@@ -67,7 +68,7 @@ fn the_answer_names_the_harm_and_its_cause_although_all_expectations_held() {
 
 #[test]
 fn only_a_run_without_any_doubt_has_no_harm() {
-    let calm = play("node-failure", 1, &["faults=[]", "expectations=[]", "duration=2m"], Default::default());
+    let calm = simulate("node-failure", 1, &["faults=[]", "expectations=[]", "duration=2m"], Default::default());
     assert_answer(&page(&calm), "No harm found", "kept them available");
     assert_answer(&page(&Record { violations: vec!["two leaders".into()], ..calm.clone() }), "Failed", "two leaders");
     let mut doubtful = Record { expectations: shipped("node-failure", 1).expectations.clone(), ..calm.clone() };
@@ -115,7 +116,7 @@ fn descriptions_are_those_of_sim_describe() {
     let page = page(&shipped("node-failure", 1));
     let pod = page.items.iter().rfind(|item| item.kind == "Pod").unwrap();
     for id in ["deployment/web", "service/web", &pod.id] {
-        let printed = sim(Path::new("."), &format!("describe node-failure {id} --at 10m"), 0).stdout;
+        let printed = sim_with_status(Path::new("."), &format!("describe node-failure {id} --at 10m"), 0).stdout;
         assert_eq!(item(&page, id).detail.as_ref().unwrap().describe, String::from_utf8_lossy(&printed));
     }
 }
@@ -143,17 +144,17 @@ fn a_long_curve_keeps_its_peak() {
 fn the_same_seed_gives_the_same_small_page_also_from_its_saved_run() {
     let folder = tempfile::tempdir().unwrap();
     let (folder, file) = (folder.path(), folder.path().join("run/report.html"));
-    sim(folder, "run node-failure --out run", 0);
+    sim_with_status(folder, "run node-failure --out run", 0);
     let first = fs::read(&file).unwrap();
     assert!(first.len() < 300_000);
-    sim(folder, "run node-failure --out run --no-plots --exact", 0);
+    sim_with_status(folder, "run node-failure --out run --no-plots --exact", 0);
     assert!(!file.exists());
-    let viewed = sim(folder, "view run", 0);
+    let viewed = sim_with_status(folder, "view run", 0);
     assert!(String::from_utf8_lossy(&viewed.stderr).contains("cannot start no-such-browser"));
     assert!(first == fs::read(&file).unwrap());
-    sim(folder, "view run --out nowhere/page.html", 3);
+    sim_with_status(folder, "view run --out nowhere/page.html", 3);
     fs::write(folder.join("run/record.bin.zst"), "damaged").unwrap();
-    sim(folder, "view run", 2);
+    sim_with_status(folder, "view run", 2);
 }
 
 #[test]
@@ -162,17 +163,17 @@ fn the_page_of_a_question_has_its_verdict_and_shows_nodes_only_while_they_exist(
     let (folder, file) = (folder.path(), folder.path().join("out/report.html"));
     fs::copy("tests/dumps/web-shop/dump.yaml.gz", folder.join("dump.yaml.gz")).unwrap();
     let question = "whatif dump.yaml.gz --seed 1 --out out --replace-nodes kubernetes.io/hostname=extra-a-h6n3r";
-    sim(folder, question, 4);
+    sim_with_status(folder, question, 4);
     let page: Value = unpacked(&file).parse().unwrap();
     assert_eq!(page["answer"]["label"], "unsure");
     let nodes = page["items"].as_array().unwrap().iter().filter(|item| item["kind"] == "Node");
     let states: Vec<&Vec<Value>> = nodes.map(|node| node["states"].as_array().unwrap()).collect();
     assert_eq!(states.iter().filter(|states| states[0][0] != 0).count(), 1);
     assert_eq!(states.iter().filter(|states| states.last().unwrap()[1] == Look::Absent as u8).count(), 1);
-    sim(folder, "view out --no-open --out first.html", 0);
-    sim(folder, question, 4);
+    sim_with_status(folder, "view out --no-open --out first.html", 0);
+    sim_with_status(folder, question, 4);
     assert!(fs::read(folder.join("first.html")).unwrap() == fs::read(&file).unwrap());
-    sim(folder, &format!("{question} --no-plots"), 4);
+    sim_with_status(folder, &format!("{question} --no-plots"), 4);
     assert!(!file.exists());
 }
 
@@ -197,7 +198,7 @@ fn the_page_of_a_dump_has_none_of_its_credentials() {
         "--out",
         folder.path().to_str().unwrap(),
     ];
-    crate::transcript::sim(".", &line).output().unwrap();
+    isolated(".", &line).output().unwrap();
     let json = unpacked(&folder.path().join("report.html"));
     assert!(json.contains("<redacted>"));
     assert_eq!(json.find("ZQ").map(|at| &json[at - 100..at + 20]), None);
@@ -228,9 +229,9 @@ fn a_pod_that_outlasts_its_spot_machine_is_dead() {
 fn the_page_of_a_consolidation_has_its_saving_and_is_not_replaced_by_an_earlier_run() {
     let folder = tempfile::tempdir().unwrap();
     fs::copy("tests/dumps/eks-karpenter.yaml.gz", folder.path().join("dump.yaml.gz")).unwrap();
-    sim(folder.path(), "run node-failure --no-plots --out run", 0);
-    sim(folder.path(), "whatif dump.yaml.gz --complete --consolidate --seed 1 --out run", 1);
-    sim(folder.path(), "view run --no-open", 0);
+    sim_with_status(folder.path(), "run node-failure --no-plots --out run", 0);
+    sim_with_status(folder.path(), "whatif dump.yaml.gz --complete --consolidate --seed 1 --out run", 1);
+    sim_with_status(folder.path(), "view run --no-open", 0);
     let json = unpacked(&folder.path().join("run/report.html"));
     assert!(json.contains("Nodes: saves $") && json.contains("Staying"));
 }

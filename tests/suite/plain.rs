@@ -5,13 +5,14 @@ use std::fs::{self, File};
 
 use serde_json::Value;
 
-use crate::transcript::{self, sim};
+use crate::program::isolated;
+use crate::transcript;
 
 const FOLDER: &str = "tests/plain";
 
 fn digest(arguments: &[&str]) -> Vec<u8> {
     let input = File::open("tests/plain/shop/app.yaml").unwrap();
-    let output = sim(FOLDER, &["run", "--quiet"]).args(arguments).stdin(input).output().unwrap();
+    let output = isolated(FOLDER, &["run", "--quiet"]).args(arguments).stdin(input).output().unwrap();
     assert!(output.stdout.starts_with(b"digest "), "{}", transcript::shown(&output));
     output.stdout
 }
@@ -23,7 +24,7 @@ fn commands_with_manifests_print_the_expected_output() {
 
 #[test]
 fn the_last_manifest_of_an_object_counts_and_an_annotation_can_name_a_class() {
-    let output = sim(FOLDER, &["run", "repeated.yaml", "--no-output"]).output().unwrap();
+    let output = isolated(FOLDER, &["run", "repeated.yaml", "--no-output"]).output().unwrap();
     let shown = transcript::shown(&output);
     assert!(output.status.success(), "{shown}");
     assert!(shown.contains("the last manifest counts: Pod db"), "{shown}");

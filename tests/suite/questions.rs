@@ -6,18 +6,18 @@ use std::process::{Command, Output};
 
 use serde_json::{Value, json};
 
-use crate::cli::{complaints, printed, sim_in, status};
+use crate::program::{SIM, complaints, printed, sim, status};
 
 const CONTAINER: &str = "workload[0].manifest.spec.template.spec.containers[0]";
 const SHOP: &str = "../dumps/web-shop/dump.yaml.gz --complete --until 3m";
 
-fn sim(line: &str) -> Output {
-    sim_in(Path::new("tests/whatif"), &format!("whatif --seed 1 {line}").split_whitespace().collect::<Vec<_>>())
+fn whatif(line: &str) -> Output {
+    sim(Path::new("tests/whatif"), &format!("whatif --seed 1 {line}").split_whitespace().collect::<Vec<_>>())
 }
 
 /// The answer as JSON. The exit status must agree with its verdict.
 fn ask(line: &str) -> Value {
-    let output = sim(&format!("--json --no-output {line}"));
+    let output = whatif(&format!("--json --no-output {line}"));
     let answer: Value = serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{}", complaints(&output)));
     let statuses = json!({ "noHarmFound": 0, "harm": 1, "blocked": 1, "unsure": 4 });
     assert_eq!(statuses[answer["verdict"].as_str().unwrap()], status(&output), "{line}");
@@ -36,7 +36,7 @@ fn expect(line: &str, verdict: &str, words: &[&str]) -> Value {
 fn plain_manifests_get_the_cluster_of_sim_run() {
     expect("plain.yaml --until 1m --drain worker-1", "harm", &["stays at 4 of 6 pods", "3 nodes with 4 CPUs and 16Gi"]);
     expect("plain.yaml --node-size cpu=8 -n shop --drain worker-1", "noHarmFound", &["shop/web", "8 CPUs"]);
-    let piped = Command::new(env!("CARGO_BIN_EXE_sim"))
+    let piped = Command::new(SIM)
         .args(["whatif", "-", "--nodes=4", "--drain=worker-1", "--seed=1", "--no-output"])
         .stdin(fs::File::open("tests/whatif/plain.yaml").unwrap())
         .output();
@@ -54,7 +54,7 @@ fn unread_manifests_and_dumps_without_nodes_do_not_pass() {
     let dump = fs::read_to_string("tests/whatif/tiny-dump.yaml").unwrap();
     let pods = &dump[dump.find("  - apiVersion: v1\n    kind: Pod").unwrap()..];
     fs::write(folder.path().join("pods.yaml"), format!("apiVersion: v1\nkind: List\nitems:\n{pods}")).unwrap();
-    let refused = sim(&format!("{}/pods.yaml --each node", folder.path().display()));
+    let refused = whatif(&format!("{}/pods.yaml --each node", folder.path().display()));
     assert!(status(&refused) == 2 && complaints(&refused).contains("has no nodes"), "{refused:?}");
 }
 
@@ -126,7 +126,7 @@ fn wrong_changes_of_nodes_are_refused() {
         ("--each workload --by loss", "expected restart"),
         ("--each workload -n shop", "the namespace shop has no workload"),
     ] {
-        let output = sim(&format!("small.yaml {change}"));
+        let output = whatif(&format!("small.yaml {change}"));
         assert!(status(&output) == 2 && complaints(&output).contains(words), "{change}: {}", complaints(&output));
     }
 }
@@ -147,7 +147,7 @@ fn each_node_gets_the_verdict_of_its_own_question() {
 fn equal_findings_are_one_row_and_other_changes_come_first() {
     let folder = tempfile::tempdir().unwrap();
     let strict = "small.yaml --until 1m --set workload[2].manifest.spec.minAvailable=3 --each node";
-    let output = sim(&format!("{strict} --out {0} --markdown {0}/report.md", folder.path().display()));
+    let output = whatif(&format!("{strict} --out {0} --markdown {0}/report.md", folder.path().display()));
     let text = printed(&output);
     assert!(text.starts_with("BLOCKED (1 seed): draining each of 3 nodes shows 1 weak point\n"), "{text}");
     assert!(

@@ -10,7 +10,7 @@ use clustersim_protocol::wire::etcd::{Answer, LeaseId, Op, Operation, Txn, Value
 use clustersim_protocol::wire::raft::{Body, Configuration, Message};
 use clustersim_simulator::engine::checks::members::Members;
 
-use crate::etcd_world::{World, member, play_directory, world_command};
+use crate::etcd_world::{World, member, run_directory, world_command};
 
 fn put(key: &str, value: &str) -> Operation {
     let put = Op::put(key.into(), Value::bytes(value.as_bytes()), LeaseId::default());
@@ -83,10 +83,10 @@ fn shown(configuration: &Configuration) -> String {
 
 #[test]
 fn members_behave_as_the_transcripts_say() {
-    play_directory("raft", run);
+    run_directory("raft", run);
 }
 
-/// Plays random kills, power losses, partitions, slow disks and writes. After each round, no term
+/// Simulates random kills, power losses, partitions, slow disks and writes. After each round, no term
 /// has two leaders and no committed entry is lost or replaced. In the end all members agree and
 /// every acknowledged write exists. With `spares`, members are also added and removed, and logs are
 /// short, so that members exchange snapshots.

@@ -3,26 +3,19 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
 
 use clustersim_tools::regress;
 use serde_json::{Value, json};
+
+use crate::program::{sim, text};
 
 /// A change that baselines must catch: how long after its last heartbeat a node counts as lost. The
 /// default is 50 s.
 const PLANTED: &str = "cluster.timings.controllerManager.nodeMonitorGracePeriod=40s";
 
-fn sim(arguments: &[&str], folder: &Path) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(folder).output().unwrap()
-}
-
-fn text(bytes: &[u8]) -> &str {
-    std::str::from_utf8(bytes).unwrap()
-}
-
 /// Runs `sim` and returns its exit status and standard output.
 fn seen(arguments: &[&str], folder: &Path) -> (Option<i32>, String) {
-    let output = sim(arguments, folder);
+    let output = sim(folder, arguments);
     (output.status.code(), text(&output.stdout).to_owned())
 }
 
@@ -199,7 +192,7 @@ fn a_scenario_without_a_baseline_is_not_simulated() {
 #[test]
 fn outside_a_clone_all_shipped_scenarios_fail_for_lack_of_baselines() {
     let folder = tempfile::tempdir().unwrap();
-    let output = sim(&["regress", "--junit", "regress.xml"], folder.path());
+    let output = sim(folder.path(), &["regress", "--junit", "regress.xml"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(text(&output.stderr).starts_with("warning: --baselines: there is no folder tests/baselines"));
     let xml = fs::read_to_string(folder.path().join("regress.xml")).unwrap();
@@ -237,7 +230,7 @@ fn invalid_baselines_and_arguments_are_rejected() {
     let right = fs::read(&file).unwrap();
     for (change, words) in wrong {
         edit(folder.path(), change);
-        let output = sim(&CHECK, folder.path());
+        let output = sim(folder.path(), &CHECK);
         assert_eq!(output.status.code(), Some(2));
         assert!(text(&output.stderr).contains(words), "{}", text(&output.stderr));
         fs::write(&file, &right).unwrap();
@@ -249,7 +242,7 @@ fn invalid_baselines_and_arguments_are_rejected() {
         (vec!["regress", "--bless", "--set", "duration=1m"], "cannot be used with"),
     ] {
         fs::create_dir_all(folder.path().join("base/empty")).unwrap();
-        let output = sim(&arguments, folder.path());
+        let output = sim(folder.path(), &arguments);
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
         assert!(text(&output.stderr).contains(words), "{}", text(&output.stderr));
     }
@@ -260,7 +253,7 @@ fn compare_reports_the_differences_of_two_runs() {
     let folder = tempfile::tempdir().unwrap();
     let run = |name: &str, more: &[&str]| {
         let output =
-            sim(&[&["run", "node-failure", "--no-plots", "--quiet", "--out", name][..], more].concat(), folder.path());
+            sim(folder.path(), &[&["run", "node-failure", "--no-plots", "--quiet", "--out", name][..], more].concat());
         assert!(output.status.code().is_some_and(|code| code < 2), "{}", text(&output.stderr));
     };
     run("one", &[]);
@@ -281,7 +274,7 @@ fn compare_reports_the_differences_of_two_runs() {
         (["compare", "one", "both"], "record.bin.zst: can't be read"),
         (["compare", "one", "nothing-such"], "no shipped scenario of this name"),
     ] {
-        let output = sim(&arguments, folder.path());
+        let output = sim(folder.path(), &arguments);
         assert_eq!(output.status.code(), Some(2));
         assert!(text(&output.stderr).contains(words), "{}", text(&output.stderr));
     }

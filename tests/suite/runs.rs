@@ -1,5 +1,5 @@
-//! Runs of shipped scenarios for tests that look at the record.
-#![expect(clippy::disallowed_methods, reason = "tests play several runs on threads, and SIM_SEEDS says how many")]
+//! Simulated runs for tests that look at the record.
+#![expect(clippy::disallowed_methods, reason = "tests simulate several runs on threads, and SIM_SEEDS says how many")]
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,34 +7,57 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use clustersim_base::{Duration, FactId, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::Options;
+use clustersim_simulator::engine::plan::Plan;
 use clustersim_simulator::engine::record::{Entry, Record};
 use clustersim_simulator::host::sim;
 
-/// Plays a scenario with settings as of `--set`.
-pub fn play(name: &str, seed: u64, sets: &[&str], options: Options) -> Record {
-    let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).chain([format!("seed={seed}")]).collect();
-    let source = clustersim_scenario::find(name).unwrap();
-    let loaded = clustersim_scenario::load(&source, &sets).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
-    let record = sim::run(loaded.plan, options, &mut |_| {});
-    assert!(record.violations.is_empty(), "{name}, seed {seed}: {:?}", record.violations);
+/// Loads a valid scenario, with settings as of `--set`.
+pub fn load_source(source: &Source, sets: &[&str]) -> Loaded {
+    let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
+    clustersim_scenario::load(source, &sets).unwrap_or_else(|errors| {
+        let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
+        panic!("{}:\n{}", source.file, lines.join("\n"))
+    })
+}
+
+/// Loads a shipped scenario or a file, with settings as of `--set`.
+pub fn load(name: &str, sets: &[&str]) -> Loaded {
+    load_source(&clustersim_scenario::find(name).unwrap_or_else(|error| panic!("{error}")), sets)
+}
+
+/// Simulates a shipped scenario or a file, with settings as of `--set`. All invariants must hold.
+pub fn simulate(name: &str, seed: u64, sets: &[&str], options: Options) -> Record {
+    simulate_with(load(name, &[sets, &[&format!("seed={seed}")]].concat()).plan, options)
+}
+
+/// Simulates a plan with the default options. All invariants must hold.
+pub fn simulate_plan(plan: Plan) -> Record {
+    simulate_with(plan, Options::default())
+}
+
+fn simulate_with(plan: Plan, options: Options) -> Record {
+    let run = format!("{}, seed {}", plan.name, plan.seed);
+    let record = sim::run(plan, options, &mut |_| {});
+    assert!(record.violations.is_empty(), "{run}: {:?}", record.violations);
     record
 }
 
 /// Scenarios that several tests look at with many seeds.
 const SHARED: [&str; 5] = ["node-failure", "zone-outage", "runtime-hang", "etcd-leader-loss", "control-plane-loss"];
 
-/// The record of a shipped scenario without settings. It is played once, for the first test that
+/// The record of a shipped scenario without settings. It is simulated once, for the first test that
 /// needs it, and all others share it. Runs that only one test needs are not kept, since all
 /// together would take gigabytes.
 pub fn shipped(name: &'static str, seed: u64) -> Arc<Record> {
     type Run = Arc<OnceLock<Arc<Record>>>;
     static RUNS: Mutex<BTreeMap<(&str, u64), Run>> = Mutex::new(BTreeMap::new());
     if seed != 1 && !SHARED.contains(&name) {
-        return Arc::new(play(name, seed, &[], Options::default()));
+        return Arc::new(simulate(name, seed, &[], Options::default()));
     }
     let run = RUNS.lock().unwrap_or_else(PoisonError::into_inner).entry((name, seed)).or_default().clone();
-    run.get_or_init(|| Arc::new(play(name, seed, &[], Options::default()))).clone()
+    run.get_or_init(|| Arc::new(simulate(name, seed, &[], Options::default()))).clone()
 }
 
 /// Runs `job` for each item on all cores. The results are in the order of the items.

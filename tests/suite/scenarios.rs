@@ -1,17 +1,9 @@
 //! The shipped scenarios are valid and described, and their resolved form gives the same plan.
 
 use clustersim_base::{Duration, Time};
-use clustersim_scenario::Loaded;
 use clustersim_simulator::engine::plan::{Fault, Plan};
 
-fn load(name: &str, sets: &[&str]) -> Loaded {
-    let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
-    let source = clustersim_scenario::find(name).unwrap();
-    clustersim_scenario::load(&source, &sets).unwrap_or_else(|errors| {
-        let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
-        panic!("{name}:\n{}", lines.join("\n"))
-    })
-}
+use crate::runs::{self, load};
 
 #[test]
 fn each_shipped_scenario_is_valid_and_fully_modelled() {
@@ -37,7 +29,7 @@ fn the_resolved_form_gives_the_same_plan() {
             text: loaded.resolved.clone().into_bytes(),
             folder: None,
         };
-        let again = clustersim_scenario::load(&source, &[]).unwrap();
+        let again = runs::load_source(&source, &[]);
         assert_eq!(format!("{:?}", again.plan), format!("{:?}", loaded.plan));
         assert_eq!(again.resolved, loaded.resolved);
         assert_eq!(loaded.plan.seed, 7);
@@ -165,8 +157,8 @@ fn copies_create_several_workloads_from_one_manifest() {
 #[test]
 fn disk_stalls_raise_the_commit_latency_of_etcd() {
     let latencies = |stalls: &str| {
-        let sets = ["cluster.controlPlane.etcd=1", "faults=[]", "expectations=[]", stalls].map(str::to_owned);
-        let loaded = clustersim_scenario::load(&clustersim_scenario::find("node-failure").unwrap(), &sets).unwrap();
+        let sets = ["cluster.controlPlane.etcd=1", "faults=[]", "expectations=[]", stalls];
+        let loaded = load("node-failure", &sets);
         let record = clustersim_simulator::host::sim::run(
             loaded.plan,
             clustersim_simulator::engine::Options::default(),

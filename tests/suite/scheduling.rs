@@ -7,10 +7,10 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_scenario::Source;
 use clustersim_scheduler::plugins::{PluginId, Strategy};
 use clustersim_scheduler::{CandidateLimits, Config, Explained, FILTERS, ProfileConfig};
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
+
+use crate::runs::{self, simulate_plan};
 
 /// A small cluster whose schedulers have this configuration, with one Deployment for each workload
 /// and scheduler name.
@@ -42,7 +42,7 @@ fn load(scenario: &Value, folder: Option<&std::path::Path>) -> clustersim_scenar
         text: scenario.to_string().into_bytes(),
         folder: folder.map(Into::into),
     };
-    clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]))
+    runs::load_source(&source, &[])
 }
 
 fn config(scenario: &Value) -> Config {
@@ -131,7 +131,7 @@ fn each_profile_places_its_own_pods() {
     ]});
     let scenario =
         scenario_with(packing, &[("spread", "default-scheduler"), ("packed", "packing"), ("nobodys", "another")]);
-    let run = || sim::run(load(&scenario, None).plan, Options::default(), &mut |_| {});
+    let run = || simulate_plan(load(&scenario, None).plan);
     let record = run();
     assert_eq!(placement(&record, "spread").len(), 4, "LeastAllocated uses all nodes");
     let packed = placement(&record, "packed");
@@ -176,7 +176,7 @@ fn recording_the_reasons_of_placements_does_not_change_the_run() {
     let run = |explained: Option<Explained>| {
         let mut plan = load(&scenario, None).plan;
         plan.timings.scheduler.explained = explained;
-        let record = sim::run(plan, Options::default(), &mut |_| {});
+        let record = simulate_plan(plan);
         let facts: Vec<_> = record.facts.into_iter().map(|entry| (entry.at, entry.fact)).collect();
         let (told, others): (Vec<_>, Vec<_>) =
             facts.into_iter().partition(|(_, fact)| matches!(fact.what, What::Considered { .. }));
@@ -202,9 +202,9 @@ fn the_scheduler_alone_gives_freed_room_to_the_longest_waiting_pod_that_fits() {
         "trace": { "format": "csv", "pods": "p", "files": { "p": pods }, "schedulerAlone": { "bind": "0s" } },
     });
     let source = clustersim_scenario::Source { text: scenario.to_string().into(), ..Default::default() };
-    let play = || clustersim_tools::sweep::play(clustersim_scenario::load(&source, &[]).unwrap().plan).unwrap();
-    let record = play();
-    assert!(record.held() && record.digest == play().digest);
+    let run = || clustersim_tools::sweep::play(runs::load_source(&source, &[]).plan).unwrap();
+    let record = run();
+    assert!(record.held() && record.digest == run().digest);
     let model = clustersim_report::Model::new(&record);
     let started: Vec<_> = model.pods.iter().map(|pod| pod.started.map(|at| at.since(model.start).as_secs())).collect();
     assert_eq!(started, [Some(1), Some(2), Some(24), Some(13), Some(16), None]);
@@ -220,7 +220,7 @@ fn the_summary_of_a_trace_says_how_long_pods_waited() {
         "version": 1, "name": "alone", "duration": "1m", "cluster": { "nodes": [{ "count": 1 }] },
         "trace": { "format": "csv", "pods": "p", "files": files, "schedulerAlone": { "bind": "0s" } },
     });
-    let record = sim::run(load(&scenario, None).plan, Options::default(), &mut |_| {});
+    let record = simulate_plan(load(&scenario, None).plan);
     let text = clustersim_report::text::summary(&clustersim_report::Report::new(&record), false);
     assert!(text.contains("100 pods without a controller arrived, 20 got a node, 19 ended"), "{text}");
     assert!(text.contains("median 27.00 s, p99 57.00 s"), "{text}");
@@ -238,7 +238,7 @@ fn preemption_evicts_the_pod_that_started_last() {
         let cluster = json!({"nodes": [{"count": 2}]});
         let scenario =
             json!({"version": 1, "name": "p", "seed": seed, "duration": "50s", "cluster": cluster, "steps": steps});
-        let record = sim::run(load(&scenario, None).plan, Options::default(), &mut |_| {});
+        let record = simulate_plan(load(&scenario, None).plan);
         assert_eq!(placement(&record, "new").len(), 1);
         assert_eq!(placement(&record, "new"), placement(&record, "young"), "seed {seed}");
     }

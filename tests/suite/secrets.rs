@@ -5,7 +5,7 @@ use std::path::Path;
 
 use clustersim_objects::print::look::from_base64;
 
-use crate::cli::{complaints, printed, sim_in, status};
+use crate::program::{complaints, printed, sim, status};
 use crate::runs::for_each;
 
 /// A folder with the scenario of `tests/secrets` in `in/`. `mark` replaces the `ZQ` of its values.
@@ -21,8 +21,8 @@ fn planted(mark: &str) -> tempfile::TempDir {
 }
 
 /// Both outputs of a command that has read its input.
-fn sim(folder: &Path, line: &str) -> String {
-    let output = sim_in(folder, &line.split(' ').collect::<Vec<_>>());
+fn both_outputs(folder: &Path, line: &str) -> String {
+    let output = sim(folder, &line.split(' ').collect::<Vec<_>>());
     assert!([0, 1, 4].contains(&status(&output)), "{line}: {}", complaints(&output));
     format!("{}{}", complaints(&output), printed(&output))
 }
@@ -74,7 +74,8 @@ fn no_output_has_a_value_of_a_secret() {
     ];
     for_each(&commands, |lines| {
         let folder = planted("ZQ");
-        let mut texts: Vec<_> = lines.iter().map(|line| (line.to_string(), sim(folder.path(), line))).collect();
+        let mut texts: Vec<_> =
+            lines.iter().map(|line| (line.to_string(), both_outputs(folder.path(), line))).collect();
         texts.extend(contents(&folder.path().join("out")));
         assert!(texts.len() > lines.len(), "{lines:?} writes files");
         for (name, text) in texts {
@@ -87,11 +88,14 @@ fn no_output_has_a_value_of_a_secret() {
 fn a_run_folder_gives_the_same_run_again() {
     let folder = planted("ZQ");
     let run = |scenario: &str, out: &str| {
-        sim(folder.path(), &format!("run {scenario} --no-plots --out {out}"));
+        both_outputs(folder.path(), &format!("run {scenario} --no-plots --out {out}"));
         contents(&folder.path().join(out))
     };
     assert!(run("in/scenario.yaml", "one") == run("one/scenario.json", "two"));
-    let pods = sim(folder.path(), "get one/scenario.json pods --at 45s -o name --field-selector status.phase=Running");
+    let pods = both_outputs(
+        folder.path(),
+        "get one/scenario.json pods --at 45s -o name --field-selector status.phase=Running",
+    );
     assert_eq!(pods, "pod/early\n");
 }
 
@@ -99,9 +103,9 @@ fn a_run_folder_gives_the_same_run_again() {
 fn no_saved_digest_can_confirm_a_guess() {
     let saved = for_each(&["ZQ", "YP"], |mark| {
         let folder = planted(mark);
-        sim(folder.path(), "run in/scenario.yaml --no-plots --out out/run");
-        sim(folder.path(), "sweep in/scenario.yaml --seeds 1..3 --shard 1/2 --out out/sweep");
-        sim(folder.path(), "regress in/scenario.yaml --baselines out --bless --digest");
+        both_outputs(folder.path(), "run in/scenario.yaml --no-plots --out out/run");
+        both_outputs(folder.path(), "sweep in/scenario.yaml --seeds 1..3 --shard 1/2 --out out/sweep");
+        both_outputs(folder.path(), "regress in/scenario.yaml --baselines out --bless --digest");
         contents(&folder.path().join("out"))
     });
     assert!(saved[0].len() > 8);
@@ -116,7 +120,7 @@ fn a_credential_outside_of_a_secret_is_named_when_it_is_saved() {
         "kind: Pod\napiVersion: v1\nmetadata: {{name: a}}\nspec: {{containers: [{{name: a, image: a, env: {env}}}]}}"
     );
     fs::write(folder.path().join("pod.yaml"), pod).unwrap();
-    let run = |option: &str| sim(folder.path(), &format!("run pod.yaml --until 1s {option}"));
+    let run = |option: &str| both_outputs(folder.path(), &format!("run pod.yaml --until 1s {option}"));
     assert!(run("--no-plots").contains("which may be secret: DB_PW\n"));
     assert!(!run("--no-output").contains("DB_PW"));
 }

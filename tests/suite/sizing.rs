@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::cli::{complaints, printed, sim_in, status};
+use crate::program::{complaints, printed, sim, status};
 
 const SINCE: &str = "2026-01-01T00:00:00Z";
 
@@ -74,7 +74,7 @@ fn plan(items: &[Vec<Value>], options: &str) -> (i32, String) {
     let dump = json!({ "apiVersion": "v1", "kind": "List", "items": items.concat() });
     fs::write(folder.path().join("dump.json"), dump.to_string()).unwrap();
     let line = format!("plan dump.json --complete --seed 1 {options}");
-    let output = sim_in(folder.path(), &line.split_whitespace().collect::<Vec<_>>());
+    let output = sim(folder.path(), &line.split_whitespace().collect::<Vec<_>>());
     (status(&output), if status(&output) == 2 { complaints(&output) } else { printed(&output) }.to_owned())
 }
 
@@ -145,13 +145,13 @@ fn the_loss_of_a_node_with_little_load_is_tried_if_its_pod_fits_nowhere_else() {
 fn no_number_of_nodes_brings_a_volume_out_of_a_lost_zone() {
     // Each node of this cluster has a static pod, so that more nodes always run more pods.
     let line = "plan ../dumps/get-all-yaml.yaml.gz --complete --seed 1 --lose zone --most 9 --group general";
-    let output = sim_in(Path::new("tests/whatif"), &line.split(' ').collect::<Vec<_>>());
+    let output = sim(Path::new("tests/whatif"), &line.split(' ').collect::<Vec<_>>());
     assert_says((status(&output), printed(&output).to_owned()), 1, &["more nodes don't help", "data/orders-db"]);
 }
 
 #[test]
 fn plain_manifests_start_with_three_nodes() {
-    let output = sim_in(Path::new("tests/whatif"), &["plan", "plain.yaml", "--seed", "1", "--lose", "node"]);
+    let output = sim(Path::new("tests/whatif"), &["plan", "plain.yaml", "--seed", "1", "--lose", "node"]);
     let told = (status(&output), printed(&output).to_owned());
     assert_says(told, 0, &["worker: 1 more needed, 4 in all\n", "an empty cluster of 3 nodes"]);
 }

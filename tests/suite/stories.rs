@@ -8,7 +8,7 @@ use clustersim_report::story;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
 
-use crate::runs::{play, shipped};
+use crate::runs::{shipped, simulate};
 
 /// The beginning of each line with a command.
 const PROMPT: &str = "$ sim explain ";
@@ -79,8 +79,12 @@ fn in_json_every_fact_has_its_whole_chain_of_causes() {
 
 #[test]
 fn an_object_is_found_by_a_unique_prefix_of_its_name() {
-    let record =
-        play("node-failure", 1, &["duration=40s", "traffic=[]", "faults=[]", "expectations=[]"], Options::default());
+    let record = simulate(
+        "node-failure",
+        1,
+        &["duration=40s", "traffic=[]", "faults=[]", "expectations=[]"],
+        Options::default(),
+    );
     let explain = |name: &str| story::explain(&record, name, "default", None).map(|explanation| explanation.text());
     assert!(explain("deploy/w").unwrap().starts_with("Deployment default/web "));
     for name in ["web", "default/web", "deployment/default/web"] {

@@ -4,18 +4,22 @@ use clustersim_report::{Report, story, text};
 use clustersim_simulator::engine::Options;
 use serde_json::json;
 
-use crate::runs::play;
+use crate::runs::simulate;
 
 fn summary(sets: &[&str]) -> String {
-    let record =
-        play("node-failure", 1, &[&["faults=[]", "expectations=[]", "duration=3m"], sets].concat(), Options::default());
+    let record = simulate(
+        "node-failure",
+        1,
+        &[&["faults=[]", "expectations=[]", "duration=3m"], sets].concat(),
+        Options::default(),
+    );
     text::summary(&Report::new(&record), false)
 }
 
 #[test]
 fn a_container_that_starts_after_a_reboot_has_it_as_its_cause() {
     let reboot = r#"faults=[{"at":"2m","for":"20s","reboot":{"nodes":["worker-3"]}}]"#;
-    let record = play("node-failure", 1, &[reboot, "expectations=[]", "duration=3m"], Options::default());
+    let record = simulate("node-failure", 1, &[reboot, "expectations=[]", "duration=3m"], Options::default());
     let told = story::explain(&record, "fault/1", "default", None).unwrap().text();
     assert!(told.contains("started again"), "{told}");
 }

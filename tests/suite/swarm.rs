@@ -1,8 +1,8 @@
 //! Random faults on a small cluster during the first six minutes: no invariant breaks, and all pods
 //! are ready at the end.
 //!
-//! A failure prints the scenario as JSON, to be saved to a file and played with `sim run FILE`.
-//! `SIM_SEEDS=100..400` plays other seeds, and `SIM_SEEDS=100` plays the seeds 1 to 100.
+//! A failure prints the scenario as JSON, to be saved to a file and simulated with `sim run FILE`.
+//! `SIM_SEEDS=100..400` simulates other seeds, and `SIM_SEEDS=100` simulates the seeds 1 to 100.
 
 use clustersim_base::Stream;
 use clustersim_base::random::Seed;
@@ -42,7 +42,7 @@ fn a_cluster_recovers_from_random_faults_and_paused_runtimes() {
 }
 
 fn assert_recovery(seeds: &[u64], scenario: fn(u64) -> Value) {
-    let failed = for_each(seeds, |seed| play(*seed, &scenario(*seed)).err());
+    let failed = for_each(seeds, |seed| run_with_all_checks(*seed, &scenario(*seed)).err());
     let failed: Vec<String> = failed.into_iter().flatten().collect();
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n"));
 }
@@ -57,7 +57,7 @@ fn an_etcd_member_paused_for_longer_than_its_peers_timeouts_catches_up() {
         json!({ "at": "15431ms", "for": "224s", "freeze": { "machines": ["control-plane-1"] } }),
     ] {
         let scenario = scenario_with(13, 5, &[fault]);
-        let record = play(13, &scenario).unwrap_or_else(|failure| panic!("{failure}"));
+        let record = run_with_all_checks(13, &scenario).unwrap_or_else(|failure| panic!("{failure}"));
         let last = record.samples.last().expect("there is a sample per second");
         let commits: Vec<u64> = last.etcd.iter().map(|member| member.commit).collect();
         let (least, most) = (
@@ -73,12 +73,12 @@ fn an_etcd_member_paused_for_longer_than_its_peers_timeouts_catches_up() {
 #[test]
 fn an_api_server_that_waits_for_etcd_does_not_multiply_its_timers() {
     let scenario = scenario_of(403);
-    let record = play(403, &scenario).unwrap_or_else(|failure| panic!("{failure}"));
+    let record = run_with_all_checks(403, &scenario).unwrap_or_else(|failure| panic!("{failure}"));
     assert!(record.counts.events < 1_000_000, "{} events in {scenario}", record.counts.events);
 }
 
-/// Plays a scenario with all checks. An error has the scenario and what went wrong.
-fn play(seed: u64, scenario: &Value) -> Result<Record, String> {
+/// Simulates a scenario with all checks. An error has the scenario and what went wrong.
+fn run_with_all_checks(seed: u64, scenario: &Value) -> Result<Record, String> {
     let text = serde_json::to_string(scenario).expect("JSON can be written");
     let told = |what: String| format!("seed {seed}: {what}\n  sim run FILE --check full, with FILE:\n  {text}");
     let source =

@@ -3,9 +3,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Command;
 
 use clustersim_tools::sweep::{self, Summary, Sweep, SweepError, resume};
+
+use crate::program::{SIM, sim, text};
 
 /// A short run in which the cluster boots and loses a node. Its expectation holds.
 const SHORT: [&str; 5] = [
@@ -35,14 +37,6 @@ fn whole(plan: &Sweep, folder: &Path, jobs: usize) -> Vec<Vec<u8>> {
     names.sort();
     assert_eq!(names, FILES);
     FILES.iter().map(|name| fs::read(folder.join(name)).unwrap()).collect()
-}
-
-fn sim(arguments: &[&str], folder: &Path) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).current_dir(folder).output().unwrap()
-}
-
-fn text(bytes: &[u8]) -> &str {
-    std::str::from_utf8(bytes).unwrap()
 }
 
 #[test]
@@ -112,7 +106,7 @@ fn a_failing_seed_is_printed_with_the_command_that_shows_it() {
     let mut arguments = vec!["sweep", "node-failure", "--seeds", "1..=2", "--quiet", "--out", "here"];
     let late = ["duration=2m30s", "workloadAt=20s", "traffic=[]", "faults[0].at=70s", FAILS];
     arguments.extend(late.iter().flat_map(|set| ["--set", set]));
-    let output = sim(&arguments, folder.path());
+    let output = sim(folder.path(), &arguments);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     let lines: Vec<&str> = text(&output.stdout).lines().collect();
     assert_eq!(lines.len(), 3, "{lines:?}");
@@ -120,7 +114,7 @@ fn a_failing_seed_is_printed_with_the_command_that_shows_it() {
     assert!(lines[2].starts_with("digest "));
 
     // The command works in a shell and repeats the run in the table.
-    let line = lines[1].replacen("sim", env!("CARGO_BIN_EXE_sim"), 1) + " --no-output --quiet";
+    let line = lines[1].replacen("sim", SIM, 1) + " --no-output --quiet";
     let again = Command::new("sh").args(["-c", &line]).output().unwrap();
     assert_eq!(again.status.code(), Some(1), "{}", text(&again.stderr));
     let table = fs::read_to_string(folder.path().join("here/sweep.csv")).unwrap();
@@ -138,7 +132,7 @@ fn two_varied_fields_give_all_combinations() {
     let mut arguments = vec!["sweep", "node-failure", "--seeds", "0..1", "--json", "--out", "here"];
     arguments.extend(["--vary", "cluster.nodes[0].count=4,5", "--vary", "faults[0].at=70s,80s"]);
     arguments.extend(SHORT.iter().flat_map(|set| ["--set", set]));
-    let output = sim(&arguments, folder.path());
+    let output = sim(folder.path(), &arguments);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     let summary: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let values: Vec<String> =
@@ -176,7 +170,7 @@ fn all_wrong_arguments_are_reported_at_once_and_nothing_is_written() {
         (vec!["--seeds", "0..2", "--vary", "duration=1m,soon"], vec!["error: --vary: duration: "]),
         (vec!["--seeds", "0..2", "--set", "nothing=1"], vec!["error: --set: nothing: unknown field"]),
     ] {
-        let output = sim(&[&["sweep", "node-failure"][..], &arguments[..]].concat(), folder.path());
+        let output = sim(folder.path(), &[&["sweep", "node-failure"][..], &arguments[..]].concat());
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
         for wanted in wanted {
             assert!(text(&output.stderr).contains(wanted), "{arguments:?}: {}", text(&output.stderr));
@@ -190,7 +184,7 @@ fn an_output_folder_that_cannot_be_created_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("taken"), "a file").unwrap();
     let output =
-        sim(&["sweep", "node-failure", "--seeds", "0..1", "--set", "faults=[]", "--out", "taken"], folder.path());
+        sim(folder.path(), &["sweep", "node-failure", "--seeds", "0..1", "--set", "faults=[]", "--out", "taken"]);
     assert_ne!(output.status.code(), Some(0));
 }
 
@@ -201,11 +195,11 @@ fn shards_merge_to_the_files_of_one_sweep_and_bad_ones_are_named() {
     let sweep = |more: &[&str]| {
         let mut arguments = vec!["sweep", "node-failure", "--seeds=3..5", "--vary=faults[0].at=40s,50s"];
         arguments.extend(SHORT.iter().flat_map(|set| ["--set", set]));
-        let output = sim(&[&arguments, more].concat(), folder);
+        let output = sim(folder, &[&arguments, more].concat());
         assert!(output.status.success(), "{}", text(&output.stderr));
     };
     let refused = |words: &str| {
-        let output = sim(&["merge", "parts"], folder);
+        let output = sim(folder, &["merge", "parts"]);
         assert!(output.status.code() == Some(2) && text(&output.stderr).contains(words), "{}", text(&output.stderr));
         assert!(!folder.join("parts/sweep.csv").exists());
     };
@@ -228,7 +222,7 @@ fn shards_merge_to_the_files_of_one_sweep_and_bad_ones_are_named() {
         refused(words);
     }
     fs::write(&file, good).unwrap();
-    assert!(sim(&["merge", "parts"], folder).status.success());
+    assert!(sim(folder, &["merge", "parts"]).status.success());
     sweep(&["--out=whole"]);
     for name in FILES {
         let read = |out: &str| fs::read(folder.join(out).join(name)).unwrap();
@@ -238,6 +232,6 @@ fn shards_merge_to_the_files_of_one_sweep_and_bad_ones_are_named() {
 
 #[test]
 fn the_job_for_shards_completes_on_a_simulated_cluster() {
-    let output = sim(&["run", "deploy/sweep-job.yaml", "--no-output"], Path::new("."));
+    let output = sim(Path::new("."), &["run", "deploy/sweep-job.yaml", "--no-output"]);
     assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
 }

@@ -8,6 +8,8 @@ use clustersim_simulator::engine::Options;
 use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
 
+use crate::runs;
+
 const KINDS: [&str; 7] =
     ["Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet", "Job", "CronJob"];
 
@@ -48,7 +50,7 @@ fn run(manifest: &Value, initial: &str, steps: &Value, seconds: u64) -> Run {
         "steps": steps,
     });
     let source = Source { file: "templates.json".into(), text: scenario.to_string().into_bytes(), folder: None };
-    let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
+    let loaded = runs::load_source(&source, &[]);
     let warnings = clustersim_scenario::warnings::lines(&loaded, true).concat();
     assert!(!warnings.contains("not modelled"), "{warnings}");
     let mut run = Run::new(loaded.plan, Options { check_full: true, ..Options::default() });

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::cli::{complaints, printed, sim_in};
+use crate::program::{complaints, printed, sim};
 
 /// Hides text, colours it, sets the title, overwrites the line, and reverses the direction.
 const CODES: &str = "\x1b[8m\x1b[31m\x1b]0;a\x07\u{9b}2J\u{202e}";
@@ -39,7 +39,7 @@ fn control_characters_of_any_input_are_written_out() {
         ("describe list.json configmap a --at 2026-01-01T00:00:00Z".to_owned(), true),
     ];
     for (line, shows_them) in lines {
-        let output = sim_in(folder.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = sim(folder.path(), &line.split(' ').collect::<Vec<_>>());
         let text = format!("{}{}", printed(&output), complaints(&output));
         assert!(!text.contains(['\x1b', '\x07', '\r', '\u{9b}', '\u{202e}']), "{line:?}: {text:?}");
         assert!(!shows_them || text.contains("\\u202e"), "{line:?}: {text:?}");

@@ -3,14 +3,14 @@
 use clustersim_base::{Duration, Histogram, maths};
 use clustersim_protocol::wire::fact::What;
 use clustersim_scenario::{Source, load};
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
-/// Plays a service with these pods, whose CPU is not limited, on a network without delays.
+use crate::runs::simulate_plan;
+
+/// Simulates a service with these pods, whose CPU is not limited, on a network without delays.
 /// `more` has further fields of the scenario.
-fn play(replicas: u64, behaviour: Value, mut traffic: Value, more: &[(&str, Value)]) -> Record {
+fn with_traffic(replicas: u64, behaviour: Value, mut traffic: Value, more: &[(&str, Value)]) -> Record {
     // Until then, kube-proxy may not know the service.
     traffic["start"] = json!("5s");
     let labels = json!({ "app": "web" });
@@ -42,9 +42,7 @@ fn play(replicas: u64, behaviour: Value, mut traffic: Value, more: &[(&str, Valu
     }
     let source = Source { file: "clients.json".to_owned(), text: scenario.to_string().into_bytes(), folder: None };
     let loaded = load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
-    let record = sim::run(loaded.plan, Options::default(), &mut |_| {});
-    assert!(record.violations.is_empty(), "{:?}", record.violations);
-    record
+    simulate_plan(loaded.plan)
 }
 
 /// What the clients saw in the seconds `from` to `until`: requests, retries, and the times of the
@@ -76,7 +74,7 @@ fn mean_time(concurrency: u32, load: f64, service_time: Value) -> f64 {
     let traffic = json!({ "service": "web", "rate": format!("{}/s", load * 5_000.0) });
     // With this many requests, the standard deviation between seeds is 1 % at one worker.
     let duration = format!("{}s", (25.0 / load) as u64 + 5);
-    let record = play(1, behaviour, traffic, &[("duration", json!(duration)), ("seed", json!(4))]);
+    let record = with_traffic(1, behaviour, traffic, &[("duration", json!(duration)), ("seed", json!(4))]);
     let (sent, _, times) = seen(&record, 0, u64::MAX);
     assert!(sent > 100_000 && times.count() == sent, "{} of {sent} requests were answered", times.count());
     times.total_nanos() as f64 / sent as f64 / 200_000.0
@@ -116,7 +114,7 @@ fn slow() -> Value {
 
 #[test]
 fn a_pod_with_too_many_requests_refuses_the_others() {
-    let record = play(1, slow(), json!({ "service": "web", "rate": "200/s" }), &[]);
+    let record = with_traffic(1, slow(), json!({ "service": "web", "rate": "200/s" }), &[]);
     let share = answered(&record, 6, 18);
     assert!((48..=52).contains(&share), "{share} % answered");
     let slowest = seen(&record, 6, 18).2;
@@ -132,7 +130,7 @@ fn new_pods_get_no_requests_from_kept_connections() {
     let scale = json!([{ "at": "8s", "scale": { "workload": "web", "replicas": 3 } }]);
     let share = |keep_alive: u64| {
         let traffic = json!({ "service": "web", "rate": "200/s", "keepAlive": keep_alive });
-        answered(&play(1, slow(), traffic, &[("steps", scale.clone())]), 14, 18)
+        answered(&with_traffic(1, slow(), traffic, &[("steps", scale.clone())]), 14, 18)
     };
     assert!(share(0) > 95, "three pods are enough");
     let kept = share(20);
@@ -143,7 +141,7 @@ fn new_pods_get_no_requests_from_kept_connections() {
 fn clients_that_wait_for_answers_slow_down_with_the_service() {
     let traffic = |think: &str| json!({ "service": "web", "clients": 10, "thinkTime": think, "timeout": "5s" });
     let rate = |think: &str| {
-        let (sent, _, times) = seen(&play(1, slow(), traffic(think), &[]), 6, 18);
+        let (sent, _, times) = seen(&with_traffic(1, slow(), traffic(think), &[]), 6, 18);
         assert_eq!(sent, times.count(), "nobody is refused");
         sent / 12
     };
@@ -159,7 +157,7 @@ fn requests_of_a_pod_that_ends_are_reset_and_sent_again() {
     let failures = |retries: Value| {
         let traffic = json!({ "service": "web", "rate": "80/s", "retries": retries });
         let behaviour = json!({ "serviceTime": { "constant": "100ms" }, "serving": { "concurrency": 20 } });
-        let record = play(2, behaviour, traffic, &[("steps", delete.clone())]);
+        let record = with_traffic(2, behaviour, traffic, &[("steps", delete.clone())]);
         let (sent, repeated, times) = seen(&record, 0, 18);
         let reset = record.facts.iter().map(|entry| match entry.fact.what {
             What::Traffic { reset, .. } => reset,
@@ -181,7 +179,7 @@ fn the_same_seed_gives_the_same_run() {
         "retries": { "attempts": 3, "budget": "50%" }
     });
     let faults = json!([{ "at": "8s", "for": "3s", "freeze": { "nodes": ["node-1"] } }]);
-    let run = || play(2, slow(), traffic.clone(), &[("faults", faults.clone())]);
+    let run = || with_traffic(2, slow(), traffic.clone(), &[("faults", faults.clone())]);
     let (one, other) = (run(), run());
     assert!(seen(&one, 0, 20).1 > 0, "there are retries");
     assert_eq!((one.digest, one.trace_digest), (other.digest, other.trace_digest));
@@ -190,7 +188,7 @@ fn the_same_seed_gives_the_same_run() {
 #[test]
 fn more_requests_for_pods_of_unknown_capacity_are_an_assumption() {
     let scale = json!([{ "at": "10s", "scale": { "workload": "web", "replicas": 1 } }]);
-    let record = play(4, json!({}), json!({ "service": "web", "rate": "100/s" }), &[("steps", scale)]);
+    let record = with_traffic(4, json!({}), json!({ "service": "web", "rate": "100/s" }), &[("steps", scale)]);
     assert_eq!(
         record.assumptions,
         ["default/web: up to 100 requests/s per pod (at 10 s), 4 times as many as before; \
@@ -201,7 +199,7 @@ fn more_requests_for_pods_of_unknown_capacity_are_an_assumption() {
 #[test]
 fn failures_of_an_overloaded_pod_have_the_cause_of_its_load() {
     let scale = json!([{ "at": "10s", "scale": { "workload": "web", "replicas": 1 } }]);
-    let record = play(3, slow(), json!({ "service": "web", "rate": "150/s" }), &[("steps", scale)]);
+    let record = with_traffic(3, slow(), json!({ "service": "web", "rate": "150/s" }), &[("steps", scale)]);
     let late = record.scenario.start + Duration::from_secs(14);
     let failures = record
         .facts

@@ -6,9 +6,9 @@ use std::path::Path;
 use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
-use crate::cli::{complaints, printed, status};
+use crate::program::{complaints, printed, status};
 use crate::runs::for_each;
-use crate::whatif::{ask, ask_stored, assert_first, list, sim};
+use crate::whatif::{ask, ask_stored, assert_first, list, sim_line};
 
 fn read(name: &str) -> Value {
     let text = fs::read(Path::new("tests/whatif").join(name)).unwrap();
@@ -66,7 +66,7 @@ fn skipped_manifests_are_named_above_the_verdict() {
         write(folder.path(), "web.json", &[web()]);
         fs::write(folder.path().join("README.md"), "apiVersion and kind are required").unwrap();
         fs::write(write(folder.path(), name, &[]), text).unwrap();
-        let output = sim(
+        let output = sim_line(
             "whatif cases/cluster.yaml --complete --seed 1 --no-output --apply",
             &[folder.path().to_str().unwrap()],
         );
@@ -83,7 +83,7 @@ fn skipped_parts_of_a_dump_forbid_no_harm_found_also_after_an_import() {
         fs::copy("tests/whatif/cases/cluster.yaml", dump.path().join("all.yaml")).unwrap();
         fs::write(dump.path().join("budgets.yaml"), text).unwrap();
         let imported = other.path().join("cluster.yaml").display().to_string();
-        assert_eq!(status(&sim("import --complete -o", &[&imported, dump.path().to_str().unwrap()])), 0);
+        assert_eq!(status(&sim_line("import --complete -o", &[&imported, dump.path().to_str().unwrap()])), 0);
         assert_first(&ask("--drain n2", &[&imported]), "unknown", "budgets.yaml was skipped");
     }
 }
@@ -95,7 +95,7 @@ fn a_stray_note_or_a_cut_log_does_not_stop_an_import() {
     for (dump, warning, summary) in
         [("gather", "nodes/debug", "3 nodes"), ("cut-log.txt", "ends inside a log", "Incomplete in the dump: pods")]
     {
-        let output = sim(&format!("import cases/{dump} -o"), &[&file]);
+        let output = sim_line(&format!("import cases/{dump} -o"), &[&file]);
         let all = format!("{}{}", printed(&output), complaints(&output));
         assert!(status(&output) == 0 && all.contains(warning) && all.contains(summary), "{all}");
     }
@@ -105,7 +105,7 @@ fn a_stray_note_or_a_cut_log_does_not_stop_an_import() {
 fn a_masked_value_is_unsure_only_if_its_roll_out_would_do_harm() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("cluster.yaml").display().to_string();
-    assert_eq!(status(&sim("import cases/env-cluster.yaml --complete -o", &[&file])), 0);
+    assert_eq!(status(&sim_line("import cases/env-cluster.yaml --complete -o", &[&file])), 0);
     assert_first(&ask("--apply cases/env-change.yaml", &[&file]), "unknown", "if one of them differs");
 }
 

@@ -10,6 +10,8 @@ use clustersim_simulator::engine::record::Record;
 use clustersim_simulator::host::sim::{self, Run};
 use serde_json::{Value, json};
 
+use crate::runs::{self, simulate_plan};
+
 /// `base` with the fields of `more`.
 pub fn with(mut base: Value, more: Value) -> Value {
     base.as_object_mut().expect("an object").extend(more.as_object().expect("an object").clone());
@@ -61,10 +63,8 @@ fn grow() -> Value {
     json!({ "at": "30s", "scale": { "workload": "web", "replicas": 2 } })
 }
 
-fn simulate(manifests: &[Value], more: Value) -> Record {
-    let record = sim::run(load(manifests, more).unwrap().plan, Options::default(), &mut |_| {});
-    assert!(record.violations.is_empty(), "{:?}", record.violations);
-    record
+fn with_manifests(manifests: &[Value], more: Value) -> Record {
+    simulate_plan(load(manifests, more).unwrap().plan)
 }
 
 /// The webhook's pod runs on `worker-1`, and that of `web` on `worker-2`.
@@ -107,7 +107,7 @@ fn failed_step(record: &Record) -> Option<(u64, String)> {
 #[test]
 fn a_webhook_without_pods_refuses_new_pods_unless_failures_are_ignored() {
     let source = clustersim_scenario::find("tests/admission/webhook-without-pods.json").unwrap();
-    let run = || sim::run(clustersim_scenario::load(&source, &[]).unwrap().plan, Options::default(), &mut |_| {});
+    let run = || simulate_plan(runs::load_source(&source, &[]).plan);
     let record = run();
     assert_eq!(
         refusal(&record),
@@ -117,7 +117,7 @@ fn a_webhook_without_pods_refuses_new_pods_unless_failures_are_ignored() {
     assert_eq!(record.digest, run().digest);
     for (policy, guards, expected) in [("Fail", 0, None), ("Ignore", 0, Some(30)), ("Fail", 1, Some(30))] {
         let cluster = guarded_cluster(configuration("Validating", &[json!({ "failurePolicy": policy })]), guards);
-        assert_eq!(created(&simulate(&cluster, json!({}))), expected, "{policy} with {guards} pods");
+        assert_eq!(created(&with_manifests(&cluster, json!({}))), expected, "{policy} with {guards} pods");
     }
 }
 
@@ -137,7 +137,7 @@ fn each_failure_of_a_call_has_its_own_error() {
             Some(CallFailure::BadCertificate),
         ),
     ] {
-        let record = simulate(&guarded_cluster(configuration("Mutating", &[webhook]), 1), more);
+        let record = with_manifests(&guarded_cluster(configuration("Mutating", &[webhook]), 1), more);
         assert_eq!((failure(&record), created(&record).is_some()), (expected.clone(), expected.is_none()));
     }
 }
@@ -146,7 +146,7 @@ fn each_failure_of_a_call_has_its_own_error() {
 fn four_silent_mutating_webhooks_exceed_the_limit_of_a_write() {
     let run = |kind: &str, count: usize, guards: u64| {
         let cluster = guarded_cluster(configuration(kind, &vec![json!({ "failurePolicy": "Ignore" }); count]), guards);
-        simulate(&cluster, json!({ "webhooks": [{ "name": "guard", "answersAfter": "1h" }] }))
+        with_manifests(&cluster, json!({ "webhooks": [{ "name": "guard", "answersAfter": "1h" }] }))
     };
     let record = run("Mutating", 4, 1);
     let event = record.events.iter().find(|event| *event.reason == "FailedCreate").expect("a refusal");
@@ -162,7 +162,7 @@ fn a_denial_holds_for_its_time_and_objects_even_if_failures_are_ignored() {
     let cluster = guarded_cluster(configuration("Validating", &[json!({ "failurePolicy": "Ignore" })]), 1);
     let denying = |app: &str| {
         let behaviour = json!({ "name": "w0.example.com", "denies": "no", "until": "40s", "labels": { "app": app } });
-        simulate(&cluster, json!({ "webhooks": [behaviour] }))
+        with_manifests(&cluster, json!({ "webhooks": [behaviour] }))
     };
     let record = denying("web");
     assert_eq!(refusal(&record), "Error creating: admission webhook \"w0.example.com\" denied the request: no");
@@ -179,21 +179,21 @@ fn webhooks_see_subresources_but_never_their_own_configuration() {
         ("CREATE", "pods/eviction", drain.clone()),
         ("UPDATE", "nodes", drain.clone()),
     ] {
-        let failed = failed_step(&simulate(&broken(operation, resource), json!({ "steps": [step] })));
+        let failed = failed_step(&with_manifests(&broken(operation, resource), json!({ "steps": [step] })));
         assert!(
             failed.as_ref().is_some_and(|(at, error)| *at == 30 && error.contains("failed calling webhook")),
             "{failed:?}"
         );
     }
-    let record = simulate(&broken("CREATE", "pods/binding"), json!({}));
+    let record = with_manifests(&broken("CREATE", "pods/binding"), json!({}));
     let is_bound =
         record.facts.iter().any(|it| it.at > Time::from_secs(1) && matches!(it.fact.what, What::PodBound { .. }));
     assert_eq!((created(&record), is_bound), (Some(30), false));
     let delete = json!({ "at": "5s", "delete": { "kind": "ValidatingWebhookConfiguration", "name": "guard" } });
-    assert_eq!(created(&simulate(&broken("*", "*/*"), json!({ "steps": [delete, grow()] }))), Some(30));
+    assert_eq!(created(&with_manifests(&broken("*", "*/*"), json!({ "steps": [delete, grow()] }))), Some(30));
     let cluster = guarded_cluster(configuration("Validating", &[rule("CREATE", "pods/eviction")]), 1);
     let later = json!({ "name": "guard", "denies": "busy", "code": 429, "until": "50s" });
-    let record = simulate(&cluster, json!({ "steps": [drain], "webhooks": [later] }));
+    let record = with_manifests(&cluster, json!({ "steps": [drain], "webhooks": [later] }));
     assert_eq!((failed_step(&record), created(&record)), (None, Some(50)));
 }
 
@@ -205,12 +205,12 @@ fn heartbeats_that_a_webhook_sees_are_not_counted() {
     });
     let cluster = guarded_cluster(configuration("Validating", &rules), 1);
     let more = json!({ "duration": "4m", "steps": [{ "at": "1m", "scale": { "workload": "guard", "replicas": 0 } }] });
-    let record = simulate(&cluster, more.clone());
+    let record = with_manifests(&cluster, more.clone());
     let is_lost = |what: &What| matches!(what, What::NodeReady { status, .. } if *status != "True");
     let lost = record.facts.iter().filter(|entry| is_lost(&entry.fact.what));
     assert_eq!(lost.count(), 0, "the controller's own write is refused, too");
     let leases_only = guarded_cluster(configuration("Validating", &rules[..1]), 1);
-    let record = simulate(&leases_only, more.clone());
+    let record = with_manifests(&leases_only, more.clone());
     assert!(record.facts.iter().any(|entry| is_lost(&entry.fact.what)));
     let exact = Options { exact: true, ..Options::default() };
     assert_eq!(record.digest, sim::run(load(&leases_only, more).unwrap().plan, exact, &mut |_| {}).digest);
@@ -238,12 +238,12 @@ fn pod_security_refuses_new_pods_and_leaves_running_ones() {
         json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "default", "labels": labels } });
     let cluster = [namespace.clone(), deployment("web", 1, json!({ "hostPID": true }))];
     let more = json!({ "expectations": [{ "atEnd": true, "pods": { "workload": "web", "state": "ready", "atLeast": 1, "atMost": 1 } }] });
-    let record = simulate(&cluster, more);
+    let record = with_manifests(&cluster, more);
     let expected = "\" is forbidden: violates PodSecurity \"baseline:latest\": host namespaces (hostPID=true)";
     assert!(refusal(&record).ends_with(expected) && record.expectations[0].held, "{}", refusal(&record));
     let warnings = load(&cluster, json!({})).unwrap().warnings;
     assert!(warnings.iter().any(|warning| warning.message.contains("Pod Security")), "{warnings:?}");
-    assert_eq!(created(&simulate(&[namespace, deployment("web", 1, json!({}))], json!({}))), Some(30));
+    assert_eq!(created(&with_manifests(&[namespace, deployment("web", 1, json!({}))], json!({}))), Some(30));
 }
 
 #[test]
@@ -259,12 +259,12 @@ fn a_pod_is_refused_only_for_references_that_are_known_to_be_absent() {
         ("runtimeClassName", class, "pod rejected: RuntimeClass \"own\" not found"),
     ] {
         let web = [deployment("web", 1, json!({ field: "own" }))];
-        assert_eq!(created(&simulate(&web, json!({}))), Some(30));
+        assert_eq!(created(&with_manifests(&web, json!({}))), Some(30));
         let assumptions = load(&web, json!({})).unwrap().assumptions;
         assert!(assumptions.iter().any(|it| it.message.ends_with("own: assumed to exist")), "{assumptions:?}");
         let delete = json!({ "at": "5s", "delete": { "kind": object["kind"], "name": "own" } });
         let again = json!({ "at": "40s", "apply": [{ "manifest": object }] });
-        let record = simulate(&[object, web[0].clone()], json!({ "steps": [delete, grow(), again] }));
+        let record = with_manifests(&[object, web[0].clone()], json!({ "steps": [delete, grow(), again] }));
         assert!(refusal(&record).ends_with(&format!("-\" is forbidden: {expected}")), "{}", refusal(&record));
         assert!(created(&record).is_some_and(|second| second >= 40));
     }
@@ -289,6 +289,6 @@ fn pods_get_the_overhead_and_the_scheduling_of_their_runtime_class() {
     nodes.sort_unstable();
     assert_eq!(nodes, [None, Some("worker-2")], "the overhead leaves no room for the second pod");
     let other = json!({ "runtimeClassName": "kata", "nodeSelector": { "kubernetes.io/hostname": "worker-1" } });
-    let record = simulate(&[class, deployment("web", 1, other)], json!({}));
+    let record = with_manifests(&[class, deployment("web", 1, other)], json!({}));
     assert!(matches!(Refusal::parse(&refusal(&record)), Some(Refusal::NodeSelectorConflict { .. })));
 }

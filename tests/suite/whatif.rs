@@ -7,21 +7,21 @@ use std::process::Output;
 use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
-use crate::cli::{complaints, printed, sim_in, status};
+use crate::program::{complaints, printed, sim, status};
 use crate::runs::{for_each, seeds};
 
 const SHOP: &str = "../dumps/web-shop/dump.yaml.gz";
 const GKE: &str = "../dumps/get-all-yaml.yaml.gz";
 
 /// Runs `sim` in `tests/whatif`. The arguments in `more` may contain spaces.
-pub fn sim(line: &str, more: &[&str]) -> Output {
+pub fn sim_line(line: &str, more: &[&str]) -> Output {
     let arguments: Vec<&str> = line.split_whitespace().chain(more.iter().copied()).collect();
-    sim_in(Path::new("tests/whatif"), &arguments)
+    sim(Path::new("tests/whatif"), &arguments)
 }
 
 /// The answer as JSON. The exit status must agree with its verdict.
 pub fn ask(line: &str, more: &[&str]) -> Value {
-    let output = sim(&format!("whatif --json --no-output --seeds 1..={} {line}", seeds(1)), more);
+    let output = sim_line(&format!("whatif --json --no-output --seeds 1..={} {line}", seeds(1)), more);
     let answer: Value =
         serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{line}: {}", complaints(&output)));
     let statuses = json!({ "noHarmFound": 0, "harm": 1, "blocked": 1, "unsure": 4 });
@@ -43,7 +43,7 @@ pub fn assert_first(answer: &Value, class: &str, text: &str) {
 fn the_worked_answers_come_out() {
     let folder = tempfile::tempdir().unwrap();
     let with_webhook = folder.path().join("with-webhook.yaml").display().to_string();
-    assert_eq!(status(&sim(&format!("import {SHOP} webhook.yaml -o"), &[&with_webhook])), 0);
+    assert_eq!(status(&sim_line(&format!("import {SHOP} webhook.yaml -o"), &[&with_webhook])), 0);
     let cases =
         clustersim_manifest::parse("answers.yaml", &fs::read("tests/whatif/answers.yaml").unwrap(), Syntax::Yaml)
             .unwrap();
@@ -151,7 +151,7 @@ fn a_dip_that_partly_recovers_names_both_times() {
 pub fn ask_stored(change: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let cluster = folder.path().join("cluster.yaml").display().to_string();
-    assert_eq!(status(&sim("import tiny-dump.yaml stored.yaml --complete -o", &[&cluster])), 0);
+    assert_eq!(status(&sim_line("import tiny-dump.yaml stored.yaml --complete -o", &[&cluster])), 0);
     ask(change, &[&cluster])
 }
 
@@ -210,7 +210,8 @@ fn a_missing_config_map_or_secret_makes_the_answer_unsure() {
 
 #[test]
 fn unsure_can_be_allowed() {
-    let output = sim(&format!("whatif {SHOP} --apply changes/queue.yaml --allow-unsure --seed 1 --no-output"), &[]);
+    let output =
+        sim_line(&format!("whatif {SHOP} --apply changes/queue.yaml --allow-unsure --seed 1 --no-output"), &[]);
     assert!(status(&output) == 0 && printed(&output).starts_with("UNSURE"), "{}", printed(&output));
 }
 
@@ -220,7 +221,7 @@ fn the_same_seeds_give_the_same_bytes_and_reports_are_appended() {
     let (out, report) = (folder.path().to_str().unwrap(), folder.path().join("report.md"));
     let question = "whatif small.yaml --scale deploy/web=0 --set-image deploy/web=<b>|x --seeds 1..3";
     let [first, second] = [(); 2].map(|()| {
-        let output = sim(question, &["--out", out, "--markdown", report.to_str().unwrap()]);
+        let output = sim_line(question, &["--out", out, "--markdown", report.to_str().unwrap()]);
         assert_eq!(status(&output), 1, "{}", complaints(&output));
         (output.stdout, ["whatif.json", "whatif.png"].map(|file| fs::read(folder.path().join(file)).unwrap()))
     });
@@ -249,7 +250,7 @@ fn wrong_changes_are_errors_that_help() {
         ("--apply small.yaml", "small.yaml:2:1"),
         ("--apply - --base -", "only once"),
     ] {
-        let output = sim(&format!("whatif small.yaml --no-output {change}"), &[]);
+        let output = sim_line(&format!("whatif small.yaml --no-output {change}"), &[]);
         assert!(status(&output) == 2 && complaints(&output).contains(words), "{change}: {}", complaints(&output));
     }
 }
@@ -287,6 +288,6 @@ fn a_template_that_no_pod_gets_is_an_assumption() {
 #[test]
 fn a_replacement_that_waits_for_a_new_node_is_still_under_way() {
     let question = "whatif small.yaml --replace-nodes worker --provisioning-delay 5m --until 2m --seed 1 --no-output";
-    let output = sim(question, &[]);
+    let output = sim_line(question, &[]);
     assert!(printed(&output).contains("Time: the change is still under way"), "{}", printed(&output));
 }

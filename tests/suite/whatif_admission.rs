@@ -5,7 +5,7 @@ use std::fs;
 use clustersim_manifest::Syntax;
 use serde_json::{Value, json};
 
-use crate::cli::{complaints, printed, sim_in};
+use crate::program::{complaints, printed, sim};
 use crate::runs::for_each;
 use crate::webhooks::{rule, with};
 
@@ -57,7 +57,7 @@ fn check(cases: &[Case]) {
             fs::write(folder.path().join(name), list.to_string()).unwrap();
         }
         let line = format!("whatif dump.json --json --no-output --seeds 1..=1 --until 7m {options}");
-        let output = sim_in(folder.path(), &line.split(' ').collect::<Vec<_>>());
+        let output = sim(folder.path(), &line.split(' ').collect::<Vec<_>>());
         let answer: Value = serde_json::from_str(printed(&output)).unwrap_or_else(|_| complaints(&output).into());
         let is_right = answer["verdict"] == *verdict && answer.to_string().contains(text);
         if is_right { String::new() } else { format!("{options}: expected {verdict} with {text}: {answer}\n\n") }

@@ -7,8 +7,8 @@ use clustersim_import::Options;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-use crate::cli::{complaints, printed, status};
-use crate::whatif::{assert_first, list, sim};
+use crate::program::{complaints, printed, status};
+use crate::whatif::{assert_first, list, sim_line};
 
 const POOLS: &str = "eks-karpenter";
 const EKS: &str = "eks-groups";
@@ -44,7 +44,7 @@ fn file(text: &str) -> NamedTempFile {
 /// The answer for one seed, since the nodes that an autoscaler chooses differ between seeds.
 fn ask(cluster: &str, line: &str) -> Value {
     let line = format!("whatif --json --no-output --complete --seed 1 {line}");
-    let output = sim(&line, &[file(cluster).path().to_str().unwrap()]);
+    let output = sim_line(&line, &[file(cluster).path().to_str().unwrap()]);
     serde_json::from_str(printed(&output)).unwrap_or_else(|_| panic!("{line}: {}", complaints(&output)))
 }
 
@@ -141,14 +141,14 @@ fn a_masked_cluster_has_no_names_and_keeps_its_prices_and_policies() {
 fn new_nodes_and_their_cost_are_in_every_output_with_the_same_bytes() {
     let (line, report) = ("whatif ../dumps/eks-groups.yaml.gz --complete --no-output --seed 1", file(""));
     let scale = format!("{line} --scale shop/deployment/api=21");
-    let text = sim(&scale, &["--markdown", report.path().to_str().unwrap()]);
+    let text = sim_line(&scale, &["--markdown", report.path().to_str().unwrap()]);
     for output in [printed(&text).to_owned(), fs::read_to_string(&report).unwrap().replace('\\', "")] {
         for part in ["no harm found in 1 of 1 seed: fits after 3 new nodes", "+$0.58 an hour", "cloud.maxMachines"] {
             assert!(output.contains(part), "{output}");
         }
     }
-    assert_eq!(printed(&sim(&scale, &["--json"])), printed(&sim(&scale, &["--json", "--exact"])));
-    let each = sim(&line.replace(EKS, AKS), &["--each", "node"]);
+    assert_eq!(printed(&sim_line(&scale, &["--json"])), printed(&sim_line(&scale, &["--json", "--exact"])));
+    let each = sim_line(&line.replace(EKS, AKS), &["--each", "node"]);
     assert!(printed(&each).contains("vmss000001: fits after 1 new node"), "{}", printed(&each));
 }
 
@@ -201,14 +201,14 @@ fn consolidation_gives_the_same_answer_whether_or_not_the_pool_consolidates_toda
         assert_has(&answer["nodes"]["summary"], "saves $");
     }
     assert_eq!(answers[0]["nodes"]["after"], answers[1]["nodes"]["after"]);
-    let without = sim("whatif small.yaml --consolidate", &[]);
+    let without = sim_line("whatif small.yaml --consolidate", &[]);
     assert!(status(&without) == 2 && complaints(&without).contains("no NodePools"));
 }
 
 #[test]
 fn a_change_is_not_blamed_for_the_shrinking_of_the_cluster() {
     for name in [POOLS, GKE] {
-        let summary = sim(&format!("import ../dumps/{name}.yaml.gz"), &[]);
+        let summary = sim_line(&format!("import ../dumps/{name}.yaml.gz"), &[]);
         assert!(printed(&summary).contains("Left alone: the autoscaler shrinks"), "{}", printed(&summary));
         let answer = ask(&dump(name, &[]), "--restart shop/deployment/search");
         assert_eq!(answer["verdict"], "noHarmFound", "{answer:#}");
@@ -295,8 +295,10 @@ fn a_node_that_expires_soon_is_not_blamed_on_the_change() {
 
 #[test]
 fn plan_counts_the_nodes_that_the_autoscaler_would_add() {
-    let output =
-        sim("plan ../dumps/aks-groups.yaml.gz --complete --seed 1 --scale shop/deployment/api=15 --group apps", &[]);
+    let output = sim_line(
+        "plan ../dumps/aks-groups.yaml.gz --complete --seed 1 --scale shop/deployment/api=15 --group apps",
+        &[],
+    );
     for part in ["apps: 3 more needed, 5 in all", "beyond its maximum size of 4"] {
         assert!(printed(&output).contains(part), "{}", printed(&output));
     }
@@ -335,7 +337,7 @@ fn a_change_that_needs_a_troubled_pool_is_unsure() {
 #[test]
 fn a_drifted_claim_loses_its_node_and_a_run_names_what_the_dump_does_not_tell() {
     let scenario = file(&imported(&with_condition("NodeClaim", "Drifted", "True"), false).to_string());
-    let output = sim("run --no-output", &[scenario.path().to_str().unwrap()]);
+    let output = sim_line("run --no-output", &[scenario.path().to_str().unwrap()]);
     for words in ["removed (drifted)", "the cloud has stock"] {
         assert!(printed(&output).contains(words), "{}", printed(&output));
     }

@@ -7,7 +7,7 @@ use clustersim_base::Time;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::host::sim::Run;
 
-use crate::cli::{complaints, printed, sim_in};
+use crate::program::{complaints, printed, sim};
 use crate::runs::for_each;
 
 const FAILING: &str = r#"--set behaviours={"web":{"exitsAfter":{"constant":"50s"}}}"#;
@@ -32,7 +32,7 @@ fn answers_equal_those_of_exact_runs() {
     for_each(&questions, |question: &String| {
         let [usual, exact] = ["", "--exact"].map(|flag| {
             let line = format!("whatif --json --no-output --seeds 1..=1 --until 7m {question} {flag}");
-            let output = sim_in(Path::new("tests/whatif"), &line.split_whitespace().collect::<Vec<_>>());
+            let output = sim(Path::new("tests/whatif"), &line.split_whitespace().collect::<Vec<_>>());
             assert!(printed(&output).contains("verdict"), "{line}: {}", complaints(&output));
             printed(&output).to_owned()
         });

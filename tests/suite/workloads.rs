@@ -10,10 +10,10 @@ use clustersim_report::{Report, story, text};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim::{self, Run};
+use clustersim_simulator::host::sim::Run;
 use serde_json::{Value, json};
 
-use crate::runs;
+use crate::runs::{self, simulate_plan};
 
 /// When the workloads of [`scenario`] are deleted.
 const DELETED: Duration = Duration::from_secs(9 * 60);
@@ -137,8 +137,8 @@ pub fn finite_scenario() -> Source {
 
 #[test]
 fn each_finite_kind_of_workload_behaves_and_fails_as_the_scenario_says() {
-    let loaded = clustersim_scenario::load(&finite_scenario(), &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
-    let record = sim::run(loaded.plan, Options::default(), &mut |_| {});
+    let loaded = runs::load_source(&finite_scenario(), &[]);
+    let record = simulate_plan(loaded.plan);
     for verdict in &record.expectations {
         assert!(verdict.held, "{}: {}", verdict.description, verdict.seen);
     }
@@ -167,8 +167,7 @@ fn each_kind_of_workload_has_a_controller_that_also_sets_up_running_clusters() {
 fn each_kind_of_workload_works_in_scenarios_and_reports() {
     for (start, settings) in [("created", json!({ "workloadAt": "10s" })), ("running", json!({ "initial": "running" }))]
     {
-        let loaded = clustersim_scenario::load(&scenario(settings), &[])
-            .unwrap_or_else(|errors| panic!("{start}: {}", errors[0]));
+        let loaded = runs::load_source(&scenario(settings), &[]);
         let mut run = Run::new(loaded.plan, Options::default());
         let deleted = run.plan.start + DELETED;
         run.engine.run_until(deleted);
@@ -216,7 +215,7 @@ fn reported(record: &Record, kind: Kind, start: &str, deleted: Time) {
 fn a_daemon_set_is_complete_when_all_nodes_have_joined() {
     let late_node = r#"faults=[{ "at": "0s", "for": "1m", "powerLoss": { "nodes": ["worker-1"] } }]"#;
     let sets = [late_node, "initial=empty", "workloadAt=0s", "steps=[]", "expectations=[]"];
-    let record = runs::play("daemon-rollout", 1, &sets, Options::default());
+    let record = runs::simulate("daemon-rollout", 1, &sets, Options::default());
     let summary = text::summary(&Report::new(&record), false);
     assert!(summary.contains("default/agent has its 6 pods available"), "{summary}");
 }

@@ -1,14 +1,14 @@
-//! Plays cases of upstream's own tests (`tests/upstream-cases/`) with functions of this project.
+//! Checks cases of upstream's own tests (`tests/upstream-cases/`) with functions of this project.
 //!
-//! `SIM_UPSTREAM_CASES` names another folder. Its cases are played and counted, but don't fail.
+//! `SIM_UPSTREAM_CASES` names another folder. Its cases are checked and counted, but don't fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-/// Plays a case. The error says how the result differs from the expected one.
-pub type Play = fn(&Value) -> Result<(), String>;
+/// Checks one case. The error says how the result differs from the expected one.
+pub type CaseCheck = fn(&Value) -> Result<(), String>;
 
 /// The folder with other recorded cases that this environment variable names.
 #[expect(clippy::disallowed_methods, reason = "a developer names the folder")]
@@ -34,11 +34,11 @@ pub fn read_cases(folder: &Path) -> Vec<Value> {
     files.iter().map(|path| parse(path)).collect()
 }
 
-/// Plays all cases of `FILE.json`. `kinds` has a function for each value of a case's field `kind`.
+/// Checks all cases of `FILE.json`. `kinds` has a function for each value of a case's field `kind`.
 ///
 /// A case that differs must be listed in `exceptions/FILE.txt`, in a line `ID: REASON`. The line
 /// `kind KIND: REASON` stands for all cases of a kind that has no function.
-pub fn check(file: &str, kinds: &[(&str, Play)]) {
+pub fn check(file: &str, kinds: &[(&str, CaseCheck)]) {
     let ours = crate::repository().join("tests/upstream-cases");
     let other = other_cases("SIM_UPSTREAM_CASES");
     let path = other.as_ref().unwrap_or(&ours).join(format!("{file}.json"));
@@ -53,8 +53,8 @@ pub fn check(file: &str, kinds: &[(&str, Play)]) {
         let (id, kind) = (field("id"), field("kind"));
         let result = match kinds.iter().find(|(name, _)| *name == kind) {
             // A field that a function doesn't know must not hide the results of the other cases.
-            Some((_, play)) => std::panic::catch_unwind(|| play(case)).unwrap_or_else(|_| Err("panicked".to_owned())),
-            None => Err(format!("no function plays the kind {kind}")),
+            Some((_, check)) => std::panic::catch_unwind(|| check(case)).unwrap_or_else(|_| Err("panicked".to_owned())),
+            None => Err(format!("no function checks the kind {kind}")),
         };
         let listed = [id.to_owned(), format!("kind {kind}")].into_iter().find(|name| exceptions.contains_key(name));
         match (result, listed) {

@@ -7,9 +7,9 @@ use clustersim_objects::Object;
 use serde_json::{Value, json};
 
 use super::{SHOP, assert_steady, at, items, list, named, of_text, pods, recorded, start, text};
-use crate::cli::status;
+use crate::program::status;
 use crate::runs::for_each;
-use crate::whatif::{ask, sim};
+use crate::whatif::{ask, sim_line};
 
 /// Changes the containers of all pods and templates.
 fn in_containers(all: &mut [Value], change: impl Fn(&mut Value)) {
@@ -100,7 +100,7 @@ fn a_masked_value_that_may_have_changed_is_a_change_or_a_named_doubt() {
             write(name, &web)
         });
         let (dump, scenario) = (write("dump.json", &dump), write("cluster.json", &Value::Null));
-        assert_eq!(status(&sim("import --complete -o", &[&scenario, &dump])), 0);
+        assert_eq!(status(&sim_line("import --complete -o", &[&scenario, &dump])), 0);
         let arguments = [&scenario, "--apply", &change, "--base", &base];
         let answer = ask("--until 5m", &arguments[..if *has_base { 5 } else { 3 }]).to_string();
         assert!(parts.iter().all(|part| answer.contains(part)), "{field} {new}: {answer}");

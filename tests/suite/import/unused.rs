@@ -6,8 +6,8 @@ use clustersim_import::Options;
 
 use super::damaged::{BUDGET, NODE, tar, zip};
 use super::{imported, of_text, recorded, start};
-use crate::cli::{complaints, printed, status};
-use crate::whatif::sim;
+use crate::program::{complaints, printed, status};
+use crate::whatif::sim_line;
 
 #[test]
 fn each_file_that_gives_no_objects_is_named_in_folders_and_archives() {
@@ -88,7 +88,7 @@ fn whatif_names_unused_files_in_all_reports_and_folds_many() {
     fs::write(path("k8s/values.txt"), "a").unwrap();
     let ask = |flag: &str| {
         let arguments = [&path("dump"), "--apply", &path("k8s"), "--markdown", &path("a.md"), flag];
-        sim("whatif --complete --seed 1 --no-output", &arguments)
+        sim_line("whatif --complete --seed 1 --no-output", &arguments)
     };
     let (folded, listed) = (ask("--json"), ask("--verbose"));
     assert_eq!(status(&folded), 0);

@@ -7,12 +7,10 @@ mod upstream_cases;
 
 use clustersim_protocol::wire::scaling::{NoNode, Scaling, Stay};
 use clustersim_scenario::{Loaded, Source};
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};
-use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
-use crate::runs::{self, object_name};
+use crate::runs::{self, object_name, simulate_plan};
 
 /// Objects are merged, and other values are replaced.
 fn merged(base: Value, patch: Value) -> Value {
@@ -41,8 +39,8 @@ fn load(nodes: u64, flags: Value, more: Value) -> Result<Loaded, String> {
     clustersim_scenario::load(&source, &[]).map_err(|errors| errors[0].to_string())
 }
 
-fn play(nodes: u64, flags: Value, more: Value) -> Record {
-    let record = sim::run(load(nodes, flags, more).unwrap().plan, Options::default(), &mut |_| {});
+fn with_autoscaler(nodes: u64, flags: Value, more: Value) -> Record {
+    let record = simulate_plan(load(nodes, flags, more).unwrap().plan);
     assert!(record.held() && record.violations.is_empty(), "{:?} {:?}", record.violations, record.expectations);
     record
 }
@@ -131,9 +129,9 @@ fn a_seed_gives_the_same_record_with_and_without_counted_heartbeats() {
     let small = json!({ "at": "8m", "apply": [deployment("small", 6, "500m", json!({}))] });
     let steps = [scale("6m", 6), small, scale("9m", 1)];
     let more = json!({ "duration": "30m", "workload": [web(2, "3")], "steps": steps });
-    let record = play(2, flags.clone(), more.clone());
+    let record = with_autoscaler(2, flags.clone(), more.clone());
     assert!(!facts(&record, "PodMoved").is_empty());
-    assert!(record == play(2, flags.clone(), more.clone()));
+    assert!(record == with_autoscaler(2, flags.clone(), more.clone()));
     assert!(crate::exact::counted(load(2, flags, more).unwrap().plan) > 0);
 }
 
@@ -144,7 +142,7 @@ fn no_pass_runs_while_nothing_changes() {
     let steps = json!([{ "at": "1s", "apply": [deployment("huge", 1, "9", json!({}))] }]);
     let events = |interval: &str| {
         let flags = json!({ "scanInterval": interval, "unremovableNodeRecheckTimeout": interval });
-        play(2, flags, json!({ "duration": "1h", "workload": workload, "steps": steps })).counts.events
+        with_autoscaler(2, flags, json!({ "duration": "1h", "workload": workload, "steps": steps })).counts.events
     };
     assert!(events("1s").abs_diff(events("10m")) < 20);
 }
@@ -167,7 +165,7 @@ fn a_loop_that_sleeps_decides_like_one_that_polls() {
     let [sleeping, polling] = [false, true].map(|polls| {
         let mut plan = load(3, flags.clone(), more.clone()).unwrap().plan;
         std::sync::Arc::make_mut(plan.cloud.as_mut().unwrap()).autoscalers.groups.as_mut().unwrap().polls = polls;
-        sim::run(plan, Options::default(), &mut |_| {})
+        simulate_plan(plan)
     });
     assert_eq!(sleeping.rentals, polling.rentals);
     assert!(facts(&sleeping, "MachineReturned").len() > 6 && sleeping.counts.events + 200 < polling.counts.events);

@@ -21,7 +21,7 @@ fn zones(record: &Record) -> String {
 fn pending_pods_get_as_many_nodes_as_they_need_beside_the_daemon_sets() {
     let workload = [web(3, "1"), daemon_set("500m")];
     let more = json!({ "workload": workload, "steps": [scale("10s", 10)], "expectations": ready_at_end(10) });
-    let record = play(1, json!({}), more);
+    let record = with_autoscaler(1, json!({}), more);
     assert_times(&record, "MachineOrdered", &[(12, 22); 3]);
     assert_eq!(event(&record, "TriggeredScaleUp"), "pod triggered scale-up: [{worker 1->4 (max: 10)}]");
     assert_eq!(facts(&record, "PodAwaitsNode").len(), 7);
@@ -34,7 +34,7 @@ fn an_empty_group_grows_for_the_pods_that_its_labels_and_taints_admit() {
     let cluster = json!({ "nodes": [{ "count": 0, "labels": { "role": "batch" }, "taints": taints }] });
     let with = |spec: Value, ready| {
         let more = json!({ "cluster": cluster, "expectations": ready_at_end(ready) });
-        play(0, json!({}), arrives(deployment("web", 1, "1", json!({ "spec": spec })), more))
+        with_autoscaler(0, json!({}), arrives(deployment("web", 1, "1", json!({ "spec": spec })), more))
     };
     let record = with(json!({ "nodeSelector": { "role": "batch" }, "tolerations": [{ "key": "batch" }] }), 1);
     assert_eq!(ordered(&record), ["worker-1"]);
@@ -52,7 +52,7 @@ fn each_limit_stops_the_growth_and_is_named() {
         (json!({ "memoryTotal": "0:48" }), 2, NoNode::Limit("memory-total=0:48".into())),
         (json!({ "expendablePodsPriorityCutoff": 1 }), 0, NoNode::Expendable { cutoff: 1 }),
     ] {
-        let record = play(1, flags, arrives(web(6, "3"), json!({})));
+        let record = with_autoscaler(1, flags, arrives(web(6, "3"), json!({})));
         assert_eq!((ordered(&record).len(), no_node(&record)), (nodes, vec![why]));
     }
 }
@@ -78,7 +78,7 @@ fn each_expander_chooses_its_own_group() {
         let flags =
             json!({ "expander": expander, "groups": groups, "priorities": { "5": [".*"], "10": ["^(ch|ro)"] } });
         let more = json!({ "cloud": { "instanceTypes": types }, "expectations": ready_at_end(8) });
-        assert_eq!(ordered(&play(0, flags, arrives(web(8, "3"), more)))[0], first, "{expander}");
+        assert_eq!(ordered(&with_autoscaler(0, flags, arrives(web(8, "3"), more)))[0], first, "{expander}");
     }
 }
 
@@ -87,7 +87,7 @@ fn similar_groups_share_a_scale_up_only_with_the_flag() {
     let cluster = json!({ "nodes": [{ "count": 3, "zones": ["a"] }, { "name": "other", "count": 1, "zones": ["b"] }] });
     let with = |balances: bool| {
         let flags = json!({ "balanceSimilarNodeGroups": balances, "groups": { "other": { "max": 10 } } });
-        zones(&play(0, flags, arrives(web(8, "3"), json!({ "cluster": cluster })))).matches('b').count()
+        zones(&with_autoscaler(0, flags, arrives(web(8, "3"), json!({ "cluster": cluster })))).matches('b').count()
     };
     assert_eq!(with(true), 3);
     assert!(matches!(with(false), 0 | 4));
@@ -96,19 +96,20 @@ fn similar_groups_share_a_scale_up_only_with_the_flag() {
 #[test]
 fn a_group_in_several_zones_fills_the_smallest_one_that_has_capacity() {
     let faults = json!([{ "at": "0s", "noCapacity": { "zones": ["b"] } }]);
-    let record = play(0, json!({}), arrives(web(7, "3"), json!({ "cluster": in_zones(4), "faults": faults })));
+    let record =
+        with_autoscaler(0, json!({}), arrives(web(7, "3"), json!({ "cluster": in_zones(4), "faults": faults })));
     assert_eq!((zones(&record).as_str(), facts(&record, "GroupBacksOff").len()), ("cac", 0));
     // The autoscaler can't choose the zone, so a pod that needs one may cost several nodes.
     let pinned =
         deployment("web", 2, "3", json!({ "spec": { "nodeSelector": { "topology.kubernetes.io/zone": "c" } } }));
     let more = json!({ "cluster": in_zones(3), "expectations": ready_at_end(2) });
-    assert_eq!(zones(&play(0, json!({}), arrives(pinned, more))), "abc");
+    assert_eq!(zones(&with_autoscaler(0, json!({}), arrives(pinned, more))), "abc");
 }
 
 #[test]
 fn a_refused_group_backs_off_for_twice_as_long_each_time() {
     let more = json!({ "duration": "70m", "faults": [{ "at": "0s", "noCapacity": {} }] });
-    let record = play(1, json!({}), arrives(web(2, "3"), more));
+    let record = with_autoscaler(1, json!({}), arrives(web(2, "3"), more));
     let minutes: Vec<u64> = seconds(&record, "GroupBacksOff").windows(2).map(|pair| (pair[1] - pair[0]) / 60).collect();
     assert_eq!(minutes, [5, 10, 20, 30]);
     assert_eq!(no_node(&record), [NoNode::Refused(Refusal::NoCapacity), NoNode::BackedOff]);
@@ -128,7 +129,7 @@ fn sold_out_spot_groups_take_turns_and_delay_the_fall_back_to_on_demand() {
         });
         let faults = json!([{ "at": "0s", "neverJoins": { "spot": true } }]);
         let more = json!({ "duration": "50m", "seed": seed, "faults": faults, "expectations": ready_at_end(2) });
-        let record = play(1, flags, arrives(web(2, "3"), more));
+        let record = with_autoscaler(1, flags, arrives(web(2, "3"), more));
         let times = seconds(&record, "MachineOrdered");
         assert_eq!(ordered(&record).last(), Some(&"worker-2"));
         assert!(minutes.contains(&(times[times.len() - 1] / 60)), "{times:?}");
@@ -138,18 +139,18 @@ fn sold_out_spot_groups_take_turns_and_delay_the_fall_back_to_on_demand() {
 
 #[test]
 fn young_pods_wait_for_their_delay() {
-    let record = play(1, json!({ "newPodScaleUpDelay": "1m" }), arrives(web(2, "3"), json!({})));
+    let record = with_autoscaler(1, json!({ "newPodScaleUpDelay": "1m" }), arrives(web(2, "3"), json!({})));
     assert_times(&record, "MachineOrdered", &[(70, 80)]);
     let own = json!({ "metadata": { "annotations": { "cluster-autoscaler.kubernetes.io/pod-scale-up-delay": "2m" } } });
     assert_times(
-        &play(1, json!({}), arrives(deployment("web", 2, "3", own), json!({}))),
+        &with_autoscaler(1, json!({}), arrives(deployment("web", 2, "3", own), json!({}))),
         "MachineOrdered",
         &[(130, 140)],
     );
     let container = json!({ "name": "main", "image": "app:1", "resources": { "limits": { "nvidia.com/gpu": 1 } } });
     let cluster = json!({ "nodes": [{ "count": 1, "capacity": { "extended": { "nvidia.com/gpu": 1 } } }] });
     let with_gpu = deployment("web", 2, "1", json!({ "spec": { "containers": [container] } }));
-    let record = play(1, json!({}), arrives(with_gpu, json!({ "cluster": cluster })));
+    let record = with_autoscaler(1, json!({}), arrives(with_gpu, json!({ "cluster": cluster })));
     assert_times(&record, "MachineOrdered", &[(40, 50)]);
     assert!(stays(&record, "worker-1").last().unwrap().to_string().contains("100 % of its nvidia.com/gpu"));
 }
@@ -157,7 +158,8 @@ fn young_pods_wait_for_their_delay() {
 #[test]
 fn since_1_35_a_pass_follows_each_scale_up_at_once() {
     for (version, pause) in [("v1.34", 10), ("v1.35.2", 1)] {
-        let record = play(1, json!({ "version": version, "maxNodesPerScaleup": 1 }), arrives(web(3, "3"), json!({})));
+        let record =
+            with_autoscaler(1, json!({ "version": version, "maxNodesPerScaleup": 1 }), arrives(web(3, "3"), json!({})));
         let times = seconds(&record, "MachineOrdered");
         assert_eq!(times, [times[0], times[0] + pause]);
     }
@@ -167,7 +169,7 @@ fn since_1_35_a_pass_follows_each_scale_up_at_once() {
 fn a_group_grows_to_its_minimum_only_with_the_flag() {
     for (enforces, nodes) in [(false, 0), (true, 2)] {
         let flags = json!({ "enforceNodeGroupMinSize": enforces, "groups": { "worker": { "min": 3 } } });
-        assert_eq!(ordered(&play(1, flags, json!({}))).len(), nodes);
+        assert_eq!(ordered(&with_autoscaler(1, flags, json!({}))).len(), nodes);
     }
 }
 
@@ -175,10 +177,10 @@ fn a_group_grows_to_its_minimum_only_with_the_flag() {
 fn nothing_is_ordered_while_too_many_nodes_are_not_ready() {
     let faults = json!([{ "at": "1s", "until": "4m", "kubeletDown": { "randomNodes": 4 } }]);
     let more = json!({ "duration": "5m", "workload": [web(8, "3")], "steps": [scale("2m", 9)], "faults": faults });
-    let record = play(8, json!({}), more.clone());
+    let record = with_autoscaler(8, json!({}), more.clone());
     assert_times(&record, "MachineOrdered", &[(240, 270)]);
     assert!(no_node(&record) == [NoNode::Unhealthy] && stays(&record, "").contains(&&Stay::ClusterUnhealthy));
-    assert_times(&play(8, json!({ "okTotalUnreadyCount": 4 }), more), "MachineOrdered", &[(122, 132)]);
+    assert_times(&with_autoscaler(8, json!({ "okTotalUnreadyCount": 4 }), more), "MachineOrdered", &[(122, 132)]);
 }
 
 #[test]
@@ -187,7 +189,7 @@ fn nothing_is_ordered_while_the_autoscaler_has_no_pod() {
         |at: &str, replicas: u64| json!({ "at": at, "scale": { "workload": "scaler", "replicas": replicas } });
     let workload = [web(1, "3"), deployment("scaler", 1, "0", json!({}))];
     let more = json!({ "workload": workload, "steps": [replicas("20s", 0), scale("30s", 2), replicas("2m", 1)] });
-    let record = play(1, json!({ "deployment": "default/scaler" }), more);
+    let record = with_autoscaler(1, json!({ "deployment": "default/scaler" }), more);
     assert_times(&record, "MachineOrdered", &[(120, 135)]);
     assert!(matches!(stays(&record, "worker-1")[..], [.., Stay::AutoscalerDown(_), Stay::Utilized { .. }]));
 }
@@ -201,7 +203,7 @@ fn only_a_termination_handler_uses_the_spot_notice() {
         "expectations": ready_at_end(1),
     });
     for (has_handler, evictions) in [(false, &[][..]), (true, &[(20, 21)])] {
-        let record = play(1, json!({ "terminationHandler": has_handler }), more.clone());
+        let record = with_autoscaler(1, json!({ "terminationHandler": has_handler }), more.clone());
         assert_times(&record, "PodMoved", evictions);
         assert_eq!(ordered(&record), ["worker-2"]);
     }
@@ -211,7 +213,7 @@ fn only_a_termination_handler_uses_the_spot_notice() {
 fn a_group_with_a_startup_taint_grows_from_zero() {
     let taint = json!({ "key": "startup-taint.cluster-autoscaler.kubernetes.io/network", "effect": "NoSchedule" });
     let flags = json!({ "groups": { "worker": { "taints": [taint] } } });
-    let record = play(0, flags, json!({ "workload": [web(1, "1")], "expectations": ready_at_end(1) }));
+    let record = with_autoscaler(0, flags, json!({ "workload": [web(1, "1")], "expectations": ready_at_end(1) }));
     assert_eq!(ordered(&record), ["worker-1"]);
 }
 
@@ -220,7 +222,7 @@ fn a_group_with_several_types_grows_by_the_commonest_and_says_so() {
     let nodes =
         json!([{ "name": "big", "count": 1, "instanceType": "m5.xlarge" }, { "count": 2, "instanceType": "m5.large" }]);
     let flags = json!({ "groups": { "worker": { "nodes": ["big-1", "worker-1", "worker-2"] } } });
-    let record = play(0, flags, json!({ "cluster": { "nodes": nodes }, "workload": [web(6, "1")] }));
+    let record = with_autoscaler(0, flags, json!({ "cluster": { "nodes": nodes }, "workload": [web(6, "1")] }));
     assert_eq!(record.rentals[3].offering.instance_type, "m5.large");
     assert!(record.assumptions.iter().any(|it| it.contains("also has m5.xlarge")), "{:?}", record.assumptions);
 }

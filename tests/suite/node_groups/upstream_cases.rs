@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 
 use super::merged;
 
-type Played = Result<(), String>;
+type CaseResult = Result<(), String>;
 
 const NOW: Time = Time::from_secs(1_000_000);
 
@@ -139,7 +139,7 @@ fn node_with(written: &Value, pods: &[Value]) -> NodeInfo {
 }
 
 /// In upstream's fixture, the memory of nodes is in MiB, and another zone has one small node.
-fn estimate(case: &Value) -> Played {
+fn estimate(case: &Value) -> CaseResult {
     let in_zone = |written: &Value, zone: &str| {
         let more =
             json!({ "memory": count(&written["memory"]) << 20, "labels": { "topology.kubernetes.io/zone": zone } });
@@ -161,7 +161,7 @@ fn estimate(case: &Value) -> Played {
     nodes.iter().flatten().try_for_each(|pod| expect("the cpu of a placed pod", pod.shape.requests.cpu, cpu))
 }
 
-fn expect_groups(case: &Value, expander: Expander, options: &[Expansion], priorities: &Priorities) -> Played {
+fn expect_groups(case: &Value, expander: Expander, options: &[Expansion], priorities: &Priorities) -> CaseResult {
     let best = expanders::best(&[expander], options, priorities, 0);
     let mut got: Vec<&str> = best.iter().map(|&at| options[at].group.as_str()).collect();
     let mut want: Vec<&str> = list(&case["want"]["best"]).iter().map(|name| name.as_str().unwrap()).collect();
@@ -174,7 +174,7 @@ fn option(group: &str, nodes: usize) -> Expansion {
     Expansion { group: group.into(), nodes, ..Expansion::default() }
 }
 
-fn least_waste(case: &Value) -> Played {
+fn least_waste(case: &Value) -> CaseResult {
     let amounts = |written| Amounts::of(&serde_json::from_value(resources(written)).unwrap());
     let options = fields(&case["options"]).map(|(name, node)| Expansion {
         capacity: amounts(node),
@@ -184,7 +184,7 @@ fn least_waste(case: &Value) -> Played {
     expect_groups(case, Expander::LeastWaste, &options.collect::<Vec<_>>(), &Priorities::default())
 }
 
-fn priority(case: &Value) -> Played {
+fn priority(case: &Value) -> CaseResult {
     let mut priorities = Priorities::default();
     for (priority, patterns) in fields(&case["priorities"]) {
         list(patterns).iter().try_for_each(|it| priorities.add(priority.parse().unwrap(), it.as_str().unwrap()))?;
@@ -193,13 +193,13 @@ fn priority(case: &Value) -> Played {
     expect_groups(case, Expander::Priority, &options, &priorities)
 }
 
-fn least_nodes(case: &Value) -> Played {
+fn least_nodes(case: &Value) -> CaseResult {
     let options: Vec<_> = list(&case["nodesPerOption"]).iter().map(|nodes| option("", count(nodes))).collect();
     let best = expanders::best(&[Expander::LeastNodes], &options, &Priorities::default(), 0);
     expect("best", best, case["want"]["best"].clone())
 }
 
-fn deletion_budget(case: &Value) -> Played {
+fn deletion_budget(case: &Value) -> CaseResult {
     const LISTS: [(&str, bool); 2] = [("empty", true), ("drain", false)];
     let (mut names, mut due, mut config) = (Vec::new(), Vec::new(), settings(case).1);
     for (field, is_empty) in LISTS {
@@ -222,7 +222,7 @@ fn deletion_budget(case: &Value) -> Played {
     })
 }
 
-fn eligible(case: &Value) -> Played {
+fn eligible(case: &Value) -> CaseResult {
     let (node, (options, config)) = (node_with(&case["node"], list(&case["podCpu"])), settings(case));
     let reason = eligibility::ineligible(&node, NOW, &options, &config).map(|why| match why {
         Ineligible::BeingDeleted => "CurrentlyBeingDeleted",
@@ -234,14 +234,14 @@ fn eligible(case: &Value) -> Played {
     case["want"].get("reason").map_or(Ok(()), |want| expect("reason", reason, want.clone()))
 }
 
-fn utilization(case: &Value) -> Played {
+fn utilization(case: &Value) -> CaseResult {
     let (node, (options, config)) = (node_with(&case["node"], list(&case["pods"])), settings(case));
     let (got, want) = (eligibility::utilization(&node, NOW, &options, &config).share, &case["want"]);
     let (want, within) = (want["utilization"].as_f64().unwrap(), want["within"].as_f64().unwrap_or(0.0));
     if (got - want).abs() <= within * want { Ok(()) } else { expect("utilization", got, want) }
 }
 
-fn balance(case: &Value) -> Played {
+fn balance(case: &Value) -> CaseResult {
     let (names, sizes): (Vec<_>, Vec<_>) =
         fields(&case["groups"]).map(|(name, it)| (name, Size { now: count(&it[2]), max: count(&it[1]) })).unzip();
     let added = balance::divide(&sizes, count(&case["newNodes"]));
@@ -250,7 +250,7 @@ fn balance(case: &Value) -> Played {
     expect("sizes", grown, case["want"]["sizes"].clone())
 }
 
-fn similar(case: &Value) -> Played {
+fn similar(case: &Value) -> CaseResult {
     let [a, b] =
         [&case["a"], &case["b"]].map(|it| node_with(it, &[json!({ "cpu": it["podCpu"], "memory": it["podMemory"] })]));
     expect("similar", balance::are_similar(&a, &b, &settings(case).1), case["want"]["similar"].clone())
@@ -258,7 +258,7 @@ fn similar(case: &Value) -> Played {
 
 /// The probes are in the order of upstream's test, not of time. A failure comes before the last
 /// probe of its own time, or else before the first later one.
-fn backoff(case: &Value) -> Played {
+fn backoff(case: &Value) -> CaseResult {
     let (mut backoff, mut config) = (Backoff::default(), settings(case).1);
     config.initial_node_group_backoff_duration = seconds(&case["initial"]);
     config.max_node_group_backoff_duration = seconds(&case["max"]);

@@ -1,7 +1,7 @@
 //! The errors and warnings about NodePools.
 
 use super::*;
-use crate::cli::{complaints, sim_in, status};
+use crate::program::{complaints, sim, status};
 
 const BAD: &str = "apiVersion: karpenter.sh/v1
 kind: NodePool
@@ -29,7 +29,7 @@ fn a_bad_pool_gets_the_errors_of_the_schema_with_their_lines() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("pool.yaml"), BAD).unwrap();
     for command in [&["run", "."][..], &["whatif", "spot-interruption", "--apply", "pool.yaml"]] {
-        let output = sim_in(folder.path(), command);
+        let output = sim(folder.path(), command);
         assert_eq!(status(&output), 2);
         for (line, words) in [
             (5, "\"weight\""),

@@ -12,10 +12,9 @@ use clustersim_protocol::wire::scaling::{NoNode, Removal, Scaling, Stay};
 use clustersim_scenario::{Source, load};
 use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::{Entry, Record};
-use clustersim_simulator::host::sim;
 use serde_json::{Value, json};
 
-use crate::runs::object_name;
+use crate::runs::{object_name, simulate_plan};
 
 const CAPACITY_TYPE: &str = "karpenter.sh/capacity-type";
 const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
@@ -110,20 +109,20 @@ fn shipped_types() -> Value {
     json!({"cloud": {"shippedTypes": true, "instanceTypes": []}})
 }
 
-fn run(manifests: &[Value], more: Value) -> Played {
+fn run(manifests: &[Value], more: Value) -> FinishedRun {
     let plan = load(&scenario(manifests, more), &[]).unwrap_or_else(|errors| panic!("{}", errors[0])).plan;
-    let played = Played(sim::run(plan, Options::default(), &mut |_| {}));
+    let finished = FinishedRun(simulate_plan(plan));
     // The output is shown if the test fails.
-    played.scaling().take(80).for_each(|(at, name, fact)| println!("{at:>5} {name} {fact}"));
-    assert_eq!(played.0.violations, [""; 0]);
-    assert!(played.0.failed_steps.is_empty(), "{:?}", played.0.failed_steps);
-    played
+    finished.scaling().take(80).for_each(|(at, name, fact)| println!("{at:>5} {name} {fact}"));
+    assert_eq!(finished.0.violations, [""; 0]);
+    assert!(finished.0.failed_steps.is_empty(), "{:?}", finished.0.failed_steps);
+    finished
 }
 
 /// A record. All times are whole seconds since its start.
-struct Played(Record);
+struct FinishedRun(Record);
 
-impl Played {
+impl FinishedRun {
     fn second(&self, entry: &Entry) -> u64 {
         entry.at.since(self.0.scenario.start).as_secs()
     }
@@ -203,7 +202,7 @@ impl Played {
 fn the_same_seed_gives_the_same_facts_with_and_without_exact() {
     for name in ["consolidation-churn", "spot-interruption"] {
         let counted = crate::runs::shipped(name, 1);
-        let exact = crate::runs::play(name, 1, &[], Options { exact: true, ..Options::default() });
+        let exact = crate::runs::simulate(name, 1, &[], Options { exact: true, ..Options::default() });
         assert!(counted.counts.counted_renewals > 0, "{name}");
         assert_eq!((counted.digest, &counted.rentals), (exact.digest, &exact.rentals), "{name}");
     }

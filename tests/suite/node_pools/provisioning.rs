@@ -24,11 +24,11 @@ fn spread(key: &str, when: &str) -> Value {
 fn a_batch_closes_after_a_quiet_second_or_after_ten() {
     let step =
         |n: u32| json!({"at": format!("{}ms", 30_000 + 700 * n), "scale": {"workload": "web", "replicas": n + 1}});
-    let played = run(&[kept(json!({})), web(0, "500m")], json!({"steps": (0..20).map(step).collect::<Vec<_>>()}));
-    assert_eq!(played.orders(), [40, 44]);
-    assert_eq!(played.types(), ["l", "s"]);
-    assert_eq!(played.times(|it| matches!(it, Scaling::Awaits { .. })).len(), 20);
-    assert!(played.last_order_story().contains("Unschedulable") && played.has_event("Pod should schedule on"));
+    let finished = run(&[kept(json!({})), web(0, "500m")], json!({"steps": (0..20).map(step).collect::<Vec<_>>()}));
+    assert_eq!(finished.orders(), [40, 44]);
+    assert_eq!(finished.types(), ["l", "s"]);
+    assert_eq!(finished.times(|it| matches!(it, Scaling::Awaits { .. })).len(), 20);
+    assert!(finished.last_order_story().contains("Unschedulable") && finished.has_event("Pod should schedule on"));
 }
 
 #[test]
@@ -45,8 +45,8 @@ fn a_daemon_set_counts_with_the_requests_that_admission_gives_it() {
         "spec": {"limits": [{"type": "Container", "defaultRequest": {"cpu": "500m"}}]}});
     let agent = daemon("agent", "0", json!({"spec": {"containers": [{"name": "app", "image": "app:1"}]}}));
     let more = json!({"initial": "empty", "steps": [{"at": "1m", "scale": {"workload": "web", "replicas": 1}}]});
-    let played = run(&[kept(json!({})), range, agent, web(0, "1800m")], with(running(1, "s", false), more));
-    assert_eq!(played.types(), ["m", "s"]);
+    let finished = run(&[kept(json!({})), range, agent, web(0, "1800m")], with(running(1, "s", false), more));
+    assert_eq!(finished.types(), ["m", "s"]);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn the_requirements_of_pool_and_pod_choose_the_type() {
         requiring(&[category, bound("generation", "Gte", "7"), bound("cpu", "Gt", "2"), bound("cpu", "Lt", "9")]);
     let on =
         |name, arch, kind| small(name, 1, json!({"nodeSelector": {"kubernetes.io/arch": arch, CAPACITY_TYPE: kind}}));
-    let played = run(
+    let finished = run(
         &[
             kept(spec),
             on("web-a", "amd64", "on-demand"),
@@ -69,26 +69,26 @@ fn the_requirements_of_pool_and_pod_choose_the_type() {
         ],
         shipped_types(),
     );
-    assert_eq!(played.types(), ["m7i.xlarge", "spot m7g.xlarge"]);
-    assert_eq!((played.ready("web").len(), played.no_node("big")), (2, &NoNode::TooLarge(Some("cpu".into()))));
+    assert_eq!(finished.types(), ["m7i.xlarge", "spot m7g.xlarge"]);
+    assert_eq!((finished.ready("web").len(), finished.no_node("big")), (2, &NoNode::TooLarge(Some("cpu".into()))));
 }
 
 #[test]
 fn min_values_keep_a_claim_small() {
     let spec = requiring(&[json!({"key": INSTANCE_TYPE, "operator": "Exists", "minValues": 2})]);
-    let played = run(&[kept(spec), web(8, "1"), app("big", 1, ["5", "1Gi"], json!({}))], json!({}));
-    assert_eq!(played.types(), ["spot m", "spot m"]);
-    assert!(played.no_node("big").to_string().contains("minValues: 2"));
+    let finished = run(&[kept(spec), web(8, "1"), app("big", 1, ["5", "1Gi"], json!({}))], json!({}));
+    assert_eq!(finished.types(), ["spot m", "spot m"]);
+    assert!(finished.no_node("big").to_string().contains("minValues: 2"));
 }
 
 #[test]
 fn a_label_with_exists_takes_the_value_that_a_pod_selects() {
     let of = |name, key: &str, value| small(name, 2, json!({"nodeSelector": {key: value}}));
     let spec = requiring(&[json!({"key": "team", "operator": "Exists"})]);
-    let played =
+    let finished =
         run(&[kept(spec), of("web-a", "team", "a"), of("web-b", "team", "b"), of("odd", "disk", "ssd")], json!({}));
-    assert_eq!((played.orders().len(), played.ready("web").len()), (2, 4));
-    assert_eq!(played.no_node("odd"), &NoNode::Requirement("disk".into()));
+    assert_eq!((finished.orders().len(), finished.ready("web").len()), (2, 4));
+    assert_eq!(finished.no_node("odd"), &NoNode::Requirement("disk".into()));
 }
 
 #[test]
@@ -99,18 +99,18 @@ fn the_heaviest_tolerated_pool_grows_up_to_its_limit() {
         pool("first", json!({"weight": 50, "limits": {"cpu": 17}})),
         kept(json!({"limits": {"nodes": 1}})),
     ];
-    let played = run(&[&pools[..], &[web(4, "7")]].concat(), json!({}));
-    assert_eq!(played.0.rentals.iter().map(|it| &*it.node).collect::<Vec<_>>(), ["first-1", "first-2", "main-1"]);
-    assert!(["untolerated taint {gpu: }", "limits.cpu: 17", "limits.nodes: 1"].iter().all(|it| played.has_event(it)));
+    let finished = run(&[&pools[..], &[web(4, "7")]].concat(), json!({}));
+    assert_eq!(finished.0.rentals.iter().map(|it| &*it.node).collect::<Vec<_>>(), ["first-1", "first-2", "main-1"]);
+    assert!(["untolerated taint {gpu: }", "limits.cpu: 17", "limits.nodes: 1"].iter().all(|it| finished.has_event(it)));
 }
 
 #[test]
 fn spread_counts_the_domains_that_have_no_node_yet() {
-    let played =
+    let finished =
         run(&[pool("main", json!({})), small("web", 3, spread(ZONE, "DoNotSchedule"))], json!({"duration": "50s"}));
-    assert_eq!(played.machines_at(50), ["s in a", "s in b", "s in c"]);
-    let played = run(&[kept(requiring(&[])), small("web", 4, spread(CAPACITY_TYPE, "DoNotSchedule"))], json!({}));
-    assert_eq!(played.types(), ["s", "spot s"]);
+    assert_eq!(finished.machines_at(50), ["s in a", "s in b", "s in c"]);
+    let finished = run(&[kept(requiring(&[])), small("web", 4, spread(CAPACITY_TYPE, "DoNotSchedule"))], json!({}));
+    assert_eq!(finished.types(), ["s", "spot s"]);
 }
 
 #[test]
@@ -120,10 +120,10 @@ fn affinities_share_and_separate_new_nodes() {
         [term("web", key)]}}})
     };
     let cache = app("cache", 1, ["3", "1Gi"], json!({"spec": near("podAffinity", HOSTNAME)}));
-    let played = run(&[kept(json!({})), cache, small("web", 4, near("podAntiAffinity", ZONE))], json!({}));
-    assert_eq!(played.types(), ["m", "s", "s"]);
-    assert_eq!((played.ready("web").len(), played.ready("cache").len()), (3, 1));
-    assert!(played.no_node("web").to_string().contains("anti-affinity"));
+    let finished = run(&[kept(json!({})), cache, small("web", 4, near("podAntiAffinity", ZONE))], json!({}));
+    assert_eq!(finished.types(), ["m", "s", "s"]);
+    assert_eq!((finished.ready("web").len(), finished.ready("cache").len()), (3, 1));
+    assert!(finished.no_node("web").to_string().contains("anti-affinity"));
 }
 
 #[test]
@@ -148,38 +148,38 @@ fn a_volume_moves_the_claim_to_its_zone() {
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [one_of(ZONE, &[zone])]}]}}}});
         let claim = json!({"kind": "PersistentVolumeClaim", "spec": {"resources": {"requests": {"storage": "1Gi"}}}});
         let db = small("db", 1, json!({"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}));
-        let played =
+        let finished =
             run(&[kept(json!({})), with(common.clone(), volume), with(common, claim), db, web(1, "1")], json!({}));
-        assert_eq!((played.machines_at(299), played.ready("db").len()), (vec![format!("s in {zone}")], 1));
+        assert_eq!((finished.machines_at(299), finished.ready("db").len()), (vec![format!("s in {zone}")], 1));
     }
 }
 
 #[test]
 fn a_sold_out_offering_is_avoided_for_three_minutes() {
     let more = json!({"duration": "6m", "faults": [{"at": "0s", "for": "1m", "noCapacity": {"spot": true}}]});
-    let played = run(&[pool("main", requiring(&[])), web(1, "1")], more.clone());
-    assert_eq!([played.types_at(170), played.types()], [["s"], ["spot s"]]);
-    let played = run(&[kept(requiring(&[one_of(CAPACITY_TYPE, &["spot"])])), web(1, "1")], more);
-    let [refused] = played.times(|it| matches!(it, Scaling::Refused { .. }))[..] else { panic!("one refusal") };
-    assert!(matches!(played.orders()[0] - refused, 180..=190));
-    assert_eq!(played.no_node("web"), &NoNode::Refused(Refusal::NoCapacity));
+    let finished = run(&[pool("main", requiring(&[])), web(1, "1")], more.clone());
+    assert_eq!([finished.types_at(170), finished.types()], [["s"], ["spot s"]]);
+    let finished = run(&[kept(requiring(&[one_of(CAPACITY_TYPE, &["spot"])])), web(1, "1")], more);
+    let [refused] = finished.times(|it| matches!(it, Scaling::Refused { .. }))[..] else { panic!("one refusal") };
+    assert!(matches!(finished.orders()[0] - refused, 180..=190));
+    assert_eq!(finished.no_node("web"), &NoNode::Refused(Refusal::NoCapacity));
 }
 
 #[test]
 fn a_machine_that_never_joins_is_replaced_after_fifteen_minutes() {
     let more = json!({"duration": "17m", "faults": [{"at": "0s", "for": "1m", "neverJoins": {}}]});
-    let played = run(&[kept(json!({})), web(1, "1")], more);
-    assert_eq!(played.returns(), [played.orders()[0] + 900]);
-    assert_eq!((played.orders().len(), played.ready("web").len()), (2, 1));
+    let finished = run(&[kept(json!({})), web(1, "1")], more);
+    assert_eq!(finished.returns(), [finished.orders()[0] + 900]);
+    assert_eq!((finished.orders().len(), finished.ready("web").len()), (2, 1));
 }
 
 #[test]
 fn a_node_with_a_startup_taint_is_awaited() {
     let spec = json!({"template": {"spec": {"startupTaints": [{"key": "network", "effect": "NoSchedule"}]}}});
     let agent = daemon("agent", "100m", json!({"spec": {"tolerations": [{"operator": "Exists"}]}}));
-    let played = run(
+    let finished = run(
         &[pool("main", spec), agent, web(1, "1")],
         json!({"behaviours": {"agent": {"readyAfter": {"constant": "2m"}}}}),
     );
-    assert!(matches!((&played.orders()[..], &played.ready("web")[..]), ([_], [160..200])));
+    assert!(matches!((&finished.orders()[..], &finished.ready("web")[..]), ([_], [160..200])));
 }

@@ -14,10 +14,10 @@ fn relabelled() -> Value {
 fn a_changed_template_replaces_the_nodes_one_by_one() {
     let at_start = json!({"steps": [{"at": "0s", "apply": [{"manifest": pool("main", relabelled())}]}]});
     for change in [at_start, patch("30s", relabelled())] {
-        let played = run(&[pool("main", json!({})), web(3, "1500m")], with(running(3, "s", false), change));
-        let drains = played.drains(Removal::Drifted);
+        let finished = run(&[pool("main", json!({})), web(3, "1500m")], with(running(3, "s", false), change));
+        let drains = finished.drains(Removal::Drifted);
         assert!(drains.len() == 3 && drains.windows(2).all(|pair| pair[1] >= pair[0] + 40));
-        assert!(played.last_order_story().contains("Step"), "{}", played.last_order_story());
+        assert!(finished.last_order_story().contains("Step"), "{}", finished.last_order_story());
     }
 }
 
@@ -28,8 +28,8 @@ fn only_requirements_that_exclude_a_node_make_it_drift() {
             requiring(&[one_of(INSTANCE_TYPE, &types), one_of(CAPACITY_TYPE, &["on-demand"])]),
             json!({"weight": 5}),
         );
-        let played = run(&[pool("main", json!({})), web(1, "1")], with(running(1, "s", false), patch("30s", spec)));
-        assert_eq!((played.types(), played.orders().len()), (vec![wanted.to_owned()], usize::from(wanted == "m")));
+        let finished = run(&[pool("main", json!({})), web(1, "1")], with(running(1, "s", false), patch("30s", spec)));
+        assert_eq!((finished.types(), finished.orders().len()), (vec![wanted.to_owned()], usize::from(wanted == "m")));
     }
 }
 
@@ -38,23 +38,23 @@ fn expiry_ignores_budgets_and_does_not_wait_for_new_nodes() {
     let spec =
         with(disrupting(json!({"budgets": [{"nodes": "0"}]})), json!({"template": {"spec": {"expireAfter": "3m"}}}));
     let own = json!({"autoscaling": {"karpenter": {"expireAfter": {"old-3": "4m"}}}});
-    let played = run(&[pool("main", spec), web(3, "1500m")], with(running(3, "s", false), own));
-    assert_eq!((played.evictions(), played.orders()), (vec![180, 180, 240], vec![181, 241]));
+    let finished = run(&[pool("main", spec), web(3, "1500m")], with(running(3, "s", false), own));
+    assert_eq!((finished.evictions(), finished.orders()), (vec![180, 180, 240], vec![181, 241]));
 }
 
 #[test]
 fn the_termination_grace_period_overrides_a_pod_disruption_budget() {
-    let play = |spec| {
+    let run_with = |spec| {
         run(
             &[pool("main", spec), web(1, "1"), min_available()],
             with(running(1, "s", false), patch("10s", relabelled())),
         )
     };
-    assert!(play(json!({})).orders().is_empty());
-    let played = play(json!({"template": {"spec": {"terminationGracePeriod": "2m"}}}));
+    assert!(run_with(json!({})).orders().is_empty());
+    let finished = run_with(json!({"template": {"spec": {"terminationGracePeriod": "2m"}}}));
     // The pod gets its own 30 s before the end.
-    assert!(matches!(played.evictions()[0] - played.drains(Removal::Drifted)[0], 90..=95));
-    assert_eq!(played.orders().len(), 1);
+    assert!(matches!(finished.evictions()[0] - finished.drains(Removal::Drifted)[0], 90..=95));
+    assert_eq!(finished.orders().len(), 1);
 }
 
 #[test]
@@ -62,18 +62,18 @@ fn a_deleted_node_is_drained_in_waves() {
     let critical = app("dns", 1, ["100m", "1Gi"], json!({"spec": {"priorityClassName": "system-cluster-critical"}}));
     let more = json!({"steps": [{"at": "1m", "delete": {"kind": "Node", "name": "old-1"}}],
         "behaviours": {"web": {"stopsAfter": {"constant": "20s"}}}});
-    let played = run(&[pool("main", json!({})), web(1, "1"), critical], with(running(1, "s", false), more));
-    assert!(matches!((&played.evictions()[..], &played.orders()[..]), ([60, 80..=84], [61])));
-    assert!(played.0.facts.iter().any(|it| object_name(it) == "old-1"
+    let finished = run(&[pool("main", json!({})), web(1, "1"), critical], with(running(1, "s", false), more));
+    assert!(matches!((&finished.evictions()[..], &finished.orders()[..]), ([60, 80..=84], [61])));
+    assert!(finished.0.facts.iter().any(|it| object_name(it) == "old-1"
         && matches!(it.fact.what, What::Removed { .. })
-        && played.second(it) >= 80));
+        && finished.second(it) >= 80));
 }
 
 #[test]
 fn a_deleted_pool_takes_its_nodes_along() {
     for at in ["0s", "1m"] {
         let more = json!({"steps": [{"at": at, "delete": {"kind": "NodePool", "name": "main"}}]});
-        let played = run(&[pool("main", json!({})), web(2, "1500m")], with(running(2, "s", false), more));
-        assert_eq!((played.drains(Removal::Deleted).len(), played.no_node("web")), (2, &NoNode::NoOwner));
+        let finished = run(&[pool("main", json!({})), web(2, "1500m")], with(running(2, "s", false), more));
+        assert_eq!((finished.drains(Removal::Deleted).len(), finished.no_node("web")), (2, &NoNode::NoOwner));
     }
 }

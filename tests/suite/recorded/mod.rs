@@ -92,11 +92,12 @@ fn measure(run: &Run, timeline: &timeline::Timeline, times: &[i64]) -> Vec<((Str
 }
 
 /// Compares recorded runs with simulated ones. Each seed repeats the steps of one run.
-fn play(recordings: &[Recording]) -> Vec<Comparison> {
+fn compare_recordings(recordings: &[Recording]) -> Vec<Comparison> {
     let jobs: Vec<(usize, u64)> =
         (0..recordings.len()).flat_map(|number| (1..=SEEDS).map(move |seed| (number, seed))).collect();
     let run_of = |number: usize, seed: u64| &recordings[number].runs[seed as usize % recordings[number].runs.len()];
-    let played = for_each(&jobs, |&(number, seed)| simulated::play(&recordings[number], run_of(number, seed), seed));
+    let repeated =
+        for_each(&jobs, |&(number, seed)| simulated::repeat(&recordings[number], run_of(number, seed), seed));
     let compared = recordings.iter().enumerate().map(|(number, recording)| {
         let mut measured = Measured::default();
         for run in &recording.runs {
@@ -104,11 +105,11 @@ fn play(recordings: &[Recording]) -> Vec<Comparison> {
             measured.add(true, measure(run, &run.timeline, &times));
         }
         let mut missing = BTreeSet::new();
-        for ((_, seed), played) in jobs.iter().zip(&played).filter(|((job, _), _)| *job == number) {
-            match played {
-                Ok(played) => {
-                    measured.add(false, measure(run_of(number, *seed), &played.timeline, &played.times));
-                    missing.extend(played.missing.iter().cloned());
+        for ((_, seed), repeated) in jobs.iter().zip(&repeated).filter(|((job, _), _)| *job == number) {
+            match repeated {
+                Ok(repeated) => {
+                    measured.add(false, measure(run_of(number, *seed), &repeated.timeline, &repeated.times));
+                    missing.extend(repeated.missing.iter().cloned());
                 }
                 Err(error) => drop(missing.insert(error.clone())),
             }
@@ -119,7 +120,7 @@ fn play(recordings: &[Recording]) -> Vec<Comparison> {
 }
 
 /// Compares recorded failures of etcd's leader with simulated ones.
-fn play_trials(trials: &Trials) -> Comparison {
+fn compare_trials(trials: &Trials) -> Comparison {
     let mut measured = Measured::default();
     for mode in trials.modes() {
         let named = |values: Vec<(&str, Value)>| {
@@ -127,8 +128,8 @@ fn play_trials(trials: &Trials) -> Comparison {
         };
         measured.add(true, named(trials.recorded(&mode)));
         let seeds: Vec<u64> = (1..=TRIALS).collect();
-        let played = for_each(&seeds, |seed| trials.simulated(&mode, *seed));
-        measured.add(false, named(played.concat()));
+        let repeated = for_each(&seeds, |seed| trials.simulated(&mode, *seed));
+        measured.add(false, named(repeated.concat()));
     }
     // Each mode has values of its own.
     (measured.recorded.runs, measured.simulated.runs) = (1, 1);
@@ -142,8 +143,8 @@ fn compare(folder: &Path) -> Vec<Comparison> {
     folders.push(folder.to_owned());
     let recordings: Vec<Recording> = folders.iter().filter_map(|folder| Recording::read(folder)).collect();
     let trials = folders.iter().filter_map(|folder| Trials::read(folder));
-    let mut compared = play(&recordings);
-    compared.extend(trials.map(|trials| play_trials(&trials)));
+    let mut compared = compare_recordings(&recordings);
+    compared.extend(trials.map(|trials| compare_trials(&trials)));
     assert!(!compared.is_empty(), "{} has no recordings", folder.display());
     compared.sort_by(|one, other| one.scenario.cmp(&other.scenario));
     compared

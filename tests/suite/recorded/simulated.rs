@@ -24,7 +24,7 @@ const LONGEST_WAIT: i64 = 60_000;
 const MOST_ROUNDS: usize = 8;
 
 /// A simulated run.
-pub struct Played {
+pub struct RepeatedRun {
     pub timeline: Timeline,
     /// The time of each recorded step, and of the end.
     pub times: Vec<i64>,
@@ -33,23 +33,23 @@ pub struct Played {
 }
 
 /// Simulates a run. The error says why that is not possible.
-pub fn play(recording: &Recording, run: &Run, seed: u64) -> Result<Played, String> {
+pub fn repeat(recording: &Recording, run: &Run, seed: u64) -> Result<RepeatedRun, String> {
     let mut known = Known::default();
     for _ in 0..MOST_ROUNDS {
         let script = script::write(recording, run, &known, seed);
-        let (timeline, record) = simulate(&recording.name, &script)?;
+        let (timeline, record) = run_script(&recording.name, &script)?;
         let learned = learned(run, &timeline, &record, &script);
         if learned == known {
             let mut missing = script.missing;
             missing.extend(failed_steps(&record));
-            return Ok(Played { timeline, times: script.times, missing });
+            return Ok(RepeatedRun { timeline, times: script.times, missing });
         }
         known = learned;
     }
     Err(format!("each round of seed {seed} gives other values: {known:?}"))
 }
 
-fn simulate(name: &str, script: &Script) -> Result<(Timeline, Record), String> {
+fn run_script(name: &str, script: &Script) -> Result<(Timeline, Record), String> {
     let text = serde_json::to_vec_pretty(&script.scenario).expect("a scenario is plain JSON");
     let source = Source { file: format!("{name}.json"), text, folder: None };
     let loaded = clustersim_scenario::load(&source, &[])

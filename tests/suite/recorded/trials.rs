@@ -9,12 +9,11 @@ use clustersim_base::Time;
 use clustersim_protocol::wire::fact::What;
 use clustersim_protocol::wire::history::{HistoryEvent, Outcome};
 use clustersim_scenario::Source;
-use clustersim_simulator::engine::Options;
 use clustersim_simulator::engine::record::Record;
-use clustersim_simulator::host::sim;
 use serde_json::{Value as Json, json};
 
 use super::measures::Value;
+use crate::runs::{self, simulate_plan};
 
 /// How long before the failure the clients begin to write.
 const WARM_UP: i64 = 3_000;
@@ -99,8 +98,8 @@ impl Trials {
         });
         let text = serde_json::to_vec_pretty(&scenario).expect("a scenario is plain JSON");
         let source = Source { file: format!("{}.json", self.name), text, folder: None };
-        let loaded = clustersim_scenario::load(&source, &[]).unwrap_or_else(|errors| panic!("{}", errors[0]));
-        let record = sim::run(loaded.plan, Options::default(), &mut |_| {});
+        let loaded = runs::load_source(&source, &[]);
+        let record = simulate_plan(loaded.plan);
         assert!(record.violations.is_empty(), "{mode}, seed {seed}: {:?}", record.violations);
         measure(&record, at)
     }

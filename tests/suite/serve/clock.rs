@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
-use std::process::{Command, Output};
 
 use serde_json::{Value, json};
 
 use super::{SIM, Server, Stopped};
+use crate::program::{sim, text};
 
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
 const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -41,14 +40,6 @@ fn seconds(server: &Server) -> f64 {
 
 fn version(object: &Value) -> u64 {
     object["metadata"]["resourceVersion"].as_str().unwrap().parse().unwrap()
-}
-
-fn text(bytes: &[u8]) -> &str {
-    str::from_utf8(bytes).unwrap()
-}
-
-fn sim(folder: &Path, arguments: &[&str]) -> Output {
-    Command::new(SIM).args(arguments).current_dir(folder).env_remove("KUBECONFIG").output().unwrap()
 }
 
 /// Requires that `sim run` gives the digest of the served run.

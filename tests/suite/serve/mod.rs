@@ -20,7 +20,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 
-const SIM: &str = env!("CARGO_BIN_EXE_sim");
+use crate::program::SIM;
 
 /// A running `sim serve`. Dropping it kills the process and removes its files.
 pub struct Server {

@@ -21,7 +21,7 @@ const WINDOW: u64 = 60;
 
 #[test]
 fn upstream_cases() {
-    let kinds: [(&str, clustersim_test_support::upstream_cases::Play); 6] = [
+    let kinds: [(&str, clustersim_test_support::upstream_cases::CaseCheck); 6] = [
         ("metric", metric),
         ("group", group),
         ("reconcile", reconcile),

@@ -11,7 +11,7 @@ use crate::oom::score_adjustment;
 
 #[test]
 fn upstream_cases() {
-    let kinds: &[(&str, clustersim_test_support::upstream_cases::Play)] = &[
+    let kinds: &[(&str, clustersim_test_support::upstream_cases::CaseCheck)] = &[
         ("rank", ranks),
         ("signal-order", signal_order),
         ("threshold", threshold),
