@@ -106,7 +106,7 @@ impl Compare {
         let loaded = clustersim_scenario::load(&source, &sets).map_err(|errors| print_errors(&errors))?;
         let (seed, scenario) =
             (loaded.plan.seed, clustersim_scenario::secrets::without_values(&loaded.resolved).into_owned());
-        match sweep::play(loaded.plan) {
+        match sweep::simulate(loaded.plan) {
             Ok(record) => Ok(Run { label: format!("{label} --seed {seed}"), scenario, record }),
             // The panic has printed its message already.
             Err(_) => Err(Outcome::Failed),

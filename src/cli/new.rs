@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn the_guide_and_each_form_in_its_comments_can_be_played() {
+    fn the_guide_and_each_form_in_its_comments_can_be_simulated() {
         let guide = super::guide();
         load(&guide).unwrap();
         let forms: Vec<&str> = guide.lines().filter(|line| line.trim_start().starts_with("#-")).collect();

@@ -47,7 +47,7 @@ impl Oracle {
                 Ok(files) => {
                     for file in files {
                         // A file on the command line must be a case. A folder may have other files.
-                        if let Err(error) = total.play(&file, file == *named) {
+                        if let Err(error) = total.compare_file(&file, file == *named) {
                             errors.push(format!("{}: {error}", file.display()));
                         }
                     }
@@ -102,7 +102,7 @@ fn read(file: &Path) -> Result<serde_json::Value, String> {
 }
 
 impl Total {
-    fn play(&mut self, file: &Path, named: bool) -> Result<(), String> {
+    fn compare_file(&mut self, file: &Path, named: bool) -> Result<(), String> {
         let case = read(file)?;
         if !named && !oracle::is_case(&case) {
             return Ok(());

@@ -168,11 +168,11 @@ impl Sweep {
             }
             true
         };
-        let played = sweep::run_shard(&plan, shard, &folder, jobs, &build, &mut watch);
+        let simulated = sweep::run_shard(&plan, shard, &folder, jobs, &build, &mut watch);
         if let Some(bar) = bar {
             bar.finish_and_clear();
         }
-        let outcomes = played.map_err(|error| match error {
+        let outcomes = simulated.map_err(|error| match error {
             SweepError::Input(errors) => print_errors(&errors),
             SweepError::Write(_) | SweepError::Threads(_) | SweepError::Stopped => lacking(error),
         })?;

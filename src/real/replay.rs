@@ -44,7 +44,7 @@ pub fn open(path: &std::path::Path) -> io::Result<Beginning> {
 }
 
 /// Replays a journal. `plan` is the plan of the scenario in its setup.
-pub fn play(beginning: Beginning, plan: Plan) -> io::Result<Replayed> {
+pub fn run(beginning: Beginning, plan: Plan) -> io::Result<Replayed> {
     let Beginning { setup, at, disk, reader } = beginning;
     let backend = JournalBackend {
         reader,

@@ -159,7 +159,7 @@ pub fn run(
     plan.starts.within = Starts::APART;
     let folder = Folder::claim()?;
     let mut run = Supervisor::start(scenario, Arc::new(plan), options, &folder)?;
-    run.play(progress);
+    run.supervise(progress);
     run.end();
     if let Some(journals) = &options.journals {
         keep(folder.path(), journals)?;
@@ -432,7 +432,7 @@ impl Supervisor {
         Ok(())
     }
 
-    fn play(&mut self, progress: &mut dyn FnMut(clustersim_base::Duration)) {
+    fn supervise(&mut self, progress: &mut dyn FnMut(clustersim_base::Duration)) {
         let end = self.plan.start + self.plan.length();
         let mut due: Vec<(Time, usize, bool)> = Vec::new();
         for (number, fault) in self.plan.faults.iter().enumerate() {

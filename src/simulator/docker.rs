@@ -70,7 +70,7 @@ pub struct Command {
 }
 
 /// Simulates the hosts of a plan.
-pub fn play(plan: &Plan, docker: &DockerPlan) -> Record {
+pub fn simulate(plan: &Plan, docker: &DockerPlan) -> Record {
     let until = Time::ZERO + plan.length();
     let seed = Seed(plan.seed);
     let HostsRecord { record, images, assumptions } = docker_hosts::run(docker, seed, plan.start, until);

@@ -5,7 +5,7 @@ use crate::engine::plan::{Expectation, Plan, Predicate, Study};
 use crate::engine::record::{Counts, Record, Results, ScenarioInfo, Verdict};
 
 /// Places all pods of the trace.
-pub fn play(plan: &Plan, study: &Study) -> Record {
+pub fn simulate(plan: &Plan, study: &Study) -> Record {
     let (results, digest) = study.run(plan.seed);
     Record {
         scenario: ScenarioInfo {

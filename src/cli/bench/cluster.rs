@@ -59,7 +59,7 @@ pub fn measure(nodes: u32, start: Start, sets: &[String]) -> Option<Cluster> {
 }
 
 /// Runs one size. The child process calls this.
-pub fn play(nodes: u32, sets: &[String]) -> Result<Cluster, Vec<clustersim_scenario::InputError>> {
+pub fn simulate(nodes: u32, sets: &[String]) -> Result<Cluster, Vec<clustersim_scenario::InputError>> {
     let source = clustersim_scenario::find("bench-cluster").map_err(|error| vec![error])?;
     let mut all = vec![format!("cluster.nodes[0].count={nodes}"), format!("workload[0].copies={nodes}")];
     all.extend_from_slice(sets);

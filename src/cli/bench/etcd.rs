@@ -54,7 +54,7 @@ pub fn measure(number: usize, quick: bool) -> Option<Store> {
 }
 
 /// Runs one size. The child process calls this.
-pub fn play(number: usize) -> Result<Store, Vec<clustersim_scenario::InputError>> {
+pub fn simulate(number: usize) -> Result<Store, Vec<clustersim_scenario::InputError>> {
     let size = &SIZES[number];
     let source = clustersim_scenario::find("bench-etcd").map_err(|error| vec![error])?;
     let sets: Vec<String> = size.sets.iter().map(ToString::to_string).collect();

@@ -145,8 +145,8 @@ const RECORDED: &[Recorded] = &[
 
 impl Bench {
     pub fn run(self) -> Outcome {
-        fn tell<T: Serialize>(played: Result<T, Vec<clustersim_scenario::InputError>>) -> Outcome {
-            match played {
+        fn tell<T: Serialize>(measured: Result<T, Vec<clustersim_scenario::InputError>>) -> Outcome {
+            match measured {
                 Ok(figures) => {
                     print_out(&serde_json::to_string(&figures).expect("figures can be written"));
                     Outcome::Held
@@ -155,14 +155,14 @@ impl Bench {
             }
         }
         if let Some(nodes) = self.child {
-            return tell(cluster::play(nodes, &self.set));
+            return tell(cluster::simulate(nodes, &self.set));
         }
         if let Some(number) = self.child_etcd.filter(|number| *number < etcd::SIZES.len()) {
-            return tell(etcd::play(number));
+            return tell(etcd::simulate(number));
         }
         if self.child_work {
             return match serde_json::from_reader::<_, work::Work>(std::io::stdin().lock()) {
-                Ok(work) => tell(work.play()),
+                Ok(work) => tell(work.simulate()),
                 Err(error) => {
                     eprintln!("error: standard input: {error}");
                     Outcome::BadInput

@@ -165,7 +165,7 @@ impl Work {
     }
 
     /// Runs the work in this process.
-    pub fn play(&self) -> Result<Cost, Vec<InputError>> {
+    pub fn simulate(&self) -> Result<Cost, Vec<InputError>> {
         let (mut cost, mut result) = (Cost { held: true, ..Cost::default() }, Ok(()));
         let cpu_seconds = measure::time(|| {
             result = match self.seeds {

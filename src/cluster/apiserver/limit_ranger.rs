@@ -188,13 +188,13 @@ mod tests {
         serde_json::from_value(object).expect("the fields are those of a Pod")
     }
 
-    fn plays_admit(case: &Value) -> Result<(), String> {
+    fn check_admit(case: &Value) -> Result<(), String> {
         let result = check(&pod(case).into(), &[range(&case["limitRange"])]);
         let why = result.as_ref().err().map_or_else(String::new, ToString::to_string);
         expect(&format!("admitted ({why})"), result.is_ok(), case["want"]["admitted"].clone())
     }
 
-    fn plays_default(case: &Value) -> Result<(), String> {
+    fn check_default(case: &Value) -> Result<(), String> {
         let mut object = pod(case).into();
         set_defaults(&mut object, &[range(&case["limitRange"])]);
         let container = &object.as_pod().expect("a pod").spec.containers[0];
@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn upstream_cases() {
-        check_cases("limitrange", &[("admit", plays_admit), ("default", plays_default)]);
+        check_cases("limitrange", &[("admit", check_admit), ("default", check_default)]);
     }
 
     #[test]

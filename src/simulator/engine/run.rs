@@ -147,7 +147,7 @@ pub struct Options {
     pub shuffle_ties: Option<u64>,
     /// Also run the expensive checks, which compare caches with the store.
     pub check_full: bool,
-    /// Play every heartbeat of a node and every bookmark, even if its effect is known. `check_full`
+    /// Simulate every heartbeat of a node and every bookmark, even if its effect is known. `check_full`
     /// and `shuffle_ties` imply this.
     pub exact: bool,
 }
@@ -194,7 +194,7 @@ pub struct Engine<A, H> {
     directory: Directory,
     faults: Vec<FaultPlan>,
     /// Each fault that has begun, with its resolved targets. The same targets recover when it ends.
-    played: Vec<Option<FaultPlan>>,
+    injected: Vec<Option<FaultPlan>>,
     options: Options,
     ties: Ties,
     /// Covers the events up to the last whole second, and those since then.
@@ -237,7 +237,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             applied: Vec::new(),
             processes: addresses.iter().copied().map(Process::new).collect(),
             directory: Directory::new(&addresses),
-            played: vec![None; faults.len()],
+            injected: vec![None; faults.len()],
             faults,
             options,
             ties: Ties::new(&addresses, options.shuffle_ties),
@@ -666,8 +666,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
             self.drift(&plan.fault, 1);
             self.host.inject(self.now, number as u32, &plan.fault, cause, &mut self.queue);
             self.call_cloud(cause, &|cloud, now, out| cloud.inject(now, number, &plan, out));
-            self.played[number] = Some(plan);
-        } else if let Some(plan) = self.played[number].take() {
+            self.injected[number] = Some(plan);
+        } else if let Some(plan) = self.injected[number].take() {
             let what = What::FaultEnded { fault: number as u32, description: plan.description.clone() };
             let began = self.recorder.fault_cause(number);
             self.drift(&plan.fault, -1);

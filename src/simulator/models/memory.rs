@@ -317,7 +317,7 @@ mod tests {
     }
 
     /// Simulates on until nothing happens any more. Returns the seconds with what happened.
-    fn play(memory: &mut Memory) -> Vec<(u64, Shortage)> {
+    fn shortages(memory: &mut Memory) -> Vec<(u64, Shortage)> {
         let mut found = Vec::new();
         while memory.deadline() != Time::NEVER {
             let now = memory.deadline();
@@ -332,7 +332,7 @@ mod tests {
         let rules = MemoryRules { limit: Some(199), oom_score_adj: 0 };
         start(&mut memory, "leaks", leak(100, 10), rules);
         start(&mut memory, "steady", Level::Constant(199), rules);
-        assert_eq!(play(&mut memory), [(600, Shortage::Killed(container("leaks")))]);
+        assert_eq!(shortages(&mut memory), [(600, Shortage::Killed(container("leaks")))]);
     }
 
     #[test]
@@ -340,7 +340,7 @@ mod tests {
         let mut storage = Memory::new(UsageLimits { most: None, alarm: 1_000 });
         let rules = MemoryRules { limit: Some(199), oom_score_adj: 0 };
         start(&mut storage, "writes", leak(100, 10), rules);
-        assert_eq!(play(&mut storage), [(600, Shortage::Alarm)]);
+        assert_eq!(shortages(&mut storage), [(600, Shortage::Alarm)]);
         storage.read(Time::from_secs(610));
         assert_eq!(storage.deadline(), Time::from_secs(610), "the limit is still exceeded");
     }
@@ -353,7 +353,7 @@ mod tests {
         start(&mut memory, "burstable", Level::Constant(200), rules(700));
         start(&mut memory, "small", Level::Constant(10), rules(999));
         assert_eq!(
-            play(&mut memory),
+            shortages(&mut memory),
             [
                 (91, Shortage::Alarm),
                 (291, Shortage::Killed(container("small"))),

@@ -80,7 +80,7 @@ impl<'w> Goal<'w> {
         goal.now_at("the scenario as it is");
         let count = tree::length(&whole, "expectations").unwrap_or(0);
         let plan = goal.plan(&whole).expect("the scenario was loaded before");
-        let (held, broken) = match goal.play(plan) {
+        let (held, broken) = match goal.simulate(plan) {
             Ok(record) => {
                 let broken = record.violations.first().map(|violation| violation.to_string());
                 let held = |verdict: &Verdict| !verdict.failed();
@@ -129,8 +129,8 @@ impl<'w> Goal<'w> {
     }
 
     fn fails_alike(&self, plan: Plan, tree: &Node) -> bool {
-        let played = self.play(plan);
-        match (&self.fails, played) {
+        let simulated = self.simulate(plan);
+        match (&self.fails, simulated) {
             (Fails::Invariant(words), Err(last)) => kind_of(&last) == *words,
             (Fails::Invariant(words), Ok(record)) => {
                 record.violations.iter().any(|violation| kind_of(violation) == *words)
@@ -162,7 +162,7 @@ impl<'w> Goal<'w> {
         if let Some(known) = self.controls.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
             return Some(known.clone());
         }
-        let record = self.play(plan).ok()?;
+        let record = self.simulate(plan).ok()?;
         let held: Vec<bool> = record.expectations.iter().map(|verdict| verdict.reached && verdict.held).collect();
         self.controls.lock().unwrap_or_else(PoisonError::into_inner).insert(key, held.clone());
         Some(held)
@@ -179,7 +179,7 @@ impl<'w> Goal<'w> {
 
     /// Descriptions of everything that fails in a tree, with what the run showed.
     pub fn fails(&self, tree: &Node) -> Vec<String> {
-        match self.plan(tree).map(|plan| self.play(plan)) {
+        match self.plan(tree).map(|plan| self.simulate(plan)) {
             None => Vec::new(),
             Some(Err(words)) => vec![format!("the simulator panicked: {words}")],
             Some(Ok(record)) => {
@@ -195,10 +195,10 @@ impl<'w> Goal<'w> {
         clustersim_scenario::load(&source, &[]).ok().map(|loaded| loaded.plan)
     }
 
-    fn play(&self, plan: Plan) -> Result<Record, String> {
+    fn simulate(&self, plan: Plan) -> Result<Record, String> {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.report_progress();
-        sweep::play_with(plan, Options { check_full: self.check_full, ..Options::default() })
+        sweep::simulate_with(plan, Options { check_full: self.check_full, ..Options::default() })
     }
 
     fn report_progress(&self) {

@@ -220,7 +220,7 @@ pub fn run(
         if !case.needs_run(bless) {
             return Ok(Check::Missing);
         }
-        let check = match sweep::play(case.plan.clone()) {
+        let check = match sweep::simulate(case.plan.clone()) {
             Err(words) => Ok(Check::Panicked(words)),
             Ok(record) => match bless {
                 Some(bless) => self::bless(case, &record, baselines, bless),

@@ -36,13 +36,13 @@ pub(super) fn load(source: &Source, sets: &[String]) -> Result<Plan, Vec<InputEr
 /// Simulates a plan. An imported cluster runs for longer if a StatefulSet is still creating pods,
 /// since its duration is not the user's choice. The error has the words of a panic.
 pub(super) fn simulate(mut plan: Plan) -> Result<(Record, Waiting), String> {
-    let record = sweep::play(plan.clone())?;
+    let record = sweep::simulate(plan.clone())?;
     let waiting = Waiting::of(&record);
     if plan.imported.is_none() || waiting.uncreated.iter().all(|key| key.kind() != Kind::StatefulSet) {
         return Ok((record, waiting));
     }
     plan.duration += PATIENCE;
-    let record = sweep::play(plan)?;
+    let record = sweep::simulate(plan)?;
     let waiting = Waiting::of(&record);
     Ok((record, waiting))
 }

@@ -34,7 +34,7 @@ use clustersim_report::tables::study::{allocation, fragmentation};
 
 pub use outcome::Outcome;
 pub use plan::{Sweep, Variation};
-pub use runner::{Finished, STACK, SweepError, play, play_with, run, run_shard};
+pub use runner::{Finished, STACK, SweepError, run, run_shard, simulate, simulate_with};
 pub use summary::Summary;
 
 /// The outcomes of a complete sweep.

@@ -153,17 +153,17 @@ impl Shared<'_> {
 fn outcome(sweep: &Sweep, number: usize) -> Result<Outcome, Vec<InputError>> {
     let (variation, seed) = sweep.run(number);
     let plan = sweep.variations[variation].plan(seed)?;
-    Ok(play_with(plan, Options { check_full: sweep.check_full, ..Options::default() })
+    Ok(simulate_with(plan, Options { check_full: sweep.check_full, ..Options::default() })
         .map_or_else(|words| Outcome::panicked(&words), |record| Outcome::of(&record)))
 }
 
 /// Simulates a run. If the simulator panics, the error has its message: other runs can go on.
-pub fn play(plan: Plan) -> Result<Record, String> {
-    play_with(plan, Options::default())
+pub fn simulate(plan: Plan) -> Result<Record, String> {
+    simulate_with(plan, Options::default())
 }
 
-/// As [`play`], with options.
-pub fn play_with(plan: Plan, options: Options) -> Result<Record, String> {
+/// As [`simulate`], with options.
+pub fn simulate_with(plan: Plan, options: Options) -> Result<Record, String> {
     catch_unwind(AssertUnwindSafe(|| sim::run(plan, options, &mut |_| {})))
         .map_err(|words| last_words(&*words).to_owned())
 }

@@ -105,7 +105,7 @@ pub fn save(
 
 /// A sweep with the outcomes of all its shards.
 pub struct Merged {
-    /// It describes the runs, but has no scenario to play them.
+    /// It describes the runs, but has no scenario to simulate them.
     pub sweep: Sweep,
     pub build: String,
     pub outcomes: Vec<Outcome>,

@@ -11,7 +11,7 @@ impl Replay {
         let replayed = replay::open(&self.journal).and_then(|beginning| {
             let actor = beginning.setup.actor;
             match role::plan_of(&beginning.setup) {
-                Ok(plan) => replay::play(beginning, plan).map(|replayed| Ok((actor, replayed))),
+                Ok(plan) => replay::run(beginning, plan).map(|replayed| Ok((actor, replayed))),
                 Err(outcome) => Ok(Err(outcome)),
             }
         });

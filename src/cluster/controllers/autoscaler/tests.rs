@@ -58,7 +58,7 @@ fn world(cpu: Option<Level>, longest_sleep: u64) -> World {
 }
 
 /// Runs the cluster. New pods run and are ready within a second.
-fn play(world: &mut World, span: Duration) {
+fn advance(world: &mut World, span: Duration) {
     let end = world.now + span;
     while world.now < end {
         world.run_for(Duration::from_secs(1));
@@ -96,12 +96,12 @@ fn an_autoscaler_that_sleeps_does_the_same_as_one_that_polls() {
     let leak = || Some(Level::Leak { from: 300_000_000, growth: 10_000_000, per: MINUTE });
     let (mut polling, mut sleeping) = (world(leak(), 1), world(leak(), LONGEST_SLEEP));
     for world in [&mut polling, &mut sleeping] {
-        play(world, MINUTE * 45);
+        advance(world, MINUTE * 45);
     }
     assert!(!sizes(&polling).is_empty());
     assert_eq!(sizes(&sleeping), sizes(&polling));
     let mut idle = world(Some(Level::Constant(500_000_000)), LONGEST_SLEEP);
-    play(&mut idle, MINUTE * 120);
+    advance(&mut idle, MINUTE * 120);
     assert_eq!(sizes(&idle), []);
     assert!(reads(&idle) < 30, "{} syncs in two hours without a change", reads(&idle));
 }
@@ -109,11 +109,11 @@ fn an_autoscaler_that_sleeps_does_the_same_as_one_that_polls() {
 #[test]
 fn a_busy_workload_grows_to_the_limit_and_a_quiet_one_shrinks_after_five_minutes() {
     let mut busy = world(Some(Level::Constant(900_000_000)), LONGEST_SLEEP);
-    play(&mut busy, MINUTE * 3);
+    advance(&mut busy, MINUTE * 3);
     assert_eq!(sizes(&busy).last().map(|(_, size)| *size), Some(5));
     let mut quiet = world(Some(Level::Constant(100_000_000)), LONGEST_SLEEP);
     let begun = quiet.now;
-    play(&mut quiet, MINUTE * 8);
+    advance(&mut quiet, MINUTE * 8);
     let sizes = sizes(&quiet);
     assert_eq!(sizes.iter().map(|(_, size)| *size).collect::<Vec<_>>(), [1]);
     let waited = sizes[0].0.since(begun);
@@ -133,7 +133,7 @@ fn an_autoscaler_can_have_a_smaller_tolerance() {
             }
             other => panic!("expected an autoscaler, found {}", other.key()),
         });
-        play(&mut world, MINUTE * 2);
+        advance(&mut world, MINUTE * 2);
         sizes(&world).first().map(|(_, size)| *size)
     };
     assert_eq!(sizes_with(json!({})), None);
@@ -150,14 +150,14 @@ fn a_container_uses_no_more_cpu_than_its_limit() {
             spec.containers[0].resources.limits.insert("cpu".into(), limit);
         });
     });
-    play(&mut world, MINUTE * 5);
+    advance(&mut world, MINUTE * 5);
     assert_eq!(sizes(&world), []);
 }
 
 #[test]
 fn without_a_stated_usage_there_are_no_metrics_and_the_size_stays() {
     let mut world = world(None, LONGEST_SLEEP);
-    play(&mut world, MINUTE * 10);
+    advance(&mut world, MINUTE * 10);
     assert_eq!(sizes(&world), []);
     let key = Key::new(Kind::HorizontalPodAutoscaler, "default", "web");
     let status = &autoscaler(world.cache.get(&key).expect("the autoscaler exists")).status;

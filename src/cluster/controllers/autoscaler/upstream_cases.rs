@@ -1,4 +1,4 @@
-//! Plays the cases of upstream's tests with the decisions of this controller.
+//! Checks the cases of upstream's tests with the decisions of this controller.
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::autoscaler::{Behavior, Metric};
@@ -172,8 +172,8 @@ fn bounds(case: &Value) -> Bounds {
     Bounds { least: case["min"].as_u64().unwrap_or(1), most: case["max"].as_u64().unwrap_or(u64::from(u32::MAX)) }
 }
 
-/// Plays a sync with these metrics.
-fn play(case: &Value, metrics: &[Value]) -> Decision {
+/// Runs a sync with these metrics.
+fn run_sync(case: &Value, metrics: &[Value]) -> Decision {
     let described = list(case, "pods");
     let pods: Vec<Pod> = described.iter().map(pod).collect();
     let pods: Vec<&Pod> = pods.iter().collect();
@@ -201,14 +201,14 @@ fn play(case: &Value, metrics: &[Value]) -> Decision {
     decide(&view, &mut memory)
 }
 
-/// Plays a single metric. Its proposal is the new size, because the case has no limits.
+/// Runs a single metric. Its proposal is the new size, because the case has no limits.
 fn metric(case: &Value) -> Result<(), String> {
     let mut case = case.clone();
     // Without limits and history.
     case["history"] = json!([]);
     case["min"] = json!(0);
     case["behavior"] = json!({ "up": { "percent": [1_000_000, 15] }, "down": { "percent": [100, 15], "window": 0 } });
-    let decision = play(&case, &[case["metric"].clone()]);
+    let decision = run_sync(&case, &[case["metric"].clone()]);
     let want = &case["want"];
     if want["error"] == "missing-request" {
         let is_missing = decision.warnings.iter().any(|warning| warning.message.contains("missing request"));
@@ -242,7 +242,7 @@ fn group(case: &Value) -> Result<(), String> {
 }
 
 fn reconcile(case: &Value) -> Result<(), String> {
-    let mut decision = play(case, &list(case, "metrics"));
+    let mut decision = run_sync(case, &list(case, "metrics"));
     if let Some((size, _)) = &decision.rescale {
         rescaled(&mut decision.status, *size, NOW);
     }

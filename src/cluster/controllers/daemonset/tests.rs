@@ -90,11 +90,11 @@ fn upstream_cases() {
     check(
         "daemonset",
         &[
-            ("rollout", play_rollout),
-            ("limits", play_limits),
-            ("should-run", play_should_run),
-            ("taints", play_taints),
-            ("existing", play_existing),
+            ("rollout", check_rollout),
+            ("limits", check_limits),
+            ("should-run", check_should_run),
+            ("taints", check_taints),
+            ("existing", check_existing),
         ],
     );
 }
@@ -104,7 +104,7 @@ fn expect_changes((created, deleted): (usize, usize), want: &Value) -> Result<()
     if want["delete"].is_null() { Ok(()) } else { expect("delete", deleted, want["delete"].clone()) }
 }
 
-fn play_rollout(case: &Value) -> Result<(), String> {
+fn check_rollout(case: &Value) -> Result<(), String> {
     let mut model = Model::new(set(&json!({}), &case["update"]), nodes(count(case, "nodes")));
     model.sync();
     if case["oldPodsReady"] == true {
@@ -123,13 +123,13 @@ fn play_rollout(case: &Value) -> Result<(), String> {
     Ok(())
 }
 
-fn play_limits(case: &Value) -> Result<(), String> {
+fn check_limits(case: &Value) -> Result<(), String> {
     let (surge, unavailable) = limits(&set(&json!({}), &case["update"]), count(case, "nodes"));
     expect("maxSurge", surge, case["want"]["maxSurge"].clone())?;
     expect("maxUnavailable", unavailable, case["want"]["maxUnavailable"].clone())
 }
 
-fn play_should_run(case: &Value) -> Result<(), String> {
+fn check_should_run(case: &Value) -> Result<(), String> {
     let given = &case["pod"];
     let mut pod = json!({"nodeSelector": given["nodeSelector"].as_object().cloned().unwrap_or_default()});
     if !given["nodeName"].is_null() {
@@ -150,12 +150,12 @@ fn play_should_run(case: &Value) -> Result<(), String> {
     expect("keep", found != Eligibility::Never, case["want"]["keep"].clone())
 }
 
-fn play_taints(case: &Value) -> Result<(), String> {
+fn check_taints(case: &Value) -> Result<(), String> {
     let set = set(&json!({"tolerations": case["tolerations"]}), &json!({}));
     expect_changes(Model::new(set, vec![node("node", &json!({}), &case["taints"])]).sync(), &case["want"])
 }
 
-fn play_existing(case: &Value) -> Result<(), String> {
+fn check_existing(case: &Value) -> Result<(), String> {
     let mut nodes = nodes(count(case, "nodes"));
     let mut selector = json!({});
     if let Some(matching) = case["nodesMatchingSelector"].as_u64() {
@@ -264,7 +264,7 @@ fn after_random_changes_each_eligible_node_has_one_updated_pod() {
         let owned = |world: &World| world.pods().into_iter().filter(|(_, pod)| pod.meta.controller().is_some());
         for _ in 0..20 {
             for (key, pod) in owned(&world) {
-                // Plays the kubelets and the garbage collector of pods.
+                // Stands in for the kubelets and the garbage collector of pods.
                 let has_node = eligibility::target(&pod).is_some_and(|node| world.cache.node(node).is_some());
                 if pod.meta.is_deleting() || !has_node {
                     world.store(&key, None);

@@ -115,10 +115,10 @@ fn a_change_of_a_pod_queues_the_budgets_that_select_or_selected_it() {
 
 #[test]
 fn upstream_cases() {
-    clustersim_test_support::upstream_cases::check("disruption", &[("status", play_status)]);
+    clustersim_test_support::upstream_cases::check("disruption", &[("status", check_status)]);
 }
 
-fn play_status(case: &serde_json::Value) -> Result<(), String> {
+fn check_status(case: &serde_json::Value) -> Result<(), String> {
     let now = Time::from_secs(1_000_000);
     let amount = |name: &str| match &case["budget"][name] {
         serde_json::Value::String(text) => Some(IntOrString::String(text.as_str().into())),

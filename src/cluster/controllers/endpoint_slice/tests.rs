@@ -82,7 +82,7 @@ fn pods_are_grouped_by_the_numbers_of_the_named_target_ports() {
 /// In the reference, a node without pods changes its zone at each step, so no slice stays settled.
 #[test]
 fn settled_slices_change_no_write() {
-    let play = |seed: u64, reads_all: bool| {
+    let simulate = |seed: u64, reads_all: bool| {
         let mut random = Seed(seed).stream("changes");
         let labels: Labels = [(Name::new("app"), Name::new("web"))].into_iter().collect();
         let mut service = Service { meta: Meta::named("default", "web"), ..Service::default() };
@@ -130,7 +130,7 @@ fn settled_slices_change_no_write() {
         world.requests.iter().map(|request| format!("{request:?}")).collect::<Vec<_>>()
     };
     for seed in 0..3 {
-        let (writes, reference) = (play(seed, false), play(seed, true));
+        let (writes, reference) = (simulate(seed, false), simulate(seed, true));
         assert!(writes.len() > 100 && writes == reference, "seed {seed}");
     }
 }

@@ -1,4 +1,4 @@
-//! Plays the cases of upstream's tests with the decisions of this controller.
+//! Checks the cases of upstream's tests with the decisions of this controller.
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::job::{CompletionMode, PodFailurePolicy, SuccessPolicy};
@@ -68,7 +68,7 @@ fn a_pod_without_an_end_counts_from_its_deletion_its_creation_or_the_end_of_its_
     }
 }
 
-/// Plays a whole sync. The second status is that after all finalizers have been removed.
+/// Runs a whole sync. The second status is that after all finalizers have been removed.
 fn sync(case: &Value) -> Result<(), String> {
     let (mut job, pods) = (job(case), pods(case));
     // `!Suspended`: the condition was true before, and is false afterwards.

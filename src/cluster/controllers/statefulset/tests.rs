@@ -110,17 +110,17 @@ fn upstream_cases() {
     check(
         "statefulset",
         &[
-            ("update", play_update),
-            ("history", play_history),
-            ("claim-owner", play_claim_owner),
-            ("claim-name", play_claim_name),
-            ("max-unavailable", play_max_unavailable),
-            ("max-unavailable-steps", play_max_unavailable_steps),
+            ("update", check_update),
+            ("history", check_history),
+            ("claim-owner", check_claim_owner),
+            ("claim-name", check_claim_name),
+            ("max-unavailable", check_max_unavailable),
+            ("max-unavailable-steps", check_max_unavailable_steps),
         ],
     );
 }
 
-fn play_update(case: &Value) -> Result<(), String> {
+fn check_update(case: &Value) -> Result<(), String> {
     let mut strategy = json!({"type": case["strategy"]});
     if let Some(partition) = case["partition"].as_u64() {
         strategy["rollingUpdate"] = json!({"partition": partition});
@@ -148,7 +148,7 @@ fn play_update(case: &Value) -> Result<(), String> {
     Ok(())
 }
 
-fn play_history(case: &Value) -> Result<(), String> {
+fn check_history(case: &Value) -> Result<(), String> {
     let mut model = Model::new(set(&json!({"revisionHistoryLimit": case["revisionHistoryLimit"]})));
     let mut most = 0;
     for update in 0..case["updates"].as_u64().expect("a case has a number of updates") {
@@ -160,7 +160,7 @@ fn play_history(case: &Value) -> Result<(), String> {
     if most <= max { Ok(()) } else { Err(format!("{most} revisions were kept, expected at most {max}")) }
 }
 
-fn play_claim_owner(case: &Value) -> Result<(), String> {
+fn check_claim_owner(case: &Value) -> Result<(), String> {
     let policy = json!({"whenScaled": case["whenScaled"], "whenDeleted": case["whenDeleted"]});
     let set = set(&json!({"replicas": case["replicas"], "persistentVolumeClaimRetentionPolicy": policy}));
     let owner = claims::owner(&set, case["ordinal"].as_u64().expect("a case has an ordinal"));
@@ -171,7 +171,7 @@ fn play_claim_owner(case: &Value) -> Result<(), String> {
     expect("owner", json!(name), case["want"]["owner"].clone())
 }
 
-fn play_claim_name(case: &Value) -> Result<(), String> {
+fn check_claim_name(case: &Value) -> Result<(), String> {
     let name = |field: &str| case[field].as_str().expect("a case has this name");
     expect("pod", json!(claims::pod_of(name("set"), name("claim"))), case["want"]["pod"].clone())
 }
@@ -188,7 +188,7 @@ fn updating(case: &Value) -> Model {
     model
 }
 
-fn play_max_unavailable(case: &Value) -> Result<(), String> {
+fn check_max_unavailable(case: &Value) -> Result<(), String> {
     let mut model = updating(case);
     for ordinal in case["terminating"].as_array().expect("a case has a list of pods") {
         let ordinal = ordinal.as_u64().expect("a pod is given by its ordinal") as usize;
@@ -215,7 +215,7 @@ fn a_new_template_frees_a_stuck_parallel_update_only_before_1_35() {
     assert_eq!(deleted(KubernetesVersion::V1_35), [""; 0]);
 }
 
-fn play_max_unavailable_steps(case: &Value) -> Result<(), String> {
+fn check_max_unavailable_steps(case: &Value) -> Result<(), String> {
     let mut model = updating(case);
     for (number, step) in case["want"]["syncs"].as_array().expect("a case has steps").iter().enumerate() {
         // A pod that runs but is not ready counts like one that is pending.

@@ -1,4 +1,4 @@
-//! Plays the cases of upstream's tests with the decisions about eviction.
+//! Checks the cases of upstream's tests with the decisions about eviction.
 
 use clustersim_base::{Duration, Time};
 use clustersim_objects::Pod;

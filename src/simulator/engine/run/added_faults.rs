@@ -22,7 +22,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             self.queue.push(until.max(self.now), event(false));
         }
         self.faults.push(fault);
-        self.played.push(None);
+        self.injected.push(None);
         number
     }
 
@@ -35,8 +35,8 @@ impl<A: Actors, H: Host> Engine<A, H> {
             fault.until = Some(now);
         } else if fault.fault.ends() == Ends::WhenUndone && fault.until.is_none_or(|until| until > now) {
             fault.until = Some(now);
-            if let Some(played) = &self.played[number as usize] {
-                self.recorder.fault_ends_early(played, now);
+            if let Some(injected) = &self.injected[number as usize] {
+                self.recorder.fault_ends_early(injected, now);
             }
             self.queue.push(now, Pending::any(Event::Fault { fault: number, begins: false }, Cause::NONE));
         }
@@ -45,6 +45,6 @@ impl<A: Actors, H: Host> Engine<A, H> {
     /// All faults by their numbers. Those that have begun and not been undone have their targets
     /// resolved.
     pub fn faults(&self) -> impl ExactSizeIterator<Item = &FaultPlan> {
-        self.faults.iter().zip(&self.played).map(|(planned, played)| played.as_ref().unwrap_or(planned))
+        self.faults.iter().zip(&self.injected).map(|(planned, injected)| injected.as_ref().unwrap_or(planned))
     }
 }

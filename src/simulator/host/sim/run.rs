@@ -28,13 +28,13 @@ pub struct Progress {
 /// If an invariant is violated, the run stops, and [`Record::violations`] describes the violation.
 pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> Record {
     if let Some(study) = &plan.study {
-        return crate::study::play(&plan, study);
+        return crate::study::simulate(&plan, study);
     }
     if let Some(docker) = &plan.docker {
-        return crate::docker::play(&plan, docker);
+        return crate::docker::simulate(&plan, docker);
     }
     if let Some(delays) = plan.scheduler_alone {
-        return super::scheduler_alone::play(plan, delays, progress);
+        return super::scheduler_alone::simulate(plan, delays, progress);
     }
     if !(options.exact
         || plan.served.is_some()
@@ -44,13 +44,13 @@ pub fn run(plan: Plan, options: Options, progress: &mut dyn FnMut(Progress)) -> 
     {
         let mut run = Run::new(plan.clone(), options);
         run.count_heartbeats(0);
-        run.play(progress);
+        run.run_to_end(progress);
         if !run.engine.counting.is_void() {
             return run.finish();
         }
     }
     let mut run = Run::new(plan, options);
-    run.play(progress);
+    run.run_to_end(progress);
     run.finish()
 }
 
@@ -94,7 +94,7 @@ impl Run {
     pub fn audited(mut self, progress: &mut dyn FnMut(Progress)) -> (Record, Audit) {
         let initial = self.engine.actors.observer().objects().values().cloned().collect();
         self.engine.audit = Some(Audit::new(initial));
-        self.play(progress);
+        self.run_to_end(progress);
         let audit = self.engine.audit.take().unwrap_or_default();
         (self.finish(), audit)
     }
@@ -135,7 +135,7 @@ impl Run {
     }
 
     /// Runs to the end, to a broken invariant, or until the run is void.
-    fn play(&mut self, progress: &mut dyn FnMut(Progress)) {
+    fn run_to_end(&mut self, progress: &mut dyn FnMut(Progress)) {
         let (mut at, end) = (self.plan.start, self.end());
         while at < end && self.engine.recorder.violations.is_empty() && !self.engine.counting.is_void() {
             at = (at + Duration::from_secs(1)).min(end);

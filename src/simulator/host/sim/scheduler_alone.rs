@@ -18,7 +18,7 @@ use crate::engine::Actors;
 use crate::engine::plan::{Action, Plan};
 use crate::engine::record::Record;
 
-pub fn play(mut plan: Plan, delays: FixedDelays, progress: &mut dyn FnMut(Progress)) -> Record {
+pub fn simulate(mut plan: Plan, delays: FixedDelays, progress: &mut dyn FnMut(Progress)) -> Record {
     let pods = take_pods(&mut plan);
     let mut run = Run::new(plan, crate::engine::Options::default());
     let (plan, end) = (run.plan.clone(), run.end());

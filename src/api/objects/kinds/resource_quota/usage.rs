@@ -259,12 +259,12 @@ mod tests {
         pod
     }
 
-    fn plays_usage(case: &Value) -> Result<(), String> {
+    fn check_usage(case: &Value) -> Result<(), String> {
         let want: ResourceList = serde_json::from_value(case["want"].clone()).expect("amounts");
         expect("the usage", json!(usage(&pod_of(case).into(), NOW)), json!(want))
     }
 
-    fn plays_required(case: &Value) -> Result<(), String> {
+    fn check_required(case: &Value) -> Result<(), String> {
         let covers: Vec<Name> = serde_json::from_value(case["quotaCovers"].clone()).expect("names");
         let pod = pod_of(case);
         let missing = missing(&pod, &covers.iter().collect::<Vec<_>>());
@@ -280,7 +280,7 @@ mod tests {
         expect("what is missing", json!(missing.keys().collect::<Vec<_>>()), json!(names))
     }
 
-    fn plays_scopes(case: &Value) -> Result<(), String> {
+    fn check_scopes(case: &Value) -> Result<(), String> {
         let mut spec = json!({"containers": [{"name": "main", "resources": {}}]});
         for (name, value) in case["pod"].as_object().into_iter().flatten() {
             match (name.as_str(), name.split_once('.')) {
@@ -320,7 +320,7 @@ mod tests {
 
     #[test]
     fn upstream_cases() {
-        check("quota", &[("usage", plays_usage), ("required", plays_required), ("scopes", plays_scopes)]);
+        check("quota", &[("usage", check_usage), ("required", check_required), ("scopes", check_scopes)]);
     }
 
     fn quota(hard: Value, used: Value) -> ResourceQuota {
