@@ -94,3 +94,8 @@ pub fn data(name: &str) -> Option<&'static [u8]> {
 pub fn shipped() -> &'static [Shipped] {
     SHIPPED
 }
+
+/// The description that released versions had for an expectation of a shipped scenario.
+pub(crate) fn former_description(description: &str) -> Option<&'static str> {
+    include_str!("embedded/reworded.txt").lines().find_map(|line| line.strip_prefix(description)?.strip_prefix(" <- "))
+}

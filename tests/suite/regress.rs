@@ -47,7 +47,7 @@ fn a_changed_result_is_reported_with_the_first_different_second_and_its_causes()
     // First the expectations, then the figures, then the second, with a chain of causes back to the
     // fault.
     let place = |words: &str| told.find(words).unwrap_or_else(|| panic!("no {words:?} in\n{told}"));
-    assert!(place("expectation \"nobody notices") < place("fault1.default/web.unavailable_seconds"));
+    assert!(place("expectation \"the node counts as Ready") < place("fault1.default/web.unavailable_seconds"));
     assert!(place("fault1.default/web.unavailable_seconds") < place("fault1.detected_after"));
     assert!(place("fault1.detected_after") < place("first difference in second "));
     assert!(place("first difference in second ") < place("because of a fault: power loss of worker-3, at 120.0 s"));
@@ -277,6 +277,27 @@ fn compare_reports_the_differences_of_two_runs() {
         let output = sim(folder.path(), &arguments);
         assert_eq!(output.status.code(), Some(2));
         assert!(text(&output.stderr).contains(words), "{}", text(&output.stderr));
+    }
+}
+
+#[test]
+fn a_baseline_with_the_former_descriptions_of_a_shipped_scenario_holds() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut scenario = fs::read_to_string("scenarios/node-failure.json").unwrap();
+    let all: String = clustersim_scenario::shipped().iter().map(|shipped| shipped.text).collect();
+    for line in fs::read_to_string("scenarios/reworded.txt").unwrap().lines().filter(|line| !line.starts_with('#')) {
+        let (present, former) = line.split_once(" <- ").unwrap();
+        assert!(all.contains(&format!("\"{present}\"")), "no shipped scenario has: {present}");
+        scenario = scenario.replace(&format!("\"{present}\""), &format!("\"{former}\""));
+    }
+    assert!(scenario.contains("40 to 57 s"));
+    fs::write(folder.path().join("old.json"), scenario).unwrap();
+    assert_eq!(seen(&["regress", "old.json", "--bless"], folder.path()).0, Some(0));
+    let (status, told) = seen(&["regress", "node-failure"], folder.path());
+    assert_eq!(status, Some(0), "{told}");
+    for runs in [["old.json", "node-failure"], ["node-failure", "old.json"]] {
+        let (_, told) = seen(&["compare", runs[0], runs[1], "--no-output"], folder.path());
+        assert_eq!((told.matches("✓ ✓").count(), told.matches('✓').count()), (7, 14), "{told}");
     }
 }
 

@@ -277,7 +277,9 @@ fn expectations(
     other_scenario: bool,
     record: &Record,
 ) -> Vec<ChangedExpectation> {
-    let in_order = !other_scenario && baseline.expectations.len() == now.len();
+    let are_same =
+        baseline.expectations.iter().zip(&record.expectations).all(|(was, is)| is.is_named(&was.description));
+    let in_order = (!other_scenario || are_same) && baseline.expectations.len() == now.len();
     let mut changed = Vec::new();
     for (place, is) in now.iter().enumerate() {
         let is_same = |was: &&Expectation| record.expectations[place].is_named(&was.description);

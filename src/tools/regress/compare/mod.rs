@@ -163,7 +163,7 @@ fn expectations(a: &Record, b: &Record) -> Vec<(String, [Option<Option<bool>>; 2
         Some(verdict.reached.then_some(verdict.held))
     };
     let mut all: Vec<(String, [Option<Option<bool>>; 2])> = Vec::new();
-    for verdict in a.expectations.iter().chain(&b.expectations) {
+    for verdict in a.expectations.iter().chain(b.expectations.iter().filter(|verdict| of(a, verdict).is_none())) {
         if !all.iter().any(|(known, _)| verdict.is_named(known)) {
             all.push((verdict.description.to_string(), [of(a, verdict), of(b, verdict)]));
         }
