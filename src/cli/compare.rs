@@ -38,10 +38,7 @@ pub struct Compare {
     /// runs.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Also write figure.png: this one figure in a large panel, for a slide. One of detected,
-    /// evicted, evictedLast, replaced, readyAgain, unavailable, down and failedRequests, or a name
-    /// from sweep.csv such as fault1.default/web.ready_again_after.
-    #[arg(long, value_name = "NAME", conflicts_with = "no_output")]
+    #[arg(long, help = slide::help(), value_name = "NAME", conflicts_with = "no_output")]
     figure: Option<String>,
     /// Write no picture.
     #[arg(long)]

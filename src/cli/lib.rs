@@ -102,7 +102,8 @@ To write your own scenario: sim new --help";
     arg_required_else_help = true,
     after_help = "\
 Exit status: 0 everything held; 1 the cluster did not do what was expected; 2 the input or the command line is wrong; \
-3 the environment lacks something, such as memory or a writable folder; 4 sim whatif is unsure.
+3 the environment lacks something, such as memory or a writable folder; 4 the answer is unsure (sim whatif), or \
+some workloads are not simulated (sim run).
 
 Start with: sim list, then sim run node-failure. Each verb has its own help: sim run --help
 

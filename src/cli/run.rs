@@ -79,10 +79,7 @@ pub struct Run {
     /// Run even if the scenario needs more memory than the machine has.
     #[arg(long)]
     force: bool,
-    /// Also write figure.png: this one figure in a large panel, for a slide. One of detected,
-    /// evicted, evictedLast, replaced, readyAgain, unavailable, down and failedRequests, or a name
-    /// from sweep.csv such as fault1.default/web.ready_again_after.
-    #[arg(long, value_name = "NAME", conflicts_with = "no_output")]
+    #[arg(long, help = slide::help(), value_name = "NAME", conflicts_with = "no_output")]
     figure: Option<String>,
     /// Write nothing to disk.
     #[arg(long, conflicts_with = "out")]

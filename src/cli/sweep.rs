@@ -71,10 +71,7 @@ pub struct Reporting {
     /// Print only the commands for failing seeds and the digest, and no progress bar.
     #[arg(long, short)]
     quiet: bool,
-    /// Also write figure.png: this one figure in a large panel, for a slide. One of detected,
-    /// evicted, evictedLast, replaced, readyAgain, unavailable, down and failedRequests, or a name
-    /// from sweep.csv such as fault1.default/web.ready_again_after.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, help = slide::help(), value_name = "NAME")]
     figure: Option<String>,
     /// Write no picture.
     #[arg(long)]

@@ -526,20 +526,19 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
         })
     }
 
+    fn addresses() -> Addresses {
+        Addresses::new(77, (0..3).map(|n| (Address::Kubelet(NodeId(n)), MachineId(n))).collect()).on_network()
+    }
+
+    fn connected_pairs(network: &Network) -> Vec<(usize, u32)> {
+        let pairs = (0..3).flat_map(|from| (0..3).map(move |to| (from, to))).filter(|&(from, to)| from != to as usize);
+        pairs.filter(|&(from, to)| reaches(network, from, addresses().of(Address::Kubelet(NodeId(to))))).collect()
+    }
+
     #[test]
+    #[ignore = "needs root, for network namespaces"]
     fn machines_reach_each_other_unless_their_link_is_cut() {
-        let kubelet = |n| (Address::Kubelet(NodeId(n)), MachineId(n));
-        let addresses = Addresses::new(77, (0..3).map(kubelet).collect()).on_network();
-        let mut network = match Network::make(&addresses) {
-            Ok(network) => network,
-            Err(error) => return eprintln!("skipped: {error}"),
-        };
-        let connected_pairs = |network: &Network| {
-            let pairs = (0..3).flat_map(|from| (0..3).map(move |to| (from, to))).filter(|(from, to)| from != to);
-            pairs
-                .filter(|(from, to)| reaches(network, *from, addresses.of(Address::Kubelet(NodeId(*to as u32)))))
-                .collect::<Vec<_>>()
-        };
+        let mut network = Network::make(&addresses()).expect("root can create a network");
         let pair = |from, to| (MachineId(from), MachineId(to));
         let all = [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)];
         assert_eq!(connected_pairs(&network), all);
@@ -556,11 +555,14 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
         assert_eq!(connected_pairs(&network), [(1, 2), (2, 1)], "machine 0 is still cut off");
         network.set(&[], Vec::new()).expect("cuts and delays can be set");
         assert_eq!(connected_pairs(&network), all, "machine 0 is connected again");
+    }
 
+    #[test]
+    #[ignore = "needs root, and a kernel with netem"]
+    fn netem_delays_one_direction_of_a_link() {
+        let mut network = Network::make(&addresses()).expect("root can create a network");
         let late = slow(Distribution::Constant(Duration::from_millis(400)), 0.0);
-        if !network.delays(&late) {
-            return eprintln!("skipped: {:?}", network.means());
-        }
+        assert!(network.delays(&late), "{:?}", network.means());
         network.set(&[], vec![late]).expect("cuts and delays can be set");
         assert_eq!(
             connected_pairs(&network),
@@ -568,6 +570,6 @@ filter add dev eth0 parent 1: protocol ip u32 match ip dst 10.77.200.3/32 flowid
             "data from machine 0 to machine 1 is late"
         );
         network.set(&[], Vec::new()).expect("cuts and delays can be set");
-        assert_eq!(connected_pairs(&network), all, "no link is slow");
+        assert_eq!(connected_pairs(&network).len(), 6, "no link is slow");
     }
 }

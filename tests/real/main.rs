@@ -13,7 +13,7 @@ use std::time::Duration;
 use clustersim_base::random::Seed;
 use clustersim_real::docker::engine::Engine;
 use clustersim_real::journal::{Line, Reader};
-use clustersim_real::{cgroup, folder, frame, network};
+use clustersim_real::{cgroup, folder, frame};
 use clustersim_scenario::Source;
 use clustersim_simulator::engine::plan::Starts;
 
@@ -119,46 +119,38 @@ fn the_pods_of_a_node_that_loses_power_are_replaced() {
 }
 
 #[test]
-fn partitions_by_the_kernel_and_by_the_transport_are_detected_and_heal() {
+#[ignore = "needs root, for network namespaces"]
+fn a_partition_by_the_kernel_is_detected_and_heals() {
+    assert_partition_is_detected_and_heals("kernel", "cut by veth");
+}
+
+#[test]
+fn a_partition_by_the_transport_is_detected_and_heals() {
+    assert_partition_is_detected_and_heals("transport", "cut by our own transport (as asked for)");
+}
+
+fn assert_partition_is_detected_and_heals(links: &str, means: &str) {
     let _alone = alone();
     let faults = "--set=faults=[{\"at\":\"9s\",\"for\":\"14s\",\"partition\":{\"from\":{\"nodes\":[\"worker-1\"]}}}]";
-    let lent = network::can_create();
-    if let Err(error) = &lent {
-        eprintln!("skipped: links can't be cut by the kernel: {error}");
-    }
-    let start = |links: &str| {
-        let folder = tempfile::tempdir().expect("a folder");
-        let run = Command::new(env!("CARGO_BIN_EXE_sim"))
-            .args(["real", "validate-node-crash", "--set=duration=36s", faults, "--links", links, "--out"])
-            .arg(folder.path())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .expect("sim starts");
-        (links.to_owned(), folder, run)
-    };
-    let runs: Vec<_> =
-        ["kernel", "transport"].into_iter().filter(|links| lent.is_ok() || *links == "transport").map(start).collect();
-    for (links, folder, run) in runs {
-        let run = run.wait_with_output().expect("the run ends");
-        assert!(run.status.success(), "{links}: {}{}", text(&run.stdout), text(&run.stderr));
-        let by = if links == "kernel" { "cut by veth" } else { "cut by our own transport (as asked for)" };
-        assert!(text(&run.stdout).contains(by), "{}", text(&run.stdout));
-        let rows = rows(folder.path(), "recovery.csv");
-        let fault = rows.first().expect("the fault is detected");
-        // As after a power loss.
-        assert!((5.0..8.5).contains(&(seconds(&fault["detected"]) - seconds(&fault["at"]))), "{links}: {fault:?}");
-        // The toleration of 5 s ends before the link is back. A kubelet whose heartbeats fail dials
-        // again and again, so its node would otherwise be ready in time.
-        assert!((10.0..14.5).contains(&(seconds(&fault["evicted"]) - seconds(&fault["at"]))), "{links}: {fault:?}");
-        let nodes = std::fs::read_to_string(folder.path().join("events.csv")).expect("events");
-        let ready: Vec<f64> = nodes
-            .lines()
-            .filter(|line| line.contains("worker-1") && line.contains("Ready") && !line.contains("NotReady"))
-            .filter_map(|line| line.split(',').next()?.parse().ok())
-            .collect();
-        assert!(ready.iter().any(|at| (23.0..35.0).contains(at)), "{links}: the node is not ready again: {nodes}");
-    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let out = folder.path().to_str().expect("a path in UTF-8");
+    let run = sim(&["real", "validate-node-crash", "--set=duration=36s", faults, "--links", links, "--out", out]);
+    assert!(run.status.success(), "{links}: {}{}", text(&run.stdout), text(&run.stderr));
+    assert!(text(&run.stdout).contains(means), "{}", text(&run.stdout));
+    let rows = rows(folder.path(), "recovery.csv");
+    let fault = rows.first().expect("the fault is detected");
+    // As after a power loss.
+    assert!((5.0..8.5).contains(&(seconds(&fault["detected"]) - seconds(&fault["at"]))), "{links}: {fault:?}");
+    // The toleration of 5 s ends before the link is back. A kubelet whose heartbeats fail dials
+    // again and again, so its node would otherwise be ready in time.
+    assert!((10.0..14.5).contains(&(seconds(&fault["evicted"]) - seconds(&fault["at"]))), "{links}: {fault:?}");
+    let nodes = std::fs::read_to_string(folder.path().join("events.csv")).expect("events");
+    let ready: Vec<f64> = nodes
+        .lines()
+        .filter(|line| line.contains("worker-1") && line.contains("Ready") && !line.contains("NotReady"))
+        .filter_map(|line| line.split(',').next()?.parse().ok())
+        .collect();
+    assert!(ready.iter().any(|at| (23.0..35.0).contains(at)), "{links}: the node is not ready again: {nodes}");
 }
 
 #[test]

@@ -47,8 +47,8 @@ pub struct Bench {
     /// Measure only scheduling decisions.
     #[arg(long, conflicts_with_all = ["cluster", "set"])]
     scheduling: bool,
-    /// Measure the runs for which sim has goals of time and memory, once each, and print the goals
-    /// beside them. Default: all rows, which takes about half an hour.
+    /// Measure the time and memory of large, typical runs, once each, beside a reference. Default:
+    /// all rows, which takes about half an hour.
     #[arg(long, value_name = "ROW", num_args = 0.., value_delimiter = ',')]
     #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "growth"])]
     suite: Option<Vec<suite::Row>>,
@@ -64,7 +64,7 @@ pub struct Bench {
     #[arg(long, value_name = "SIZE", num_args = 0.., value_delimiter = ',')]
     #[arg(conflicts_with_all = ["cluster", "set", "scheduling", "quick", "shrink", "exact"])]
     growth: Option<Vec<growth::Size>>,
-    /// Measure `sim serve`: its start, a reset, and requests per CPU second, beside their goals.
+    /// Measure `sim serve`: its start, a reset, and requests per CPU second.
     #[arg(long, conflicts_with_all = ["cluster", "set", "picture", "scheduling", "suite", "growth"])]
     serve: bool,
     /// Print JSON instead of tables.

@@ -83,16 +83,14 @@ impl Served {
     }
 
     pub fn table(&self) -> String {
-        let row = |name: &str, figure: f64, goal: &str, real: &str| {
-            format!("  {name:<44} {figure:>8.0} {goal:>7} {real:>15}\n")
-        };
+        let row = |name: &str, figure: f64, real: &str| format!("  {name:<44} {figure:>8.0} {real:>15}\n");
         [
-            format!("{:<46} measured    goal  kube-apiserver\n", "sim serve, 10 nodes"),
-            row("ms from the start to the first answer", self.first_answer_seconds * 1e3, "100", "-"),
-            row("ms for a reset and the next answer", self.reset_seconds * 1e3, "20", "-"),
-            row("gets of a pod per CPU s", self.gets, "10000", "741"),
-            row("pod creations per CPU s, without a scheduler", self.pod_creations, "2000", "317"),
-            row(&format!("events to {WATCHERS} watchers per CPU s, none lost"), self.watch_events, "-", "-"),
+            format!("{:<46} measured  kube-apiserver\n", "sim serve, 10 nodes"),
+            row("ms from the start to the first answer", self.first_answer_seconds * 1e3, "-"),
+            row("ms for a reset and the next answer", self.reset_seconds * 1e3, "-"),
+            row("gets of a pod per CPU s", self.gets, "741"),
+            row("pod creations per CPU s, without a scheduler", self.pod_creations, "317"),
+            row(&format!("events to {WATCHERS} watchers per CPU s, none lost"), self.watch_events, "-"),
             "\nThe figures of kube-apiserver include its etcd. They are recorded, not measured here.\n".to_owned(),
         ]
         .concat()

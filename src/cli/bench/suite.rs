@@ -1,4 +1,4 @@
-//! `sim bench --suite`: the runs for which the project has goals of time and memory.
+//! `sim bench --suite`: the time and memory of large, typical runs.
 
 use clap::ValueEnum;
 use serde::Serialize;
@@ -68,7 +68,8 @@ impl Row {
         }
     }
 
-    /// The figure of the first release, the required one, and the aim.
+    /// The figures of the JSON output: `first_release`, then `must` and `aim`. The table shows only
+    /// `must`, as the reference.
     fn references(self) -> (Option<Figure>, [Figure; 2]) {
         let figures = match self {
             Row::Trace => [(274.0, Some(1.1)), (40.0, Some(0.7)), (25.0, Some(0.5))],
@@ -137,32 +138,22 @@ impl Suite {
     }
 
     pub fn table(&self) -> String {
-        let mut text =
-            "row         first release           must           aim      CPU s  peak GB  M events\n".to_owned();
-        for MeasuredRow { row, first_release, must, aim, measured } in &self.rows {
-            let first_release = first_release.map_or("-".to_owned(), |figure| figure.to_string());
-            text += &format!("{:<9} {first_release:>15} {must:>14} {aim:>13} ", name_of(row));
+        let mut text = "row            CPU s  peak GB  M events      reference\n".to_owned();
+        for MeasuredRow { row, must: reference, measured, .. } in &self.rows {
+            let name = name_of(row);
             let Some(cost) = measured else {
-                text += &format!("  may not fit into memory: `--suite {}` runs it anyway\n", name_of(row));
+                text += &format!("{name:<9}  may not fit into memory: `--suite {name}` runs it anyway\n");
                 continue;
             };
             let (seconds, peak, events) = (cost.cpu_seconds, cost.peak_bytes as f64 / 1e9, cost.events as f64 / 1e6);
-            let meets = |goal: &Figure| seconds <= goal.cpu_seconds && goal.gigabytes.is_none_or(|most| peak <= most);
-            let verdict = match (meets(must), meets(aim)) {
-                _ if !cost.held => "  the run failed",
-                _ if self.shrink > 1 => "",
-                (true, true) => "  meets the aim",
-                (true, false) => "  meets the must",
-                (false, _) => "  misses the must",
-            };
-            text += &format!("{seconds:>10.3} {peak:>8.2} {events:>9.2}{verdict}\n");
+            let failure = if cost.held { "" } else { "  the run failed" };
+            text += &format!("{name:<9} {seconds:>10.3} {peak:>8.2} {events:>9.2} {reference:>14}{failure}\n");
         }
         text.push('\n');
         for MeasuredRow { row, .. } in &self.rows {
             text += &format!("{:<9} {}\n", name_of(row), row.about());
         }
-        text +=
-            "\nThe references are for two shared cores. Those of the first release for day and huge are estimates.\n";
+        text += "\nThe reference is a round figure for a release build on two shared cores.\n";
         if self.shrink > 1 {
             text +=
                 &format!("Measured with 1/{} of the nodes, pods and seeds; the references are for all.\n", self.shrink);

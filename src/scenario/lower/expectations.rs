@@ -8,7 +8,8 @@ use clustersim_simulator::engine::plan::{Expectation, JobState, PodState, Predic
 use super::workload::{workloads, workloads_and_pods};
 use super::{Lowering, at, expectation_words as words};
 use crate::units::format_duration;
-use crate::{file, shipped};
+use crate::file;
+use crate::shipped::former_description;
 
 impl Lowering<'_> {
     /// `first`: for each written fault, the number of its first fault in the plan.
@@ -29,7 +30,7 @@ impl Lowering<'_> {
                     .as_deref()
                     .map_or_else(|| Name::from(format!("{when_text}: {text}")), Name::new);
                 let formerly = match &expectation.description {
-                    Some(description) => shipped::former_description(description).map(Name::new),
+                    Some(description) => former_description(description).map(Name::new),
                     None => words::former(expectation, traffic).map(|text| format!("{when_text}: {text}").into()),
                 };
                 expectations.push(Expectation { description, formerly: formerly.unwrap_or_default(), when, predicate });

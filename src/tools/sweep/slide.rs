@@ -73,6 +73,15 @@ impl Wanted {
     }
 }
 
+/// The help of `--figure`.
+pub fn help() -> String {
+    format!(
+        "Also write figure.png: this one figure in a large panel, for a slide. One of {}, or a name from sweep.csv \
+         such as fault1.default/web.ready_again_after",
+        What::ALL.map(short).join(", ")
+    )
+}
+
 /// `readyAgain` for `ready_again_after`.
 fn short(what: What) -> String {
     let name = what.name();

@@ -163,7 +163,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
             self.counting.void();
         }
         if !is_counted {
-            self.take_turn(&mut turn);
+            self.send_heartbeats(&mut turn);
         }
         self.gate.give_back(id, turn);
     }
@@ -239,7 +239,7 @@ impl<A: Actors, H: Host> Engine<A, H> {
     }
 
     /// Sends the requests of a turn.
-    fn take_turn(&mut self, turn: &mut Turn) {
+    fn send_heartbeats(&mut self, turn: &mut Turn) {
         for Renewal { node, counted, .. } in turn.renewals.drain(..) {
             let request = self.request(node, |kubelet, out| kubelet.send_renewal(counted.sent, out));
             turn.requests.extend(request.map(|(conn, request)| (node, conn, request)));

@@ -16,7 +16,7 @@ pub use rows::Row;
 
 use super::difference::{self, Difference, Search};
 use super::facts::Facts;
-use super::figures::{change, shown};
+use super::figures::shown;
 use super::text;
 use crate::sweep;
 use crate::sweep::slide::{self, Group, Wanted};
@@ -77,8 +77,7 @@ impl<'r> Comparison<'r> {
         let mut text = described("A", a, self.a) + &described("B", b, self.b) + "\n";
         let mut table = vec![["figure", "A", "B", "B - A", ""].map(str::to_owned)];
         for row in self.rows.iter().filter(|row| !rows::is_empty(row)) {
-            let [a, b] = row.values.map(|value| shown(value.flatten()));
-            let change = if a == b { String::new() } else { change(row.values[0].flatten(), row.values[1].flatten()) };
+            let [a, b, change] = row.cells();
             table.push([printable(&row.words).into_owned(), a, b, change, row.unit.to_owned()]);
         }
         text.push_str(&indented(&text::table(&table)));

@@ -3,7 +3,7 @@
 use clustersim_base::Order;
 use clustersim_simulator::engine::record::Record;
 
-use crate::regress::figures;
+use crate::regress::figures::{self, Figure};
 use crate::sweep::Outcome;
 use crate::sweep::figure::{self, Source, What};
 
@@ -15,13 +15,6 @@ pub struct Row {
     pub words: String,
     pub unit: &'static str,
     pub values: [Option<Option<i64>>; 2],
-}
-
-struct Figure {
-    name: String,
-    words: String,
-    unit: &'static str,
-    value: Option<i64>,
 }
 
 /// The figures of both runs, in the order of A.
@@ -46,28 +39,12 @@ pub fn of(a: &Record, b: &Record) -> Vec<Row> {
 /// The figures of a run. Its faults and steps get the numbers that they have in `first`, so that
 /// the same fault has the same name in both runs, whatever happened before it.
 fn figures_of(record: &Record, outcome: &Outcome, first: &Outcome) -> Vec<Figure> {
-    let outcomes = std::slice::from_ref(outcome);
     let numbers = Numbers::new(outcome, first);
-    let mut all: Vec<Figure> = Vec::new();
-    for figure in figure::figures(outcomes) {
-        let source = figure.source_words(outcomes);
-        let object = figure.workload.as_deref().map_or_else(String::new, |name| format!("{name} "));
-        let words = match figure.source {
-            Source::All => format!("{object}{}", figure.what.words()),
-            _ => format!("{source}: {object}{}", figure.what.words()),
-        };
-        let value = figure.of(outcome).map(|value| i64::try_from(value).unwrap_or(i64::MAX));
-        let unit = figure.what.unit();
-        let named = figure::Figure { source: numbers.of(&figure.source), ..figure };
-        all.push(Figure { name: named.name(), words, unit, value });
-    }
-    all.extend(figures::others(record).into_iter().map(|figure| Figure {
-        words: figure.name.clone(),
-        name: figure.name,
-        unit: figure.unit,
-        value: figure.value,
-    }));
-    all
+    let renumbered = |figure: figure::Figure| {
+        let measured = figures::measured(&figure, outcome);
+        Figure { name: figure::Figure { source: numbers.of(&figure.source), ..figure }.name(), ..measured }
+    };
+    figure::figures(std::slice::from_ref(outcome)).into_iter().map(renumbered).chain(figures::others(record)).collect()
 }
 
 /// The faults and steps of a run with their descriptions, and those of the run that it is compared
@@ -112,6 +89,19 @@ fn sources(outcome: &Outcome) -> Vec<(Source, String)> {
     }
     sources.order();
     sources
+}
+
+impl Row {
+    /// Both values and their difference for people. Values have one decimal place, or two below 10.
+    /// They get more if they differ and would look the same.
+    pub fn cells(&self) -> [String; 3] {
+        let [a, b] = self.values.map(Option::flatten);
+        let rounded = |step: i64| [a, b].map(|value| Some(value?.saturating_add(step / 2) / step * step));
+        let is_small = a.max(b).is_none_or(|largest| largest < 10_000_000) || self.unit == What::Cost.unit();
+        let steps = [100_000, 10_000, 1_000, 100, 10].into_iter().skip(usize::from(is_small));
+        let [a, b] = steps.map(rounded).find(|[one, other]| (one == other) == (a == b)).unwrap_or([a, b]);
+        [figures::shown(a), figures::shown(b), if a == b { String::new() } else { figures::change(a, b) }]
+    }
 }
 
 /// Whether a figure is zero or missing in both runs, so that its row says nothing.
