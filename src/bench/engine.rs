@@ -64,22 +64,6 @@ impl Actors for PingPong {
     fn deadline(&self, _: Address) -> Time {
         Time::NEVER
     }
-
-    fn applied(
-        &mut self,
-        _: Time,
-        _: Address,
-        _: clustersim_protocol::wire::etcd::Applied,
-        _: &mut Recorder,
-        _: &mut Outbox,
-    ) {
-    }
-
-    fn second(&mut self, _: Time, _: &dyn Fn(Address) -> bool, _: &mut Recorder) {}
-
-    fn resolve(&self, fault: &FaultPlan) -> FaultPlan {
-        fault.clone()
-    }
 }
 
 pub fn ping_pong(name: &'static str, latency: Distribution, quick: bool) -> Rate {
@@ -119,22 +103,6 @@ impl Actors for Timers {
     fn deadline(&self, address: Address) -> Time {
         let Address::Kubelet(NodeId(number)) = address else { return Time::NEVER };
         self.due[number as usize]
-    }
-
-    fn applied(
-        &mut self,
-        _: Time,
-        _: Address,
-        _: clustersim_protocol::wire::etcd::Applied,
-        _: &mut Recorder,
-        _: &mut Outbox,
-    ) {
-    }
-
-    fn second(&mut self, _: Time, _: &dyn Fn(Address) -> bool, _: &mut Recorder) {}
-
-    fn resolve(&self, fault: &FaultPlan) -> FaultPlan {
-        fault.clone()
     }
 }
 

@@ -1,11 +1,9 @@
 //! `sim regress`: compares seeded runs with recorded baselines.
 
-use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use clap::Args;
 use clustersim_tools::regress::{self, Bless, Check};
-use indicatif::{ProgressBar, ProgressStyle};
 
 use super::memory;
 use super::run::mebibytes;
@@ -93,7 +91,7 @@ impl Regress {
                 }
             }
         }
-        let bar = self.bar(runs().count());
+        let bar = crate::run_progress::bar(runs().count(), "{pos}/{len} scenarios  {eta} left").filter(|_| !self.quiet);
         let checks = regress::run(&cases, &self.baselines, bless, jobs, &|_| {
             if let Some(bar) = &bar {
                 bar.inc(1);
@@ -124,16 +122,5 @@ impl Regress {
         }
         words.push("--bless".to_owned());
         words.join(" ")
-    }
-
-    /// The progress bar; `None` unless standard error is a terminal.
-    fn bar(&self, runs: usize) -> Option<ProgressBar> {
-        if self.quiet || !std::io::stderr().is_terminal() {
-            return None;
-        }
-        let bar = ProgressBar::new(runs as u64);
-        let template = "{bar:40} {pos}/{len} scenarios  {eta} left";
-        bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
-        Some(bar)
     }
 }

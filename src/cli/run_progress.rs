@@ -58,3 +58,10 @@ impl RunProgress {
 fn clock(elapsed: Duration) -> String {
     format!("{}:{:02}", elapsed.as_secs() / 60, elapsed.as_secs() % 60)
 }
+
+/// A progress bar of `length` steps, followed by `template`. `None` unless standard error is a
+/// terminal.
+pub fn bar(length: usize, template: &str) -> Option<ProgressBar> {
+    let style = ProgressStyle::with_template(&format!("{{bar:40}} {template}")).expect("the template is valid");
+    std::io::stderr().is_terminal().then(|| ProgressBar::new(length as u64).with_style(style))
+}

@@ -1,6 +1,5 @@
 //! `sim sweep`: simulates a scenario with many seeds.
 
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -9,7 +8,7 @@ use clustersim_report::folder::Reserved;
 use clustersim_tools::sweep::shard::{self, Shard};
 use clustersim_tools::sweep::slide::{self, Wanted};
 use clustersim_tools::sweep::{self, Finished, Results, Summary, SweepError};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 
 use super::memory;
 use super::run::mebibytes;
@@ -158,7 +157,8 @@ impl Sweep {
         if self.shard.is_some() {
             shard::save(&folder, shard, &build, &plan, None).map_err(lacking)?;
         }
-        let bar = self.bar(runs);
+        let bar = crate::run_progress::bar(runs, "{pos}/{len} runs  {msg}  {eta} left")
+            .filter(|_| !self.reporting.quiet && !self.reporting.json);
         let mut watch = |finished: Finished| {
             if let Some(bar) = &bar {
                 show(bar, finished);
@@ -186,17 +186,6 @@ impl Sweep {
             "shard {shard}: {runs} of {all} runs, {failed} failed; results for sim merge in {folder}\n"
         ));
         Ok(if failed == 0 { Outcome::Held } else { Outcome::Failed })
-    }
-
-    /// The progress bar; `None` unless standard error is a terminal.
-    fn bar(&self, runs: usize) -> Option<ProgressBar> {
-        if self.reporting.quiet || self.reporting.json || !std::io::stderr().is_terminal() {
-            return None;
-        }
-        let bar = ProgressBar::new(runs as u64);
-        let template = "{bar:40} {pos}/{len} runs  {msg}  {eta} left";
-        bar.set_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
-        Some(bar)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The logic of the verbs that need more than one run and its report, with one module per verb.
 //! Results don't depend on the number of threads.
 
+mod layout;
 pub mod minimize;
 pub mod regress;
 pub mod sizing;

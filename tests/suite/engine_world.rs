@@ -214,23 +214,6 @@ impl Actors for World {
             }
         }
     }
-
-    fn applied(
-        &mut self,
-        _: Time,
-        _: Address,
-        _: clustersim_protocol::wire::etcd::Applied,
-        _: &mut Recorder,
-        _: &mut Outbox,
-    ) {
-        unreachable!("there is no store");
-    }
-
-    fn second(&mut self, _: Time, _: &dyn Fn(Address) -> bool, _: &mut Recorder) {}
-
-    fn resolve(&self, fault: &FaultPlan) -> FaultPlan {
-        fault.clone()
-    }
 }
 
 /// What a test varies.

@@ -258,7 +258,9 @@ pub trait Controller {
     }
 
     /// Number of items that are processed at the same time.
-    fn workers(&self) -> usize;
+    fn workers(&self) -> usize {
+        1
+    }
 
     /// The kinds whose changes the controller receives. The controller runs only in clusters that
     /// serve all of them.
@@ -286,15 +288,18 @@ pub trait Controller {
     ) -> SyncResult<Self::Progress>;
 
     /// Continues a sync after all requests since the last [`SyncResult::Await`] have been answered.
+    /// By default the sync ends, and is retried if a request has failed.
     fn resume(
         &mut self,
-        now: Time,
-        item: &Self::Item,
-        progress: Self::Progress,
+        _now: Time,
+        _item: &Self::Item,
+        _progress: Self::Progress,
         answers: &Answers,
-        cache: &Cache,
-        out: &mut Requests<Self::Item>,
-    ) -> SyncResult<Self::Progress>;
+        _cache: &Cache,
+        _out: &mut Requests<Self::Item>,
+    ) -> SyncResult<Self::Progress> {
+        answers.last()
+    }
 }
 
 /// The result of a sync, or of one step of it.

@@ -11,7 +11,7 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{Part, Verb};
 use serde_json::json;
 
-use super::{Answers, Controller, Items, Requests, SyncResult};
+use super::{Controller, Items, Requests, SyncResult};
 
 /// Time that the cloud takes to set up a load balancer. A round figure.
 const SETUP_TIME: Duration = Duration::from_secs(3);
@@ -38,10 +38,6 @@ impl Controller for LoadBalancerController {
         "service-lb-controller"
     }
 
-    fn workers(&self) -> usize {
-        1
-    }
-
     fn watches(&self) -> &[Kind] {
         &[Kind::Service]
     }
@@ -59,17 +55,5 @@ impl Controller for LoadBalancerController {
         new.status.insert("loadBalancer", json!({"ingress": [{"ip": address.to_string(), "ipMode": "VIP"}]}));
         out.send(Verb::Update { object: Arc::new(new.into()), part: Part::Status, revision: Some(stored.revision) });
         SyncResult::Await(())
-    }
-
-    fn resume(
-        &mut self,
-        _: Time,
-        _: &Key,
-        (): (),
-        answers: &Answers,
-        _: &Cache,
-        _: &mut Requests<Key>,
-    ) -> SyncResult<()> {
-        answers.last()
     }
 }

@@ -219,10 +219,6 @@ impl Controller for PodGarbageCollector {
         "pod-garbage-collector-controller"
     }
 
-    fn workers(&self) -> usize {
-        1
-    }
-
     fn watches(&self) -> &'static [Kind] {
         &[Kind::Pod, Kind::Node]
     }

@@ -12,7 +12,7 @@ use clustersim_objects::{Key, Kind, Object, ResourceQuota, ServedKinds, Stored};
 use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::api::{Part, Verb};
 
-use super::{Answers, Controller, Items, Requests, SyncResult};
+use super::{Controller, Items, Requests, SyncResult};
 
 /// Time between two computations of all quotas (`ResourceQuotaSyncPeriod`).
 const PERIOD: Duration = Duration::from_secs(300);
@@ -119,18 +119,6 @@ impl Controller for ResourceQuotaController {
         let object = Arc::new(ResourceQuota { status, ..quota.clone() }.into());
         out.send(Verb::Update { object, part: Part::Status, revision: Some(stored.revision) });
         SyncResult::Await(())
-    }
-
-    fn resume(
-        &mut self,
-        _now: Time,
-        _item: &Item,
-        (): (),
-        answers: &Answers,
-        _cache: &Cache,
-        _out: &mut Requests<Item>,
-    ) -> SyncResult<()> {
-        answers.last()
     }
 }
 

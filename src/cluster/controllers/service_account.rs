@@ -24,10 +24,6 @@ impl Controller for ServiceAccountController {
         "serviceaccount-controller"
     }
 
-    fn workers(&self) -> usize {
-        1
-    }
-
     fn watches(&self) -> &[Kind] {
         &[Kind::Namespace, Kind::SERVICE_ACCOUNT]
     }

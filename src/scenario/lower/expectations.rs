@@ -7,9 +7,9 @@ use clustersim_simulator::engine::plan::{Expectation, JobState, PodState, Predic
 
 use super::workload::{workloads, workloads_and_pods};
 use super::{Lowering, at, expectation_words as words};
-use crate::units::format_duration;
 use crate::file;
 use crate::shipped::former_description;
+use crate::units::format_duration;
 
 impl Lowering<'_> {
     /// `first`: for each written fault, the number of its first fault in the plan.

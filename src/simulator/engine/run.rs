@@ -66,7 +66,7 @@ pub trait Actors {
 
     /// A member of the store applied a revision. Checks invariants across members and records facts
     /// about objects.
-    fn applied(&mut self, now: Time, from: Address, applied: Applied, recorder: &mut Recorder, out: &mut Outbox);
+    fn applied(&mut self, _now: Time, _from: Address, _applied: Applied, _recorder: &mut Recorder, _out: &mut Outbox) {}
 
     /// The actors as a whole cluster, whose heartbeats can be counted.
     fn cluster(&mut self) -> Option<&mut super::Cluster> {
@@ -95,7 +95,7 @@ pub trait Actors {
     }
 
     /// Called at the end of each second of virtual time, for samples and regular checks.
-    fn second(&mut self, now: Time, up: &dyn Fn(Address) -> bool, recorder: &mut Recorder);
+    fn second(&mut self, _now: Time, _up: &dyn Fn(Address) -> bool, _recorder: &mut Recorder) {}
 
     /// An etcd client added an event to the recorder's history, where it is now the last one.
     fn history_added(&mut self, _recorder: &mut Recorder) {}
@@ -128,7 +128,9 @@ pub trait Actors {
 
     /// Replaces the targets that a fault names by role, such as the leader of etcd, with those that
     /// have the role now.
-    fn resolve(&self, fault: &FaultPlan) -> FaultPlan;
+    fn resolve(&self, fault: &FaultPlan) -> FaultPlan {
+        fault.clone()
+    }
 
     /// The processes on these machines.
     fn on_machines(&self, _machines: &[clustersim_protocol::wire::MachineId]) -> Vec<Address> {

@@ -207,21 +207,7 @@ impl Dictionary {
 
 fn revision(what: &What) -> Option<u64> {
     match what {
-        What::Committed { revision, .. }
-        | What::Compacted { revision }
-        | What::Created { revision, .. }
-        | What::Changed { revision, .. }
-        | What::DeletionMarked { revision, .. }
-        | What::Removed { revision }
-        | What::PodBound { revision, .. }
-        | What::PodPhase { revision, .. }
-        | What::PodReady { revision, .. }
-        | What::NodeReady { revision, .. }
-        | What::Tainted { revision, .. }
-        | What::Untainted { revision, .. }
-        | What::Endpoints { revision, .. }
-        | What::JobFinished { revision, .. }
-        | What::Replicas { revision, .. } => Some(revision.get()),
-        _ => None,
+        What::Committed { revision, .. } | What::Compacted { revision } => Some(revision.get()),
+        other => other.revision().map(|revision| revision.get()),
     }
 }

@@ -9,6 +9,7 @@ use clustersim_base::{Duration, Order};
 use super::baseline::Changed;
 use super::difference::{Difference, Side};
 use super::{Case, ChangedExpectation, Changes, Check, Divergence, figures};
+use crate::layout::{columns, indented};
 
 /// The maximum number of figures per scenario in the output. The others are counted.
 const MOST_FIGURES: usize = 20;
@@ -19,7 +20,7 @@ pub fn suite(cases: &[Case], checks: &[Check], bless: &str) -> String {
     let width = cases.iter().map(|case| case.name.chars().count()).max().unwrap_or(0);
     for (case, check) in cases.iter().zip(checks) {
         text.push_str(&format!("{} {:width$}  seed {}: {}\n", mark(check), case.name, case.seed, headline(check)));
-        text.push_str(&indented(&details(check)));
+        text.push_str(&indented(&details(check), 4));
     }
     let count = |fits: fn(&Check) -> bool| checks.iter().filter(|check| fits(check)).count();
     let blessed = count(|check| matches!(check, Check::Blessed { .. }));
@@ -73,9 +74,7 @@ pub fn headline(check: &Check) -> String {
                 // The facts only explain the other differences.
                 _ if changes.digest.is_none() => {}
                 Divergence::None => parts.push("the digest".to_owned()),
-                Divergence::At(difference) => {
-                    parts.push(format!("the facts from second {} on", first_second(difference)))
-                }
+                Divergence::At(difference) => parts.push(format!("the facts from second {} on", difference.second)),
                 Divergence::Between { to, .. } => {
                     parts.push(format!("the facts from second {} on", to.saturating_sub(1)))
                 }
@@ -172,27 +171,9 @@ fn of_figures(changed: &[Changed]) -> String {
             if figure.tolerated { "tolerated" } else { figure.unit }.to_owned(),
         ]);
     }
-    let mut text = table(&rows);
+    let mut text = columns(&rows, true);
     if changed.len() > MOST_FIGURES {
         text.push_str(&format!("... {} more\n", changed.len() - MOST_FIGURES));
-    }
-    text
-}
-
-/// A table with aligned columns. The first and the last column are left-aligned, the others
-/// right-aligned.
-pub fn table<const N: usize>(rows: &[[String; N]]) -> String {
-    let widths: Vec<usize> =
-        (0..N).map(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0)).collect();
-    let mut text = String::new();
-    for row in rows {
-        let cell = |(at, cell): (usize, &String)| {
-            let width = widths[at];
-            if at == 0 || at + 1 == N { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
-        };
-        let cells: Vec<String> = row.iter().enumerate().map(cell).collect();
-        text.push_str(cells.join("  ").trim_end());
-        text.push('\n');
     }
     text
 }
@@ -274,11 +255,6 @@ fn of_side(name: &str, side: &Side, other: &str) -> String {
     text
 }
 
-/// The first second in which anything differs.
-pub fn first_second(difference: &Difference) -> u64 {
-    difference.second
-}
-
 /// Seconds with three decimal places, rounded down: `160.403`.
 pub fn seconds(at: Duration) -> String {
     let millis = at.nanos() / 1_000_000;
@@ -287,9 +263,4 @@ pub fn seconds(at: Duration) -> String {
 
 fn are(number: usize) -> &'static str {
     if number == 1 { "is" } else { "are" }
-}
-
-fn indented(text: &str) -> String {
-    let line = |line: &str| if line.is_empty() { "\n".to_owned() } else { format!("    {line}\n") };
-    text.lines().map(line).collect()
 }

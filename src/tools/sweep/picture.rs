@@ -59,11 +59,7 @@ fn header(canvas: &mut Canvas, summary: &Summary, legend: &[(Swatch, String)]) {
         count(summary.held.runs, "run")
     ));
     canvas.text(MARGIN, 62.0, &subtitle).size(15.0).colour(palette::SUBTLE).draw();
-    let mut x = MARGIN;
-    for (swatch, label) in legend {
-        canvas.swatch(x, 90.0, swatch);
-        x += 28.0 + canvas.text(x + 28.0, 90.0, label).size(14.0).colour(palette::SUBTLE).draw() + 24.0;
-    }
+    clustersim_report::picture::legend(canvas, legend);
 }
 
 /// `default/web, ready again: seconds after power loss of worker-3 (control plane)`.

@@ -6,6 +6,7 @@ use clustersim_base::words::grouped;
 use super::figure::{Source, What};
 use super::study;
 use super::summary::{Part, Statistics, Summary};
+use crate::layout::{columns, indented};
 
 /// The maximum number of failing seeds in the output. `summary.json` has all of them.
 const MOST_FAILING: usize = 20;
@@ -136,19 +137,5 @@ fn comparison(summary: &Summary) -> String {
 
 /// A table below its header. Empty if it has no other row.
 fn aligned(rows: Vec<Vec<String>>) -> String {
-    if rows.len() == 1 {
-        return String::new();
-    }
-    let widths: Vec<usize> =
-        (0..rows[0].len()).map(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0)).collect();
-    let mut text = String::new();
-    for row in rows {
-        let cell = |(at, cell): (usize, &String)| {
-            let width = widths[at];
-            if at == 0 { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
-        };
-        let cells: Vec<String> = row.iter().enumerate().map(cell).collect();
-        text.push_str(&format!("  {}\n", cells.join("  ").trim_end()));
-    }
-    text
+    if rows.len() == 1 { String::new() } else { indented(&columns(&rows, false), 2) }
 }

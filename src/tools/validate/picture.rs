@@ -52,11 +52,7 @@ fn header(canvas: &mut Canvas, validation: &Validation) {
         (Swatch::Line(MEASURED), "measured"),
         (Swatch::Fill(palette::GREEN.lighter(0.8)), "within the tolerance d of the predicted median"),
     ];
-    let mut x = MARGIN;
-    for (swatch, label) in &legend {
-        canvas.swatch(x, 90.0, swatch);
-        x += 28.0 + canvas.text(x + 28.0, 90.0, label).size(14.0).colour(palette::SUBTLE).draw() + 24.0;
-    }
+    clustersim_report::picture::legend(canvas, &legend.map(|(swatch, label)| (swatch, label.to_owned())));
 }
 
 /// The available replicas of all workloads together, one line per run.

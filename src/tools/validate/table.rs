@@ -49,20 +49,7 @@ pub fn text(validation: &Validation) -> String {
         ["milestone", "predicted", "p95", "measured", "p95", "difference, 99 %", "tolerance", "KS (p)", "verdict"];
     let mut lines = vec![heads.map(str::to_owned)];
     lines.extend(validation.rows.iter().map(cells));
-    let widths: Vec<usize> = (0..heads.len())
-        .map(|column| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0))
-        .collect();
-    let mut text = String::new();
-    for line in &lines {
-        for (column, (cell, width)) in line.iter().zip(&widths).enumerate() {
-            let _ = match column {
-                0 => write!(text, "{cell:<width$}"),
-                8 => write!(text, "  {cell}"),
-                _ => write!(text, "  {cell:>width$}"),
-            };
-        }
-        text.push('\n');
-    }
+    let mut text = crate::layout::columns(&lines, true);
     let confirmed =
         validation.rows.iter().filter(|row| row.comparison.verdict == crate::two_samples::Verdict::Confirmed).count();
     let _ = writeln!(

@@ -23,7 +23,7 @@
 use std::collections::VecDeque;
 
 use clustersim_base::planted::{Bug, Planted};
-use clustersim_base::{Agenda, Cause, Duration, Map, Revision, SortedMap, SortedSet, Stream, Time};
+use clustersim_base::{Agenda, Cause, Duration, Map, Revision, SortedMap, Stream, Time};
 use smallvec::SmallVec;
 
 use super::backoff::Backoff;
@@ -60,7 +60,7 @@ pub enum EtcdOutput<T> {
 /// A load generator has thousands of clients, and each is used only now and then. The fields that
 /// every request needs are therefore stored together, and the others are boxed.
 pub struct EtcdClient<T> {
-    endpoints: Endpoints,
+    endpoints: SmallVec<[Endpoint; 3]>,
     stream: Box<Stream>,
     started: bool,
     /// Indexes of the endpoints that get the next request and the next heartbeat of a node.
@@ -85,7 +85,6 @@ pub struct EtcdClient<T> {
 }
 
 /// Inline space for three endpoints, the usual number of members.
-type Endpoints = SmallVec<[Endpoint; 3]>;
 
 struct Endpoint {
     member: Member,
@@ -186,30 +185,6 @@ impl<T> EtcdClient<T> {
     /// Plants a bug.
     pub fn plant(&mut self, planted: Planted) {
         self.planted = planted;
-    }
-
-    /// Replaces the list of members. Connections to members that are not in the new list are
-    /// closed, which has the same effect on their requests as a broken connection.
-    pub fn set_endpoints(&mut self, now: Time, members: &[Member], out: &mut Outbox, outputs: &mut Vec<EtcdOutput<T>>) {
-        let (kept, gone): (Endpoints, Endpoints) =
-            std::mem::take(&mut self.endpoints).into_iter().partition(|endpoint| members.contains(&endpoint.member));
-        self.endpoints = kept;
-        let known: SortedSet<Member> = self.endpoints.iter().map(|endpoint| endpoint.member).collect();
-        self.endpoints
-            .extend(members.iter().filter(|member| !known.contains(member)).map(|&member| Endpoint::new(member)));
-        let count = self.endpoints.len().max(1);
-        (self.turn, self.heartbeat_turn) = (self.turn % count, self.heartbeat_turn % count);
-        if self.started {
-            for index in known.len()..self.endpoints.len() {
-                self.dial(index, out);
-            }
-        }
-        for endpoint in gone {
-            if let Link::Dialing(conn) | Link::Open(conn) = endpoint.link {
-                out.close(conn);
-            }
-            self.lost(now, endpoint.member, out, outputs);
-        }
     }
 
     /// Dials every endpoint. The first request goes to a random one, so that not all clients start

@@ -1,6 +1,5 @@
 //! `sim validate` and `sim calibrate`: compare a simulation with this machine.
 
-use std::io::IsTerminal;
 use std::path::Path;
 
 use clustersim_base::Duration;
@@ -8,7 +7,6 @@ use clustersim_real::supervisor::Options;
 use clustersim_real::{calibrate, interrupt};
 use clustersim_scenario::Loaded;
 use clustersim_tools::validate::{self, Failure, Profile, Progress, Wanted, table};
-use indicatif::{ProgressBar, ProgressStyle};
 
 use super::options;
 use crate::real::{Calibrate, Validate};
@@ -62,11 +60,7 @@ impl Validate {
             tolerance_milli: self.tolerance.saturating_mul(10),
             tolerance: Duration::from_millis(self.tolerance_ms),
         };
-        let bar = std::io::stderr().is_terminal().then(|| ProgressBar::new((self.seeds + self.repeat) as u64));
-        if let Some(bar) = &bar {
-            let style = ProgressStyle::with_template("{bar:40} {percent:>3}%  {msg}");
-            bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
-        }
+        let bar = crate::run_progress::bar((self.seeds + self.repeat) as usize, "{percent:>3}%  {msg}");
         let validation = validate::validate(&source, &self.set, &wanted, profile.as_ref(), &options, &mut |progress| {
             let Some(bar) = &bar else { return };
             match progress {
@@ -134,11 +128,7 @@ fn read(path: &Path) -> Result<Profile, String> {
 
 /// Measures this machine, with a progress bar if standard error is a terminal.
 fn measure(options: &Options, quick: bool) -> Result<Profile, String> {
-    let bar = std::io::stderr().is_terminal().then(|| ProgressBar::new(1));
-    if let Some(bar) = &bar {
-        let style = ProgressStyle::with_template("{bar:40} {percent:>3}%  {eta} left  {msg}");
-        bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
-    }
+    let bar = crate::run_progress::bar(1, "{percent:>3}%  {eta} left  {msg}");
     // The measurements use the workload and the components of this scenario.
     let source = clustersim_scenario::find("validate-smoke").expect("it is shipped");
     let Loaded { plan, resolved, .. } = clustersim_scenario::load(&source, &[]).expect("what is shipped is valid");

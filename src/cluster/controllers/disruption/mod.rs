@@ -25,7 +25,7 @@ use clustersim_protocol::client::{Cache, Change};
 use clustersim_protocol::wire::ObjectEvent;
 use clustersim_protocol::wire::api::{Part, Verb};
 
-use super::{Answers, Controller, Items, Requests, SyncResult};
+use super::{Controller, Items, Requests, SyncResult};
 
 /// An evicted pod counts as healthy again if its deletion has not been observed after this time
 /// (`DeletionTimeout`).
@@ -259,10 +259,6 @@ impl Controller for DisruptionController {
         "controllermanager"
     }
 
-    fn workers(&self) -> usize {
-        1
-    }
-
     fn watches(&self) -> &[Kind] {
         &self.watches
     }
@@ -299,17 +295,5 @@ impl Controller for DisruptionController {
         let new = PodDisruptionBudget { status, ..budget.clone() };
         out.send(Verb::Update { object: Arc::new(new.into()), part: Part::Status, revision: Some(stored.revision) });
         SyncResult::Await(())
-    }
-
-    fn resume(
-        &mut self,
-        _: Time,
-        _: &Key,
-        _: (),
-        answers: &Answers,
-        _: &Cache,
-        _: &mut Requests<Key>,
-    ) -> SyncResult<()> {
-        answers.last()
     }
 }

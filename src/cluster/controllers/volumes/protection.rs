@@ -11,7 +11,7 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::client::{Cache, Change};
 
 use super::super::garbage_collector::{has_finalizer, without_finalizer};
-use super::super::{Answers, Controller, Items, Requests, SyncResult};
+use super::super::{Controller, Items, Requests, SyncResult};
 
 /// Removes the finalizers of claims and volumes that are no longer in use.
 pub struct Protection;
@@ -36,10 +36,6 @@ impl Controller for Protection {
 
     fn name(&self) -> &'static str {
         "pvc-protection-controller"
-    }
-
-    fn workers(&self) -> usize {
-        1
     }
 
     fn watches(&self) -> &'static [Kind] {
@@ -71,17 +67,5 @@ impl Controller for Protection {
         }
         out.send(without_finalizer(stored, finalizer));
         SyncResult::Await(())
-    }
-
-    fn resume(
-        &mut self,
-        _now: Time,
-        _key: &Key,
-        (): (),
-        answers: &Answers,
-        _cache: &Cache,
-        _out: &mut Requests<Key>,
-    ) -> SyncResult<()> {
-        answers.last()
     }
 }

@@ -342,11 +342,6 @@ impl Raft {
         self.log.offset()
     }
 
-    /// Whether a write is in progress. There is no further [`Ready`] until it is durable.
-    pub fn is_persisting(&self) -> bool {
-        self.persisting
-    }
-
     /// Whether a leader is known, and every entry is durable, committed and applied. A leader must
     /// also know that all followers have every entry, and have sent them the commit index.
     pub fn is_idle(&self) -> bool {

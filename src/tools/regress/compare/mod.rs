@@ -18,6 +18,7 @@ use super::difference::{self, Difference, Search};
 use super::facts::Facts;
 use super::figures::shown;
 use super::text;
+use crate::layout::{columns, indented};
 use crate::sweep;
 use crate::sweep::slide::{self, Group, Wanted};
 
@@ -80,7 +81,7 @@ impl<'r> Comparison<'r> {
             let [a, b, change] = row.cells();
             table.push([printable(&row.words).into_owned(), a, b, change, row.unit.to_owned()]);
         }
-        text.push_str(&indented(&text::table(&table)));
+        text.push_str(&indented(&columns(&table, true), 2));
         if !self.expectations.is_empty() {
             let mark = |held: Option<Option<bool>>| match held {
                 None => " ",
@@ -96,7 +97,7 @@ impl<'r> Comparison<'r> {
         }
         text.push('\n');
         match &self.difference {
-            Some(difference) => text.push_str(&indented(&text::of_difference(difference, ["A", "B"]))),
+            Some(difference) => text.push_str(&indented(&text::of_difference(difference, ["A", "B"]), 2)),
             None if self.equal() => text.push_str("  no difference: the outcomes are the same, fact by fact\n"),
             None => text.push_str("  the facts are the same\n"),
         }
@@ -168,8 +169,4 @@ fn expectations(a: &Record, b: &Record) -> Vec<(String, [Option<Option<bool>>; 2
         }
     }
     all
-}
-
-fn indented(text: &str) -> String {
-    text.lines().map(|line| format!("  {line}\n")).collect()
 }

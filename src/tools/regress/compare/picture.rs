@@ -164,11 +164,7 @@ fn header(canvas: &mut Canvas, comparison: &Comparison) {
         (Swatch::Line(B), format!("B: {}", shorten(&comparison.labels[1], 70))),
         (Swatch::Dashes(palette::TEXT), "wanted in A".to_owned()),
     ];
-    let mut x = MARGIN;
-    for (swatch, label) in &legend {
-        canvas.swatch(x, 90.0, swatch);
-        x += 28.0 + canvas.text(x + 28.0, 90.0, label).size(14.0).colour(palette::SUBTLE).draw() + 24.0;
-    }
+    clustersim_report::picture::legend(canvas, &legend);
 }
 
 /// The faults and steps of a run: time since the start, description, colour.
