@@ -195,3 +195,20 @@ impl Fit {
         reasons.join(", ").into()
     }
 }
+
+/// Pods with the label `app: web` and these CPU requests. `rule` is a part of their spec, as JSON.
+#[cfg(test)]
+pub(crate) fn test_pods(cores: &[&str], rule: &str) -> Vec<Arc<Object>> {
+    let pod = |(number, cpu)| {
+        let mut spec: serde_json::Value = serde_json::from_str(&format!("{{{rule}}}")).unwrap();
+        spec["containers"] = serde_json::json!([{"name": "main", "resources": {"requests": {"cpu": cpu}}}]);
+        let meta = serde_json::json!({"namespace": "a", "name": format!("web-{number}"), "labels": {"app": "web"}});
+        Arc::new(Object::Pod(serde_json::from_value(serde_json::json!({"metadata": meta, "spec": spec})).unwrap()))
+    };
+    cores.iter().enumerate().map(pod).collect()
+}
+
+/// A rule for [`test_pods`]: at most one pod per node.
+#[cfg(test)]
+pub(crate) const ONE_PER_NODE: &str = r#""affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution":
+    [{"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}}]}}"#;

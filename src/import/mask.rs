@@ -248,3 +248,39 @@ impl Mask {
         if rest > 0 || vocabulary::is_kept(&word) { self.invent(length + usize::from(rest > 0)) } else { word }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// In the expected texts, `?` stands for a letter of an invented word.
+    #[test]
+    fn a_users_words_are_replaced_and_those_of_kubernetes_stay() {
+        for (object, expected) in [
+            (r#"{"name":"shop-0"}"#, r#"{"name":"????-0"}"#),
+            (r#"{"namespace":"kube-system"}"#, r#"{"namespace":"kube-system"}"#),
+            (r#"{"image":"123456789012.acme/shop:v2"}"#, r#"{"image":"????????????.????/????:v2"}"#),
+            (r#"{"labels":{"acme/team":"shop"}}"#, r#"{"labels":{"????/????":"????"}}"#),
+            (r#"{"labels":{"kubernetes.io/os":"linux"}}"#, r#"{"labels":{"kubernetes.io/os":"linux"}}"#),
+            (r#"{"limits":{"acme/shop":"1Gi"}}"#, r#"{"limits":{"????/????":"1Gi"}}"#),
+            (r#"{"args":["8.8.4.4:53","10.0.0.1"]}"#, r#"{"args":["240.0.0.1:53","10.0.0.1"]}"#),
+        ] {
+            let mut masked = serde_json::from_str(object).unwrap();
+            Mask::new(false).object(&mut masked);
+            let masked = masked.to_string();
+            let fits = |(found, wanted): (char, char)| found == wanted || (wanted == '?' && found.is_ascii_lowercase());
+            assert!(masked.len() == expected.len() && masked.chars().zip(expected.chars()).all(fits), "{masked}");
+            assert!(["shop", "acme", "team"].iter().all(|word| !masked.contains(word)), "{masked}");
+        }
+    }
+
+    #[test]
+    fn equal_words_stay_equal_and_different_ones_different() {
+        // These are more words of two letters than can be invented.
+        let letters = || ('A'..='Z').chain('a'..='z');
+        let words = Vec::from_iter(letters().flat_map(|one| letters().map(move |two| format!("{one}{two}"))));
+        let mut mask = Mask::new(false);
+        let [first, again] = [(); 2].map(|()| Vec::from_iter(words.iter().map(|word| mask.text(word))));
+        assert_eq!((clustersim_base::SortedSet::from_iter(&first).len(), &first), (words.len(), &again));
+    }
+}

@@ -100,3 +100,31 @@ impl Packing<'_> {
         self.fit.rejects(pod, &name).is_none().then_some(name)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fit::{ONE_PER_NODE, test_pods};
+
+    #[test]
+    fn the_largest_pods_are_packed_first_onto_nodes_with_four_cores() {
+        let node = serde_json::from_str(r#"{"metadata": {}, "status": {"allocatable": {"cpu": "4", "pods": "3"}}}"#);
+        let node: Node = node.unwrap();
+        for (cores, rule, most, expected) in [
+            (&["1", "1", "3", "3"][..], "", 9, "[[3, 1], [3, 1]]"),
+            (&["1", "1", "1", "1"], "", 9, "[[1, 1, 1], [1]]"),
+            (&["3", "3", "3", "1"], "", 2, "[[3], [3, 1]]"),
+            (&["5"], "", 9, "[]"),
+            (&["1", "1"], ONE_PER_NODE, 9, "[[1], [1]]"),
+            (&["1"], r#""nodeSelector": {"disk": "ssd"}"#, 9, "[]"),
+        ] {
+            let mut fit = Fit::default();
+            let pods: Vec<PodInfo> = test_pods(cores, rule).iter().map(|pod| fit.pod_info(pod)).collect();
+            let cpu = |pod: &PodInfo| pod.shape.requests.cpu / 1000;
+            let classes: Vec<_> = pods.chunk_by(|one, other| cpu(one) == cpu(other)).collect();
+            let nodes = estimate(&classes, &node, most, &mut fit, &Cache::default());
+            let nodes: Vec<Vec<i64>> = nodes.iter().map(|pods| pods.iter().map(cpu).collect()).collect();
+            assert_eq!((format!("{nodes:?}").as_str(), fit.nodes().count()), (expected, 0), "{cores:?} {rule}");
+        }
+    }
+}

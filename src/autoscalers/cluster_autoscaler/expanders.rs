@@ -108,3 +108,33 @@ fn misfit(option: &Expansion, cluster_size: usize) -> f64 {
     let weight = 2.0 / (1.0 + maths::exp((option.nodes - 1) as f64 / 7.5));
     1.0 + (ratio.max(1.0 / ratio) - 1.0) * weight
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Expander::{LeastNodes, LeastWaste, MostPods, Priority, Random};
+    use super::*;
+
+    #[test]
+    fn each_expander_chooses_among_the_best_of_the_previous_one() {
+        let cores = |cores: i64| Amounts { cpu: cores * 1000, memory: cores << 30, ..Amounts::default() };
+        let option = |(group, nodes, each, dollars, pods): (&str, usize, i64, f64, usize)| {
+            let (price, requests) = (Some(Price::from_dollars(dollars)), cores(pods as i64));
+            Expansion { group: group.into(), nodes, capacity: cores(each), price, pods, requests }
+        };
+        let options =
+            [("small", 3, 2, 0.2, 6), ("large", 1, 16, 0.8, 7), ("spot", 2, 4, 0.1, 7), ("none", 0, 4, 0.0, 0)];
+        let mut priorities = Priorities::default();
+        [(10, "^s"), (20, "mall"), (30, "none")].iter().for_each(|(rank, name)| priorities.add(*rank, name).unwrap());
+        for (chain, expected) in [
+            (&[LeastWaste][..], &[0][..]),
+            (&[LeastNodes], &[1]),
+            (&[Expander::Price], &[2]),
+            (&[Priority], &[0]),
+            (&[MostPods], &[1, 2]),
+            (&[MostPods, Priority], &[2]),
+            (&[Random, LeastNodes], &[0, 1, 2]),
+        ] {
+            assert_eq!(best(chain, &options.map(option), &priorities, 10), expected, "{chain:?}");
+        }
+    }
+}

@@ -28,6 +28,7 @@ pub struct Host {
 }
 
 /// The nodes in the order in which Karpenter tries them: initialised ones first, then by name.
+#[derive(Default)]
 pub struct Hosts {
     pub all: Vec<Host>,
     /// The room of each host before the current trial.

@@ -305,3 +305,58 @@ fn at_open_sites(accepted: &Choice, pool: usize, open: &[(usize, Offer)]) -> Cho
     open.iter().filter(|it| it.0 == pool).for_each(|(_, offer)| choice.sites[offer.site] = true);
     choice
 }
+
+#[cfg(test)]
+mod tests {
+    use clustersim_base::{Cause, Revision};
+    use clustersim_objects::{Shared, Stored};
+    use clustersim_protocol::wire::scaling::Price;
+    use serde_json::json;
+
+    use super::super::{NodePool, Offers};
+    use super::*;
+    use crate::catalog::{Catalog, InstanceType};
+    use crate::fit::{ONE_PER_NODE, test_pods};
+
+    const SPREAD: &str = r#""topologySpreadConstraints": [{"topologyKey": "topology.kubernetes.io/zone", "maxSkew": 1,
+        "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {"matchLabels": {"app": "web"}}}]"#;
+
+    #[test]
+    fn pods_share_a_claim_while_any_type_holds_them_and_their_rules_allow_it() {
+        let zones = vec![Name::new("a"), Name::new("b")];
+        let kind = |cores: u64| {
+            let capacity = Shared::new(serde_json::from_value(json!({"cpu": cores.to_string(), "pods": "9"})).unwrap());
+            let (name, labels, zones) = (format!("c{cores}").into(), Default::default(), zones.clone());
+            let (allocatable, on_demand, spot) = (Shared::clone(&capacity), Price(cores), Price(cores));
+            InstanceType { name, capacity, allocatable, labels, zones, on_demand, spot }
+        };
+        let catalog = Catalog { types: [2, 4, 8].map(kind).into(), zones: zones.clone(), ..Catalog::default() };
+        // Each claim as its number of pods and its smallest type, then the pods without a place.
+        for (cores, rule, cpu_limit, expected) in [
+            (&["1", "1", "1"][..], "", 99, "3 on c4"),
+            (&["6", "5", "1", "1"], "", 99, "2 on c8, 2 on c8"),
+            (&["1", "1"], ONE_PER_NODE, 99, "1 on c2, 1 on c2"),
+            (&["1", "1", "1", "1"], SPREAD, 99, "2 on c2, 2 on c2"),
+            (&["9", "1"], "", 99, r#"1 on c2, TooLarge(Some("cpu"))"#),
+            (&["3", "3"], "", 4, r#"1 on c4, Limit("limits.cpu: 4")"#),
+            (&["1"], r#""nodeSelector": {"disk": "ssd"}"#, 99, r#"Requirement("disk")"#),
+        ] {
+            let (mut market, fit, hosts) = (Market::default(), &mut Fit::default(), &mut Hosts::default());
+            let pool = NodePool::read("main", &json!({"limits": {"cpu": cpu_limit}}));
+            market.pools.push(Offers::new(pool.into(), &catalog, &Default::default()));
+            let stored = test_pods(cores, rule).into_iter().map(|pod| Stored::new(Revision(1), Cause::NONE, pod));
+            let pods: Vec<Mover> = stored.map(|pod| market.mover(&pod, fit)).collect();
+            let (purpose, cache, left) = (Purpose::Provisioning, &Cache::default(), vec![vec![cpu_limit * 1000]]);
+            let trial = Trial { purpose, market: &market, cache, hosts, fit, left, draw: 0 };
+            let Packing { places, claims } = trial.pack(&Vec::from_iter(&pods), &[]);
+            let offers = &market.pools[0];
+            let smallest = |claim: &Claim| &offers.sizes[claim.sizes(offers).next().unwrap().0].kind.name;
+            let mut found = Vec::from_iter(claims.iter().map(|claim| format!("{} on {}", claim.pods, smallest(claim))));
+            for place in places {
+                let Place::Nowhere(reasons) = place else { continue };
+                found.push(format!("{:?}", reasons[0].1));
+            }
+            assert_eq!(found.join(", "), expected, "{cores:?} {rule}");
+        }
+    }
+}
