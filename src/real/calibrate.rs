@@ -21,7 +21,7 @@ use std::time::Duration as Span;
 use clustersim_base::{Cause, Duration, Incarnation, Name};
 use clustersim_objects::Uid;
 use clustersim_protocol::wire::container::{
-    ContainerEvent, ContainerId, ContainerOp, MemoryRules, NewContainer, PodIdentity, ProbeKind,
+    ContainerEvent, ContainerId, ContainerOp, NewContainer, PodIdentity, ProbeKind,
 };
 use clustersim_protocol::wire::{Address, MachineId, Member, NodeId};
 use clustersim_simulator::engine::plan::profile::{FORMAT, Level, Levels, Profile, Provenance, Samples};
@@ -175,7 +175,7 @@ impl Bench {
     fn new(program: &Path, kind: &Kind, plan: &Plan, folder: &Folder) -> io::Result<Bench> {
         let mut plan = plan.clone();
         let behaviour = |stops_after: Duration| Behaviour {
-            stops_after: Distribution::Constant(stops_after),
+            stops_after: Some(Distribution::Constant(stops_after)),
             ..Behaviour::default()
         };
         plan.behaviours.insert(WILLING.into(), behaviour(Duration::ZERO));
@@ -241,17 +241,7 @@ impl Bench {
         add(&mut profile.sandbox, at_once, ran);
         let image = Name::new(PAYLOAD);
         let create = each(&|container| {
-            let (name, image) = ("main".into(), image.clone());
-            let memory = MemoryRules::default();
-            let from = NewContainer {
-                image,
-                name,
-                init: false,
-                memory,
-                storage_limit: None,
-                cpu_milli: None,
-                cpu_request_milli: 0,
-            };
+            let from = NewContainer { image: image.clone(), name: "main".into(), ..NewContainer::default() };
             ContainerOp::Create { container, from }
         });
         let created = self.ask(create, |event| matches!(event, ContainerEvent::Created { .. }).then(|| ok(event)))?;

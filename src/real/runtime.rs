@@ -104,8 +104,13 @@ pub fn payload_behaviour(
     id: &ContainerId,
     init: bool,
 ) -> Behaviour {
-    let name = specs.container(identity, id.index).map(|container| container.name).unwrap_or_default();
-    let drawn = workloads.life(identity, Role { index: id.index, name: &name, init }, id.attempt);
+    let container = specs.container(identity, id.index).unwrap_or_default();
+    let name =
+        workloads.behaviour(&identity.namespace, &identity.workload).entry(&container.name, &container.image).clone();
+    let commands = specs.get(identity).and_then(|spec| spec.commands(&container, None));
+    let script = commands.map(|commands| workloads.script(identity, &name, init, commands));
+    let drawn =
+        workloads.life(identity, Role { index: id.index, name: &name, init, script: script.as_deref() }, id.attempt);
     Behaviour {
         ip: ip.0,
         index: id.index,

@@ -8,12 +8,13 @@ use clustersim_manifest::{Concern, InputError, Node, Syntax, Warning};
 use clustersim_objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::plan::{Initial, Plan};
+use clustersim_simulator::models::script::Script;
 use serde_json::{Value, json};
 
 use super::loss::Loss;
 use super::lower::GIVEN_NAMESPACES;
 use super::manifest_files::{self, ManifestFile, Refused};
-use super::units::format_duration;
+use super::units::{format_duration, parse_duration};
 use super::{Loaded, Source, is_manifest, load_with, read_file, shipped};
 
 /// When the manifests are applied. All nodes are Ready by then.
@@ -108,6 +109,11 @@ impl Plain<'_> {
         let before = cluster.as_ref().map_or(0, |cluster| cluster.plan.manifests().count());
         let applied = checked.manifests().skip(before).filter(|object| own.contains(&*object.meta().name));
         let applied: SortedMap<Key, &Object> = applied.map(|object| (object.key(), object)).collect();
+        let work = applied.values().filter_map(|object| known_work(object)).max().unwrap_or_default();
+        if work.as_secs() >= 30 {
+            let duration = parse_duration(scenario["duration"].as_str().unwrap_or_default()).unwrap_or_default();
+            scenario["duration"] = format_duration(duration + Duration::from_secs(work.as_secs() / 30 * 30)).into();
+        }
         append(&mut scenario, "expectations", applied.into_values().flat_map(|it| expectations(it, &mut notes)));
         if !self.losses.is_empty() {
             let description = "at the end: etcd has a leader, without which the state of workloads is unknown";
@@ -392,6 +398,34 @@ fn expectations(object: &Object, notes: &mut Vec<String>) -> Vec<Value> {
     } else if kind.is_finite() {
         vec![json!({ "atEnd": true, "jobs": { "workload": workload } })]
     } else {
-        vec![json!({ "atEnd": true, "available": { "workload": workload } })]
+        // A container in a crash loop may happen to run at the end. One that ends well may be meant
+        // to repeat now and then, as in a Compose file.
+        let scripts = object.pod_spec().into_iter().flat_map(|spec| {
+            let lasting = spec.containers.iter().chain(spec.init_containers.iter().filter(|it| it.is_sidecar()));
+            lasting.map(|container| Script::of_template(spec, container))
+        });
+        let fails = scripts
+            .filter_map(|script| script.restart())
+            .filter(|(age, _)| *age < PATIENCE)
+            .map(|(_, fails)| fails)
+            .max();
+        let restarts = fails.map(|fails| json!({ "workload": workload, "atMost": if fails { 0 } else { 2 } }));
+        let available = json!({ "atEnd": true, "available": { "workload": workload } });
+        [available].into_iter().chain(restarts.map(|restarts| json!({ "atEnd": true, "restarts": restarts }))).collect()
     }
+}
+
+/// The longest time that a run waits for plain commands.
+const LONGEST_WORK: Duration = Duration::from_secs(6 * 3600);
+
+/// How long the plain commands of a workload take until it is available or complete.
+fn known_work(object: &Object) -> Option<Duration> {
+    let spec = object.pod_spec().filter(|_| object.kind() != Kind::CronJob)?;
+    let takes = |container| Some(Script::of_template(spec, container).end?.after);
+    let last = spec.containers.iter().filter(|_| object.kind().is_finite()).filter_map(takes).max();
+    let initial = spec.init_containers.iter().filter(|it| !it.is_sidecar()).filter_map(takes);
+    let one = initial.fold(last.unwrap_or_default(), |sum, takes| sum + takes);
+    let rounds =
+        object.as_job().and_then(|job| Some(job.spec.completions?.div_ceil(job.spec.parallelism.unwrap_or(1).max(1))));
+    Some((one * rounds.unwrap_or(1)).min(LONGEST_WORK))
 }

@@ -263,6 +263,10 @@ impl<'a> Walker<'a> {
             }
             return;
         }
+        let short_form = rest.iter().find(|branch| Unit::of(branch).is_some());
+        if let Some(branch) = short_form.filter(|_| !matches!(node.value, Value::Map(_))) {
+            return self.node(node, branch, path);
+        }
         let mut names = Vec::new();
         let mut variants = Vec::new();
         for branch in &rest {

@@ -55,7 +55,7 @@ impl<'r> Meter<'r> {
             let ContainerState::Running { started_at } = status.state else { continue };
             let now = self.run.engine.now();
             let age = now.since(started_at.min(now));
-            let usage = behaviour.map(|all| all.containers.get(&status.name).map_or(&all.usage, |own| &own.usage));
+            let usage = behaviour.map(|all| &all.of_container(all.entry(&status.name, &status.image)).usage);
             let cpu = usage.and_then(|it| it.cpu.as_ref()).map(|it| it.mean(age.saturating_sub(WINDOW), age, requests));
             let memory = usage.and_then(|it| it.memory.as_ref()).map(|it| it.at(age, requests));
             self.has_gaps |= cpu.is_none() || memory.is_none();

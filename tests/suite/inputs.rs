@@ -67,7 +67,7 @@ fn a_file_named_on_the_command_line_is_relative_to_the_working_directory() {
 fn a_field_or_kind_that_is_not_modelled_causes_a_warning_with_its_path() {
     let manifest = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\n---\napiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec:\n  \
                     volumes: [{name: a, emptyDir: {}}, {name: b, nfs: {server: s, path: /}}]\n  \
-                    containers:\n  - name: c\n    image: i\n    tty: true\n    resources: {requests: {cpu: 2}}\n";
+                    containers:\n  - name: c\n    image: i\n    workingDir: /a\n    resources: {requests: {cpu: 2}}\n";
     let mut errors = clustersim_manifest::Errors::default();
     let mut warnings = Vec::new();
     let mut count = 0;
@@ -83,7 +83,7 @@ fn a_field_or_kind_that_is_not_modelled_causes_a_warning_with_its_path() {
         [
             "web.yaml:2:7: kind: ConfigMap has no simulated behaviour: its objects are only stored",
             "web.yaml:9:53: spec.volumes[1].nfs: not modelled",
-            "web.yaml:13:10: spec.containers[0].tty: not modelled",
+            "web.yaml:13:10: spec.containers[0].workingDir: not modelled",
         ]
     );
 }

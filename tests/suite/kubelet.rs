@@ -327,13 +327,13 @@ fn web(change: impl FnOnce(&mut PodSpec)) -> Object {
 
 /// A container that needs 1,000 s to stop after SIGTERM, longer than any grace period here.
 fn stubborn(behaviour: Behaviour) -> Behaviour {
-    Behaviour { stops_after: Distribution::Constant(Duration::from_secs(1_000)), ..behaviour }
+    Behaviour { stops_after: Some(Distribution::Constant(Duration::from_secs(1_000))), ..behaviour }
 }
 
 fn runs_for(seconds: u64, exit_code: i32) -> Behaviour {
     Behaviour {
         exits_after: Some(Distribution::Constant(Duration::from_secs(seconds))),
-        exit_code,
+        exit_code: Some(exit_code),
         ..Behaviour::default()
     }
 }

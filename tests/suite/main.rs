@@ -6,6 +6,7 @@ mod admission;
 mod build;
 mod cli;
 mod cloud;
+mod commands;
 mod compose;
 mod cost;
 mod determinism;

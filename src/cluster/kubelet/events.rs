@@ -209,7 +209,11 @@ impl PodWorker {
 
 /// Why the container runtime could not create or start something.
 pub(super) fn runtime_failure(error: RuntimeError) -> &'static str {
-    if error == RuntimeError::NoSpace { error.words() } else { "the container runtime failed" }
+    if matches!(error, RuntimeError::NoSpace | RuntimeError::NoProgram) {
+        error.words()
+    } else {
+        "the container runtime failed"
+    }
 }
 
 fn probe_name(kind: ProbeKind) -> &'static str {

@@ -377,7 +377,9 @@ impl PodWorker {
         }
         self.operation = Operation::None;
         self.runtime_answered(id.index, "started", result, env);
-        if result.is_err() {
+        if result == Err(RuntimeError::NoProgram) {
+            return self.start_failed(id.index, shared, env);
+        } else if result.is_err() {
             let until = sync_retry(env.now, env.stream);
             self.hold(id.index, Waiting::RunContainerError, until);
             return;

@@ -411,7 +411,8 @@ impl PodWorker {
         let cpu_milli = limit.map(|limit| limit.max(LEAST_CPU_LIMIT_MILLI));
         let cpu_request_milli = cpu(&spec.resources.requests).unwrap_or(0);
         let (image, name) = (spec.image.clone(), spec.name.clone());
-        NewContainer { image, name, init, memory, storage_limit, cpu_milli, cpu_request_milli }
+        let commands = self.pod().spec.commands(spec, Some(self.pod())).map(Box::new);
+        NewContainer { image, name, init, memory, storage_limit, cpu_milli, cpu_request_milli, commands }
     }
 
     /// When this worker next needs to be woken. While the sync loop is `blocked`, the pod's active

@@ -81,16 +81,21 @@ impl PodWorker {
         true
     }
 
-    /// Fails the start of a created container whose own memory limit is too low. It then counts as
-    /// exited, so that its restart policy applies. Returns whether it did.
+    /// Fails the start of a created container whose own memory limit is too low. Returns whether
+    /// it did.
     pub(super) fn fails_for_memory(&mut self, index: u16, shared: &Shared, env: &mut Env) -> bool {
         let Some(hindrance) = too_low(self.spec(index).0.memory_limit(), env) else { return false };
         self.container_event(index, true, "Failed", format!("Error: {INIT_KILLED}"), env);
         self.record_hindrance(Some(index), hindrance, env);
+        self.start_failed(index, shared, env);
+        true
+    }
+
+    /// A container whose process could not start counts as exited, so its restart policy applies.
+    pub(super) fn start_failed(&mut self, index: u16, shared: &Shared, env: &mut Env) {
         self.record(index).state = State::Running;
         let exit = Exit { code: START_ERROR_CODE, oom_killed: false, at: env.now };
         self.exited(&self.id(index), exit, shared, env);
-        true
     }
 
     /// The `message` of a container that waits because of its spec. Empty for other reasons.

@@ -18,7 +18,7 @@ use super::exec::{Exec, Process};
 use super::host::{HostFact, HostPlan, Machine, What};
 use super::images::HostImages;
 use super::images::written::visible;
-use super::launch::{Context, check_anywhere};
+use super::launch::check_anywhere;
 use super::network::Directory;
 use super::pace::Pace;
 use super::program::{Conduct, Program};
@@ -470,7 +470,7 @@ impl Engine {
                 Some(_) => {}
                 // Its start will fail.
                 None if check_anywhere(&spec.config.workdir, words).is_err() => {}
-                None => spec.program = Program::of_unknown_image(words),
+                None => spec.program = Program::of_unknown_image(words, &spec.config.context()),
             }
         }
         spec.config.resources.complete(spec.limits);
@@ -493,7 +493,7 @@ impl Engine {
         // Another request may have taken the name meanwhile.
         self.check(&mut spec)?;
         if let Some(conduct) = self.behaviours.get(&spec.name) {
-            let context = Context::new(&spec.config.workdir, &spec.config.mounts, &spec.config.environment);
+            let context = spec.config.context();
             let end = match &spec.program {
                 Program::Command(words) if Survey::within(words, &context).is_predictable() => {
                     Rehearsal::end_of(words, &context)

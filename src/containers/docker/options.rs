@@ -9,7 +9,7 @@ use clustersim_base::{Duration, Name, SortedMap};
 use super::command::{Options, Reader, Refusal, is_set, last};
 use super::exec::Process;
 use super::images::usage::{self, ImageUse};
-use super::launch::Mounts;
+use super::launch::{Context, Mounts};
 use super::program::Program;
 use super::publishing::PortConfig;
 use super::resources::Resources;
@@ -44,6 +44,13 @@ pub struct Config {
     pub stop_signal: Option<String>,
     pub stop_timeout: Option<i64>,
     pub resources: Resources,
+}
+
+impl Config {
+    /// The surroundings of the container's first process.
+    pub fn context(&self) -> Context {
+        Context::new(&self.workdir, &self.mounts, &self.environment)
+    }
 }
 
 /// The value of an option that takes a number. The reader of options has checked it.

@@ -2,7 +2,7 @@
 
 use clustersim_base::{Duration, Name, Time};
 
-use super::launch::only_reads_input;
+use super::launch::{Context, only_reads_input};
 use super::shell::survey::Survey;
 use super::signal::Signal;
 
@@ -21,8 +21,8 @@ pub enum Program {
 impl Program {
     /// The program for a command line in an image of which nothing is known: the interpreter
     /// simulates the command if it knows every part. Otherwise the program is assumed to run on.
-    pub fn of_unknown_image(words: &[String]) -> Program {
-        if is_simulated(words) || only_reads_input(words) {
+    pub fn of_unknown_image(words: &[String], context: &Context) -> Program {
+        if !Survey::within(words, context).has_unknown || only_reads_input(words) {
             Program::Command(words.to_vec())
         } else {
             Program::Behaviour(Behaviour::default())

@@ -4,7 +4,7 @@
 use clustersim_base::{Duration, Time};
 
 use super::engine::{Answer, Engine, Failure, FailureKind, Power, Timer};
-use super::launch::{Context, check_user};
+use super::launch::check_user;
 use super::program::{BehaviourRun, Program};
 use super::rehearsal::as_started;
 use super::spec::DockerVersion;
@@ -75,7 +75,7 @@ impl Engine {
         if let Some(text) = config.resources.refused_by_kernel(&container.id) {
             return self.not_started(now, at, Failure::start(128, format!("{cause}: {text}: unknown")));
         }
-        container.sandbox.context = Context::new(&config.workdir, &config.mounts, &config.environment);
+        container.sandbox.context = config.context();
         let image = self.images.get(&container.spec.image).cloned().unwrap_or_default();
         let init = container.spec.init;
         let launched = match &container.spec.program {

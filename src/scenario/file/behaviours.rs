@@ -21,15 +21,17 @@ macro_rules! behaviour {
             /// From the start of a container until its liveness and startup probes succeed, if that
             /// is before `readyAfter`. Real runs ignore it. Default: `readyAfter`.
             pub alive_after: Option<Span>,
-            /// How long a container runs before it exits by itself. Default: it never does.
+            /// How long a container runs before it exits by itself. It replaces the command.
+            /// Default: as its plain command says, or never.
             pub exits_after: Option<Distribution>,
-            /// The exit code with which it exits by itself: 0 to 255. Default 0.
+            /// The exit code with which it exits by itself: 0 to 255. Default: as its plain command
+            /// says, or 0.
             #[schemars(range(min = 0, max = 255))]
             pub exit_code: Option<i32>,
             /// Exits at random times, as programs crash. Default: none.
             pub failures: Option<Failures>,
-            /// How long a container takes to exit after SIGTERM. Default: lognormal with a median
-            /// of 50ms.
+            /// How long a container takes to exit after SIGTERM. Default: as its plain command
+            /// says, or lognormal with a median of 50ms.
             pub stops_after: Option<Distribution>,
             /// How long a container takes to answer a request. Default: lognormal with a median of
             /// 5ms.
@@ -61,6 +63,10 @@ behaviour! {
         /// field that is not given, the workload's value counts. The exits of an init container are
         /// an exception: without an own value it succeeds after about 500ms.
         containers: SortedMap<String, ContainerBehaviour>,
+        /// How containers with certain images behave, such as a release that is slower or crashes.
+        /// For a field that is not given, the container's value counts. It does not apply to init
+        /// containers that run to completion.
+        images: SortedMap<String, ContainerBehaviour>,
         /// When the conditions of a pod's `readinessGates` become true. Default: "never", with a
         /// warning; in an imported cluster as soon as the containers are ready.
         readiness_gates: Option<Gates>,

@@ -408,7 +408,7 @@ pub struct Network {
     pub loss: Option<Probability>,
 }
 
-/// A random duration: one of several distributions.
+/// A duration such as "5s", or a random one: one of several distributions.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub enum Distribution {
@@ -427,6 +427,9 @@ pub enum Distribution {
     /// A file with measured durations, relative to the scenario: a JSON list such as ["1ms",
     /// "2ms"].
     EmpiricalFile(String),
+    /// The short form of `constant`.
+    #[serde(untagged)]
+    Plain(Span),
 }
 
 /// The bounds of a uniform distribution.

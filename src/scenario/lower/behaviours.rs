@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 
 use clustersim_base::{Duration, Name, SortedMap};
-use clustersim_manifest::Concern;
+use clustersim_manifest::{Concern, suggestion};
+use clustersim_objects::image_reference::is_same;
 use clustersim_objects::{Quantity, Reference};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan;
 use clustersim_simulator::models::distribution::Distribution;
+use clustersim_simulator::models::script::PlainCommand;
 use clustersim_simulator::models::workload::{JOB_RUNS_FOR, TERMINATED};
 
+use super::doubts::containers;
 use super::references::of_one;
 use super::{Lowering, at};
 use crate::file;
@@ -27,16 +30,30 @@ impl Lowering<'_> {
     /// of readiness gates under the same keys.
     pub fn behaviours(
         &mut self,
-        written: &SortedMap<String, file::Behaviour>,
+        scenario: &file::Scenario,
         gates: &mut SortedMap<Name, Option<Duration>>,
     ) -> BTreeMap<Name, plan::Behaviour> {
         let mut behaviours = BTreeMap::new();
-        for (name, behaviour) in written {
+        for (name, behaviour) in &scenario.behaviours {
             let path = at("behaviours", name);
             let key = self.behaviour_key(name, &path);
             let mut lowered = self.behaviour(&behaviour.common(), &path, &plan::Behaviour::default());
             let known = self.containers_of(name);
             lowered.containers = self.containers(&known, behaviour, &at(&path, "containers"), &lowered);
+            for (image, written) in &behaviour.images {
+                let path = at(&at(&path, "images"), image);
+                self.check_image_of_behaviour(image, &scenario.steps, &path);
+                for (nth, (container, _)) in known.iter().filter(|(_, is_initial)| !**is_initial).enumerate() {
+                    // The first container reports the errors.
+                    let errors = (nth > 0).then(|| std::mem::take(&mut self.errors));
+                    let mut own = self.behaviour(written, &path, lowered.of_container(container));
+                    self.errors = errors.unwrap_or_else(|| std::mem::take(&mut self.errors));
+                    if written.serving.is_some() || has_one_server(&known) {
+                        count_cpu_of_requests(&mut own);
+                    }
+                    lowered.containers.insert(format!("{container}@{image}").into(), own);
+                }
+            }
             if has_one_server(&known) {
                 count_cpu_of_requests(&mut lowered);
             }
@@ -51,6 +68,17 @@ impl Lowering<'_> {
             }
         }
         behaviours
+    }
+
+    /// Warns if no container gets an image that a behaviour names.
+    fn check_image_of_behaviour(&mut self, image: &str, steps: &[file::Step], path: &str) {
+        let specs = self.objects.values().filter_map(|object| object.pod_spec());
+        let set = steps.iter().filter_map(|step| Some(step.set_image.as_ref()?.image.as_str()));
+        let used: Vec<&str> = specs.flat_map(|spec| containers(spec)).map(|it| it.image.as_str()).chain(set).collect();
+        if !used.iter().any(|used| is_same(used, image)) {
+            let message = format!("no manifest and no setImage has this image{}", suggestion(image, used));
+            self.warn(Concern::Other, path, message);
+        }
     }
 
     /// For each container of a workload: whether it is an init container that runs to completion.
@@ -88,7 +116,7 @@ impl Lowering<'_> {
             }
             let mut default = workload.clone();
             if known.get(container) == Some(&true) {
-                default = plan::Behaviour { exits_after: None, exit_code: 0, failures: None, ..default };
+                default = plan::Behaviour { exits_after: None, exit_code: None, failures: None, ..default };
             }
             let mut own = self.behaviour(behaviour, &path, &default);
             if behaviour.serving.is_some() || has_one_server(known) {
@@ -129,9 +157,10 @@ impl Lowering<'_> {
             ready_after: ready_after.unwrap_or_else(|| default.ready_after.clone()),
             alive_after: written.alive_after.map(|span| span.0).or(default.alive_after),
             exits_after: exits_after.or_else(|| default.exits_after.clone()),
-            exit_code: written.exit_code.unwrap_or(default.exit_code),
+            is_end_assumed: false,
+            exit_code: written.exit_code.or(default.exit_code),
             failures: failures.or_else(|| default.failures.clone()),
-            stops_after: stops_after.unwrap_or_else(|| default.stops_after.clone()),
+            stops_after: stops_after.or_else(|| default.stops_after.clone()),
             stop_code: default.stop_code,
             service_time: service_time.unwrap_or_else(|| default.service_time.clone()),
             serving: serving.or(default.serving),
@@ -200,16 +229,20 @@ impl Lowering<'_> {
         span
     }
 
-    /// Completes the behaviours of Jobs. Without an entry, their containers succeed after a while.
-    /// Otherwise such Jobs would never end.
+    /// Completes the behaviours of Jobs. Without an entry or a plain command, their containers
+    /// succeed after a while. Otherwise such Jobs would never end.
     pub fn jobs(&mut self, behaviours: &mut BTreeMap<Name, plan::Behaviour>) {
         let jobs = self.objects.keys().filter(|key| key.kind().is_finite());
         let is_imported =
             |key: &clustersim_objects::Key| key.kind() == clustersim_objects::Kind::Job && self.is_imported(key);
-        let jobs: Vec<(Name, Name, bool)> =
-            jobs.map(|key| (Name::new(key.name()), of_one(key), is_imported(key))).collect();
         let (mut without, mut endless) = (Vec::new(), Vec::new());
-        for (name, in_namespace, is_imported) in jobs {
+        for key in jobs {
+            let (name, in_namespace, is_imported) = (Name::new(key.name()), of_one(key), is_imported(key));
+            let is_plain = self.objects[key].pod_spec().is_some_and(|spec| {
+                spec.containers
+                    .iter()
+                    .all(|it| spec.commands(it, None).and_then(|it| PlainCommand::read(&it)).is_some())
+            });
             // An imported Job without an entry has finished. One with an entry runs on.
             if is_imported && !behaviours.contains_key(&in_namespace) {
                 continue;
@@ -217,14 +250,17 @@ impl Lowering<'_> {
             let is_shared = !behaviours.contains_key(&in_namespace) && behaviours.contains_key(&name);
             let key = if is_shared { name.clone() } else { in_namespace };
             let behaviour = behaviours.entry(key).or_insert_with(|| {
-                without.push(name.clone());
+                without.extend((!is_plain).then(|| name.clone()));
                 let exits_after = Some(Distribution::Constant(JOB_RUNS_FOR));
-                plan::Behaviour { exits_after, ..plan::Behaviour::default() }
+                plan::Behaviour { exits_after, is_end_assumed: true, ..plan::Behaviour::default() }
             });
             behaviour.stop_code = TERMINATED;
             behaviour.containers.values_mut().for_each(|container| container.stop_code = TERMINATED);
             let all = behaviour.containers.values().chain([&*behaviour]);
-            if !is_imported && all.into_iter().all(|one| one.exits_after.is_none() && one.failures.is_none()) {
+            if !is_imported
+                && !is_plain
+                && all.into_iter().all(|one| one.exits_after.is_none() && one.failures.is_none())
+            {
                 endless.push(name);
             }
         }

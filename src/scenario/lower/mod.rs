@@ -7,6 +7,7 @@ mod behaviours;
 mod builds;
 mod cloud;
 mod cluster;
+mod commands;
 mod compose;
 mod dangling;
 mod docker;
@@ -227,13 +228,14 @@ impl Lowering<'_> {
         let replay = self.replay(scenario, cluster, &mut parts);
         self.lower_cloud(scenario, cluster, &mut timings);
         let mut gates = SortedMap::new();
-        let mut behaviours = self.behaviours(&scenario.behaviours, &mut gates);
+        let mut behaviours = self.behaviours(scenario, &mut gates);
         timings.kubelet.gates = self.gates(gates, imported.is_some());
         steps.extend(replay.steps);
         for (pod, behaviour) in replay.behaviours {
             behaviours.entry(pod).or_insert(behaviour);
         }
         self.jobs(&mut behaviours);
+        self.commands(&behaviours);
         self.missing_references(scenario.strict_references);
         self.builds(&scenario.build, &mut parts.images);
         self.registries(&cluster.images, &scenario.steps, &mut parts.images);
@@ -447,7 +449,7 @@ impl Lowering<'_> {
 
     fn distribution(&mut self, written: &file::Distribution, path: &str) -> Distribution {
         match written {
-            file::Distribution::Constant(span) => Distribution::Constant(span.0),
+            file::Distribution::Constant(span) | file::Distribution::Plain(span) => Distribution::Constant(span.0),
             file::Distribution::Uniform(bounds) => {
                 if bounds.low.0 > bounds.high.0 {
                     self.error(&format!("{path}.uniform"), "\"low\" is greater than \"high\"".to_owned(), |error| {

@@ -1,5 +1,5 @@
-//! The subresource `log` of pods. No program runs in a simulated container, so its log reports what
-//! the simulation knows about it (`lines`).
+//! The subresource `log` of pods. The log of a container is the output of its plain command. Other
+//! programs don't run, so their log reports what the simulation knows about them (`lines`).
 
 mod lines;
 mod options;
@@ -82,10 +82,12 @@ pub async fn open(link: &Link, namespace: &str, name: &str, query: &Query) -> Re
     link.inspect(|run| {
         reach(run, node, &format!("containerLogs/{namespace}/{name}/{container}"))?;
         let (mut attempt, state) = attempt(pod, container, options.is_previous)?;
+        let spec = pod.spec.init_containers.iter().chain(&pod.spec.containers).find(|one| one.name == *container);
+        spec.and_then(|spec| run.plain_command(pod, spec)).into_iter().for_each(|command| attempt.print(command));
         let facts = run.engine.recorder.facts();
         let mut index = link.0.logs.borrow_mut();
         let own: Vec<&Entry> = index.of(&key, facts, epoch).iter().map(|position| &facts[*position]).collect();
-        let mut unsent = attempt.past(&own, state);
+        let mut unsent = attempt.past(&own, state, run.engine.now());
         unsent.drain(..unsent.len().saturating_sub(options.tail));
         let follows = (options.follows && !attempt.has_ended()).then(|| Follower {
             attempt,
@@ -120,7 +122,8 @@ impl Follower {
     fn read(&mut self, run: &Run, lines: &mut Vec<Line>) -> bool {
         let facts = run.engine.recorder.facts();
         let new = facts.get(std::mem::replace(&mut self.read, facts.len())..).unwrap_or_default();
-        lines.extend(new.iter().filter(|entry| entry.fact.subject == self.pod).filter_map(|it| self.attempt.read(it)));
+        lines.extend(new.iter().filter(|entry| entry.fact.subject == self.pod).flat_map(|it| self.attempt.read(it)));
+        lines.extend(self.attempt.printed(run.engine.now()));
         !self.attempt.has_ended() && run.reach_kubelet(&self.node) == Reach::Answers
     }
 }

@@ -68,7 +68,7 @@ impl Options {
             if self.has_timestamps {
                 text += &format!("{} ", at.with_decimals(9));
             }
-            text += &format!("[simulated] {line}\n");
+            text += &format!("{line}\n");
         }
         let length = text.len();
         text.truncate(text.floor_char_boundary(self.bytes_left));

@@ -268,9 +268,10 @@ impl Site<'_> {
             RuntimeError::NoPlatform => TransferError::NoPlatform,
             RuntimeError::Unauthorized => TransferError::Unauthorized,
             RuntimeError::TooManyRequests => TransferError::RateLimit,
-            RuntimeError::RegistryUnavailable | RuntimeError::Engine | RuntimeError::NoSpace => {
-                TransferError::Unreachable
-            }
+            RuntimeError::RegistryUnavailable
+            | RuntimeError::Engine
+            | RuntimeError::NoSpace
+            | RuntimeError::NoProgram => TransferError::Unreachable,
         }
     }
 

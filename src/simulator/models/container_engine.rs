@@ -10,8 +10,9 @@
 //! stopped. The next kubelet finds the result when it lists.
 //!
 //! A container that is stopped with SIGTERM exits after its workload's `stops_after` with the code
-//! `stop_code`, or with code 137 if the grace period ends first. Not modelled: failures of the
-//! runtime itself (except a full or paused disk and a paused daemon) and network policies.
+//! `stop_code`, or as its plain command does, or with code 137 if the grace period ends first. Not
+//! modelled: failures of the runtime itself (except a full or paused disk and a paused daemon) and
+//! network policies.
 //!
 //! Invariant: every start is followed by exactly one `Exited`, unless the machine loses power.
 
@@ -42,6 +43,7 @@ use super::images::Defect;
 use super::memory::{Shortage, UsageLimits};
 use super::presets;
 use super::registry::Registry;
+use super::script::Script;
 use super::shared_daemon::{Sharing, Verb};
 use super::start_ups::{StartUps, throttled};
 use super::workload::{Life, Role, Workloads};
@@ -79,6 +81,9 @@ impl Default for RuntimeTimes {
 
 /// The exit code of a process that was killed: 128 + SIGKILL (`docker run` reference, exit status).
 pub const KILLED: i32 = 137;
+
+/// The least time between SIGTERM and SIGKILL after a preStop hook, as in the kubelet.
+const GRACE_AFTER_HOOK: Duration = Duration::from_secs(2);
 
 /// An event for a kubelet, with its cause.
 #[derive(Clone, Debug, PartialEq)]
@@ -129,7 +134,7 @@ struct Requester {
 }
 
 struct Container {
-    /// Its name in the pod's specification.
+    /// The name under which its behaviour is described ([`super::workload::Behaviour::entry`]).
     name: Name,
     init: bool,
     cause: Cause,
@@ -141,6 +146,8 @@ struct Container {
     cpu_milli: Option<u64>,
     cpu_request_milli: u64,
     defect: Option<Defect>,
+    /// What its commands do. `None` once it has been asked to stop.
+    script: Option<Arc<Script>>,
 }
 
 /// The container that answers requests to a pod.
@@ -154,6 +161,9 @@ pub struct Answering<'a> {
 
 struct Process {
     started_at: Time,
+    /// The time at which its script has the age 0.
+    script_began: Time,
+    is_stop_described: bool,
     ready_at: Time,
     /// See [`super::workload::Behaviour::alive_after`].
     alive_after: Option<Duration>,
@@ -421,6 +431,7 @@ impl ContainerEngine {
             .collect();
         self.delay_workers(since, frozen_for);
         for process in self.containers.values_mut().filter_map(|container| container.process.as_mut()) {
+            process.script_began += frozen_for;
             if process.ready_at > since {
                 process.ready_at += frozen_for;
                 process.computing.iter_mut().for_each(|computing| computing.began += frozen_for);
@@ -528,13 +539,21 @@ impl ContainerEngine {
         self.pending.insert((at, self.sequence), pending);
     }
 
-    fn stop(&mut self, now: Time, requester: Requester, id: ContainerId, grace: Duration) {
+    fn stop(&mut self, now: Time, requester: Requester, id: ContainerId, mut grace: Duration) {
         let Some(container) = self.containers.get_mut(&id).filter(|container| container.runs()) else {
             self.push(now, now, Pending::NotRunning(requester, id));
             return;
         };
         container.cause = requester.cause;
         let process = container.process.as_mut().expect("the container is running");
+        if let Some(script) = container.script.take() {
+            let hook = script.pre_stop.unwrap_or_default().min(grace);
+            let main = script.main.as_ref().filter(|_| !process.is_stop_described);
+            let reaction = main.and_then(|main| main.stop(now.since(process.script_began) + hook));
+            let (after, code) = reaction.unwrap_or((process.stops_after, process.stop_code));
+            (process.stops_after, process.stop_code) = (hook + after, code);
+            grace = if hook > Duration::ZERO { grace.max(hook + GRACE_AFTER_HOOK) } else { grace };
+        }
         if process.stops_after < grace {
             let at = now + process.stops_after;
             let code = process.stop_code;
@@ -578,32 +597,25 @@ impl ContainerEngine {
     /// Starts a process with as much CPU as it would use. Returns what was drawn for it.
     fn begin_process(&mut self, now: Time, id: &ContainerId, workloads: &mut Workloads) -> Life {
         let container = self.containers.get_mut(id).expect("a container is created before it is started");
-        let (init, limit, defect) = (container.init, container.cpu_milli, container.defect);
-        let role = Role { index: id.index, name: &container.name, init };
+        let (limit, defect, script) = (container.cpu_milli, container.defect, container.script.as_deref());
+        let role = Role { index: id.index, name: &container.name, init: container.init, script };
+        let computes = container.init && script.is_none_or(|script| script.main.is_none());
         let identity = &self.sandboxes[&id.pod].identity;
         let life = workloads.life(identity, role, id.attempt);
         let life = if let Some(defect) = defect { life.with_defect(defect) } else { life };
-        let cpu = init.then(|| workloads.usage(identity, role.name).cpu.as_ref()).flatten();
+        let cpu = computes.then(|| workloads.usage(identity, role.name).cpu.as_ref()).flatten();
         let (ready_after, stops_after) = (self.stretch(life.ready_after), self.stretch(life.stops_after));
         let (ready_at, stop_code) = (if defect.is_some() { Time::NEVER } else { now + ready_after }, life.stop_code);
         let alive_after = life.alive_after.map(|after| self.stretch(after));
-        let process = Process {
-            started_at: now,
-            ready_at,
-            alive_after,
-            computing: None,
-            stops_after,
-            stop_code,
-            end: None,
-            kill: None,
-        };
+        let is_stop_described = life.is_stop_described;
+        let process = Process { ready_at, alive_after, stops_after, stop_code, is_stop_described, ..Process::new(now) };
         self.containers.get_mut(id).expect("the container exists").process = Some(process);
         self.usage.started(now, id);
         if let Some((after, code)) = life.exits_after {
-            // An init container computes, so it takes longer on a slow machine or under a CPU
-            // limit. The running time of other programs depends on neither.
+            // An unknown init container computes, so it takes longer on a slow machine or under a
+            // CPU limit. The running time of other programs depends on neither.
             let after = cpu.map_or(after, |cpu| throttled(cpu, after, limit).0);
-            let after = if init { self.stretch(after) } else { after };
+            let after = if computes { self.stretch(after) } else { after };
             self.end_at(id, now + after, code);
         }
         life
@@ -637,17 +649,14 @@ impl ContainerEngine {
                 ));
             }
             Pending::Create(requester, container, from) => {
-                let result = self.create(requester, &container, &from);
-                if result.is_ok() {
-                    let usage = workloads.usage(&self.sandboxes[&container.pod].identity, &from.name);
-                    self.usage.created(&container, &from, usage);
-                }
+                let result = self.create(requester, &container, &from, workloads);
                 answers.push(self.answer_write(requester, result.err(), ContainerEvent::Created { container, result }));
             }
             Pending::Start(requester, container) => {
                 let present =
                     self.containers.get_mut(&container).filter(|_| self.sandboxes.contains_key(&container.pod));
                 let result = match present {
+                    Some(present) if present.cannot_start() => Err(RuntimeError::NoProgram),
                     Some(present) if present.process.is_none() => {
                         present.cause = requester.cause;
                         let name = present.name.clone();
@@ -711,7 +720,13 @@ impl ContainerEngine {
 
     /// Creates a container and removes the previous attempt's exited container. The kubelet's
     /// garbage collection also keeps one exited container for each container.
-    fn create(&mut self, requester: Requester, id: &ContainerId, from: &NewContainer) -> Result<(), RuntimeError> {
+    fn create(
+        &mut self,
+        requester: Requester,
+        id: &ContainerId,
+        from: &NewContainer,
+        workloads: &mut Workloads,
+    ) -> Result<(), RuntimeError> {
         if self.full.is_some() {
             return Err(RuntimeError::NoSpace);
         }
@@ -725,7 +740,10 @@ impl ContainerEngine {
             self.containers.remove(&id);
         }
         let defect = self.images.defect(&from.image).filter(|_| !from.init);
-        self.containers.insert(id.clone(), Container { defect, ..Container::new(from, requester.cause) });
+        let identity = &self.sandboxes[&id.pod].identity;
+        let container = Container::new(from, requester.cause, defect, identity, workloads);
+        self.usage.created(id, from, workloads.usage(identity, &container.name));
+        self.containers.insert(id.clone(), container);
         Ok(())
     }
 
@@ -756,9 +774,17 @@ impl ContainerEngine {
 }
 
 impl Container {
-    fn new(from: &NewContainer, cause: Cause) -> Container {
+    fn new(
+        from: &NewContainer,
+        cause: Cause,
+        defect: Option<Defect>,
+        pod: &PodIdentity,
+        workloads: &mut Workloads,
+    ) -> Container {
         let NewContainer { init, cpu_milli, cpu_request_milli, .. } = *from;
-        let name = from.name.clone();
+        let name = workloads.behaviour(&pod.namespace, &pod.workload).entry(&from.name, &from.image).clone();
+        let commands = from.commands.as_deref().filter(|_| defect.is_none());
+        let script = commands.map(|commands| workloads.script(pod, &name, init, commands.clone()));
         Container {
             name,
             init,
@@ -768,12 +794,35 @@ impl Container {
             oom_killed: false,
             cpu_milli,
             cpu_request_milli,
-            defect: None,
+            defect,
+            script,
         }
+    }
+
+    fn cannot_start(&self) -> bool {
+        self.script.as_ref().and_then(|script| script.main.as_ref()).is_some_and(|main| main.cannot_start())
     }
 
     fn runs(&self) -> bool {
         self.process.is_some() && self.exit.is_none()
+    }
+}
+
+impl Process {
+    /// A process that is ready at once and runs on.
+    fn new(now: Time) -> Process {
+        Process {
+            started_at: now,
+            script_began: now,
+            is_stop_described: false,
+            ready_at: now,
+            alive_after: None,
+            computing: None,
+            stops_after: Duration::ZERO,
+            stop_code: 0,
+            end: None,
+            kill: None,
+        }
     }
 }
 

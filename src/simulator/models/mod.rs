@@ -18,6 +18,7 @@ pub mod memory;
 pub mod network;
 pub mod presets;
 pub mod registry;
+pub mod script;
 pub mod server;
 pub mod shared_daemon;
 pub mod start_ups;

@@ -1,21 +1,25 @@
 //! The behaviour of a workload's containers: when they become ready, when and how they end, how
-//! long a request takes, and what they use.
+//! long a request takes, and what they use. A container's plain command ([`Script`]) decides what
+//! its behaviour leaves open.
 //!
 //! Random draws are keyed by namespace, workload, the pod's number within the workload, container
 //! and attempt. They never depend on a generated pod name, so two runs with different policies or
 //! settings get the *same* pods.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Map, Name, Set, SortedMap, Stream};
-use clustersim_protocol::wire::container::{PodIdentity, names};
+use clustersim_objects::pod::Commands;
+use clustersim_protocol::wire::container::{PodIdentity, entry_name, names};
 use clustersim_protocol::wire::usage::{Resource, Usage};
 
 use super::container_engine::Answering;
 use super::distribution::Distribution;
 use super::images::Defect;
 use super::presets;
+use super::script::Script;
 use super::server::{Capacity, Serving};
 
 /// How long the containers of a Job run if the scenario doesn't say it. A round figure.
@@ -32,14 +36,17 @@ pub struct Behaviour {
     pub ready_after: Distribution,
     /// Liveness and startup probes succeed after this time, even if the process is not ready.
     pub alive_after: Option<Duration>,
-    /// From the start of the process until it ends by itself with `exit_code`. `None`: it runs
-    /// until it is stopped.
+    /// From the start of the process until it ends by itself with `exit_code`. `None`: as its
+    /// plain command says, or never.
     pub exits_after: Option<Distribution>,
-    pub exit_code: i32,
+    /// `exits_after` is only an assumption, which a plain command replaces.
+    pub is_end_assumed: bool,
+    /// `None`: as its plain command says, or 0.
+    pub exit_code: Option<i32>,
     /// Random failures, in addition to `exits_after`.
     pub failures: Option<Failures>,
-    /// From SIGTERM until the process ends.
-    pub stops_after: Distribution,
+    /// From SIGTERM until the process ends. `None`: as its plain command says, or about 50 ms.
+    pub stops_after: Option<Distribution>,
     /// The exit code of a process that was stopped with SIGTERM.
     pub stop_code: i32,
     /// The time to answer a request.
@@ -48,7 +55,7 @@ pub struct Behaviour {
     pub serving: Option<Serving>,
     /// What each container uses.
     pub usage: Usage,
-    /// The behaviour of single containers, by name. The others behave as described above.
+    /// The behaviour of single containers, by [`entry_name`]. The others behave as described above.
     pub containers: BTreeMap<Name, Behaviour>,
 }
 
@@ -56,6 +63,24 @@ impl Behaviour {
     /// Whether a container may use this resource.
     pub fn uses(&self, resource: Resource) -> bool {
         self.usage.of(resource).is_some() || self.containers.values().any(|container| container.uses(resource))
+    }
+
+    /// The name under which `containers` would describe a container with this image.
+    pub fn entry<'a>(&'a self, container: &'a Name, image: &str) -> &'a Name {
+        entry_name(self.containers.keys(), container, image)
+    }
+
+    /// The behaviour of the container with this [`Behaviour::entry`].
+    pub fn of_container(&self, entry: &str) -> &Behaviour {
+        self.containers.get(entry).unwrap_or(self)
+    }
+
+    /// Whether this behaviour takes the place of a container's command: if it says when the
+    /// container ends, or if it describes a bare image that has no command.
+    pub fn replaces(&self, entry: &str, init: bool, commands: &Commands) -> bool {
+        let Some(own) = self.containers.get(entry).or((!init).then_some(self)) else { return false };
+        let is_placeholder = commands.main.as_ref().is_some_and(Vec::is_empty) && *own != Behaviour::default();
+        !own.is_end_assumed && (own.exits_after.is_some() || is_placeholder)
     }
 }
 
@@ -75,6 +100,7 @@ pub struct Role<'a> {
     pub name: &'a str,
     /// Whether it is an init container that runs to completion instead of serving.
     pub init: bool,
+    pub script: Option<&'a Script>,
 }
 
 impl Default for Behaviour {
@@ -83,9 +109,10 @@ impl Default for Behaviour {
             ready_after: Distribution::Constant(Duration::ZERO),
             alive_after: None,
             exits_after: None,
-            exit_code: 0,
+            is_end_assumed: false,
+            exit_code: None,
             failures: None,
-            stops_after: presets::container_stop(),
+            stops_after: None,
             stop_code: 0,
             service_time: presets::service_time(),
             serving: None,
@@ -104,8 +131,9 @@ impl Behaviour {
     /// Whether this container of the workload answers requests. If only single containers have a
     /// capacity, the others don't.
     fn answers(&self, container: &str) -> bool {
-        let limited = |container: &Behaviour| container.serving.is_some();
-        self.serving.is_some() || !self.has_limits() || self.containers.get(container).is_some_and(limited)
+        let is_same = |entry: &str| entry.split('@').next() == container.split('@').next();
+        let is_limited = self.containers.iter().any(|(entry, own)| is_same(entry) && own.serving.is_some());
+        self.serving.is_some() || !self.has_limits() || is_limited
     }
 }
 
@@ -118,6 +146,8 @@ pub struct Life {
     pub exits_after: Option<(Duration, i32)>,
     pub stops_after: Duration,
     pub stop_code: i32,
+    /// The scenario gives `stops_after`, so the command does not decide it.
+    pub is_stop_described: bool,
 }
 
 impl Life {
@@ -139,6 +169,7 @@ pub struct Workloads {
     /// The pods of Jobs that have no behaviour, because outside clients have created them.
     of_jobs: Set<PodIdentity>,
     numbers: Map<(Name, Name), Numbers>,
+    scripts: Map<Commands, Arc<Script>>,
     /// Whether the capacity of any container is limited.
     has_limits: bool,
 }
@@ -171,6 +202,7 @@ impl Workloads {
             default,
             of_jobs: Set::default(),
             numbers: Map::default(),
+            scripts: Map::default(),
             has_limits,
         }
     }
@@ -204,8 +236,15 @@ impl Workloads {
 
     /// What a container of this pod uses.
     pub fn usage(&self, identity: &PodIdentity, container: &str) -> &Usage {
-        let behaviour = self.behaviour(&identity.namespace, &identity.workload);
-        &behaviour.containers.get(container).unwrap_or(behaviour).usage
+        &self.behaviour(&identity.namespace, &identity.workload).of_container(container).usage
+    }
+
+    /// What the commands of a container do, as far as its behaviour leaves that open.
+    pub fn script(&mut self, identity: &PodIdentity, entry: &str, init: bool, mut commands: Commands) -> Arc<Script> {
+        if self.behaviour(&identity.namespace, &identity.workload).replaces(entry, init, &commands) {
+            commands.main = None;
+        }
+        self.scripts.entry(commands).or_insert_with_key(|commands| Arc::new(Script::read(commands))).clone()
     }
 
     /// Draws the behaviour of one attempt of a container.
@@ -222,8 +261,9 @@ impl Workloads {
         // Make every draw even if it is not used, so that a change of one setting doesn't change
         // the draws for others.
         let ready_after = behaviour.ready_after.sample(&mut stream);
-        let stops_after = behaviour.stops_after.sample(&mut stream);
-        let exits_after = behaviour.exits_after.as_ref().map(|after| (after.sample(&mut stream), behaviour.exit_code));
+        let stops_after = behaviour.stops_after.as_ref().unwrap_or(&presets::container_stop()).sample(&mut stream);
+        let exits_after =
+            behaviour.exits_after.as_ref().map(|after| (after.sample(&mut stream), behaviour.exit_code.unwrap_or(0)));
         let (exits_after, stop_code) = match self.of_jobs.contains(identity) {
             true => (Some((JOB_RUNS_FOR, 0)), TERMINATED),
             false => (exits_after, behaviour.stop_code),
@@ -233,27 +273,28 @@ impl Workloads {
             let after = Distribution::Exponential { mean: failures.mtbf }.sample(&mut stream);
             (after, failures.exit_code)
         });
-        let Some(init_takes) = init_takes else {
-            let exits_after = exits_after.into_iter().chain(fails_after).min();
-            return Life { ready_after, alive_after: behaviour.alive_after, exits_after, stops_after, stop_code };
-        };
         // The behaviour of the workload describes its servers. An init container succeeds after a
         // while, unless it has an entry of its own.
-        let ends = match own {
-            None => (init_takes, 0),
-            Some(own) => {
-                let by_itself = exits_after.unwrap_or((init_takes, own.exit_code));
-                fails_after.map_or(by_itself, |failure| failure.min(by_itself))
-            }
+        let applies = !container.init || own.is_some();
+        let code = behaviour.exit_code.filter(|_| applies);
+        let by_itself = match container.script.filter(|script| script.main.is_some()) {
+            Some(script) => script.end.map(|end| (end.after, code.unwrap_or(end.code))),
+            None => exits_after.filter(|_| applies).or(init_takes.map(|takes| (takes, code.unwrap_or(0)))),
         };
-        Life { ready_after: Duration::ZERO, alive_after: None, exits_after: Some(ends), stops_after, stop_code }
+        Life {
+            ready_after: if container.init { Duration::ZERO } else { ready_after },
+            alive_after: behaviour.alive_after.filter(|_| !container.init),
+            exits_after: by_itself.into_iter().chain(fails_after.filter(|_| applies)).min(),
+            stops_after,
+            stop_code,
+            is_stop_described: behaviour.stops_after.is_some(),
+        }
     }
 
     /// Draws how long a container of this pod takes to answer a request. Uses the caller's stream,
     /// because requests don't belong to a pod's own draws.
     pub fn service_time(&self, identity: &PodIdentity, container: &str, stream: &mut Stream) -> Duration {
-        let behaviour = self.behaviour(&identity.namespace, &identity.workload);
-        behaviour.containers.get(container).unwrap_or(behaviour).service_time.sample(stream)
+        self.behaviour(&identity.namespace, &identity.workload).of_container(container).service_time.sample(stream)
     }
 
     /// Whether this container of a pod answers requests.
@@ -269,8 +310,7 @@ impl Workloads {
     /// How many requests a container can answer. `None`: any number.
     pub fn capacity(&self, answering: Answering<'_>) -> Option<Capacity> {
         let Answering { pod, container, cpu_milli } = answering;
-        let behaviour = self.behaviour(&pod.namespace, &pod.workload);
-        let serving = behaviour.containers.get(container).unwrap_or(behaviour).serving?;
+        let serving = self.behaviour(&pod.namespace, &pod.workload).of_container(container).serving?;
         Some(Capacity { serving, cpu_milli })
     }
 }
@@ -281,19 +321,22 @@ mod tests {
 
     #[test]
     fn the_jobs_of_a_cron_job_behave_like_it_unless_they_have_an_entry() {
-        let exits_with = |exit_code: i32| Behaviour { exit_code, ..Behaviour::default() };
+        let exits_with = |exit_code: i32| Behaviour { exit_code: Some(exit_code), ..Behaviour::default() };
         let behaviours = BTreeMap::from([("report".into(), exits_with(1)), ("report-26297340".into(), exits_with(2))]);
         let workloads = Workloads::new(Seed(1), behaviours);
-        let exit_code = |workload: &str| workloads.behaviour("default", workload).exit_code;
+        let exit_code = |workload: &str| workloads.behaviour("default", workload).exit_code.unwrap_or(0);
         assert_eq!(["report-26297340", "report-26297400", "report-1"].map(exit_code), [2, 1, 0]);
     }
 
     #[test]
     fn a_behaviour_may_belong_to_one_namespace() {
-        let exits_with = |exit_code: i32| Behaviour { exit_code, ..Behaviour::default() };
+        let exits_with = |exit_code: i32| Behaviour { exit_code: Some(exit_code), ..Behaviour::default() };
         let behaviours = BTreeMap::from([("web".into(), exits_with(1)), ("shop/web".into(), exits_with(2))]);
         let workloads = Workloads::new(Seed(1), behaviours);
-        assert_eq!(["default", "shop"].map(|namespace| workloads.behaviour(namespace, "web").exit_code), [1, 2]);
+        assert_eq!(
+            ["default", "shop"].map(|namespace| workloads.behaviour(namespace, "web").exit_code),
+            [1, 2].map(Some)
+        );
     }
 
     fn identity(workload: &str, pod: &str) -> PodIdentity {
@@ -306,7 +349,7 @@ mod tests {
             BTreeMap::from([(Name::new("web"), Behaviour { ready_after: presets::sandbox(), ..Behaviour::default() })])
         };
         let (mut one, mut other) = (Workloads::new(Seed(1), behaviours()), Workloads::new(Seed(1), behaviours()));
-        let main = Role { index: 0, name: "main", init: false };
+        let main = Role { index: 0, name: "main", init: false, script: None };
         let life = |workloads: &mut Workloads, pod: &str| workloads.life(&identity("web", pod), main, 0).ready_after;
         let first: Vec<_> = ["web-x", "web-y"].map(|pod| life(&mut one, pod)).into();
         let second: Vec<_> = ["web-q", "web-r"].map(|pod| life(&mut other, pod)).into();
@@ -323,17 +366,17 @@ mod tests {
     #[test]
     fn a_container_with_an_entry_behaves_differently_from_the_others() {
         let ends = |seconds: u64| Some(Distribution::Constant(Duration::from_secs(seconds)));
-        let setup = Behaviour { exit_code: 3, ..Behaviour::default() };
+        let setup = Behaviour { exit_code: Some(3), ..Behaviour::default() };
         let main = Behaviour {
             exits_after: ends(900),
             failures: Some(Failures { mtbf: Duration::from_secs(60), exit_code: 2 }),
             ..Behaviour::default()
         };
         let containers = BTreeMap::from([("setup".into(), setup), ("main".into(), main)]);
-        let web = Behaviour { exits_after: ends(30), exit_code: 1, containers, ..Behaviour::default() };
+        let web = Behaviour { exits_after: ends(30), exit_code: Some(1), containers, ..Behaviour::default() };
         let mut workloads = Workloads::new(Seed(1), BTreeMap::from([("web".into(), web)]));
         let mut end = |name: &str, init: bool| {
-            let role = Role { index: 0, name, init };
+            let role = Role { index: 0, name, init, script: None };
             workloads.life(&identity("web", "web-x"), role, 0).exits_after.expect("it ends")
         };
         assert_eq!(end("sidecar", false), (Duration::from_secs(30), 1));

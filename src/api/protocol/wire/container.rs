@@ -2,7 +2,8 @@
 //! (kubernetes/cri-api, `pkg/apis/runtime/v1/api.proto`).
 
 use clustersim_base::{Duration, Name, SortedMap, SortedSet, Time};
-use clustersim_objects::pod::{PodIp, pull_secrets};
+use clustersim_objects::image_reference::is_same;
+use clustersim_objects::pod::{Commands, PodIp, pull_secrets};
 use clustersim_objects::{Key, Pod, Uid};
 use serde::{Deserialize, Serialize};
 
@@ -125,7 +126,7 @@ pub struct ImagesRemoved {
 }
 
 /// What a container is created from.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct NewContainer {
     pub image: Name,
     /// Its name in the pod's specification. A modelled runtime needs this and the following fields;
@@ -142,6 +143,8 @@ pub struct NewContainer {
     /// The CPU request in thousandths of a core, by which containers share busy cores.
     #[serde(default)]
     pub cpu_request_milli: u64,
+    #[serde(default)]
+    pub commands: Option<Box<Commands>>,
 }
 
 /// What takes space on a machine's disk, apart from the files of containers.
@@ -204,6 +207,13 @@ pub fn names(workload: &str) -> impl Iterator<Item = &str> {
     let is_number = |suffix: &str| suffix.starts_with('-') && suffix.bytes().skip(1).all(|byte| byte.is_ascii_digit());
     let parts = workload.len().checked_sub("-12345678".len()).and_then(|at| workload.split_at_checked(at));
     std::iter::once(workload).chain(parts.filter(|(_, suffix)| is_number(suffix)).map(|(name, _)| name))
+}
+
+/// The name under which the behaviour of a workload describes a container: `CONTAINER@IMAGE` if
+/// `entries` has that name, and otherwise the container's own.
+pub fn entry_name<'a>(mut entries: impl Iterator<Item = &'a Name>, container: &'a Name, image: &str) -> &'a Name {
+    let is_meant = |(name, other): (&str, &str)| *container == *name && is_same(image, other);
+    entries.find(|entry| entry.split_once('@').is_some_and(is_meant)).unwrap_or(container)
 }
 
 /// The probes of a container, as in its pod's specification.
@@ -333,6 +343,8 @@ pub enum RuntimeError {
     NoPlatform,
     /// The image does not fit on the node's disk, or the disk is full.
     NoSpace,
+    /// The first word of the container's command is no program.
+    NoProgram,
 }
 
 impl RuntimeError {
@@ -346,6 +358,7 @@ impl RuntimeError {
             RuntimeError::Unauthorized => "401 Unauthorized",
             RuntimeError::NoPlatform => "no match for platform in manifest",
             RuntimeError::NoSpace => "no space left on device",
+            RuntimeError::NoProgram => "executable file not found in $PATH",
         }
     }
 }

@@ -15,9 +15,9 @@ use std::collections::BTreeMap;
 
 use clustersim_base::digest::stable_hash;
 use clustersim_base::{Duration, Name, SortedMap, Time};
-use clustersim_objects::{ContainerState, Key, Pod};
+use clustersim_objects::{ContainerState, ContainerStatus, Key, Pod};
 use clustersim_protocol::client::Cache;
-use clustersim_protocol::wire::container::PodIdentity;
+use clustersim_protocol::wire::container::{PodIdentity, entry_name};
 use clustersim_protocol::wire::usage::{Level, Usage};
 
 use super::endpoints::Endpoints;
@@ -82,9 +82,14 @@ impl MetricSources {
         all.any(|usage| usage.cpu.is_some() || usage.memory.is_some())
     }
 
-    fn usage(&self, workload: &str, container: &str) -> Option<&Usage> {
+    fn usage(&self, workload: &str, container: &ContainerStatus) -> Option<&Usage> {
         let usage = self.usage.get(workload)?;
-        Some(usage.containers.get(container).unwrap_or(&usage.default))
+        Some(
+            usage
+                .containers
+                .get(entry_name(usage.containers.keys(), &container.name, &container.image))
+                .unwrap_or(&usage.default),
+        )
     }
 }
 
@@ -119,7 +124,7 @@ impl Pipeline<'_> {
             if only.is_some_and(|only| *status.name != *only) {
                 continue;
             }
-            let usage = self.sources.usage(&identity.workload, &status.name)?;
+            let usage = self.sources.usage(&identity.workload, status)?;
             let requests = |from: Time, to: Time| {
                 let ip = pod.status.pod_ip;
                 ip.map_or(0, |ip| self.endpoints.requests(None, ip, from, to))

@@ -1,12 +1,14 @@
 //! Reads the state of nodes and pods that is in no object, for logs and metrics.
 
-use clustersim_base::{Name, SortedMap};
+use clustersim_base::{Duration, Name, SortedMap};
 use clustersim_objects::kinds::service::selects;
-use clustersim_objects::pod::PodIp;
-use clustersim_objects::{Key, Kind};
+use clustersim_objects::pod::{Commands, PodIp};
+use clustersim_objects::{Container, Key, Kind, Pod};
+use clustersim_protocol::wire::container::PodIdentity;
 use clustersim_protocol::wire::{Address, NodeId};
 
 use super::Run;
+use crate::models::script::{PlainCommand, Script};
 
 /// What happens to a connection from the control plane to a kubelet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -32,6 +34,17 @@ impl Run {
         } else {
             Reach::Refuses
         }
+    }
+
+    /// The plain command that a container of a pod runs, and how long its preStop hook takes.
+    pub fn plain_command(&self, pod: &Pod, container: &Container) -> Option<(PlainCommand, Duration)> {
+        let (identity, commands) = (PodIdentity::of(pod), pod.spec.commands(container, Some(pod))?);
+        let behaviour = self.engine.host.workloads.behaviour(&identity.namespace, &identity.workload);
+        let init = !container.is_sidecar() && pod.spec.init_containers.contains(container);
+        let is_replaced = behaviour.replaces(behaviour.entry(&container.name, &container.image), init, &commands);
+        let main = PlainCommand::read(&commands).filter(|main| !is_replaced && !main.cannot_start())?;
+        let sleep = Duration::from_secs(commands.pre_stop_sleep);
+        Some((main, sleep + Script::read(&Commands { main: None, ..commands }).pre_stop.unwrap_or_default()))
     }
 
     /// The requests per second, in thousandths, that pods receive from the clients of the scenario:

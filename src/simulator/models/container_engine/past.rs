@@ -1,11 +1,14 @@
 //! What the container runtime of a node has from before the run.
 
+use std::sync::Arc;
+
 use clustersim_base::{Cause, Duration, Name, Time};
 use clustersim_objects::Uid;
 use clustersim_objects::pod::PodIp;
 use clustersim_protocol::wire::container::{ContainerId, ContainerInfo, Exit, NewContainer, PodIdentity};
 
 use super::{Addresses, Container, ContainerEngine, Process};
+use crate::models::script::Script;
 use crate::models::workload::Workloads;
 
 /// The history of a running pod.
@@ -33,34 +36,29 @@ impl ContainerEngine {
         let ip = past.and_then(|past| past.ip).or_else(|| self.addresses.take(&self.by_ip))?;
         self.add_sandbox(pod.clone(), identity.clone(), ip);
         for (index, from) in containers.iter().enumerate() {
-            let NewContainer { name, image, init, .. } = from;
+            let NewContainer { image, init, .. } = from;
             let attempt = past.map_or(0, |past| past.containers[index].container.attempt);
             let id = ContainerId { pod: pod.clone(), index: index as u16, attempt };
             self.images.preload(image, 0);
-            let mut container = Container::new(from, Cause::NONE);
+            let mut container = Container::new(from, Cause::NONE, None, identity, workloads);
             if *init {
-                container.exit = Some(Exit { code: 0, oom_killed: false, at });
+                (container.process, container.exit) =
+                    (Some(Process::new(at)), Some(Exit { code: 0, oom_killed: false, at }));
+                self.containers.insert(id, container);
+                continue;
             }
+            self.usage.created(&id, from, workloads.usage(identity, &container.name));
+            // A dump shows that the container runs and passes its probes, and so it stays.
+            if let Some(script) = container.script.as_mut().filter(|_| past.is_some()) {
+                *script =
+                    Arc::new(Script { main: script.main.clone(), pre_stop: script.pre_stop, ..Script::default() });
+            }
+            let ready_age = container.script.as_ref().map_or(Duration::ZERO, |script| script.ready_age());
             self.containers.insert(id.clone(), container);
-            if *init {
-                let (stops_after, stop_code) = (Duration::ZERO, 0);
-                let process = Process {
-                    started_at: at,
-                    ready_at: at,
-                    alive_after: None,
-                    computing: None,
-                    stops_after,
-                    stop_code,
-                    end: None,
-                    kill: None,
-                };
-                self.containers.get_mut(&id).expect("just inserted").process = Some(process);
-            } else {
-                self.usage.created(&id, from, workloads.usage(identity, name));
-                self.begin_process(at, &id, workloads);
-                let process = self.containers.get_mut(&id).and_then(|container| container.process.as_mut());
-                process.expect("just begun").ready_at = at;
-            }
+            self.begin_process(at, &id, workloads);
+            let process = self.containers.get_mut(&id).and_then(|container| container.process.as_mut());
+            let process = process.expect("just begun");
+            (process.ready_at, process.script_began) = (at, at - ready_age);
         }
         if let Some(past) = past {
             self.backdate(past);
@@ -85,6 +83,8 @@ impl ContainerEngine {
             container.exit = info.exit;
             if let Some(process) = &mut container.process {
                 process.started_at = info.started_at.unwrap_or(process.started_at);
+                process.script_began = process.started_at;
+                container.script.take_if(|_| past.stops_after.is_some());
                 process.stops_after = past.stops_after.unwrap_or(process.stops_after);
             }
         }

@@ -115,17 +115,20 @@ impl ContainerEngine {
         else {
             return (false, Time::NEVER, None);
         };
-        let healthy = (true, process.end.map_or(Time::NEVER, |(at, ..)| at), None);
+        let age = now.since(process.script_began);
+        let (passes, until) = container.script.as_ref().map_or((true, Duration::MAX), |script| script.probe(kind, age));
+        let once_ready =
+            (passes, process.end.map_or(Time::NEVER, |(at, ..)| at).min(process.script_began + until), None);
         let Some(Computing { began, ready, alive, starts }) = process.computing.as_deref() else {
             let early = process.alive_after.filter(|_| kind != ProbeKind::Readiness);
             let from = early.map_or(process.ready_at, |after| process.ready_at.min(process.started_at + after));
-            return if now < from { (false, from, None) } else { healthy };
+            return if now < from { (false, from, None) } else { once_ready };
         };
         let Stage { needs, takes } = *if kind == ProbeKind::Readiness { ready } else { alive };
         // Busy cores slow down all of a start-up alike.
         let from = *began + process.ready_at.since(*began).scale(takes.nanos(), ready.takes.nanos().max(1));
         if now >= from {
-            healthy
+            once_ready
         } else if now < *began + needs {
             (false, *began + needs, None)
         } else if now < *began + takes {

@@ -159,6 +159,7 @@ impl Servers {
             | RuntimeError::Engine
             | RuntimeError::TooManyRequests
             | RuntimeError::NoPlatform
+            | RuntimeError::NoProgram
             | RuntimeError::NoSpace => None,
         }
     }

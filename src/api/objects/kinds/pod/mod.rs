@@ -1,6 +1,7 @@
 //! Pods. The `spec` comes from a template, and the kubelet reports the `status`.
 
 mod columns;
+mod commands;
 mod defaults;
 mod describe;
 mod describe_template;
@@ -17,6 +18,7 @@ mod without_effect;
 
 use clustersim_base::{Duration, Name, Time};
 pub(crate) use columns::is_over;
+pub use commands::Commands;
 pub(crate) use describe_template::template;
 pub(crate) use describe_volumes::source;
 pub use ports::HostPort;

@@ -193,7 +193,7 @@ pub struct ContainerPort {
 }
 
 /// A probe, which must have exactly one handler. The container's simulated behaviour decides the
-/// result, not the handler.
+/// result, and so does a plain command in `exec`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Probe {

@@ -37,7 +37,9 @@ impl WithoutEffect {
     }
 
     fn container(&mut self, container: &Container, at: &str) {
-        self.rest_except(&container.rest, at, &["volumeMounts", "volumeDevices", "env", "envFrom", "securityContext"]);
+        // A command that is not simulated is named among the assumptions.
+        let of_process = ["args", "command", "env", "envFrom", "securityContext", "stdin", "tty"];
+        self.rest_except(&container.rest, at, &[&of_process[..], &["volumeMounts", "volumeDevices"]].concat());
         self.rest(&container.resources.rest, &format!("{at}.resources"));
         if let Some(lifecycle) = &container.lifecycle {
             self.lifecycle(lifecycle, &format!("{at}.lifecycle"));
@@ -47,8 +49,8 @@ impl WithoutEffect {
     fn lifecycle(&mut self, lifecycle: &Lifecycle, at: &str) {
         self.rest(&lifecycle.rest, at);
         for (name, hook) in [("preStop", &lifecycle.pre_stop), ("postStart", &lifecycle.post_start)] {
-            if let Some(hook) = hook.as_ref().filter(|hook| name != "preStop" || hook.sleep_seconds().is_none()) {
-                self.rest(&hook.rest, &format!("{at}.{name}"));
+            if let Some(hook) = hook {
+                self.rest_except(&hook.rest, &format!("{at}.{name}"), if name == "preStop" { &["exec"] } else { &[] });
             }
         }
     }

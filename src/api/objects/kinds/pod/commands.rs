@@ -1,0 +1,133 @@
+//! The command lines of a container, as its kubelet passes them to the container runtime.
+
+use clustersim_base::SortedMap;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Container, Pod, PodSpec, Probe};
+use crate::image_reference::is_bare;
+use crate::imported::REDACTED;
+
+/// The command lines of a container and their surroundings. A command line is `None` if the
+/// container has none, or if the pod alone does not decide its words.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Commands {
+    /// `command` and `args`. Empty for the default command of a bare image.
+    pub main: Option<Vec<String>>,
+    /// The liveness, readiness and startup probe, each with its timeout in seconds.
+    pub probes: [Option<(Vec<String>, u64)>; 3],
+    pub pre_stop: Option<Vec<String>>,
+    /// The seconds of the preStop hook that the kubelet waits itself.
+    pub pre_stop_sleep: u64,
+    /// The variables that the command lines mention, as far as their values are known.
+    pub environment: SortedMap<String, String>,
+    /// Whether each volume is writable, by its path. `/` stands for the container's own files.
+    pub mounts: SortedMap<String, bool>,
+    /// A read from its input blocks.
+    pub has_input: bool,
+    /// The containers share their processes, so that the command is not process 1.
+    pub has_init: bool,
+}
+
+impl PodSpec {
+    /// The command lines of a container. `None` if it has no known ones. Without `pod`, the fields
+    /// that differ between the pods of a template have the value 0.
+    pub fn commands(&self, container: &Container, pod: Option<&Pod>) -> Option<Commands> {
+        let field = |name: &str| container.rest.get(name).unwrap_or(&Value::Null);
+        let (command, args) = (list(field("command")), list(field("args")));
+        let probes = [&container.liveness_probe, &container.readiness_probe, &container.startup_probe];
+        let hook = container.lifecycle.as_ref().and_then(|lifecycle| lifecycle.pre_stop.as_ref());
+        // Otherwise the entrypoint of the image decides what the arguments mean.
+        let has_main = !command.is_empty() || is_bare(&container.image);
+        if !has_main && hook.is_none() && probes.into_iter().flatten().all(|probe| probe.exec.is_none()) {
+            return None;
+        }
+        let variables = variables(container, pod);
+        let expanded = |words: &[Value]| -> Option<Vec<String>> {
+            words.iter().map(|word| expand(word.as_str()?, &variables, container)).collect()
+        };
+        let probe = |probe: &Probe| {
+            Some((expanded(list(probe.exec.as_ref()?.get("command")?))?, probe.timeout_seconds.unwrap_or(1).max(1)))
+        };
+        let mut commands = Commands {
+            main: expanded(&[command, args].concat()).filter(|_| has_main),
+            probes: probes.map(|given| given.as_ref().and_then(probe)),
+            pre_stop: hook.and_then(|hook| serde_json::from_value(hook.rest.get("exec")?["command"].clone()).ok()),
+            pre_stop_sleep: hook.and_then(|hook| hook.sleep_seconds()).unwrap_or(0),
+            environment: SortedMap::new(),
+            mounts: list(field("volumeMounts")).iter().filter_map(|mount| self.mount(mount)).collect(),
+            has_input: *field("stdin") == true || *field("tty") == true,
+            has_init: ["shareProcessNamespace", "hostPID"].iter().any(|name| self.rest.get(name) == Some(&true.into())),
+        };
+        commands.mounts.insert("/".to_owned(), field("securityContext")["readOnlyRootFilesystem"] != true);
+        let lines =
+            commands.probes.iter().flatten().map(|(words, _)| words).chain(&commands.main).chain(&commands.pre_stop);
+        let used = variables.into_iter().filter(|(name, _)| lines.clone().flatten().any(|word| word.contains(name)));
+        commands.environment = used.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+        Some(commands)
+    }
+
+    /// The path of a mount, and whether it is writable.
+    fn mount(&self, mount: &Value) -> Option<(String, bool)> {
+        let volume = self.volumes.iter().find(|volume| mount["name"] == *volume.name);
+        let has = |source: &&str| volume.is_some_and(|volume| volume.rest.get(source).is_some());
+        let is_locked =
+            mount["readOnly"] == true || ["configMap", "downwardAPI", "projected", "secret"].iter().any(has);
+        Some((mount["mountPath"].as_str()?.to_owned(), !is_locked))
+    }
+}
+
+/// The value of each variable. It is `None` if another object has it, or if it is masked.
+type Variables<'a> = SortedMap<&'a str, Option<String>>;
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn variables<'a>(container: &'a Container, pod: Option<&Pod>) -> Variables<'a> {
+    let own = |path: &str| {
+        let Some(pod) = pod else { return Some("0".to_owned()) };
+        let value = match path.trim_end_matches("']").split_once("['").unwrap_or((path, "")) {
+            ("metadata.name", _) => &pod.meta.name,
+            ("metadata.namespace", _) => &pod.meta.namespace,
+            ("spec.nodeName", _) => pod.node.as_ref()?,
+            ("metadata.labels", key) => pod.meta.label(key)?,
+            ("metadata.annotations", key) => pod.meta.annotations.get(key)?,
+            _ => return None,
+        };
+        Some(value.to_string()).filter(|value| value != REDACTED)
+    };
+    // The Job controller adds the index to each pod of an indexed Job.
+    let mut variables = Variables::from_iter(pod.is_none().then(|| ("JOB_COMPLETION_INDEX", own(""))));
+    for variable in container.rest.get("env").map_or(&[][..], list) {
+        let value = match variable.get("valueFrom").filter(|source| !source.is_null()) {
+            Some(source) => source["fieldRef"]["fieldPath"].as_str().and_then(own),
+            None => expand(variable["value"].as_str().unwrap_or_default(), &variables, container),
+        };
+        variables.insert(variable["name"].as_str().unwrap_or_default(), value);
+    }
+    variables
+}
+
+/// Replaces `$(NAME)` and `$$` (k/k `third_party/forked/golang/expansion`). A reference to no
+/// variable stays, unless `envFrom` may define it: by custom, such a name has no small letters.
+fn expand(text: &str, variables: &Variables, container: &Container) -> Option<String> {
+    /// A value can repeat earlier ones, and so grow without bounds. This is Linux's limit.
+    const LONGEST: usize = 128 << 10;
+    let (mut expanded, mut rest) = (String::new(), Some(text).filter(|text| !text.contains(REDACTED))?);
+    while let Some((before, after)) = rest.split_once('$').filter(|_| expanded.len() <= LONGEST) {
+        expanded.push_str(before);
+        let reference = after.strip_prefix('(').and_then(|inner| inner.split_once(')'));
+        rest = reference.map_or(after.strip_prefix('$').unwrap_or(after), |(_, rest)| rest);
+        let may_exist = |name: &str| {
+            container.rest.get("envFrom").is_some() && name.chars().all(|it| matches!(it, 'A'..='Z' | '0'..='9' | '_'))
+        };
+        match reference.map(|(name, _)| (name, variables.get(name))) {
+            None => expanded.push('$'),
+            Some((_, Some(value))) => expanded.push_str(value.as_ref()?),
+            Some((name, None)) if may_exist(name) => return None,
+            Some((name, None)) => expanded.extend(["$(", name, ")"]),
+        }
+    }
+    Some(expanded + rest).filter(|expanded| expanded.len() <= LONGEST)
+}

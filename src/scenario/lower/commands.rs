@@ -1,0 +1,82 @@
+//! Names the commands of containers that are not simulated, and those that end in a restart.
+
+use std::collections::BTreeMap;
+
+use clustersim_base::words::some_of;
+use clustersim_base::{Name, SortedMap, SortedSet};
+use clustersim_manifest::Concern;
+use clustersim_objects::pod::RestartPolicy;
+use clustersim_objects::{Container, Reference};
+use clustersim_simulator::engine::plan::Behaviour;
+use clustersim_simulator::models::script::Script;
+
+use super::Lowering;
+use super::doubts::containers;
+use super::references::of_one;
+
+const UNKNOWN: &str = "the commands of {} are not simulated: containers are assumed to run until they are stopped, \
+                       and init containers to succeed";
+const UNKNOWN_PROBE: &str = "the exec probes of {} are not simulated: they are assumed to succeed";
+const UNKNOWN_HOOK: &str = "the preStop commands of {} are not simulated: they are assumed to take no time";
+const NO_SERVER: &str = "the probes of {} over the network are assumed to succeed, although the command opens no port";
+const CUT: &str = "the loops of {} are too long to follow: they are assumed to run on, and to change nothing more";
+
+impl Lowering<'_> {
+    pub fn commands(&mut self, behaviours: &BTreeMap<Name, Behaviour>) {
+        let (mut assumed, mut restarts) = (SortedMap::<&str, SortedSet<String>>::new(), Vec::new());
+        let mut known = SortedMap::new();
+        for (key, spec) in self.written_objects().filter_map(|(key, object)| Some((key, object.pod_spec()?))) {
+            for (index, container) in containers(spec).enumerate() {
+                let has_command = ["command", "args"].iter().any(|field| container.rest.get(field).is_some());
+                let Some(commands) = spec.commands(container, None).or(has_command.then(Default::default)) else {
+                    continue;
+                };
+                let init = index < spec.init_containers.len() && !container.is_sidecar();
+                let behaviour = behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name()));
+                if behaviour.is_some_and(|it| it.replaces(it.entry(&container.name, &container.image), init, &commands))
+                {
+                    continue;
+                }
+                let is_described = behaviour.is_some_and(|behaviour| !behaviour.is_end_assumed);
+                let script = known.entry(format!("{commands:?}")).or_insert_with(|| Script::read(&commands));
+                let is_unknown = |kind: usize| script.probes[kind].is_empty();
+                let (exec, network): (Vec<_>, Vec<_>) = probes(container).partition(|(_, is_exec)| *is_exec);
+                let assumptions = [
+                    // A warning of its own names the assumption about a Job.
+                    (UNKNOWN, has_command && script.main.is_none() && (init || !key.kind().is_finite())),
+                    (UNKNOWN_PROBE, !is_described && exec.iter().any(|(kind, _)| is_unknown(*kind))),
+                    (
+                        UNKNOWN_HOOK,
+                        commands.pre_stop.is_some() && commands.pre_stop_sleep == 0 && script.pre_stop.is_none(),
+                    ),
+                    (NO_SERVER, !is_described && script.main.is_some() && !network.is_empty()),
+                    (CUT, script.unknown_after.is_some_and(|age| age < self.duration)),
+                ];
+                for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {
+                    assumed.entry(text).or_default().insert(Reference::to(key).to_string());
+                }
+                let is_restarted = container.is_sidecar() || !init && spec.restart_policy() == RestartPolicy::Always;
+                if let Some(end) = script.end.filter(|end| is_restarted && end.after < self.duration) {
+                    let after = if end.after.as_secs() == 0 {
+                        "at once".to_owned()
+                    } else {
+                        format!("after {} s", end.after.as_secs())
+                    };
+                    let (workload, name) = (Reference::to(key), &container.name);
+                    restarts
+                        .push(format!("{workload}: the command of {name} ends {after}, so the container is restarted"));
+                }
+            }
+        }
+        restarts.into_iter().take(3).for_each(|message| self.warn(Concern::Other, "workload", message));
+        for (text, names) in assumed {
+            self.assume("workload", text.replace("{}", &some_of(names.into_iter())));
+        }
+    }
+}
+
+/// The probes of a container: the position of each in a script, and whether it runs a command.
+fn probes(container: &Container) -> impl Iterator<Item = (usize, bool)> {
+    let probes = [&container.liveness_probe, &container.readiness_probe, &container.startup_probe];
+    probes.into_iter().enumerate().filter_map(|(kind, probe)| Some((kind, probe.as_ref()?.exec.is_some())))
+}
