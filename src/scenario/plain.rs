@@ -8,7 +8,7 @@ use clustersim_manifest::{Concern, InputError, Node, Syntax, Warning};
 use clustersim_objects::volume::annotations::{DEFAULT_CLASS, OLD_CLASS};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::plan::{Initial, Plan};
-use clustersim_simulator::models::script::Script;
+use clustersim_simulator::models::script::{Script, duties};
 use serde_json::{Value, json};
 
 use super::loss::Loss;
@@ -385,47 +385,43 @@ fn expectations(object: &Object, notes: &mut Vec<String>) -> Vec<Value> {
         return Vec::new();
     }
     let workload = format!("{}/{}/{}", kind.name().to_lowercase(), meta.namespace, meta.name);
+    let no_restart = json!({ "atEnd": true, "restarts": { "workload": workload, "atMost": 0 } });
     if meta.name.is_empty() {
         notes.push(format!("{workload}{} has a generated name, so nothing is expected of it", meta.generate_name));
         Vec::new()
     } else if kind == Kind::CronJob {
         let description = format!("at the end: no run of {workload} has failed, if any was due");
         let failed = json!({ "workload": workload, "state": "failed", "atMost": 0 });
-        vec![
-            json!({ "atEnd": true, "description": description, "jobs": failed }),
-            json!({ "atEnd": true, "pods": { "workload": workload, "state": "pending", "atMost": 0 } }),
-        ]
+        let none =
+            |state: &str| json!({ "atEnd": true, "pods": { "workload": workload, "state": state, "atMost": 0 } });
+        let all = [json!({ "atEnd": true, "description": description, "jobs": failed }), none("pending")];
+        all.into_iter().chain([none("failed"), no_restart].into_iter().filter(|_| has_flaw(object))).collect()
     } else if kind.is_finite() {
         vec![json!({ "atEnd": true, "jobs": { "workload": workload } })]
     } else {
-        // A container in a crash loop may happen to run at the end. One that ends well may be meant
-        // to repeat now and then, as in a Compose file.
-        let scripts = object.pod_spec().into_iter().flat_map(|spec| {
-            let lasting = spec.containers.iter().chain(spec.init_containers.iter().filter(|it| it.is_sidecar()));
-            lasting.map(|container| Script::of_template(spec, container))
-        });
-        let fails = scripts
-            .filter_map(|script| script.restart())
-            .filter(|(age, _)| *age < PATIENCE)
-            .map(|(_, fails)| fails)
-            .max();
-        let restarts = fails.map(|fails| json!({ "workload": workload, "atMost": if fails { 0 } else { 2 } }));
         let available = json!({ "atEnd": true, "available": { "workload": workload } });
-        [available].into_iter().chain(restarts.map(|restarts| json!({ "atEnd": true, "restarts": restarts }))).collect()
+        [available].into_iter().chain(has_flaw(object).then_some(no_restart)).collect()
     }
 }
 
-/// The longest time that a run waits for plain commands.
-const LONGEST_WORK: Duration = Duration::from_secs(6 * 3600);
+/// Whether a plain command is certain to fail. The end of the run alone may not show that: a
+/// container in a crash loop runs now and then, and a Job retries for a long time.
+fn has_flaw(object: &Object) -> bool {
+    let Some(spec) = object.pod_spec() else { return false };
+    duties(spec).any(|(container, duty)| Script::of_template(spec, container).flaw(duty).is_some())
+}
 
-/// How long the plain commands of a workload take until it is available or complete.
+/// How long the plain commands of a workload take until it is available, complete or failed.
 fn known_work(object: &Object) -> Option<Duration> {
+    const LONGEST: Duration = Duration::from_secs(6 * 3600);
     let spec = object.pod_spec().filter(|_| object.kind() != Kind::CronJob)?;
     let takes = |container| Some(Script::of_template(spec, container).end?.after);
     let last = spec.containers.iter().filter(|_| object.kind().is_finite()).filter_map(takes).max();
     let initial = spec.init_containers.iter().filter(|it| !it.is_sidecar()).filter_map(takes);
     let one = initial.fold(last.unwrap_or_default(), |sum, takes| sum + takes);
-    let rounds =
-        object.as_job().and_then(|job| Some(job.spec.completions?.div_ceil(job.spec.parallelism.unwrap_or(1).max(1))));
-    Some((one * rounds.unwrap_or(1)).min(LONGEST_WORK))
+    let Some(job) = object.as_job().map(|job| &job.spec) else { return Some(one.min(LONGEST)) };
+    let rounds = job.completions.unwrap_or(1).div_ceil(job.parallelism.unwrap_or(1).max(1));
+    // The Job controller waits at most ten minutes before a retry.
+    let retries = if has_flaw(object) { job.backoff_limit.unwrap_or(6) } else { 0 };
+    Some((one * rounds + (one + Duration::from_secs(600)) * retries).min(LONGEST))
 }

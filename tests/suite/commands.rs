@@ -313,16 +313,23 @@ fn an_endless_loop_costs_no_events_and_equal_runs_are_equal() {
 fn manifests_are_judged_by_their_commands_and_assumptions_are_named() {
     let one = |container: Value| json!({ "containers": [container] });
     let never = |container: Value| json!({ "restartPolicy": "Never", "containers": [container] });
+    let cron_job = |policy: &str| {
+        let template = json!({ "spec": { "restartPolicy": policy, "containers": [shell("exit 1")] } });
+        let spec = json!({ "schedule": "*/5 * * * *", "jobTemplate": { "spec": { "template": template } } });
+        json!({ "apiVersion": "batch/v1", "kind": "CronJob", "metadata": { "name": "c" }, "spec": spec })
+    };
     let probe = json!({ "readinessProbe": { "tcpSocket": { "port": 80 } } });
     for (object, expected, said) in [
-        (job("j", 2, one(shell("exit 1"))), 1, "BackoffLimitExceeded"),
+        (job("j", 6, one(shell("exit 1"))), 1, "BackoffLimitExceeded"),
         (job("j", 0, one(shell("sleep 3000"))), 0, ""),
         (job("j", 0, one(shell("sleep infinity"))), 1, ""),
         (job("j", 0, one(shell("migrate"))), 0, "each container runs for 10s and succeeds"),
+        (cron_job("Never"), 1, "no pod of cronjob/default/c has failed"),
+        (cron_job("OnFailure"), 1, "restarts"),
         (pod("p", never(shell("echo hi"))), 0, ""),
         (pod("p", never(shell("exit 1"))), 1, ""),
         (deployment(one(shell("echo hi"))), 1, "CrashLoopBackOff"),
-        (deployment(one(shell("sleep 400; exit 1"))), 1, "ends after 400 s"),
+        (deployment(one(shell("sleep 400; exit 1"))), 1, "exits after 6 min 40 s with code 1"),
         (deployment(one(shell("sleep 3600"))), 0, ""),
         (deployment(one(shell("serve"))), 0, "the commands of deployment/web are not simulated"),
         (deployment(one(with(shell("sleep infinity"), probe))), 0, "the command opens no port"),

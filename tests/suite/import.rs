@@ -118,6 +118,18 @@ fn nothing_happens_in_a_cluster_that_nobody_touches() {
 }
 
 #[test]
+fn running_pods_stay_whatever_their_commands_say() {
+    let mut all = items(SHOP);
+    for pod in all.iter_mut().filter(|item| item["kind"] == "Pod") {
+        let container = &mut pod["spec"]["containers"][0];
+        container["command"] = json!(["sh", "-c", "touch /healthy; sleep 30; rm /healthy; sleep 60"]);
+        container["livenessProbe"] = json!({ "exec": { "command": ["cat", "/healthy"] } });
+    }
+    let options = Options { keep_values: true, ..Options::default() };
+    assert_steady(&clustersim_import::bytes("dump", list(&all).to_string().as_bytes(), &options).unwrap(), 300);
+}
+
+#[test]
 fn pods_keep_node_address_age_and_restarts() {
     let objects = at(&mut start(&recorded(SHOP, &Options::default()), &[]), 30);
     for real in items(SHOP).iter().filter(|item| item["kind"] == "Pod" && item["spec"]["hostNetwork"] != true) {

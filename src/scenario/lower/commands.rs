@@ -1,17 +1,15 @@
-//! Names the commands of containers that are not simulated, and those that end in a restart.
+//! Names the commands of containers that are not simulated, and those that are certain to fail.
 
 use std::collections::BTreeMap;
 
 use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_manifest::Concern;
-use clustersim_objects::pod::RestartPolicy;
 use clustersim_objects::{Container, Reference};
 use clustersim_simulator::engine::plan::Behaviour;
-use clustersim_simulator::models::script::Script;
+use clustersim_simulator::models::script::{Duty, Script, duties};
 
 use super::Lowering;
-use super::doubts::containers;
 use super::references::of_one;
 
 const UNKNOWN: &str = "the commands of {} are not simulated: containers are assumed to run until they are stopped, \
@@ -23,18 +21,16 @@ const CUT: &str = "the loops of {} are too long to follow: they are assumed to r
 
 impl Lowering<'_> {
     pub fn commands(&mut self, behaviours: &BTreeMap<Name, Behaviour>) {
-        let (mut assumed, mut restarts) = (SortedMap::<&str, SortedSet<String>>::new(), Vec::new());
+        let (mut assumed, mut flaws) = (SortedMap::<&str, SortedSet<String>>::new(), Vec::new());
         let mut known = SortedMap::new();
         for (key, spec) in self.written_objects().filter_map(|(key, object)| Some((key, object.pod_spec()?))) {
-            for (index, container) in containers(spec).enumerate() {
+            for (container, duty) in duties(spec) {
                 let has_command = ["command", "args"].iter().any(|field| container.rest.get(field).is_some());
                 let Some(commands) = spec.commands(container, None).or(has_command.then(Default::default)) else {
                     continue;
                 };
-                let init = index < spec.init_containers.len() && !container.is_sidecar();
                 let behaviour = behaviours.get(&of_one(key)).or_else(|| behaviours.get(key.name()));
-                if behaviour.is_some_and(|it| it.replaces(it.entry(&container.name, &container.image), init, &commands))
-                {
+                if behaviour.is_some_and(|behaviour| behaviour.overrules(container, duty, &commands)) {
                     continue;
                 }
                 let is_described = behaviour.is_some_and(|behaviour| !behaviour.is_end_assumed);
@@ -43,7 +39,10 @@ impl Lowering<'_> {
                 let (exec, network): (Vec<_>, Vec<_>) = probes(container).partition(|(_, is_exec)| *is_exec);
                 let assumptions = [
                     // A warning of its own names the assumption about a Job.
-                    (UNKNOWN, has_command && script.main.is_none() && (init || !key.kind().is_finite())),
+                    (
+                        UNKNOWN,
+                        has_command && script.main.is_none() && (duty == Duty::Prepares || !key.kind().is_finite()),
+                    ),
                     (UNKNOWN_PROBE, !is_described && exec.iter().any(|(kind, _)| is_unknown(*kind))),
                     (
                         UNKNOWN_HOOK,
@@ -55,20 +54,13 @@ impl Lowering<'_> {
                 for (text, _) in assumptions.into_iter().filter(|(_, applies)| *applies) {
                     assumed.entry(text).or_default().insert(Reference::to(key).to_string());
                 }
-                let is_restarted = container.is_sidecar() || !init && spec.restart_policy() == RestartPolicy::Always;
-                if let Some(end) = script.end.filter(|end| is_restarted && end.after < self.duration) {
-                    let after = if end.after.as_secs() == 0 {
-                        "at once".to_owned()
-                    } else {
-                        format!("after {} s", end.after.as_secs())
-                    };
-                    let (workload, name) = (Reference::to(key), &container.name);
-                    restarts
-                        .push(format!("{workload}: the command of {name} ends {after}, so the container is restarted"));
-                }
+                let flaw = script.flaw(duty);
+                flaws.extend(
+                    flaw.map(|flaw| format!("{}: the container {} {flaw}", Reference::to(key), container.name)),
+                );
             }
         }
-        restarts.into_iter().take(3).for_each(|message| self.warn(Concern::Other, "workload", message));
+        flaws.into_iter().take(3).for_each(|message| self.warn(Concern::Other, "workload", message));
         for (text, names) in assumed {
             self.assume("workload", text.replace("{}", &some_of(names.into_iter())));
         }

@@ -4,6 +4,7 @@
 //! A command is rehearsed once, and not along with the run. Its end and the results of its probes
 //! are then known in advance, so that a loop costs no events.
 
+use clustersim_base::words::span;
 use clustersim_base::{Duration, SortedSet};
 use clustersim_containers::docker::launch::{Context, Mounts};
 use clustersim_containers::docker::program::Exit;
@@ -12,7 +13,7 @@ use clustersim_containers::docker::rehearsal::{SHORT, as_started, probe_source};
 use clustersim_containers::docker::shell::survey::{Survey, is_no_program};
 use clustersim_containers::docker::shell::tools::Files;
 use clustersim_containers::docker::spec::Probe;
-use clustersim_objects::pod::Commands;
+use clustersim_objects::pod::{Commands, RestartPolicy};
 use clustersim_objects::{Container, PodSpec};
 use clustersim_protocol::wire::container::ProbeKind;
 
@@ -20,6 +21,8 @@ use clustersim_protocol::wire::container::ProbeKind;
 const LONG: u64 = 300_000;
 /// The work that one run of a probe counts as.
 const PROBE: u64 = 20;
+/// A server that ends well after a longer time may be meant to repeat.
+const SHORT_RUN: Duration = Duration::from_secs(180);
 /// The exit code of a container whose process could not be started.
 const START_ERROR: i32 = 128;
 
@@ -176,10 +179,45 @@ impl Script {
         firsts.map(|(at, _)| *at).max().unwrap_or_default()
     }
 
-    /// The age from which each run ends by itself or fails its liveness probe for good, and whether
-    /// that is a failure.
-    pub fn restart(&self) -> Option<(Duration, bool)> {
-        let unhealthy = self.probes[ProbeKind::Liveness as usize].last().filter(|(_, result)| !result);
-        unhealthy.map(|(at, _)| (*at, true)).or(self.end.map(|end| (end.after, end.code != 0)))
+    /// Why a container with this script and this duty cannot do its work, in words.
+    pub fn flaw(&self, duty: Duty) -> Option<String> {
+        // A startup probe only has to succeed once.
+        let fails = |kind: usize| match &self.probes[kind][..] {
+            [_, _, ..] if kind == ProbeKind::Startup as usize => false,
+            changes => changes.last().is_some_and(|(_, result)| !result) && self.unknown_after.is_none(),
+        };
+        match (self.end, duty) {
+            (Some(Exit { after, code }), _) if code != 0 || duty == Duty::Serves && after < SHORT_RUN => {
+                let when = if after.as_secs() == 0 { "at once".to_owned() } else { format!("after {}", span(after)) };
+                Some(format!("exits {when} with code {code}"))
+            }
+            (None, Duty::Prepares) if self.main.is_some() && self.unknown_after.is_none() => {
+                Some("never ends".to_owned())
+            }
+            (_, Duty::Prepares | Duty::Completes) => None,
+            (_, Duty::Serves) => {
+                let (_, probe) =
+                    ["liveness", "readiness", "startup"].iter().enumerate().find(|(kind, _)| fails(*kind))?;
+                Some(format!("fails its {probe} probe for good"))
+            }
+        }
     }
+}
+
+/// What a pod expects of a container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Duty {
+    /// It is an init container that has to complete.
+    Prepares,
+    Completes,
+    /// It is restarted whenever it ends.
+    Serves,
+}
+
+/// The containers of a pod with their duties. Init containers come first.
+pub fn duties(spec: &PodSpec) -> impl Iterator<Item = (&Container, Duty)> {
+    let duty = if spec.restart_policy() == RestartPolicy::Always { Duty::Serves } else { Duty::Completes };
+    let initial =
+        spec.init_containers.iter().map(|it| (it, if it.is_sidecar() { Duty::Serves } else { Duty::Prepares }));
+    initial.chain(spec.containers.iter().map(move |container| (container, duty)))
 }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Map, Name, Set, SortedMap, Stream};
+use clustersim_objects::Container;
 use clustersim_objects::pod::Commands;
 use clustersim_protocol::wire::container::{PodIdentity, entry_name, names};
 use clustersim_protocol::wire::usage::{Resource, Usage};
@@ -19,7 +20,7 @@ use super::container_engine::Answering;
 use super::distribution::Distribution;
 use super::images::Defect;
 use super::presets;
-use super::script::Script;
+use super::script::{Duty, Script};
 use super::server::{Capacity, Serving};
 
 /// How long the containers of a Job run if the scenario doesn't say it. A round figure.
@@ -81,6 +82,12 @@ impl Behaviour {
         let Some(own) = self.containers.get(entry).or((!init).then_some(self)) else { return false };
         let is_placeholder = commands.main.as_ref().is_some_and(Vec::is_empty) && *own != Behaviour::default();
         !own.is_end_assumed && (own.exits_after.is_some() || is_placeholder)
+    }
+
+    /// Whether this behaviour decides the time or the code of a container's exit.
+    pub fn overrules(&self, container: &Container, duty: Duty, commands: &Commands) -> bool {
+        let entry = self.entry(&container.name, &container.image);
+        self.replaces(entry, duty == Duty::Prepares, commands) || self.of_container(entry).exit_code.is_some()
     }
 }
 

@@ -3,15 +3,15 @@
 
 use std::collections::VecDeque;
 
-use clustersim_base::{Digest, Duration, SortedMap, Time};
+use clustersim_base::{Digest, Duration, SortedMap};
 
 use super::written;
 use crate::build::files::{Layer, combine};
 use crate::build::runner::{Done, Execution, Runner};
-use crate::docker::program::is_simulated;
-use crate::docker::sandbox::{FIRST, Notice, Sandbox};
+use crate::docker::launch::Context;
+use crate::docker::program::{Exit, is_simulated};
+use crate::docker::rehearsal::Rehearsal;
 use crate::docker::shell::tools;
-use crate::docker::spec::Image;
 
 /// Tools that do the same in every image.
 const WRITERS: [&str; 8] = ["dd", "echo", "false", "printf", "seq", "sleep", "touch", "true"];
@@ -19,8 +19,8 @@ const WRITERS: [&str; 8] = ["dd", "echo", "false", "printf", "seq", "sleep", "to
 const CHANGERS: [&str; 3] = ["chmod", "chown", "mkdir"];
 /// Tools that may fail only because the files of the image are unknown.
 const READERS: [&str; 3] = ["[", "rm", "test"];
-/// A script that waits more often than this is not simulated.
-const MOST_WAITS: usize = 10_000;
+/// A script that runs more commands than this is not simulated.
+const MOST_COMMANDS: u64 = 1_100_000;
 
 pub(super) struct HostRunner {
     /// Files have the time of their build, so two hosts never write the same layer.
@@ -42,34 +42,24 @@ impl HostRunner {
         if !(shell.ends_with("sh") && flag == "-c" && is_simple && execution.mounts.is_empty()) {
             return None;
         }
-        let is_name = |name: &str| name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
-        let variables = execution.variables.iter().filter(|(name, value)| is_name(name) && !value.contains('\''));
-        let script = variables.map(|(name, value)| format!("{name}='{value}'\n")).collect::<String>() + script;
-        let before = written::files_of(execution.files, &self.texts);
-        let (mut sandbox, mut now) = (Sandbox::new(u64::MAX), Time::ZERO);
-        sandbox.files.clone_from(&before);
-        sandbox.start(now, &["sh".to_owned(), flag.clone(), script], &Image::default(), false).ok()?;
-        for _ in 0..MOST_WAITS {
-            if !sandbox.is_running() || sandbox.deadline() == Time::NEVER {
-                break;
-            }
-            now = sandbox.deadline();
-            sandbox.wake(now);
-        }
-        let status = sandbox.notices.iter().find_map(|notice| match notice {
-            Notice::Ended { process: FIRST, code } => Some(*code),
-            Notice::Ended { .. } | Notice::Printed { .. } | Notice::OutOfMemory { .. } => None,
-        })?;
+        let environment =
+            execution.variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+        let (context, before) =
+            (Context { environment, ..Context::default() }, written::files_of(execution.files, &self.texts));
+        let mut rehearsal =
+            Rehearsal::start(&["sh".to_owned(), flag.clone(), script.clone()], &context, before.clone(), false);
+        rehearsal.budget = MOST_COMMANDS;
+        let Exit { after, code: status } = rehearsal.run(Duration::MAX)?;
         // 127: the script called a tool that the shell lacks.
         if status == 127 || status != 0 && uses(&READERS) {
             return None;
         }
-        let mut layer = written::changes(&before, &sandbox.files, execution.working_dir, execution.files);
+        let mut layer = written::changes(&before, rehearsal.files(), execution.working_dir, execution.files);
         if uses(&CHANGERS) || uses(&["rm"]) && layer.is_empty() {
             layer = Layer { size: layer.size(), unknown: Some(self.unknown(0, execution.key)), ..layer };
         }
-        self.texts.extend(written::new_texts(&before, &sandbox.files));
-        Some((Done { layer, status }, now.since(Time::ZERO)))
+        self.texts.extend(written::new_texts(&before, rehearsal.files()));
+        Some((Done { layer, status }, after))
     }
 }
 
