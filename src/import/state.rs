@@ -4,6 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use clustersim_base::{Name, Order, Set, SortedMap, StableHasher, Time, stable_hash};
 use clustersim_manifest::{InputError, Place, lenient};
+use clustersim_objects::imported::INVENTED_UID;
 use clustersim_objects::imported::defect;
 use clustersim_objects::{Key, Kind, Node, Object, Pod, Uid, validation};
 use clustersim_simulator::engine::plan::imported::{Knowledge, ObjectName};
@@ -90,7 +91,7 @@ impl State {
         let key = object.key();
         let meta = object.meta_mut();
         if meta.uid.is_empty() || !self.uids.insert(meta.uid.clone()) {
-            meta.uid = format!("imported-{:016x}", stable_hash(&key.path())).into();
+            meta.uid = format!("{INVENTED_UID}{:016x}", stable_hash(&key.path())).into();
         }
         meta.creation_timestamp.get_or_insert(self.now);
         self.objects.insert(key.clone(), object);

@@ -22,7 +22,6 @@ pub mod loss;
 mod lower;
 #[doc(hidden)]
 pub mod manifest_files;
-pub mod node_pool_schema;
 #[doc(hidden)]
 pub mod node_selection;
 #[doc(hidden)]

@@ -24,12 +24,15 @@ pub struct ManifestFile {
     pub documents: Vec<Node>,
     /// The parts of the file that have no effect.
     pub warnings: Vec<Warning>,
+    /// Whether it is an error if a real API server would refuse an object that can be simulated.
+    /// That holds for the manifests of the command line. Those of a scenario only cause a warning.
+    pub is_strict: bool,
 }
 
 impl ManifestFile {
     pub(super) fn parse(name: &str, shown: String, bytes: &[u8]) -> Result<ManifestFile, InputError> {
         let Stream { documents, warnings } = clustersim_manifest::parse_manifests(&shown, bytes)?;
-        Ok(ManifestFile { name: name.to_owned(), shown, documents, warnings })
+        Ok(ManifestFile { name: name.to_owned(), shown, documents, warnings, is_strict: false })
     }
 
     /// Removes the objects that kubectl refuses, and adds a warning with the place of each reason.
@@ -97,7 +100,10 @@ pub fn standard_input() -> Result<&'static [u8], InputError> {
 /// the results.
 pub fn read(named: &str, recursive: bool) -> Result<Vec<ManifestFile>, Vec<InputError>> {
     // No path begins with this, so the name hides no file beside a scenario.
-    let parse = |shown: &str, bytes: &[u8]| ManifestFile::parse(&format!("\0{shown}"), shown.to_owned(), bytes);
+    let parse = |shown: &str, bytes: &[u8]| {
+        ManifestFile::parse(&format!("\0{shown}"), shown.to_owned(), bytes)
+            .map(|file| ManifestFile { is_strict: true, ..file })
+    };
     let from_disk = |path: &PathBuf| {
         let shown = path.display().to_string();
         parse(&shown, &read_file(&shown, path)?)

@@ -270,7 +270,8 @@ fn namespaces_first(mut files: Vec<ManifestFile>) -> Vec<ManifestFile> {
         for document in file.documents.extract_if(.., |document| is_namespace(document)) {
             let name = format!("\0\0{}", text(&document, "metadata.name"));
             let (shown, documents) = (file.shown.clone(), vec![document]);
-            namespaces.insert(name.clone(), ManifestFile { name, shown, documents, warnings: Vec::new() });
+            namespaces
+                .insert(name.clone(), ManifestFile { name, shown, documents, warnings: Vec::new(), is_strict: true });
         }
     }
     namespaces.into_values().chain(files).collect()

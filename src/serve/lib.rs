@@ -1,4 +1,22 @@
-//! Serves a simulated cluster to real clients of the Kubernetes API.
+//! Serves a simulated cluster to real clients of the Kubernetes API (`sim serve`).
+//!
+//! A request takes this way: [`http`] accepts the connection and checks the token and the limits.
+//! `api` turns the request into a verb of the simulated API server, with the help of [`selectors`].
+//! A [`Link`] queues the verb, and `session` feeds it to the simulation between two instants, when
+//! `clock` lets virtual time advance. The simulated API server does all decoding, defaulting and
+//! validation. `api` turns its answer into a document, or [`table`] into rows.
+//!
+//! [`discovery`], [`openapi`], [`metrics`] and [`logs`] answer from the catalog or the state of the
+//! run, without a verb. `control` has the routes of `sim ctl`, and `page` those of the live page.
+//! `server` starts and ends it all.
+//!
+//! Not served: authorization, `exec`, `attach`, port forwarding, proxies, and calls of real
+//! webhooks.
+//!
+//! Invariants:
+//! - This crate reads the wall clock, but the run does not. Every input is in the `journal`, so a
+//!   replay gives the same run without HTTP.
+//! - The server listens only on a loopback address, and runs on one thread.
 
 mod api;
 mod clock;

@@ -237,10 +237,17 @@ fn the_page_of_a_consolidation_has_its_saving_and_is_not_replaced_by_an_earlier_
 }
 
 #[test]
-fn a_refused_object_is_not_quoted() {
-    let refusal = r#"spec.template: Invalid value: {"env":[{"value":"}: \"hunter2\\"}]}: field is immutable"#;
-    for (text, end) in [(refusal, ": field is immutable"), (&refusal[..48], "")] {
-        let json: Value = Page { title: text.to_owned(), ..Page::default() }.json().parse().unwrap();
-        assert_eq!(json["title"], format!("spec.template: Invalid value: <redacted>{end}"));
-    }
+fn a_refused_template_is_not_quoted() {
+    let container = r#"{"name":"a","image":"x:1","env":[{"name":"PASSWORD","value":"hunter2"}]}"#;
+    let spec = format!(r#"{{"template":{{"spec":{{"restartPolicy":"Never","containers":[{container}]}}}}}}"#);
+    let job = format!(
+        r#"workload[0]={{"manifest":{{"apiVersion":"batch/v1","kind":"Job","metadata":{{"name":"j"}},"spec":{spec}}}}}"#
+    );
+    let step = r#"steps=[{"at":"5s","setImage":{"workload":"j","image":"x:2"}}]"#;
+    let json = changed(
+        "node-failure",
+        &[&job, step, "faults=[]", "expectations=[]", "traffic=[]", "behaviours=[]", "duration=10s"],
+    )
+    .json();
+    assert!(json.contains("spec.template: Invalid value: <redacted>: field is immutable") && !json.contains("hunter2"));
 }

@@ -46,9 +46,8 @@ impl ManifestChecker for Checker {
         true
     }
 
-    fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) -> bool {
+    fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) {
         self.removed.extend(check::read(&check::is_a::<T>, "", &mut self.tree, part, &Path::default()).0);
-        true
     }
 
     fn is_of_version(&self, api_version: &str) -> bool {

@@ -6,7 +6,9 @@
 //! (`upstream.rs`). If a manifest sets a field that is not modelled, the user gets a [`Warning`]
 //! with the field's path.
 //!
-//! Defaults and admission are not applied here but in `apiserver`.
+//! The intake of the crate `objects` decides whether a manifest is valid, as it does for the
+//! requests of REST clients. A valid manifest stays as it is written: it gets its defaults and
+//! passes admission in `apiserver`.
 //!
 //! Invariant: no input causes a panic (`tests/suite/inputs.rs`).
 
@@ -31,18 +33,20 @@ mod stream;
 mod text;
 mod tree;
 pub mod upstream;
+mod violations;
 mod yaml;
 
 pub use block::parse_quickly;
 pub use error::{Concern, Errors, InputError, MAX_ERRORS, NOT_MODELLED, Warning, nearest, partly_modelled, suggestion};
 pub use kinds::UsedKinds;
-pub use objects::{Manifests, node_affinity, objects, objects_of, quoted};
+pub use objects::{Destination, Manifests, Strictness, node_affinity, objects, objects_of};
 pub use path::{Path, Step, indexed, parse_path, set};
 pub use prune::Pruned;
 pub use refusal::refusal;
 pub use stream::{Stream, parse_manifests};
 pub use text::text;
 pub use tree::{Entry, Node, Place, Value};
+pub use violations::Written;
 pub use yaml::{Document, Tagged};
 
 use entries::Findings;

@@ -1,12 +1,16 @@
-//! Turns Kubernetes manifests into objects. Each manifest is checked in three steps: against the
-//! types of Kubernetes 1.34, against the simulator's own types, and with the API server's
-//! validation rules.
+//! Turns Kubernetes manifests into objects. The [`Intake`] decides whether a manifest is valid.
+//! The checks against the types of Kubernetes 1.34 and of the simulator find all wrong values at
+//! once, with their places, and the fields without effect.
 
 use std::sync::Arc;
 
 use clustersim_base::Name;
-use clustersim_objects::resource::ManifestChecker;
+use clustersim_objects::intake::paths::{part, put};
+use clustersim_objects::intake::{Intake, Reading};
+use clustersim_objects::print::look::Look;
+use clustersim_objects::resource::{ManifestChecker, group_of};
 use clustersim_objects::scheduling::NodeAffinity;
+use clustersim_objects::validation::Violation;
 use clustersim_objects::{Kind, Object, validation};
 use serde::de::DeserializeOwned;
 
@@ -17,6 +21,7 @@ use super::path::Path;
 use super::prune::Pruned;
 use super::tree::{Entry, Node, Place, Value};
 use super::upstream::{Type, without_nulls};
+use super::violations::{Written, quoted, warning};
 
 /// The objects of a document, and the warnings about it.
 #[derive(Clone, Debug, Default)]
@@ -27,18 +32,37 @@ pub struct Manifests {
     pub warnings: Vec<Warning>,
 }
 
+/// What happens to a manifest that a real API server refuses, although it can be simulated.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Strictness {
+    Refuse,
+    Warn,
+    /// For generated manifests, and for further copies of one that has been checked.
+    Ignore,
+}
+
+/// The cluster to which manifests are applied.
+#[derive(Clone, Copy)]
+pub struct Destination<'a> {
+    pub strictness: Strictness,
+    /// If the object of a manifest exists: its live version, and what `kubectl apply` makes of it.
+    pub update: &'a dyn Fn(&Object) -> Option<(Arc<Object>, Object)>,
+}
+
+const EMPTY_CLUSTER: Destination = Destination { strictness: Strictness::Ignore, update: &|_| None };
+
 /// Reads one document at `path` of a file: an object, or a list of objects. Adds errors to `errors`
-/// and returns only the valid objects.
+/// and returns only the objects that can be simulated.
 pub fn objects(file: &str, node: &Node, path: &Path, errors: &mut Errors) -> Manifests {
     let mut kinds = UsedKinds::default();
     kinds.define(node);
-    objects_of(&mut kinds, file, node, path, errors)
+    objects_of(&mut kinds, EMPTY_CLUSTER, Written { file, node, path }, errors)
 }
 
 /// Like [`objects`], for one of several documents that share their custom kinds.
-pub fn objects_of(kinds: &mut UsedKinds, file: &str, node: &Node, path: &Path, errors: &mut Errors) -> Manifests {
-    let mut reader = Reader { file, errors, kinds, read: Manifests::default() };
-    reader.document(node, path, true);
+pub fn objects_of(kinds: &mut UsedKinds, destination: Destination, written: Written, errors: &mut Errors) -> Manifests {
+    let mut reader = Reader { file: written.file, errors, kinds, destination, read: Manifests::default() };
+    reader.document(written.node, written.path, true);
     reader.read
 }
 
@@ -46,11 +70,12 @@ pub fn objects_of(kinds: &mut UsedKinds, file: &str, node: &Node, path: &Path, e
 /// `None` if it added errors to `errors`.
 pub fn node_affinity(file: &str, node: &Node, path: &Path, errors: &mut Errors) -> Option<NodeAffinity> {
     let mut kinds = UsedKinds::default();
-    let mut reader = Reader { file, errors, kinds: &mut kinds, read: Manifests::default() };
+    let mut reader = Reader { file, errors, kinds: &mut kinds, destination: EMPTY_CLUSTER, read: Manifests::default() };
     let mut tree = Pruned::new(node.clone());
     let accepted = reader.check_upstream_type(Type::named("v1", "NodeAffinity"), &mut tree, path);
-    let read = reader.check_own_type(&check::is_a::<NodeAffinity>, &mut tree, None, path);
-    if !(accepted && read) {
+    let wrong = reader.check_own_type(&check::is_a::<NodeAffinity>, &mut tree, None, path);
+    if !accepted || !wrong.is_empty() {
+        wrong.into_iter().for_each(|error| reader.errors.push(error));
         return None;
     }
     match serde_json::from_value(tree.root.to_json()) {
@@ -66,6 +91,7 @@ struct Reader<'a> {
     file: &'a str,
     errors: &'a mut Errors,
     kinds: &'a mut UsedKinds,
+    destination: Destination<'a>,
     read: Manifests,
 }
 
@@ -130,53 +156,85 @@ impl Reader<'_> {
     }
 
     fn object(&mut self, kind: Kind, node: &Node, path: &Path) {
-        if !self.api_version(kind, node, path) {
-            return;
+        if let Some(error) = self.wrong_version(kind, node, path) {
+            return self.errors.push(super::refusal(self.file, node, path).unwrap_or(error));
         }
         // Each wrong value is removed and the rest is checked, so that all errors are found at
         // once.
-        let mut checker = Checker { reader: self, tree: Pruned::new(node.clone()), path };
-        let sound = kind.check_manifest(&mut checker);
-        let tree = checker.tree;
-        let mut object = match Object::from_json_as(kind, tree.root.to_json()) {
-            Ok(object) => object,
-            Err(message) if sound => return self.error(node, path, message),
-            // A required value was removed, so the object can't be checked further.
-            Err(_) => return,
-        };
-        let meta = object.meta_mut();
-        if kind.namespaced() && meta.namespace.is_empty() {
-            meta.namespace = Name::new("default");
-        } else if !kind.namespaced() {
-            meta.namespace = Name::default();
-        }
-        let violations = validation::validate(&object);
-        for violation in &violations {
-            let path_in_tree = quoted(&violation.path);
-            let original = tree.original(&path_in_tree);
-            if !tree.has_removed(&original) {
-                let place = tree.root.place_of(&path_in_tree);
-                let full = path.join(&original);
-                self.errors.push(InputError::new(self.file, place, full.as_str(), violation.message.clone()));
+        let mut checker =
+            Checker { reader: self, tree: Pruned::new(node.clone()), decoded: None, wrong: Vec::new(), path };
+        let has_right_types = kind.check_manifest(&mut checker);
+        let Checker { tree, decoded, mut wrong, .. } = checker;
+        let decoded = decoded.unwrap_or_else(|| tree.clone());
+        let as_written = Object::from_json_as(kind, tree.root.to_json()).ok().map(in_namespace);
+        let own = as_written.as_ref().map(validation::validate);
+        let mut object = as_written.filter(|_| wrong.is_empty() && own.as_ref().is_some_and(Vec::is_empty));
+        if object.is_none() || self.destination.strictness != Strictness::Ignore {
+            let mut reading = self.accept(kind, &decoded.root);
+            if object.is_none() && reading.violations.is_empty() {
+                // The types don't hold all legal values, such as the host port 0, until the intake
+                // has replaced them.
+                (object, wrong) = (reading.object.take(), Vec::new());
+            } else if reading.object.is_none() {
+                reading.violations.extend(own.into_iter().flatten());
             }
-        }
-        if sound {
-            for (at, field) in object.without_effect() {
-                let (concern, message) = match at.ends_with(".preStop") {
-                    true => (Concern::Other, "not modelled; preStop.sleep is"),
-                    false => (Concern::Field, NOT_MODELLED),
-                };
-                self.warn(concern, (node, path), &Path::new(&at).key(&field), message.to_owned());
+            let changes = object.as_ref().map(|object| self.as_update(object, &mut reading)).unwrap_or_default();
+            let written = Written { file: self.file, node: &decoded.root, path };
+            for violation in &reading.violations {
+                let original = decoded.original(&quoted(&violation.path));
+                if !tree.has_removed(&original) {
+                    wrong.push(InputError {
+                        path: path.join(&original).as_str().to_owned(),
+                        ..written.error(violation)
+                    });
+                }
             }
-            let spec_path = kind.template_path().map_or_else(|| "spec".to_owned(), |path| format!("{path}.spec"));
-            let spec = object.pod_spec().map(|spec| spec.unknown_probe_ports(&spec_path));
-            for port in spec.into_iter().flatten() {
-                let message = "no port of the container has this name, so the probe gives no result";
-                self.warn(Concern::Mistake, (node, path), &Path::new(&port), message.to_owned());
-            }
+            self.refuse(kind, wrong, object.is_none() || !has_right_types);
+            self.read.warnings.extend(changes.iter().map(|change| warning(kind, &written.error(change))));
         }
-        if sound && violations.is_empty() {
-            self.add(object, node, path);
+        let Some(object) = object.filter(|_| has_right_types) else { return };
+        for (at, field) in object.without_effect() {
+            let (concern, message) = match at.ends_with(".preStop") {
+                true => (Concern::Other, "not modelled; preStop.sleep is"),
+                false => (Concern::Field, NOT_MODELLED),
+            };
+            self.warn(concern, (node, path), &Path::new(&at).key(&field), message.to_owned());
+        }
+        let spec_path = kind.template_path().map_or_else(|| "spec".to_owned(), |path| format!("{path}.spec"));
+        for port in object.pod_spec().into_iter().flat_map(|spec| spec.unknown_probe_ports(&spec_path)) {
+            let message = "no port of the container has this name, so the probe gives no result";
+            self.warn(Concern::Mistake, (node, path), &Path::new(&port), message.to_owned());
+        }
+        self.add(object, node, path);
+    }
+
+    /// The answer of an API server to the creation of this manifest.
+    fn accept(&self, kind: Kind, manifest: &Node) -> Reading {
+        let mut document = manifest.to_json();
+        let namespace = Some(document.text("metadata.namespace")).filter(|it| !it.is_empty()).unwrap_or("default");
+        let namespace = kind.namespaced().then_some(namespace).into();
+        put(part(&mut document, "metadata"), "namespace", namespace);
+        Intake::new(kind, self.kinds.version(kind, document.text("apiVersion"))).accept(document)
+    }
+
+    /// If the object exists, keeps only the violations that its update adds to the live version.
+    /// Returns the changes that are forbidden.
+    fn as_update(&self, object: &Object, reading: &mut Reading) -> Vec<Violation> {
+        let Some((old, new)) = (self.destination.update)(object) else { return Vec::new() };
+        let intake = Intake::new(new.kind(), self.kinds.version(new.kind(), new.to_json().text("apiVersion")));
+        let (update, mut changes) = (intake.update(&old, &new), intake.forbidden_changes(&old, &new));
+        reading.violations.retain(|violation| update.violations.contains(violation));
+        changes.retain(|change| !reading.violations.contains(change));
+        reading.is_unusable = update.is_unusable;
+        changes
+    }
+
+    /// Reports why an API server refuses an object. `is_fatal`: it cannot be simulated either.
+    fn refuse(&mut self, kind: Kind, errors: Vec<InputError>, is_fatal: bool) {
+        match self.destination.strictness {
+            Strictness::Ignore if !is_fatal => {}
+            Strictness::Warn if !is_fatal => self.read.warnings.extend(errors.iter().map(|error| warning(kind, error))),
+            _ => errors.into_iter().for_each(|error| self.errors.push(error)),
         }
     }
 
@@ -185,8 +243,7 @@ impl Reader<'_> {
         self.read.places.push((path.clone(), node.place));
     }
 
-    /// Reads an object of a kind without behaviour. Such an object never causes an error: if it
-    /// can't be stored, it is left out with a warning.
+    /// Reads an object of a kind without behaviour. If its metadata is invalid, it is left out.
     fn data(&mut self, kind: Kind, node: &Node, path: &Path) {
         // Registries check the logins in pull secrets.
         let is_pull_secret =
@@ -213,22 +270,14 @@ impl Reader<'_> {
             };
             self.warn(concern, (node, path), &Path::new("kind"), message);
         }
-        let read = Object::from_json_as(kind, without_nulls(node).to_json()).and_then(|mut object| {
-            let meta = object.meta_mut();
-            if !kind.namespaced() {
-                meta.namespace = Name::default();
-            } else if meta.namespace.is_empty() {
-                meta.namespace = Name::new("default");
-            }
-            let violations = validation::validate(&object);
-            violations.first().map_or(Ok(object), |violation| Err(violation.to_string()))
+        let read = Object::from_json_as(kind, without_nulls(node).to_json()).map(in_namespace).and_then(|object| {
+            validation::validate(&object).first().map_or(Ok(object), |violation| Err(violation.to_string()))
         });
+        if self.destination.strictness != Strictness::Ignore {
+            self.check_data(kind, read.as_ref().ok(), Written { file: self.file, node, path });
+        }
         match read {
             Ok(object) => self.add(object, node, path),
-            Err(why) if kind == Kind::node_pool() => {
-                let place = node.place_of("metadata");
-                self.errors.push(InputError::new(self.file, place, path.key("metadata").as_str(), why));
-            }
             Err(why) => {
                 let message = format!("this {kind} is not stored: {why}");
                 self.warn(Concern::Other, (node, path), &Path::new("metadata"), message);
@@ -236,30 +285,60 @@ impl Reader<'_> {
         }
     }
 
-    fn api_version(&mut self, kind: Kind, node: &Node, path: &Path) -> bool {
-        let wanted = kind.api_version();
-        let found = node.get("apiVersion");
-        match found.and_then(Node::as_str) {
-            Some(version) if kind.has_version(version) => true,
-            Some(version) => {
-                let place = found.and_then(|found| found.place);
-                let message = format!("{kind} does not have the API version \"{version}\"");
-                let error = InputError::new(self.file, place, path.key("apiVersion").as_str(), message);
-                let removal = super::refusal(self.file, node, path);
-                self.errors.push(removal.unwrap_or_else(|| error.expecting(format!("\"{wanted}\""))));
-                false
+    fn check_data(&mut self, kind: Kind, object: Option<&Object>, written: Written) {
+        let Written { node, path, .. } = written;
+        let api_version = node.get("apiVersion").and_then(Node::as_str).unwrap_or_default();
+        // Events have a second group, which is stored like a custom resource.
+        let serves = |other: &Kind| {
+            other.name() == kind.name()
+                && other.strategy().other_version.is_some_and(|it| it.api_version == api_version)
+        };
+        let mut reading = self.accept(Kind::built_in().find(serves).unwrap_or(kind), node);
+        let mut changes = object.map(|object| self.as_update(object, &mut reading)).unwrap_or_default();
+        let is_read = !(kind.strategy().versions)().is_empty();
+        if is_read {
+            reading.violations.append(&mut changes);
+        }
+        let version = self.kinds.version(kind, api_version).map(|version| version.at("schema.openAPIV3Schema"));
+        let unknown = reading.unknown_fields.iter().filter_map(|field| written.unknown_field(version?, field));
+        let mut errors: Vec<InputError> = unknown.chain(self.wrong_version(kind, node, path)).collect();
+        let is_fatal = reading.is_unusable || (is_read && (object.is_none() || !errors.is_empty()));
+        let is_unstable = api_version.contains("alpha") || api_version.contains("beta");
+        match super::refusal(self.file, node, path) {
+            Some(error) if !is_fatal => errors = vec![error],
+            // The rules of a version that is not stable yet are unknown.
+            _ if is_unstable && !kind.is_custom() && !kind.has_version(api_version) && !is_fatal => {}
+            _ => errors.extend(reading.violations.iter().map(|violation| written.error(violation))),
+        }
+        self.refuse(kind, errors, is_fatal);
+        self.read.warnings.extend(changes.iter().map(|change| warning(kind, &written.error(change))));
+    }
+
+    /// The error if a manifest names no version of its kind, as far as those are known.
+    fn wrong_version(&self, kind: Kind, node: &Node, path: &Path) -> Option<InputError> {
+        let (found, served) = (node.get("apiVersion"), self.kinds.versions(kind));
+        let version = found.and_then(Node::as_str).unwrap_or_default();
+        // A cluster may serve further versions of a built-in kind without behaviour.
+        let is_known = match kind {
+            _ if kind.is_custom() => served.is_empty() || self.kinds.version(kind, version).is_some(),
+            Kind::Data(_) => !version.is_empty() && group_of(version) == kind.group(),
+            _ => kind.has_version(version),
+        };
+        if is_known {
+            return None;
+        }
+        let error = match found.filter(|found| found.as_str().is_some()) {
+            Some(found) => {
+                let message = format!("{kind} does not have the API version \"{}\"", super::short(version));
+                InputError::new(self.file, found.place, path.key("apiVersion").as_str(), message)
             }
             None => {
-                let error = InputError::new(
-                    self.file,
-                    node.place,
-                    path.as_str(),
-                    "the manifest has no \"apiVersion\"".to_owned(),
-                );
-                self.errors.push(error.expecting(format!("\"{wanted}\"")));
-                false
+                InputError::new(self.file, node.place, path.as_str(), "the manifest has no \"apiVersion\"".to_owned())
             }
-        }
+        };
+        let wanted =
+            served.first().map_or(kind.api_version().to_owned(), |it| format!("{}/{}", kind.group(), it.text("name")));
+        Some(error.expecting(format!("\"{wanted}\"")))
     }
 
     fn check_upstream_type(&mut self, upstream: Type, tree: &mut Pruned, path: &Path) -> bool {
@@ -278,8 +357,14 @@ impl Reader<'_> {
     }
 
     /// Checks the manifest against the simulator's type. It also checks enumerations and ranges,
-    /// which Kubernetes' types leave to validation.
-    fn check_own_type(&mut self, own: Check<'_>, tree: &mut Pruned, inside: Option<&'static str>, base: &Path) -> bool {
+    /// which Kubernetes' types leave to validation. Returns the errors.
+    fn check_own_type(
+        &mut self,
+        own: Check<'_>,
+        tree: &mut Pruned,
+        inside: Option<&'static str>,
+        base: &Path,
+    ) -> Vec<InputError> {
         let (errors, unknown) = check::read(own, self.file, tree, inside, base);
         for Unknown { path, place, .. } in unknown {
             let is_expected =
@@ -295,12 +380,18 @@ impl Reader<'_> {
                 });
             }
         }
-        let sound = errors.is_empty();
-        for error in errors {
-            self.errors.push(error);
-        }
-        sound
+        errors
     }
+}
+
+/// Puts an object into the namespace that kubectl would.
+fn in_namespace(mut object: Object) -> Object {
+    if !object.kind().namespaced() {
+        object.meta_mut().namespace = Name::default();
+    } else if object.meta().namespace.is_empty() {
+        object.meta_mut().namespace = Name::new("default");
+    }
+    object
 }
 
 /// Whether a field belongs to the status of the object at `object`.
@@ -328,35 +419,25 @@ fn item_of_list(list: &Node, kind: &str, item: &Node) -> Option<Node> {
 struct Checker<'a, 'b> {
     reader: &'a mut Reader<'b>,
     tree: Pruned,
+    /// The tree after the check against Kubernetes' type.
+    decoded: Option<Pruned>,
+    /// The values that the simulator's type cannot hold.
+    wrong: Vec<InputError>,
     path: &'a Path,
 }
 
 impl ManifestChecker for Checker<'_, '_> {
     fn upstream(&mut self, api_version: &str, kind: &str) -> bool {
-        self.reader.check_upstream_type(Type::named(api_version, kind), &mut self.tree, self.path)
+        let sound = self.reader.check_upstream_type(Type::named(api_version, kind), &mut self.tree, self.path);
+        self.decoded = Some(self.tree.clone());
+        sound
     }
 
-    fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) -> bool {
-        self.reader.check_own_type(&check::is_a::<T>, &mut self.tree, part, self.path)
+    fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) {
+        self.wrong.extend(self.reader.check_own_type(&check::is_a::<T>, &mut self.tree, part, self.path));
     }
 
     fn is_of_version(&self, api_version: &str) -> bool {
         self.tree.root.get("apiVersion").and_then(Node::as_str) == Some(api_version)
     }
-}
-
-/// A path of the API server, with quotes around the keys in brackets: `limits[example.com/gpu]`
-/// becomes `limits["example.com/gpu"]`.
-pub fn quoted(path: &str) -> String {
-    let mut parts = path.split('[');
-    let mut quoted = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        match part.split_once(']') {
-            Some((key, rest)) if !key.starts_with('"') && key.parse::<usize>().is_err() => {
-                quoted.push_str(&format!("[\"{key}\"]{rest}"));
-            }
-            _ => quoted.push_str(&format!("[{part}")),
-        }
-    }
-    quoted
 }

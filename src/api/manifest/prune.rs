@@ -8,6 +8,7 @@ use super::path::{Path, Step, parse_path};
 use super::tree::{Node, Value};
 
 /// A tree from which values have been removed.
+#[derive(Clone)]
 pub struct Pruned {
     pub root: Node,
     /// The removed list items: path of the list and index, both as in the file.

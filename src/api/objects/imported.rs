@@ -1,5 +1,7 @@
 //! The marks in objects that come from a dump of a real cluster.
 
+use serde_json::Value;
+
 use super::Object;
 
 /// Stands for a value that was removed because it may be confidential. It equals any value.
@@ -14,6 +16,9 @@ pub const UNHEALTHY: &str = "clustersim.io/unhealthy";
 
 /// Annotation of a Service whose cluster IP the import has invented. It equals any address.
 pub const INVENTED_ADDRESS: &str = "clustersim.io/invented-address";
+
+/// Begins the uid of an object that had none in the dump, or that the dump lacks.
+pub const INVENTED_UID: &str = "imported-";
 
 /// Field of a pod's spec in an imported scenario: the name of an earlier pod of the namespace that
 /// has the same spec, apart from its node.
@@ -42,4 +47,22 @@ pub fn defect(object: &Object) -> Option<&'static str> {
         return Some("it has no containers");
     }
     spec.requests().values().any(|amount| amount.is_negative()).then_some("it requests a negative amount")
+}
+
+/// Whether two values are equal, apart from those in `known` that an import has removed.
+pub fn may_equal(known: &Value, new: &Value) -> bool {
+    match (known, new) {
+        (Value::Array(known), Value::Array(new)) => {
+            known.len() == new.len() && known.iter().zip(new).all(|(known, new)| may_equal(known, new))
+        }
+        (Value::Object(known), Value::Object(new)) => {
+            known.len() == new.len()
+                && known.iter().all(|(name, known)| new.get(name).is_some_and(|new| may_equal(known, new)))
+        }
+        // An import keeps the beginning of some texts: `sleep 5 <redacted>`.
+        (Value::String(known), Value::String(new)) => {
+            known == new || known.strip_suffix(REDACTED).is_some_and(|beginning| new.starts_with(beginning))
+        }
+        _ => known == new || known == REDACTED,
+    }
 }

@@ -5,6 +5,8 @@ use std::fmt;
 use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 
+use crate::validation::{NOT_NEGATIVE, Violation, Violations};
+
 /// An integer, or a string such as a percentage or the name of a port (`intstr.IntOrString`).
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum IntOrString {
@@ -58,4 +60,20 @@ impl IntOrPercent {
             }
         }
     }
+
+    /// The count or the percentage, if it is valid. Otherwise adds a violation at `path`.
+    /// `may_exceed` allows more than 100%.
+    pub(crate) fn validate(&self, path: &str, may_exceed: bool, found: &mut Vec<Violation>) -> Option<u64> {
+        let why = match (self, self.of(100, false)) {
+            (IntOrString::Int(_), None) => NOT_NEGATIVE,
+            (IntOrString::String(_), None) => NOT_A_PERCENTAGE,
+            (IntOrString::String(_), Some(101..)) if !may_exceed => "must not be greater than 100%",
+            (_, amount) => return amount,
+        };
+        found.invalid(path, serde_json::json!(self), why);
+        None
+    }
 }
+
+const NOT_A_PERCENTAGE: &str = "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', \
+                                regex used for validation is '[0-9]+%')";

@@ -4,6 +4,8 @@
 //! [`kinds`] has one file per kind of object. It implements the trait [`Resource`] and contains
 //! everything that is special about the kind. Other modules use [`Object`] and [`Kind`].
 //!
+//! [`intake`] is the one way from a document to an object or its violations.
+//!
 //! The fields have the names of the Kubernetes API in snake case. serde writes them in camel case,
 //! so the JSON of an object is its manifest. Each level keeps the fields that are not modelled in a
 //! sorted map, `rest`. They are part of comparisons, template hashes, sizes and patches.
@@ -18,6 +20,7 @@ pub mod disruption;
 pub mod image_reference;
 pub mod imported;
 pub mod int_or_string;
+pub mod intake;
 pub mod key;
 pub mod kinds;
 mod label_index;

@@ -42,7 +42,17 @@ impl Object {
         }
     }
 
-    /// The same spec with its path.
+    /// Sets the defaults of the kind, and those of the pod spec.
+    pub fn set_all_defaults(&mut self) {
+        self.set_defaults();
+        if let Object::Pod(pod) = self {
+            pod.spec.update(|spec| spec.set_defaults(true));
+        } else if let Some(template) = self.template_mut() {
+            template.spec.update(|spec| spec.set_defaults(false));
+        }
+    }
+
+    /// The spec of [`Object::pod_spec`] with its path.
     pub(super) fn pod_spec_to_validate(&self) -> Option<(&PodSpec, String)> {
         let kind = self.kind();
         let path = kind.template_path().map_or_else(|| "spec".to_owned(), |template| format!("{template}.spec"));

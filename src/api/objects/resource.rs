@@ -12,13 +12,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::condition::Condition;
+use super::intake::Strategy;
 use super::kinds::Kind;
 use super::pod::{Phase, PodTemplate};
 use super::print::Printer;
 use super::rollout::Rollout;
 use super::selector::LabelSelector;
 use super::shared::List;
-use super::validation::{self, Violation};
+use super::validation::Violation;
 use super::without_effect::WithoutEffect;
 
 /// A kind of object.
@@ -66,15 +67,16 @@ pub trait Resource: Clone + PartialEq + Eq + Hash + Debug + Default + Serialize 
     /// if objects of the kind have no generation.
     const GENERATION: Option<fn(&Self, &Self) -> bool> = None;
 
-    /// The rule for valid names. Labels and annotations have their own rules.
-    const NAME_RULE: validation::NameRule = validation::dns_subdomain;
+    /// The defaults and rules of documents, for the fields that no component reads.
+    const STRATEGY: Strategy = Strategy::PLAIN;
 
     // Manifests.
 
-    /// Checks a manifest strictly. Returns whether an object can be created from it.
+    /// Checks a manifest strictly. Returns whether it has the fields and types of Kubernetes.
     fn check_manifest(checker: &mut impl ManifestChecker) -> bool {
         let accepted = checker.upstream(Self::NAMES.api_version, Self::NAMES.kind);
-        checker.ours::<Self>(None) && accepted
+        checker.ours::<Self>(None);
+        accepted
     }
 
     /// Adds the fields of a manifest that have no effect in a simulated cluster.
@@ -234,7 +236,7 @@ pub trait ManifestChecker {
 
     /// Checks the manifest, or only its field `part`, against a type of the simulator, which also
     /// checks enumerations and ranges.
-    fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>) -> bool;
+    fn ours<T: DeserializeOwned>(&mut self, part: Option<&'static str>);
 
     /// Whether the manifest has this `apiVersion`.
     fn is_of_version(&self, api_version: &str) -> bool;

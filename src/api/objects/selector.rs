@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::meta::Labels;
+use super::validation::{Flaw, Violation, Violations};
 
 /// All of `matchLabels` and `matchExpressions` must match. An empty selector matches everything, an
 /// absent one (`None`) nothing.
@@ -68,6 +69,23 @@ impl LabelSelector {
 }
 
 impl Requirement {
+    /// Checks the number of values, which depends on the operator (ValidateNodeSelectorRequirement).
+    pub(crate) fn validate(&self, at: &str, found: &mut Vec<Violation>) {
+        let (flaw, why) = match (self.operator, self.values.len()) {
+            (Operator::In | Operator::NotIn, 0) => {
+                (Flaw::Required, "must be specified when `operator` is 'In' or 'NotIn'")
+            }
+            (Operator::Exists | Operator::DoesNotExist, 1..) => {
+                (Flaw::Forbidden, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")
+            }
+            (Operator::Gt | Operator::Lt, count) if count != 1 => {
+                (Flaw::Required, "must be specified single value when `operator` is 'Lt' or 'Gt'")
+            }
+            _ => return,
+        };
+        found.add(flaw, format!("{at}.values"), why);
+    }
+
     /// If the label is absent, only `NotIn` and `DoesNotExist` match. `Gt` and `Lt` need an integer
     /// label.
     pub fn matches(&self, labels: &Labels) -> bool {

@@ -3,99 +3,17 @@
 //! server, as recorded.
 //!
 //! This module has the rules that several kinds share. Rules of a single kind are in that kind's
-//! file. Values that the types exclude, such as negative counts or unknown enumeration values, are
-//! already rejected when a manifest is read.
+//! file. [`intake`](crate::intake) checks the values that the types exclude, such as negative
+//! counts, and the fields that they don't have.
 
+use std::net::IpAddr;
+
+pub use clustersim_fields::{Flaw, Violation, Violations};
 use serde_json::json;
 
 use super::kinds::{Kind, Object};
 use super::meta::{Labels, Meta};
 use super::resource::Workload;
-
-/// An invalid field of an object, with the reason.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Violation {
-    pub flaw: Flaw,
-    /// For example `spec.containers[0].name`.
-    pub path: String,
-    /// For example `Required value`.
-    pub message: String,
-}
-
-/// The type of a violation (apimachinery `field.ErrorType`).
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Flaw {
-    Required,
-    Invalid,
-    NotSupported,
-    Forbidden,
-    Duplicate,
-    NotFound,
-    TooLong,
-    TooMany,
-}
-
-impl Flaw {
-    /// The `reason` of a cause in a `Status`, and the first words of its message.
-    pub const fn names(self) -> (&'static str, &'static str) {
-        match self {
-            Flaw::Required => ("FieldValueRequired", "Required value"),
-            Flaw::Invalid => ("FieldValueInvalid", "Invalid value"),
-            Flaw::NotSupported => ("FieldValueNotSupported", "Unsupported value"),
-            Flaw::Forbidden => ("FieldValueForbidden", "Forbidden"),
-            Flaw::Duplicate => ("FieldValueDuplicate", "Duplicate value"),
-            Flaw::NotFound => ("FieldValueNotFound", "Not found"),
-            Flaw::TooLong => ("FieldValueTooLong", "Too long"),
-            Flaw::TooMany => ("FieldValueTooMany", "Too many"),
-        }
-    }
-}
-
-impl Violation {
-    /// `detail` follows the first words of the message. It may be empty.
-    pub fn new(flaw: Flaw, path: impl Into<String>, detail: impl AsRef<str>) -> Violation {
-        Violation::of(flaw, path.into(), detail.as_ref())
-    }
-
-    fn of(flaw: Flaw, path: String, detail: &str) -> Violation {
-        let separator = if detail.is_empty() { "" } else { ": " };
-        Violation { flaw, path, message: [flaw.names().1, separator, detail].concat() }
-    }
-
-    pub fn required(path: impl Into<String>) -> Violation {
-        Violation::new(Flaw::Required, path, "")
-    }
-
-    /// `value` is printed as JSON, so strings have quotes and numbers don't.
-    pub fn invalid(path: impl Into<String>, value: impl Into<serde_json::Value>, why: &str) -> Violation {
-        Violation::new(Flaw::Invalid, path, format!("{}: {why}", value.into()))
-    }
-
-    pub fn unsupported(path: impl Into<String>, value: &str, supported: &[&str]) -> Violation {
-        let supported: Vec<String> = supported.iter().map(|value| format!("\"{value}\"")).collect();
-        Violation::new(Flaw::NotSupported, path, format!("\"{value}\": supported values: {}", supported.join(", ")))
-    }
-}
-
-impl std::fmt::Display for Violation {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {}", self.path, self.message)
-    }
-}
-
-/// The message of a 422: `Deployment.apps "web" is invalid: spec.selector: Required value`. Several
-/// violations are enclosed in brackets.
-pub fn message(kind: Kind, name: &str, violations: &[Violation]) -> String {
-    let mut texts: Vec<String> = Vec::new();
-    for violation in violations {
-        let text = violation.to_string();
-        if !texts.contains(&text) {
-            texts.push(text);
-        }
-    }
-    let all = if texts.len() == 1 { texts.remove(0) } else { format!("[{}]", texts.join(", ")) };
-    format!("{} \"{name}\" is invalid: {all}", kind.qualified_name())
-}
 
 /// All violations of a new object that already has its defaults. Empty if it is valid.
 pub fn validate(object: &Object) -> Vec<Violation> {
@@ -126,11 +44,7 @@ pub fn validate_update(old: &Object, new: &Object) -> Vec<Violation> {
             new.meta().finalizers.iter().filter(is_new).map(|finalizer| finalizer.as_str()).collect();
         if !added.is_empty() {
             let why = "no new finalizers can be added if the object is being deleted, found new finalizers []string";
-            found.push(Violation::new(
-                Flaw::Forbidden,
-                "metadata.finalizers",
-                format!("{why}{{\"{}\"}}", added.join("\", \"")),
-            ));
+            found.forbidden("metadata.finalizers", format!("{why}{{\"{}\"}}", added.join("\", \"")));
         }
     }
     immutable_selector(old, new, &mut found);
@@ -139,50 +53,40 @@ pub fn validate_update(old: &Object, new: &Object) -> Vec<Violation> {
 }
 
 fn metadata(kind: Kind, meta: &Meta, found: &mut Vec<Violation>) {
-    let check = kind.name_rule();
+    let check = kind.strategy().name_rule;
     if meta.name.is_empty() && meta.generate_name.is_empty() {
-        found.push(Violation::new(Flaw::Required, "metadata.name", "name or generateName is required"));
+        found.required("metadata.name", "name or generateName is required");
     }
     for (field, name) in
         [("metadata.generateName", meta.generate_name.trim_end_matches('-')), ("metadata.name", meta.name.as_str())]
     {
-        if !name.is_empty()
-            && let Some(why) = check(name)
-        {
-            found.push(Violation::invalid(field, name, &why));
+        if !name.is_empty() {
+            found.check_text(field, name, check);
         }
     }
     if kind.namespaced() && meta.namespace.is_empty() {
-        found.push(Violation::required("metadata.namespace"));
+        found.required("metadata.namespace", "");
     }
     labels(&meta.labels, "metadata.labels", found);
     let size: usize = meta.annotations.iter().map(|(key, value)| key.len() + value.len()).sum();
     for key in meta.annotations.keys() {
-        if let Some(why) = qualified_name(&key.to_lowercase()) {
-            found.push(Violation::invalid("metadata.annotations", &**key, &why));
-        }
+        found.check_text("metadata.annotations", key, annotation_key);
     }
     if size > ANNOTATIONS_MAX {
-        found.push(Violation::new(
-            Flaw::TooLong,
-            "metadata.annotations",
-            format!("may not be more than {ANNOTATIONS_MAX} bytes"),
-        ));
+        found.add(Flaw::TooLong, "metadata.annotations", format!("may not be more than {ANNOTATIONS_MAX} bytes"));
     }
 }
 
 /// Maximum total size of all keys and values: 256 KiB (apimachinery `TotalAnnotationSizeLimitB`).
 const ANNOTATIONS_MAX: usize = 262_144;
+pub const IMMUTABLE: &str = "field is immutable";
+pub const NOT_NEGATIVE: &str = "must be greater than or equal to 0";
 pub const PORT_RANGE: &str = "must be between 1 and 65535, inclusive";
 
 pub fn labels(labels: &Labels, at: &str, found: &mut Vec<Violation>) {
     for (key, value) in labels {
-        if let Some(why) = qualified_name(key) {
-            found.push(Violation::invalid(at, &**key, &why));
-        }
-        if let Some(why) = label_value(value) {
-            found.push(Violation::invalid(at, &**value, &why));
-        }
+        found.check_text(at, key, qualified_name);
+        found.check_text(at, value, label_value);
     }
 }
 
@@ -191,11 +95,11 @@ fn selector(object: &Object, found: &mut Vec<Violation>) {
     let Some(Workload { selector: Some(selector), template, .. }) = object.workload() else { return };
     let path = object.kind().template_path().expect("a workload has a pod template");
     if selector.is_empty() {
-        found.push(Violation::required("spec.selector"));
+        found.required("spec.selector", "");
     }
     if selector.is_empty() || !selector.matches(&template.meta.labels) {
         let why = "`selector` does not match template `labels`";
-        found.push(Violation::invalid(format!("{path}.metadata.labels"), json!(&*template.meta.labels), why));
+        found.invalid(format!("{path}.metadata.labels"), json!(&*template.meta.labels), why);
     }
     labels(&template.meta.labels, &format!("{path}.labels"), found);
 }
@@ -205,12 +109,9 @@ fn immutable_selector(old: &Object, new: &Object, found: &mut Vec<Violation>) {
         && let (Some(old), Some(new)) = (old.selector, new.selector)
         && old != new
     {
-        found.push(Violation::invalid("spec.selector", json!(new), "field is immutable"));
+        found.invalid("spec.selector", json!(new), "field is immutable");
     }
 }
-
-pub(super) const NOT_A_PERCENTAGE: &str = "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', \
-                                           regex used for validation is '[0-9]+%')";
 
 /// Returns the reason if a name is invalid.
 pub type NameRule = fn(&str) -> Option<String>;
@@ -277,6 +178,43 @@ pub fn port_name(name: &str) -> Option<String> {
     Some(why.to_owned())
 }
 
+/// A key in the data of a ConfigMap or Secret.
+pub fn data_key(key: &str) -> Option<String> {
+    let why = "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  \
+               or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
+    let is_valid = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_' | '.');
+    match key {
+        _ if key.len() > 253 => Some("must be no more than 253 characters".to_owned()),
+        _ if key.is_empty() || !key.chars().all(is_valid) => Some(why.to_owned()),
+        "." | ".." => Some(format!("must not be '{key}'")),
+        _ => key.starts_with("..").then(|| "must not start with '..'".to_owned()),
+    }
+}
+
+pub fn ip_address(text: &str) -> Option<String> {
+    text.parse::<IpAddr>().is_err().then(|| "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned())
+}
+
+/// An address that other machines can reach (`ValidateEndpointIP`).
+pub fn endpoint_address(text: &str) -> Option<String> {
+    let is_local = text.parse().is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified());
+    ip_address(text).or_else(|| is_local.then(|| "may not be unspecified or in the loopback range".to_owned()))
+}
+
+pub fn cidr(text: &str) -> Option<String> {
+    network(text).is_none().then(|| "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)".to_owned())
+}
+
+/// The address of a network as IPv6, and the number of bits that are left for its hosts.
+pub(crate) fn network(cidr: &str) -> Option<(u128, u32)> {
+    let (address, length) = cidr.split_once('/')?;
+    let (address, bits) = match address.parse().ok()? {
+        IpAddr::V4(address) => (address.to_ipv6_mapped(), u32::BITS),
+        IpAddr::V6(address) => (address, u128::BITS),
+    };
+    Some((address.to_bits(), bits.checked_sub(length.parse().ok()?)?))
+}
+
 /// The key of a label: `prefix/name`. The prefix is optional and must be a subdomain.
 pub fn qualified_name(key: &str) -> Option<String> {
     let why = "name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character \
@@ -297,6 +235,11 @@ pub fn qualified_name(key: &str) -> Option<String> {
         return Some("name part must be non-empty".to_owned());
     }
     too_long(name, 63).map(|why| format!("name part {why}")).or_else(|| (!is_label_word(name)).then(|| why.to_owned()))
+}
+
+/// The key of an annotation may have capitals in its prefix.
+pub fn annotation_key(key: &str) -> Option<String> {
+    qualified_name(&key.to_lowercase())
 }
 
 /// The value of a label, which may be empty.

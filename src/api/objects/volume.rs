@@ -21,7 +21,7 @@ use super::print::World;
 use super::print::age::since;
 use super::print::look::{Look, plain};
 use super::quantity::Quantity;
-use super::validation::{Flaw, Violation};
+use super::validation::{Violation, Violations};
 
 /// The kinds that volumes need. A cluster serves all of them if a manifest has one of them or a pod
 /// that uses a claim.
@@ -98,13 +98,13 @@ pub(super) fn check_access_modes(modes: &[AccessMode], at: &str, found: &mut Vec
     let is_alone = |mode: &AccessMode| *mode == AccessMode::ReadWriteOncePod;
     if modes.iter().any(is_alone) && !modes.iter().all(is_alone) {
         let why = "may not use ReadWriteOncePod with other access modes";
-        found.push(Violation::new(Flaw::Forbidden, format!("{at}.accessModes"), why));
+        found.forbidden(format!("{at}.accessModes"), why);
     }
 }
 
 pub(super) fn check_positive(size: Quantity, at: &str, found: &mut Vec<Violation>) {
     if size <= Quantity::ZERO {
-        found.push(Violation::invalid(at, size.to_string(), "must be greater than zero"));
+        found.invalid(at, size.to_string(), "must be greater than zero");
     }
 }
 

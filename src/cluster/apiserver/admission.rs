@@ -10,7 +10,7 @@
 use clustersim_base::{Map, Name, stable_hash};
 use clustersim_objects::node::taints;
 use clustersim_objects::scheduling::{PreemptionPolicy, TolerationOperator};
-use clustersim_objects::validation::Violation;
+use clustersim_objects::validation::{Flaw, Violation};
 use clustersim_objects::volume::annotations::OLD_CLASS;
 use clustersim_objects::{
     Key, Kind, Object, PersistentVolumeClaim, PodSpec, PriorityClass, Shared, StorageClass, TaintEffect, Toleration,
@@ -201,7 +201,7 @@ pub fn namespace_allows(key: &Key, namespace: Option<&Object>) -> Result<(), Api
         let why = format!("unable to create new content in namespace {name} because it is being terminated");
         let error = ApiError { reason: Reason::NamespaceTerminating, ..forbidden(key, why) };
         let cause = format!("namespace {name} is being terminated");
-        return Err(errors::with_cause(error, "NamespaceTerminating", "metadata.namespace", cause));
+        return Err(errors::with_cause(error, Flaw::NamespaceTerminating, "metadata.namespace", cause));
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use clustersim_base::planted::{Bug, Planted};
 use clustersim_base::{Duration, Time};
 use clustersim_objects::disruption::UnhealthyPodEvictionPolicy;
+use clustersim_objects::validation::Flaw;
 use clustersim_objects::{Condition, Key, Object, Phase, Pod, PodDisruptionBudget, Stored};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{DeleteOptions, Reason};
@@ -111,7 +112,7 @@ pub(super) fn counted(now: Time, pod: &Key, current: &Stored, planted: Planted) 
 }
 
 fn refusal(cause: String) -> ApiError {
-    errors::with_cause(ApiError::new(Reason::TooManyRequests, FORBIDDEN_FOR_NOW), "DisruptionBudget", "", cause)
+    errors::with_cause(ApiError::new(Reason::TooManyRequests, FORBIDDEN_FOR_NOW), Flaw::DisruptionBudget, "", cause)
 }
 
 /// The pod with the condition that gives the reason for its end.

@@ -4,7 +4,7 @@
 //! A write goes through these steps (`transaction`): admission, read from the cache, change of the
 //! object, etcd transaction that compares the revision, response. If the comparison fails, the
 //! server reads the live object and tries again. The changes themselves are pure functions in
-//! `write`, `admission`, `limit_ranger`, `patch` and `eviction`. A new object that a quota counts
+//! `write`, `admission`, `limit_ranger` and `eviction`. A new object that a quota counts
 //! is first added to the quota's usage (`quota`).
 //!
 //! New pods also pass `new_pods` with `runtime_class` and `pod_security`, and any write may wait

@@ -2,14 +2,15 @@
 
 use clustersim_base::{Revision, Time};
 use clustersim_objects::Kind;
+use clustersim_objects::validation::Flaw;
 use clustersim_protocol::wire::api::{Body, Reason, Scope};
 use clustersim_protocol::wire::etcd::{Answer, EtcdError, KeyRange, Operation, Range, Response};
-use clustersim_protocol::wire::submission::{Details, StatusCause};
 use clustersim_protocol::wire::{ApiError, Outbox};
 
 use super::ApiServer;
 use super::server::{Asker, Token, etcd_error};
 use super::watch_cache::stored;
+use crate::rest::errors;
 
 /// A list that waits for etcd.
 pub(super) struct PastList {
@@ -62,8 +63,7 @@ impl ApiServer {
 }
 
 fn too_large(asked: Revision, current: Revision) -> ApiError {
-    let (reason, message) = ("ResourceVersionTooLarge".to_owned(), "Too large resource version".to_owned());
-    let text = format!("Timeout: {message}: {asked}, current: {current}");
-    let details = Details { causes: vec![StatusCause { reason, message, field: String::new() }], ..Details::default() };
-    ApiError { details: Some(Box::new(details)), ..ApiError::new(Reason::Timeout, text) }
+    let message = "Too large resource version".to_owned();
+    let error = ApiError::new(Reason::Timeout, format!("Timeout: {message}: {asked}, current: {current}"));
+    errors::with_cause(error, Flaw::VersionTooLarge, "", message)
 }

@@ -21,7 +21,7 @@ use super::allocation;
 use super::custom::held_for_cleanup;
 use super::eviction::{self, Permission, Stage};
 use super::limit_ranger;
-use super::rest::{Pending, managed};
+use super::rest::{SubmittedWrite, managed};
 use super::server::{Asker, Token, etcd_error};
 use super::watch_cache;
 use super::webhooks::calls::access;
@@ -68,7 +68,7 @@ pub(super) struct Write {
     /// The objects that admission has read from etcd, because the cache lacks them.
     read: Vec<Stored>,
     /// Only for the write of a REST client.
-    submitted: Option<Box<Pending>>,
+    submitted: Option<Box<SubmittedWrite>>,
     /// The revision that the current transaction expects.
     expected: Revision,
     /// The etcd keys of the cluster IPs and node ports that other Services have turned out to have.
@@ -117,7 +117,7 @@ impl ApiServer {
         now: Time,
         client: Option<Asker>,
         verb: Verb,
-        submitted: Option<Box<Pending>>,
+        submitted: Option<Box<SubmittedWrite>>,
         out: &mut Outbox,
     ) {
         let cause = client.map_or(out.cause(), |client| client.cause);

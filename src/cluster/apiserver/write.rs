@@ -440,7 +440,7 @@ pub fn valid(kind: Kind, name: &str, violations: &[Violation]) -> Result<(), Api
 }
 
 pub(super) fn invalid(kind: Kind, name: &str, violations: &[Violation]) -> ApiError {
-    errors::invalid(kind.group(), kind.name(), name, errors::causes(violations))
+    errors::invalid(kind.group(), kind.name(), name, violations.to_vec())
 }
 
 fn no_status(key: &Key) -> ApiError {

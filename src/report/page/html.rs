@@ -7,7 +7,6 @@ use std::io::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use clustersim_objects::imported::REDACTED;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
@@ -28,28 +27,9 @@ const MODULES: &[(&str, &str)] = files! {
 
 const STYLES: &[(&str, &str)] = files! { ".css": "base" "layout" "search" "answer" "map" "lanes" "inspector" "phone" };
 
-/// Kubernetes quotes the object or list that it refuses, such as a template with its variables. Any
-/// sentence may repeat that message, so this removes the quotes from all strings of the JSON.
-fn without_quoted_objects(mut json: &str) -> String {
-    const QUOTE: &str = "Invalid value: ";
-    let mut kept = String::with_capacity(json.len());
-    while let Some((before, rest)) = json.split_once(QUOTE) {
-        kept.extend([before, QUOTE]);
-        json = rest;
-        if rest.starts_with(['{', '[']) {
-            let is_end = |at: &usize| rest[..*at].bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 0;
-            let end = rest.match_indices('"').map(|(at, _)| at).find(is_end).expect("a string of JSON ends");
-            let reason = rest[..end].rfind("}: ").max(rest[..end].rfind("]: "));
-            kept += REDACTED;
-            json = &rest[reason.map_or(end, |at| at + 1)..];
-        }
-    }
-    kept + json
-}
-
 impl Page {
     pub fn json(&self) -> String {
-        without_quoted_objects(&serde_json::to_string(self).expect("a page is plain data"))
+        serde_json::to_string(self).expect("a page is plain data")
     }
 
     pub fn html(&self) -> String {

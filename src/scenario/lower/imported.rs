@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use clustersim_base::{Name, SortedMap};
 use clustersim_kubelet::eviction::Pressure;
-use clustersim_objects::imported::{POOL_LABELS, SAME_SPEC, defect};
+use clustersim_objects::imported::{POOL_LABELS, REDACTED, SAME_SPEC, defect};
 use clustersim_objects::node::{labels, taints};
-use clustersim_objects::{Conditions, Key, Node, Object, Taint};
+use clustersim_objects::{Conditions, Key, Kind, Node, Object, Taint};
 use clustersim_simulator::engine::plan::Timings;
 use clustersim_simulator::engine::plan::imported::Imported;
 use serde_json::Value;
@@ -104,6 +104,10 @@ impl Lowering<'_> {
         let meta = object.meta();
         if meta.name.is_empty() || meta.uid.is_empty() || meta.namespace.is_empty() == object.kind().namespaced() {
             return Err("the name, namespace or uid of the object is missing or wrong".to_owned());
+        }
+        // An import may have masked parts of the schema.
+        if object.kind() == Kind::DEFINITION && !text.contains(REDACTED) {
+            self.used_kinds.learn_versions(&object.to_json());
         }
         object.set_defaults();
         if let Some(why) = defect(&object) {

@@ -87,6 +87,7 @@ pub fn lower(source: &Source, files: &ChangedFiles, root: Node, scenario: &Scena
         topology: Topology::default(),
         objects: SortedMap::new(),
         places: SortedMap::new(),
+        patched: SortedMap::new(),
         missing_namespaces: SortedMap::new(),
         partly_modelled: 0,
         pool_versions: Vec::new(),
@@ -154,6 +155,8 @@ pub struct Lowering<'a> {
     topology: Topology,
     /// Every object that the workload or a step applies. Names refer to these.
     objects: SortedMap<Key, Arc<Object>>,
+    /// The objects that a step has patched since their last manifest.
+    patched: SortedMap<Key, Arc<Object>>,
     /// The file and place of each object's manifest.
     places: SortedMap<Key, (String, Option<clustersim_manifest::Place>)>,
     /// Namespaces that no manifest has created so far, each with the error about its first object.

@@ -1,4 +1,4 @@
-//! Lowers `autoscaling.karpenter`, checks NodePools, and names what has no effect in them.
+//! Lowers `autoscaling.karpenter`, and names what has no effect in NodePools.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -6,15 +6,15 @@ use std::sync::Arc;
 use clustersim_autoscalers::catalog::{CAPACITY_TYPE, Catalog, NODE_POOL, Provider};
 use clustersim_autoscalers::karpenter::{Config, NodePool, Offers, is_of_provider, unoffered};
 use clustersim_base::{Name, SortedMap, SortedSet};
-use clustersim_manifest::{Concern, InputError, Node, Path, Warning, suggestion};
+use clustersim_manifest::{Concern, Node, Path, Warning, Written, suggestion};
+use clustersim_objects::kinds::data::node_pool::OLD_VERSION;
 use clustersim_objects::node::labels::ZONE;
-use clustersim_objects::{Key, Kind, Object, PodSpec, validation};
+use clustersim_objects::{Kind, Object, PodSpec};
 use clustersim_protocol::wire::scaling::Owner;
 use serde_json::Value;
 
 use super::{Lowering, at};
 use crate::file::{Karpenter, PreferencePolicy};
-use crate::node_pool_schema::{self, OLD_VERSION};
 
 const FIELD: &str = "autoscaling.karpenter";
 
@@ -47,34 +47,11 @@ pub fn correct_warnings(warnings: &mut Vec<Warning>) {
 }
 
 impl Lowering<'_> {
-    /// Checks an object if it is a NodePool. `written` is its manifest, at `path` of the file.
-    pub fn check_node_pool(&mut self, object: &Arc<Object>, file: &str, written: &Node, path: &Path) {
-        if object.kind() != Kind::node_pool() {
-            return;
-        }
-        let (name, old) = (&object.meta().name, self.last_version(&object.key()));
-        let old = old.filter(|_| !self.deleted_names.contains(name.as_str()));
-        let mut errors = match written.get("apiVersion") {
-            Some(_) => node_pool_schema::errors(file, written, old.as_ref()),
-            // A patch, or an item of a typed list, has only some of the places.
-            None => node_pool_schema::errors(file, &Node::from_json(&object.to_json()), old.as_ref()),
-        };
-        let why = validation::label_value(name).map(|why| format!("nodes have the name as a label: {why}"));
-        errors.extend(why.map(|why| InputError::new(file, None, "metadata.name", why)));
-        for error in errors {
-            let place = error.place.or_else(|| written.place_of(&error.path));
-            self.errors.push(InputError { place, path: path.join(&error.path).as_str().to_owned(), ..error });
-        }
-        let (object, file, written, path) = (object.clone(), file.to_owned(), written.clone(), path.clone());
-        self.pool_versions.push(PoolVersion { object, file, written, path });
-    }
-
-    /// Checks the result of a step's patch, if it is about a NodePool.
-    pub fn check_node_pool_patch(&mut self, key: &Key, fields: &Value, path: &str) {
-        let Some((mut json, written)) = self.last_version(key).zip(self.root.at(path).cloned()) else { return };
-        clustersim_fields::patch::merge(&mut json, fields);
-        if let Ok(object) = Object::from_json_as(key.kind(), json) {
-            self.check_node_pool(&Arc::new(object), &self.place(path).0, &written, &Path::new(path));
+    /// Notes a version of an object if it is a NodePool.
+    pub fn note_node_pool(&mut self, object: &Arc<Object>, Written { file, node, path }: Written) {
+        if object.kind() == Kind::node_pool() {
+            let (object, file, written, path) = (object.clone(), file.to_owned(), node.clone(), path.clone());
+            self.pool_versions.push(PoolVersion { object, file, written, path });
         }
     }
 
@@ -86,10 +63,6 @@ impl Lowering<'_> {
             let (file, written) = (self.source.file.clone(), Node::from_json(&Value::Null));
             self.pool_versions.push(PoolVersion { object: object.clone(), file, written, path: Path::new("") });
         }
-    }
-
-    fn last_version(&self, key: &Key) -> Option<Value> {
-        Some(self.pool_versions.iter().rfind(|it| it.object.key() == *key)?.object.to_json())
     }
 
     /// Warns of manifests of NodePools in a cluster without Karpenter.

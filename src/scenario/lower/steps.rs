@@ -151,7 +151,7 @@ impl Lowering<'_> {
         }
         if let Some(patch) = &step.patch {
             let key = self.object_key(&patch.kind, &patch.name, &patch.namespace, &at(path, "patch"))?;
-            self.check_node_pool_patch(&key, &patch.fields.0, &format!("{path}.patch.fields"));
+            self.check_patch(&key, &patch.fields.0, &format!("{path}.patch.fields"));
             return Some((format!("patch {key}"), Action::Patch { key, fields: patch.fields.0.clone() }));
         }
         if let Some(name) = &step.cordon {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use clustersim_apiserver::Creator;
-use clustersim_apiserver::webhooks::Webhook;
 use clustersim_base::SortedSet;
 use clustersim_base::random::Seed;
 use clustersim_clients::operator::apply;
-use clustersim_manifest::{Entry, Manifests, Node, Path, Place, Stream, Value};
+use clustersim_fields::{Schema, patch};
+use clustersim_manifest::{Destination, Entry, Manifests, Node, Path, Place, Stream, Strictness, Value, Written};
 use clustersim_objects::pod::Reference;
 use clustersim_objects::validation::{self, Violation};
 use clustersim_objects::{Key, Kind, Object, PodSpec};
@@ -73,6 +73,9 @@ impl Lowering<'_> {
                 continue;
             }
             documents.iter().for_each(|(_, document, _)| self.used_kinds.define(document));
+            let given = entry.file.as_ref().and_then(|name| self.files.file(&at(&path, "file"), name));
+            let strictness =
+                if given.is_some_and(|file| file.is_strict) { Strictness::Refuse } else { Strictness::Warn };
             for (file, node, inner) in documents {
                 // A step may apply an object again to change it, and several groups of nodes may
                 // have the same static pod. Within the workload, a second object with the same name
@@ -80,9 +83,12 @@ impl Lowering<'_> {
                 let again = path.starts_with("steps") || path.starts_with("cluster");
                 let errors_before = self.errors.count();
                 for copy in 1..=entry.copies.unwrap_or(1) {
+                    let strictness = if copy == 1 { strictness } else { Strictness::Ignore };
                     let read = match entry.copies {
-                        None => self.document(&file, &node, &inner, again),
-                        Some(_) => self.document(&file, &with_copy(&node, &copy.to_string()), &inner, again),
+                        None => self.document(&file, &node, &inner, again, strictness),
+                        Some(_) => {
+                            self.document(&file, &with_copy(&node, &copy.to_string()), &inner, again, strictness)
+                        }
                     };
                     // Copies differ only in a number, so report only the warnings of the first one,
                     // and stop at the first error.
@@ -111,9 +117,24 @@ impl Lowering<'_> {
 
     /// Reads the objects of one document. Later names can refer to them. `again`: objects that
     /// exist already may be applied again.
-    fn document(&mut self, file: &str, node: &Node, path_of_document: &str, again: bool) -> Manifests {
+    fn document(
+        &mut self,
+        file: &str,
+        node: &Node,
+        path_of_document: &str,
+        again: bool,
+        strictness: Strictness,
+    ) -> Manifests {
         let path = Path::new(path_of_document);
-        let read = clustersim_manifest::objects_of(&mut self.used_kinds, file, node, &path, &mut self.errors);
+        let (mut kinds, mut errors) = (std::mem::take(&mut self.used_kinds), std::mem::take(&mut self.errors));
+        let update = |object: &Object| {
+            let (key, live) = (object.key(), self.live(&object.key())?.clone());
+            let last = self.objects.get(&key).filter(|_| !self.is_imported(&key));
+            Some((live.clone(), apply::merged(object, last.map(|last| &**last), &live)))
+        };
+        let (destination, written) = (Destination { strictness, update: &update }, Written { file, node, path: &path });
+        let read = clustersim_manifest::objects_of(&mut kinds, destination, written, &mut errors);
+        (self.used_kinds, self.errors) = (kinds, errors);
         let mut placed = Manifests { warnings: read.warnings, ..Manifests::default() };
         super::node_pools::correct_warnings(&mut placed.warnings);
         // Static pods have other names in the API: see `mirror_pod`.
@@ -122,19 +143,19 @@ impl Lowering<'_> {
             match self.misplaced(&object, again) {
                 None if is_static => placed.objects.push(object),
                 None => {
-                    for violation in self.forbidden_changes(&object).into_iter().chain(Webhook::violations(&object)) {
-                        let path = path.join(&clustersim_manifest::quoted(&violation.path)).as_str().to_owned();
-                        let place = place_in(node, path_of_document, &path);
-                        self.errors.push(clustersim_manifest::InputError::new(file, place, &path, violation.message));
+                    let inner =
+                        path.as_str().strip_prefix(path_of_document).unwrap_or_default().trim_start_matches('.');
+                    let written = Written { file, node: node.at(inner).unwrap_or(node), path: &path };
+                    for violation in self.forbidden_changes(&object) {
+                        self.errors.push(written.error(&violation));
                     }
                     let key = object.key();
                     if let Some(image) = object.pod_spec().and_then(|spec| unusable_image(spec)) {
                         let message = format!("the image \"{}\" of {key} has a space in its name", short(image));
                         self.errors.push(clustersim_manifest::InputError::new(file, place, path.as_str(), message));
                     }
-                    let inner =
-                        path.as_str().strip_prefix(path_of_document).unwrap_or_default().trim_start_matches('.');
-                    self.check_node_pool(&object, file, node.at(inner).unwrap_or(node), &path);
+                    self.note_node_pool(&object, written);
+                    self.patched.remove(&key);
                     self.homeless(&key, file, place, &path);
                     self.places.insert(key.clone(), (file.to_owned(), place));
                     self.refer(&object, file, node, path_of_document, &path);
@@ -161,26 +182,41 @@ impl Lowering<'_> {
         placed
     }
 
-    /// The changes that the API server refuses, if a step applies an object again.
+    /// The version of an object that a step finds, as far as the scenario tells. After a deletion,
+    /// an object is created anew.
+    fn live(&self, key: &Key) -> Option<&Arc<Object>> {
+        let is_new =
+            key.name().is_empty() || [key.name(), key.namespace()].iter().any(|it| self.deleted_names.contains(*it));
+        self.patched.get(key).or(self.objects.get(key)).filter(|_| !is_new)
+    }
+
+    /// Checks the result of a step's patch, which is at `path`. If the result is no object, the step
+    /// fails during the run.
+    pub fn check_patch(&mut self, key: &Key, fields: &serde_json::Value, path: &str) {
+        let old = self.patched.get(key).or(self.objects.get(key)).cloned();
+        let Some((old, node)) = old.zip(self.root.at(path).cloned()) else { return };
+        let schema = Schema::of_kind(key.kind().api_version(), key.kind().name()).unwrap_or(&Schema::Any);
+        let mut json = old.to_json();
+        let new =
+            patch::strategic(schema, &mut json, fields).ok().and_then(|()| Object::from_json_as(key.kind(), json).ok());
+        let Some(new) = new.map(Arc::new) else { return };
+        let written = Written { file: &self.place(path).0, node: &node, path: &Path::new(path) };
+        self.warnings.extend(written.check_patch(&self.used_kinds, &old, &new, &mut self.errors));
+        self.note_node_pool(&new, written);
+        self.patched.insert(key.clone(), new);
+    }
+
+    /// The changes that the simulated API server refuses, if a step applies an object again. Those
+    /// of imported objects are judged during the run.
     fn forbidden_changes(&self, object: &Object) -> Vec<Violation> {
-        let meta = object.meta();
-        let Some(first) = self.objects.get(&object.key()).filter(|_| !meta.name.is_empty()) else { return Vec::new() };
-        // The API server judges changes of imported objects during the run.
-        if self.is_imported(&object.key()) {
-            return Vec::new();
-        }
-        // After a deletion, the object is created anew.
-        if [&meta.name, &meta.namespace].iter().any(|name| self.deleted_names.contains(name.as_str())) {
-            return Vec::new();
-        }
+        let key = object.key();
+        let first = self.live(&key).and(self.objects.get(&key)).filter(|_| !self.is_imported(&key));
+        let Some(first) = first else { return Vec::new() };
         let mut creator = Creator::new(clustersim_apiserver::Config::default(), self.start, Seed(0).stream("check"));
         let Ok(live) = creator.create(first) else { return Vec::new() };
         let mut new = apply::merged(object, Some(first), &live);
         new.prepare_update(&live);
-        new.set_defaults();
-        if let Some(template) = new.template_mut() {
-            template.spec.update(|spec| spec.set_defaults(false));
-        }
+        new.set_all_defaults();
         validation::validate_update(&live, &new)
     }
 

@@ -2,7 +2,8 @@
 //! `meta/internalversion/validation`).
 
 use clustersim_base::Name;
-use clustersim_protocol::wire::submission::{FieldValidation, StatusCause};
+use clustersim_objects::validation::{Flaw, Violation, Violations};
+use clustersim_protocol::wire::submission::FieldValidation;
 use serde_json::Value;
 
 use super::decode;
@@ -11,38 +12,9 @@ use crate::http::{Failure, Query, Request};
 /// The longest name of a field manager, in bytes.
 const MAX_MANAGER: usize = 128;
 
-/// The mistakes in a document that is not stored.
-#[derive(Default)]
-pub struct Causes(Vec<StatusCause>);
-
-impl Causes {
-    pub fn add(&mut self, reason: &str, field: &str, message: String) {
-        self.0.push(StatusCause { reason: format!("FieldValue{reason}"), message, field: field.to_owned() });
-    }
-
-    pub fn invalid(&mut self, field: &str, value: &Value, why: &str) {
-        self.add("Invalid", field, format!("Invalid value: {value}: {why}"));
-    }
-
-    fn forbid_if(&mut self, is_wrong: bool, field: &str, why: &str) {
-        if is_wrong {
-            self.add("Forbidden", field, format!("Forbidden: {why}"));
-        }
-    }
-
-    fn unsupported(&mut self, field: &str, value: Value, supported: &[&str]) {
-        let supported = supported.join("\", \"");
-        self.add("NotSupported", field, format!("Unsupported value: {value}: supported values: \"{supported}\""));
-    }
-
-    fn check_dry_run(&mut self, values: &[&str]) {
-        if values.iter().any(|value| *value != "All") {
-            self.unsupported("dryRun", values.into(), &["All"]);
-        }
-    }
-
-    pub fn finish(self, group: &str, kind: &str) -> Result<(), Failure> {
-        if self.0.is_empty() { Ok(()) } else { Err(Failure::invalid(group, kind, self.0)) }
+fn check_dry_run(values: &[&str], causes: &mut Vec<Violation>) {
+    if values.iter().any(|value| *value != "All") {
+        causes.unsupported("dryRun", values, &["All"]);
     }
 }
 
@@ -64,26 +36,27 @@ pub struct WriteOptions {
 
 impl WriteOptions {
     pub fn of(request: &Request, write: Write) -> Result<WriteOptions, Failure> {
-        let (query, mut causes) = (&request.query, Causes::default());
+        let (query, mut causes) = (&request.query, Vec::new());
         let (manager, dry_run) = (query.text("fieldManager"), query.all("dryRun"));
         if write == Write::Apply && manager.is_empty() {
-            causes.add("Required", "fieldManager", "Required value: is required for apply patch".to_owned());
+            causes.required("fieldManager", "is required for apply patch");
         }
-        let is_forced = query.get("force").is_some();
-        causes.forbid_if(write == Write::Patch && is_forced, "force", "may not be specified for non-apply patch");
+        if write == Write::Patch && query.get("force").is_some() {
+            causes.forbidden("force", "may not be specified for non-apply patch");
+        }
         if manager.len() > MAX_MANAGER {
-            causes.add("TooLong", "fieldManager", format!("Too long: may not be more than {MAX_MANAGER} bytes"));
+            causes.add(Flaw::TooLong, "fieldManager", format!("may not be more than {MAX_MANAGER} bytes"));
         } else if let Some((at, letter)) = manager.char_indices().find(|(_, letter)| letter.is_control()) {
             let why = format!("invalid character U+{:04X} (at position {at})", u32::from(letter));
-            causes.invalid("fieldManager", &manager.into(), &why);
+            causes.invalid("fieldManager", manager, &why);
         }
-        causes.check_dry_run(&dry_run);
+        check_dry_run(&dry_run, &mut causes);
         let validation = match query.text("fieldValidation") {
             "Ignore" => FieldValidation::Ignore,
             "Strict" => FieldValidation::Strict,
             "" | "Warn" => FieldValidation::Warn,
             other => {
-                causes.unsupported("fieldValidation", other.into(), &["", "Ignore", "Strict", "Warn"]);
+                causes.unsupported("fieldValidation", other, &["", "Ignore", "Strict", "Warn"]);
                 FieldValidation::Warn
             }
         };
@@ -92,7 +65,7 @@ impl WriteOptions {
             Write::Update => "UpdateOptions",
             Write::Patch | Write::Apply => "PatchOptions",
         };
-        causes.finish("meta.k8s.io", kind)?;
+        Failure::unless_valid("meta.k8s.io", kind, causes)?;
         let manager = if manager.is_empty() { product(request) } else { manager.into() };
         Ok(WriteOptions { manager, is_dry_run: !dry_run.is_empty(), validation })
     }
@@ -113,9 +86,9 @@ impl WriteOptions {
             values => values.as_array().and_then(|values| values.iter().map(Value::as_str).collect()),
         };
         let dry_run = dry_run.ok_or_else(|| Failure::bad_request("dryRun must be a list of strings"))?;
-        let mut causes = Causes::default();
-        causes.check_dry_run(&dry_run);
-        causes.finish("meta.k8s.io", "DeleteOptions")?;
+        let mut causes = Vec::new();
+        check_dry_run(&dry_run, &mut causes);
+        Failure::unless_valid("meta.k8s.io", "DeleteOptions", causes)?;
         let is_dry_run = !dry_run.is_empty();
         Ok((WriteOptions { manager: product(request), is_dry_run, validation: FieldValidation::Ignore }, options))
     }
@@ -169,8 +142,9 @@ impl ListOptions<'_> {
         let (text, rule, token) = (query.text("resourceVersion"), query.text(MATCH), query.text("continue"));
         let initial = query.switch("sendInitialEvents");
 
-        let mut causes = Causes::default();
-        let mut forbid_if = |is_wrong, why| causes.forbid_if(is_wrong, MATCH, why);
+        let mut causes = Vec::new();
+        let mut forbid_if =
+            |is_wrong: bool, why: &str| causes.extend(is_wrong.then(|| Violation::new(Flaw::Forbidden, MATCH, why)));
         let has_rule = !rule.is_empty();
         if is_watch {
             let why = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
@@ -186,11 +160,13 @@ impl ListOptions<'_> {
         forbid_if(has_rule && !token.is_empty(), "resourceVersionMatch is forbidden when continue is provided");
         let rules: &[&str] = if is_watch { &["NotOlderThan"] } else { &["Exact", "NotOlderThan", ""] };
         if has_rule && !rules.contains(&rule) {
-            causes.unsupported(MATCH, rule.into(), rules);
+            causes.unsupported(MATCH, rule, rules);
         }
         let why = "sendInitialEvents is forbidden for list";
-        causes.forbid_if(initial.is_some() && !is_watch, "sendInitialEvents", why);
-        causes.finish("meta.k8s.io", "ListOptions")?;
+        if initial.is_some() && !is_watch {
+            causes.forbidden("sendInitialEvents", why);
+        }
+        Failure::unless_valid("meta.k8s.io", "ListOptions", causes)?;
 
         let version = version(query).map_err(|failure| match is_watch {
             true => failure,

@@ -5,8 +5,9 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use clustersim_apiserver::rest;
 use clustersim_base::{Order, Revision};
 use clustersim_objects::Stored;
+use clustersim_objects::validation::{Flaw, Violation};
 use clustersim_protocol::wire::api::{Body, Reason, Scope, Verb};
-use clustersim_protocol::wire::submission::{Details, StatusCause};
+use clustersim_protocol::wire::submission::Details;
 use serde_json::Value;
 
 use super::Call;
@@ -141,9 +142,9 @@ impl Call<'_> {
         if version <= current {
             return Ok(());
         }
-        let (reason, message) = ("ResourceVersionTooLarge".to_owned(), "Too large resource version".to_owned());
+        let message = "Too large resource version";
         let failure = Failure::new(504, "Timeout", format!("Timeout: {message}: {version}, current: {current}"));
-        let causes = vec![StatusCause { reason, message, field: String::new() }];
+        let causes = vec![Violation::new(Flaw::VersionTooLarge, "", message)];
         Err(Failure { retry_after: Some(1), ..failure.with(Details { causes, ..Details::default() }) })
     }
 }

@@ -5,10 +5,11 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use clustersim_base::Duration;
 use clustersim_fields::{Schema, check};
+use clustersim_objects::validation::Violations;
 use serde_json::{Value, json};
 
 use super::Call;
-use super::options::{Causes, Write, WriteOptions};
+use super::options::{Write, WriteOptions};
 use super::write::warn_or_refuse;
 use crate::http::{Failure, Response, texts, warn};
 
@@ -54,14 +55,14 @@ impl Call<'_> {
     pub async fn token(&self) -> Result<Response, Failure> {
         let (mut request, mut warnings) = self.checked_body()?;
         let seconds = request["spec"]["expirationSeconds"].as_i64().unwrap_or(TOKEN_SECONDS);
-        let mut causes = Causes::default();
-        let mut invalid = |why| causes.invalid("spec.expirationSeconds", &seconds.into(), why);
+        let mut causes = Vec::new();
+        let mut invalid = |why| causes.invalid("spec.expirationSeconds", seconds, why);
         if seconds < MIN_TOKEN_SECONDS {
             invalid("may not specify a duration less than 10 minutes");
         } else if seconds > MAX_TOKEN_SECONDS {
             invalid("may not specify a duration larger than 2^32 seconds");
         }
-        causes.finish("authentication.k8s.io", "TokenRequest")?;
+        Failure::unless_valid("authentication.k8s.io", "TokenRequest", causes)?;
 
         let account = self.stored(true).await?;
         let (meta, now) = (account.object.meta(), self.api.link.now().truncate_to_second());
@@ -114,19 +115,19 @@ impl Call<'_> {
 }
 
 fn check_access_review(spec: &Value, is_about_self: bool) -> Result<(), Failure> {
-    let mut causes = Causes::default();
+    let mut causes = Vec::new();
     let (resource, other) = (&spec["resourceAttributes"], &spec["nonResourceAttributes"]);
     if resource.is_null() && other.is_null() {
         let why = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
-        causes.invalid("spec.resourceAttributes", resource, why);
+        causes.invalid("spec.resourceAttributes", resource.clone(), why);
     } else if !resource.is_null() && !other.is_null() {
         let why = "cannot be specified in combination with resourceAttributes";
-        causes.invalid("spec.nonResourceAttributes", other, why);
+        causes.invalid("spec.nonResourceAttributes", other.clone(), why);
     }
     if !is_about_self && is_unset(&spec["user"]) && is_unset(&spec["groups"]) {
-        causes.invalid("spec.user", &"".into(), "at least one of user or group must be specified");
+        causes.invalid("spec.user", "", "at least one of user or group must be specified");
     }
-    causes.finish("authorization.k8s.io", "")
+    Failure::unless_valid("authorization.k8s.io", "", causes)
 }
 
 fn is_unset(field: &Value) -> bool {

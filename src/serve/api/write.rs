@@ -3,13 +3,14 @@
 use clustersim_apiserver::catalog::Subresource;
 use clustersim_apiserver::rest;
 use clustersim_objects::Key;
+use clustersim_objects::validation::Violations;
 use clustersim_protocol::wire::api::{Body, Part, Patch, Verb};
 use clustersim_protocol::wire::submission::{Change, Details, Effect, FieldValidation, Submission, Submitted};
 use serde_json::Value;
 
 use super::Call;
 use super::decode::{self, Decoded};
-use super::options::{Causes, Write, WriteOptions};
+use super::options::{Write, WriteOptions};
 use super::path::check_segment;
 use super::read::unexpected;
 use crate::http::{Failure, Response, texts, warn};
@@ -60,9 +61,12 @@ impl Call<'_> {
         let Decoded { mut document, duplicates } =
             decoded.map_err(|why| Failure::bad_request(format!("error decoding {what}: {why}")))?;
         let warnings = warn_or_refuse(duplicates, &options).map_err(|why| {
-            let mut causes = Causes::default();
-            causes.invalid("patch", &document.to_string().into(), &why);
-            causes.finish("", "").err().filter(|_| !is_apply).unwrap_or_else(|| Failure::bad_request(why))
+            let mut causes = Vec::new();
+            causes.invalid("patch", document.to_string(), &why);
+            Failure::unless_valid("", "", causes)
+                .err()
+                .filter(|_| !is_apply)
+                .unwrap_or_else(|| Failure::bad_request(why))
         })?;
 
         self.translate(&mut document, "/metadata/resourceVersion");

@@ -1,8 +1,9 @@
 //! Failed requests, as `Status` objects (apimachinery `pkg/api/errors`).
 
+use clustersim_objects::validation::Violation;
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Reason;
-use clustersim_protocol::wire::submission::{Details, StatusCause};
+use clustersim_protocol::wire::submission::Details;
 use hyper::header::RETRY_AFTER;
 use serde_json::{Map, Value};
 
@@ -42,9 +43,14 @@ impl Failure {
         Failure { retry_after: Some(1), ..Failure::new(429, "TooManyRequests", message) }
     }
 
-    /// The refusal of a document that is not stored, such as the options of a request.
-    pub fn invalid(group: &str, kind: &str, causes: Vec<StatusCause>) -> Failure {
-        clustersim_apiserver::rest::invalid(group, kind, "", causes).into()
+    /// Refuses a document that is not stored, such as the options of a request, if it has
+    /// violations.
+    pub fn unless_valid(group: &str, kind: &str, violations: Vec<Violation>) -> Result<(), Failure> {
+        if violations.is_empty() {
+            Ok(())
+        } else {
+            Err(clustersim_apiserver::rest::invalid(group, kind, "", violations).into())
+        }
     }
 
     pub fn with(self, details: Details) -> Failure {
@@ -64,8 +70,9 @@ impl Failure {
         if let Some(details) = &self.details {
             status["details"] = texts(&[("name", &details.name), ("group", &details.group), ("kind", &details.kind)]);
             if !details.causes.is_empty() {
-                let cause =
-                    |it: &StatusCause| texts(&[("reason", &it.reason), ("message", &it.message), ("field", &it.field)]);
+                let cause = |it: &Violation| {
+                    texts(&[("reason", it.flaw.names().0), ("message", &it.message), ("field", &it.path)])
+                };
                 status["details"]["causes"] = details.causes.iter().map(cause).collect();
             }
         }

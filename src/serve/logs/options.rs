@@ -2,8 +2,8 @@
 
 use clustersim_base::Time;
 use clustersim_objects::print::Instant;
+use clustersim_objects::validation::Violations;
 use clustersim_protocol::wire::ApiError;
-use clustersim_protocol::wire::submission::StatusCause;
 
 use super::bad_request;
 use super::lines::Line;
@@ -22,16 +22,13 @@ pub struct Options {
 impl Options {
     pub fn read(pod: &str, query: &Query, now: Time) -> Result<Options, ApiError> {
         let mut causes = Vec::new();
-        let mut refuse = |field: &str, reason: &str, message: String| {
-            causes.push(StatusCause { reason: format!("FieldValue{reason}"), message, field: field.to_owned() });
-        };
         let mut number = |field: &str, least: i64| -> Result<Option<i64>, ApiError> {
             let Some(text) = query.get(field) else { return Ok(None) };
             let malformed = |_| bad_request(format!("strconv.ParseInt: parsing {text:?}: invalid syntax"));
             let number: i64 = text.parse().map_err(malformed)?;
             if number < least {
                 let or = if least == 0 { " or equal to" } else { "" };
-                refuse(field, "Invalid", format!("Invalid value: {number}: must be greater than{or} 0"));
+                causes.invalid(field, number, &format!("must be greater than{or} 0"));
             }
             Ok(Some(number))
         };
@@ -41,11 +38,10 @@ impl Options {
         });
         let time = time.transpose()?;
         if time.is_some() && seconds.is_some() {
-            let message = "Forbidden: at most one of `sinceTime` or `sinceSeconds` may be specified";
-            refuse("[]", "Forbidden", message.to_owned());
+            causes.forbidden("[]", "at most one of `sinceTime` or `sinceSeconds` may be specified");
         }
         if query.get("stream").is_some() {
-            refuse("stream", "Forbidden", "Forbidden: may not be specified".to_owned());
+            causes.forbidden("stream", "may not be specified");
         }
         if !causes.is_empty() {
             return Err(clustersim_apiserver::rest::invalid("", "PodLogOptions", pod, causes));

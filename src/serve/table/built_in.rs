@@ -103,7 +103,7 @@ pub fn layout(kind: Kind, api_version: &str) -> (Vec<Value>, Cells) {
 /// The fields of an Event of `events.k8s.io`, under the names that the printer reads.
 fn core_event(event: &Value) -> Value {
     let mut core = event.clone();
-    for (to, from) in clustersim_apiserver::rest::EVENT_FIELDS {
+    for (to, from) in clustersim_objects::kinds::data::event::FIELDS {
         core[to] = event.at(from).clone();
     }
     core

@@ -277,7 +277,10 @@ impl Added {
                     }
                     let entries: Vec<Value> = files.iter().map(|file| json!({ "file": file.name })).collect();
                     added.steps.push((flag, json!({ "apply": entries })));
-                    added.files.extend(files);
+                    // A change may repair an invalid manifest of the base.
+                    added
+                        .files
+                        .extend(files.into_iter().map(|file| ManifestFile { is_strict: flag != "--base", ..file }));
                 }
                 Change::ReplaceNodes(selector) => {
                     let mut step = json!({ "selector": selector, "force": question.force });

@@ -4,6 +4,7 @@ mod clock;
 mod conformance;
 mod definitions;
 mod guards;
+mod manifests;
 mod page;
 mod programs;
 mod rest;

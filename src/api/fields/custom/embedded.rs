@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::structure::meta_fields;
-use super::{EMBEDDED, Problem, child, of_key};
-use crate::check;
+use super::{EMBEDDED, child, of_key};
+use crate::{Violation, check};
 
 /// Calls `visit` with the path and the value of each embedded resource in a value. `path` is that
 /// of the value.
@@ -42,11 +42,13 @@ pub fn decode(schema: &Value, document: &mut Value) -> Result<Vec<String>, Strin
         };
         match read {
             Ok(found) => unknown.extend(found),
-            Err((key, why)) => _ = failure.get_or_insert(Problem::invalid(&child(path, key), &resource[key], &why)),
+            Err((key, why)) => {
+                _ = failure.get_or_insert(Violation::invalid(child(path, key), resource[key].clone(), &why))
+            }
         }
     });
     super::set_defaults(schema, document);
-    failure.map_or(Ok(unknown), |problem| Err(format!("{}: {}", problem.field, problem.message)))
+    failure.map_or(Ok(unknown), |violation| Err(violation.to_string()))
 }
 
 fn metadata(path: &str, resource: &mut Value) -> Result<Vec<String>, String> {

@@ -8,14 +8,12 @@ mod coerce;
 mod embedded;
 mod formats;
 mod pattern;
-mod problem;
 mod structural;
 mod structure;
 mod validate;
 
 pub use coerce::{prune, set_defaults};
 pub use embedded::{decode, for_each_embedded};
-pub use problem::Problem;
 use serde_json::Value;
 pub use structural::{Review, has_rules, review};
 pub use structure::structure;

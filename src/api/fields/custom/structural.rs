@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::coerce::{prune_at, set_defaults};
 use super::pattern::{self, Unusable};
-use super::problem::Problem;
 use super::{
     EMBEDDED, INT_OR_STRING, LIST_KEYS, LIST_TYPE, MAP_TYPE, PRESERVE, elements, formats, properties, validate,
 };
+use crate::{Violation, Violations};
 
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
 const RULES: &str = "x-kubernetes-validations";
@@ -17,7 +17,7 @@ const RULES: &str = "x-kubernetes-validations";
 /// The result of [`review`].
 #[derive(Default, Debug)]
 pub struct Review {
-    pub problems: Vec<Problem>,
+    pub violations: Vec<Violation>,
     /// The values of `format` that have no effect on a real API server either.
     pub unknown_formats: SortedSet<String>,
     /// The patterns that a real API server checks and this one doesn't.
@@ -38,11 +38,11 @@ pub fn review(schema: &Value, path: &str) -> Review {
     }
     review.keywords(schema, path);
     // As upstream, each stage needs a schema that has passed the earlier ones.
-    if review.problems.is_empty() {
+    if review.violations.is_empty() {
         review.structure(schema, path, Level::Root);
-        review.problems.order_by(|one, other| one.field.cmp(&other.field));
+        review.violations.order_by(|one, other| one.path.cmp(&other.path));
     }
-    if review.problems.is_empty() {
+    if review.violations.is_empty() {
         review.defaults(schema, path, true);
     }
     review
@@ -96,15 +96,15 @@ fn is_set(value: &Value) -> bool {
 
 impl Review {
     fn forbid(&mut self, path: &str, keyword: &str, why: &str) {
-        self.problems.push(Problem::forbidden(&format!("{path}.{keyword}"), why));
+        self.violations.forbidden(format!("{path}.{keyword}"), why);
     }
 
     fn require(&mut self, path: &str, keyword: &str, why: &str) {
-        self.problems.push(Problem::required(&format!("{path}.{keyword}"), why));
+        self.violations.required(format!("{path}.{keyword}"), why);
     }
 
     fn reject(&mut self, schema: &Value, path: &str, keyword: &str, why: &str) {
-        self.problems.push(Problem::invalid(&format!("{path}.{keyword}"), &schema[keyword], why));
+        self.violations.invalid(format!("{path}.{keyword}"), schema[keyword].clone(), why);
     }
 
     /// The keyword must have this value.
@@ -118,7 +118,7 @@ impl Review {
 
     fn one_of(&mut self, schema: &Value, path: &str, keyword: &str, allowed: &[&str]) {
         if is_set(&schema[keyword]) && !allowed.iter().any(|it| schema[keyword] == *it) {
-            self.problems.push(Problem::unsupported(&format!("{path}.{keyword}"), &schema[keyword], allowed));
+            self.violations.unsupported(format!("{path}.{keyword}"), schema[keyword].clone(), allowed);
         }
     }
 
@@ -285,7 +285,7 @@ impl Review {
             let [at, inner_at] = [path, branch_path].map(|path| format!("{path}.properties[{name}]"));
             match schema["properties"].get(name) {
                 Some(field) => self.completeness(field, &at, inner, &inner_at),
-                None => self.problems.push(Problem::required(&at, &format!("because it is defined in {inner_at}"))),
+                None => self.violations.required(&at, &format!("because it is defined in {inner_at}")),
             }
         }
         branches(branch, branch_path).iter().for_each(|(inner, at)| self.completeness(schema, path, inner, at));
@@ -336,7 +336,7 @@ impl Review {
             }
             set_defaults(schema, &mut value);
             let found = validate(schema, "", &value, None).into_iter();
-            self.problems.extend(found.map(|problem| problem.below(&format!("{path}.default"))));
+            self.violations.extend(found.map(|violation| violation.below(&format!("{path}.default"))));
         }
         parts(schema, path).iter().for_each(|(part, at, _)| self.defaults(part, at, false));
     }

@@ -4,25 +4,26 @@ use clustersim_base::{SortedMap, SortedSet};
 use regex_lite::Regex;
 use serde_json::{Map, Value};
 
-use super::problem::{NO_FIELD, Problem, go_float};
 use super::{INT_OR_STRING, LIST_KEYS, LIST_TYPE, child, elements, formats, of_key, pattern};
+use crate::violation::{Flaw, NO_FIELD, Violation, Violations, go_float};
 
-/// The check ends when it has found this many problems.
-const PROBLEMS_MAX: usize = 1000;
+/// The check ends when it has found this many violations.
+const VIOLATIONS_MAX: usize = 1000;
 /// The check refuses a value after this many steps. Long lists of alternatives or long patterns
 /// could otherwise hold up the server for hours.
 const STEPS_MAX: usize = 20_000_000;
 
-/// The problems of a value that has its defaults. `path` is empty for a whole document.
+/// The violations of a value that has its defaults. `path` is empty for a whole document.
 ///
 /// `old` is the stored version of the value. As upstream, a part that an update doesn't change may
 /// stay invalid (KEP-4008, validation ratcheting).
-pub fn validate(schema: &Value, path: &str, value: &Value, old: Option<&Value>) -> Vec<Problem> {
+pub fn validate(schema: &Value, path: &str, value: &Value, old: Option<&Value>) -> Vec<Violation> {
     let mut check = Check { found: Vec::new(), of_lists: Vec::new(), patterns: SortedMap::new(), steps: 0 };
     check.value(schema, path, value, old);
     check.found.append(&mut check.of_lists);
     if check.steps > STEPS_MAX {
-        return vec![Problem::forbidden(
+        return vec![Violation::new(
+            Flaw::Forbidden,
             field(path),
             "the schema is too expensive for the simulator to check this value",
         )];
@@ -31,16 +32,16 @@ pub fn validate(schema: &Value, path: &str, value: &Value, old: Option<&Value>) 
 }
 
 struct Check<'s> {
-    found: Vec<Problem>,
+    found: Vec<Violation>,
     /// Violations of `x-kubernetes-list-type`, which come after all others.
-    of_lists: Vec<Problem>,
+    of_lists: Vec<Violation>,
     patterns: SortedMap<&'s str, Option<Regex>>,
     steps: usize,
 }
 
 impl<'s> Check<'s> {
     fn value(&mut self, schema: &'s Value, path: &str, value: &Value, old: Option<&Value>) {
-        if !schema.is_object() || old == Some(value) || self.found.len() + self.of_lists.len() >= PROBLEMS_MAX {
+        if !schema.is_object() || old == Some(value) || self.found.len() + self.of_lists.len() >= VIOLATIONS_MAX {
             return;
         }
         let lists = ["enum", "required", "anyOf", "oneOf", "allOf"].map(|keyword| elements(&schema[keyword]).len());
@@ -64,11 +65,7 @@ impl<'s> Check<'s> {
         if !allowed.is_empty() && !allowed.iter().any(is_same) {
             let texts: Vec<String> =
                 allowed.iter().map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).collect();
-            self.found.push(Problem::unsupported(
-                field(path),
-                value,
-                &texts.iter().map(String::as_str).collect::<Vec<_>>(),
-            ));
+            self.found.unsupported(field(path), value.clone(), &texts.iter().map(String::as_str).collect::<Vec<_>>());
         }
         if let Value::Object(fields) = value {
             self.object(schema, path, fields, old);
@@ -76,13 +73,13 @@ impl<'s> Check<'s> {
     }
 
     fn invalid(&mut self, path: &str, value: &Value, why: &str) {
-        self.found.push(Problem::invalid(field(path), value, &format!("{path} in body {why}")));
+        self.found.invalid(field(path), value.clone(), &format!("{path} in body {why}"));
     }
 
     fn wrong_type(&mut self, path: &str, expected: &str, actual: &str) {
         let actual = Value::from(actual);
         let why = format!("{path} in body must be of type {expected}: {actual}");
-        self.found.push(Problem { reason: "FieldValueTypeInvalid", ..Problem::invalid(field(path), &actual, &why) });
+        self.found.push(Violation { flaw: Flaw::TypeInvalid, ..Violation::invalid(field(path), actual, &why) });
     }
 
     fn kind(&mut self, schema: &Value, path: &str, value: &Value) {
@@ -107,8 +104,8 @@ impl<'s> Check<'s> {
         }
     }
 
-    /// The problems of a value under each schema of `anyOf`, `oneOf`, `allOf` or `not`.
-    fn branches(&mut self, schemas: &'s [Value], path: &str, value: &Value) -> Vec<Vec<Problem>> {
+    /// The violations of a value under each schema of `anyOf`, `oneOf`, `allOf` or `not`.
+    fn branches(&mut self, schemas: &'s [Value], path: &str, value: &Value) -> Vec<Vec<Violation>> {
         let branch = |schema: &'s Value| {
             let before = std::mem::take(&mut self.found);
             self.value(schema, path, value, None);
@@ -118,12 +115,12 @@ impl<'s> Check<'s> {
     }
 
     fn alternatives(&mut self, schema: &'s Value, path: &str, value: &Value) {
-        let whole = |why: &str| Problem::invalid(field(""), &"".into(), &format!("\"{path}\" must {why}"));
+        let whole = |why: &str| Violation::invalid(field(""), "", &format!("\"{path}\" must {why}"));
         for keyword in ["anyOf", "oneOf", "allOf", "not"] {
             let Some(given) = schema.get(keyword) else { continue };
             let schemas = if given.is_object() { std::slice::from_ref(given) } else { elements(given) };
             let branches = self.branches(schemas, path, value);
-            let valid = branches.iter().filter(|problems| problems.is_empty()).count();
+            let valid = branches.iter().filter(|violations| violations.is_empty()).count();
             let why = match (keyword, valid) {
                 _ if branches.is_empty() => continue,
                 ("anyOf", 0) => "validate at least one schema (anyOf)".to_owned(),
@@ -143,12 +140,12 @@ impl<'s> Check<'s> {
         }
     }
 
-    /// Reports only the first of the problems with length and pattern, as upstream.
+    /// Reports only the first of the violations with length and pattern, as upstream.
     fn text(&mut self, schema: &'s Value, path: &str, value: &Value, text: &str) {
         let length = text.chars().count() as u64;
         if let Some(most) = schema["maxLength"].as_u64().filter(|most| length > *most) {
             let why = format!("may not be more than {most} byte{}", if most == 1 { "" } else { "s" });
-            self.found.push(Problem::new("FieldValueTooLong", field(path), "Too long", &why));
+            self.found.add(Flaw::TooLong, field(path), why);
         } else if let Some(least) = schema["minLength"].as_u64().filter(|least| length < *least) {
             self.invalid(path, value, &format!("should be at least {least} chars long"));
         } else if let Some(source) = schema["pattern"].as_str()
@@ -198,16 +195,16 @@ impl<'s> Check<'s> {
         for (nth, item) in items.iter().enumerate() {
             let (at, mut old) = (format!("{path}[{nth}]"), None);
             if is_map && !item.is_object() && !item.is_null() {
-                self.of_lists.push(Problem::invalid(&at, item, "must be an object for an array of list-type map"));
+                self.of_lists.invalid(&at, item.clone(), "must be an object for an array of list-type map");
             } else if is_map || is_set {
                 let identity = identity(item);
                 let text = identity.to_string();
                 old = old_items.get(&text).copied();
                 if !seen.insert(text.clone()) && repeated.insert(text) {
-                    self.of_lists.push(Problem::duplicate(&at, &identity));
+                    self.of_lists.duplicate(&at, identity.clone());
                 }
             }
-            self.of_lists.truncate(PROBLEMS_MAX);
+            self.of_lists.truncate(VIOLATIONS_MAX);
             self.value(&schema["items"], &at, item, old);
         }
         self.count(schema, path, items.len(), ["minItems", "maxItems", "items"]);
@@ -218,7 +215,7 @@ impl<'s> Check<'s> {
             self.invalid(path, &count.into(), &format!("should have at least {least} {noun}"));
         }
         if let Some(most) = schema[most].as_u64().filter(|most| count as u64 > *most) {
-            self.found.push(Problem::too_many(field(path), count, most));
+            self.found.too_many(field(path), count, most);
         }
     }
 
@@ -226,9 +223,9 @@ impl<'s> Check<'s> {
         self.count(schema, path, fields.len(), ["minProperties", "maxProperties", "properties"]);
         for (key, value) in fields {
             match of_key(schema, key) {
-                Some(Value::Bool(false)) if self.found.len() < PROBLEMS_MAX => {
+                Some(Value::Bool(false)) if self.found.len() < VIOLATIONS_MAX => {
                     let why = format!("{} in body is a forbidden property", child(path, key));
-                    self.found.push(Problem::invalid(field(path), &key.as_str().into(), &why));
+                    self.found.invalid(field(path), key.as_str(), &why);
                 }
                 Some(own) => self.value(own, &child(path, key), value, old.and_then(|old| old.get(key))),
                 None => {}
@@ -236,7 +233,7 @@ impl<'s> Check<'s> {
         }
         let required = elements(&schema["required"]).iter().filter_map(Value::as_str);
         let missing = required.filter(|key| !fields.contains_key(*key));
-        self.found.extend(missing.map(|key| Problem::required(&child(path, key), "")));
+        missing.for_each(|key| self.found.required(child(path, key), ""));
     }
 }
 

@@ -5,12 +5,13 @@ use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intake::Strategy;
 use crate::meta::Meta;
 use crate::pod::PodTemplate;
 use crate::print::look::Look;
 use crate::print::{Printer, World, age, generic, name};
 use crate::resource::{Names, Resource};
-use crate::validation::{Flaw, Violation};
+use crate::validation::{Flaw, Violation, Violations};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -55,12 +56,16 @@ impl Resource for ControllerRevision {
         subresources: &[],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy {
+        check: |revision| revision.require_if(!revision.has("data"), "data", "data is mandatory"),
+        ..Strategy::PLAIN
+    };
     const PRINTER: Printer =
         Printer { columns: &["Name", "Controller", "Revision", "Age"], cells, describe: generic::any };
 
     fn validate_update(&self, old: &ControllerRevision, found: &mut Vec<Violation>) {
         if self.data != old.data {
-            found.push(Violation::new(Flaw::Invalid, "data", "field is immutable"));
+            found.add(Flaw::Invalid, "data", "field is immutable");
         }
     }
 

@@ -8,13 +8,15 @@ use serde::{Deserialize, Serialize};
 
 use super::Kind;
 use super::job::JobSpec;
+use crate::intake::Strategy;
 use crate::meta::{Meta, OwnerReference, Uid};
 use crate::pod::TemplateMeta;
 use crate::print::Printer;
+use crate::print::look::Look;
 use crate::resource::{Names, Resource, Served, Workload, WorkloadParts};
 use crate::schedule::{Schedule, Zone};
 use crate::shared::{List, Rest};
-use crate::validation::{Violation, dns_subdomain};
+use crate::validation::{Violation, Violations, dns_subdomain};
 use crate::without_effect::WithoutEffect;
 
 /// Maximum length of a name. The names of the Jobs have eleven characters more (k/k
@@ -119,6 +121,19 @@ impl Resource for CronJob {
         subresources: &["status"],
         in_all: true,
     };
+    const STRATEGY: Strategy = Strategy {
+        name_rule: |name| {
+            let too_long = (name.len() > NAME_MAX).then(|| format!("must be no more than {NAME_MAX} characters"));
+            too_long.or_else(|| dns_subdomain(name))
+        },
+        check: |cron_job| {
+            cron_job.each("spec.jobTemplate.spec", |job| {
+                job.refuse_if(job.has("selector"), "selector", "`selector` will be auto-generated");
+                job.refuse_if(job.flag("manualSelector"), "manualSelector", "must be unset or false");
+            })
+        },
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::WithManifests(&[Kind::Job]);
     const PRINTER: Printer = print::CRON_JOB;
     const GENERATION: Option<fn(&CronJob, &CronJob) -> bool> = Some(|old, new| old.spec != new.spec);
@@ -135,10 +150,6 @@ impl Resource for CronJob {
         always_restarts: false,
     });
     const STATUS: Option<fn(&mut CronJob, &CronJob)> = Some(|cron_job, from| cron_job.status.clone_from(&from.status));
-    const NAME_RULE: crate::validation::NameRule = |name| {
-        let too_long = (name.len() > NAME_MAX).then(|| format!("must be no more than {NAME_MAX} characters"));
-        too_long.or_else(|| dns_subdomain(name))
-    };
 
     fn without_effect(&self, found: &mut WithoutEffect) {
         found.rest(&self.spec.rest, "spec");
@@ -157,15 +168,15 @@ impl Resource for CronJob {
     fn validate(&self, found: &mut Vec<Violation>) {
         let spec = &self.spec;
         if spec.schedule.is_empty() {
-            found.push(Violation::required("spec.schedule"));
+            found.required("spec.schedule", "");
         } else if spec.schedule.contains("TZ") {
             let why = "cannot use TZ or CRON_TZ in schedule, use timeZone field instead";
-            found.push(Violation::invalid("spec.schedule", &*spec.schedule, why));
+            found.invalid("spec.schedule", &*spec.schedule, why);
         } else if let Err(why) = Schedule::parse(&spec.schedule, Zone::UTC) {
-            found.push(Violation::invalid("spec.schedule", &*spec.schedule, &why));
+            found.invalid("spec.schedule", &*spec.schedule, &why);
         }
         if let Some(zone) = spec.time_zone.as_ref().filter(|zone| Zone::named(zone).is_none()) {
-            found.push(Violation::invalid("spec.timeZone", &**zone, &format!("unknown time zone {zone}")));
+            found.invalid("spec.timeZone", &**zone, &format!("unknown time zone {zone}"));
         }
         spec.job_template.spec.validate("spec.jobTemplate.spec", found);
     }

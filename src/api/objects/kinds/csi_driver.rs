@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intake::Strategy;
 use crate::meta::Meta;
 use crate::print::look::Look;
 use crate::print::{Printer, World, age, generic, name};
@@ -41,6 +42,14 @@ impl Resource for CsiDriver {
         namespaced: false,
         subresources: &[],
         in_all: false,
+    };
+    const STRATEGY: Strategy = Strategy {
+        defaults: &[
+            ("spec.podInfoOnMount|requiresRepublish|seLinuxMount", "false"),
+            ("spec.fsGroupPolicy", r#""ReadWriteOnceWithFSType""#),
+            ("spec.volumeLifecycleModes", r#"["Persistent"]"#),
+        ],
+        ..Strategy::PLAIN
     };
     const SERVED: Served = Served::WithManifests(&KINDS);
     const PRINTER: Printer = Printer {

@@ -4,10 +4,12 @@
 use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 
+use crate::intake::Strategy;
 use crate::meta::Meta;
 use crate::quantity::Quantity;
 use crate::resource::{Names, Resource, Served};
 use crate::selector::LabelSelector;
+use crate::validation::dns_subdomain;
 use crate::volume::KINDS;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -35,6 +37,8 @@ impl Resource for CsiStorageCapacity {
         subresources: &[],
         in_all: false,
     };
+    const STRATEGY: Strategy =
+        Strategy { check: |capacity| capacity.format("storageClassName", dns_subdomain), ..Strategy::PLAIN };
     const SERVED: Served = Served::WithManifests(&KINDS);
 }
 

@@ -5,8 +5,11 @@ use serde_json::Value;
 
 use super::Kind;
 use super::stateful_set::SetStrategyKind;
+use crate::Object;
 use crate::condition::Condition;
 use crate::int_or_string::{IntOrPercent, IntOrString};
+use crate::intake::Strategy;
+use crate::intake::paths::{fill, part, put};
 use crate::meta::{Meta, zero};
 use crate::pod::{PodTemplate, template};
 use crate::print::look::{self, Look, containers, label_set, selects};
@@ -17,7 +20,7 @@ use crate::resource::{Names, Resource, Served, Transition, Workload, WorkloadPar
 use crate::rollout::Rollout;
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{Flaw, NOT_A_PERCENTAGE, Violation};
+use crate::validation::{Violation, Violations};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -95,6 +98,8 @@ impl Resource for DaemonSet {
         subresources: &["status"],
         in_all: true,
     };
+    const STRATEGY: Strategy =
+        Strategy { prepare: keep_template_generation, finish_update: count_template_generation, ..Strategy::PLAIN };
     const SERVED: Served = Served::WithManifests(&[Kind::ControllerRevision]);
     const ONLY_FROM_USERS: bool = true;
     const PRINTER: Printer = Printer { columns: COLUMNS, cells, describe };
@@ -141,33 +146,17 @@ impl Resource for DaemonSet {
         else {
             return;
         };
-        let mut nonzero = 0;
-        for (name, amount) in [("maxUnavailable", &rolling.max_unavailable), ("maxSurge", &rolling.max_surge)] {
-            let path = format!("{at}.{name}");
-            match amount {
-                Some(IntOrString::Int(count)) if *count < 0 => {
-                    found.push(Violation::invalid(path, *count, "must be greater than or equal to 0"));
-                }
-                Some(amount @ IntOrString::String(text)) => match amount.of(100, false) {
-                    None => found.push(Violation::invalid(path, &**text, NOT_A_PERCENTAGE)),
-                    Some(percent) if percent > 100 => {
-                        found.push(Violation::invalid(path, &**text, "must not be greater than 100%"));
-                    }
-                    Some(percent) => nonzero += u32::from(percent > 0),
-                },
-                Some(IntOrString::Int(count)) => nonzero += u32::from(*count > 0),
-                None => {}
+        let mut amount = |name: &str, amount: &Option<IntOrPercent>| {
+            amount.as_ref()?.validate(&format!("{at}.{name}"), false, found)
+        };
+        let amounts = [amount("maxUnavailable", &rolling.max_unavailable), amount("maxSurge", &rolling.max_surge)];
+        match amounts.map(|amount| amount.unwrap_or(0)) {
+            [0, 0] if found.is_empty() => {
+                found.required(format!("{at}.maxUnavailable"), "cannot be 0 when maxSurge is 0")
             }
-        }
-        let value = |amount: &Option<IntOrPercent>| serde_json::to_value(amount).unwrap_or_default();
-        match nonzero {
-            0 if found.is_empty() => {
-                let why = "cannot be 0 when maxSurge is 0";
-                found.push(Violation::new(Flaw::Required, format!("{at}.maxUnavailable"), why));
-            }
-            2 => {
+            [unavailable, surge] if unavailable > 0 && surge > 0 => {
                 let why = "may not be set when maxUnavailable is non-zero";
-                found.push(Violation::invalid(format!("{at}.maxSurge"), value(&rolling.max_surge), why));
+                found.invalid(format!("{at}.maxSurge"), serde_json::json!(rolling.max_surge), why);
             }
             _ => {}
         }
@@ -254,6 +243,25 @@ fn describe(set: &Value, world: &World, page: &mut Page) {
     pods_status(set, world, page, |pod| selects(set.at("spec.selector"), pod));
     template(page, set.at("spec.template"));
     page.events(set, world);
+}
+
+/// The annotation that counts the changes of the template.
+const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";
+
+fn keep_template_generation(set: &mut Value, old: Option<&Value>) {
+    match old.map(|old| old["metadata"]["annotations"].get(TEMPLATE_GENERATION)) {
+        None => fill(part(part(set, "metadata"), "annotations"), TEMPLATE_GENERATION, "1".into()),
+        Some(Some(kept)) => put(part(part(set, "metadata"), "annotations"), TEMPLATE_GENERATION, kept.clone()),
+        Some(None) => {}
+    }
+}
+
+fn count_template_generation(old: &Object, new: &mut Object) {
+    let before = old.meta().annotation(TEMPLATE_GENERATION).and_then(|text| text.parse::<u32>().ok()).unwrap_or(0);
+    if before > 0 && old.workload().map(|it| it.template) != new.workload().map(|it| it.template) {
+        let after = before.saturating_add(1).to_string();
+        new.meta_mut().annotations.update(|all| drop(all.insert(TEMPLATE_GENERATION.into(), after.into())));
+    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::condition::{Condition, Conditions};
 use crate::int_or_string::{IntOrPercent, IntOrString};
+use crate::intake::Strategy;
 use crate::meta::{Meta, is_false, zero};
 use crate::pod::PodTemplate;
 use crate::pod::template;
@@ -17,7 +18,7 @@ use crate::resource::{Names, Resource, ScaleParts, Served, Transition, Workload,
 use crate::rollout::{Rollout, RolloutState};
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{Flaw, NOT_A_PERCENTAGE, Violation};
+use crate::validation::{Violation, Violations};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -105,6 +106,7 @@ impl Resource for Deployment {
         subresources: &["scale", "status"],
         in_all: true,
     };
+    const STRATEGY: Strategy = Strategy { kept_by_status: &["labels"], ..Strategy::PLAIN };
     const SERVED: Served = Served::Always;
     const ONLY_FROM_USERS: bool = true;
     const PRINTER: Printer = Printer {
@@ -163,7 +165,7 @@ impl Resource for Deployment {
         spec.strategy.validate(found);
         if let Some(deadline) = spec.progress_deadline_seconds.filter(|deadline| *deadline <= spec.min_ready_seconds) {
             let why = "must be greater than minReadySeconds";
-            found.push(Violation::invalid("spec.progressDeadlineSeconds", deadline, why));
+            found.invalid("spec.progressDeadlineSeconds", deadline, why);
         }
     }
 
@@ -204,30 +206,16 @@ impl DeploymentStrategy {
         let at = "spec.strategy.rollingUpdate";
         let Some(rolling) = &self.rolling_update else { return };
         if self.kind == StrategyKind::Recreate {
-            found.push(Violation::new(Flaw::Forbidden, at, "may not be specified when strategy `type` is 'Recreate'"));
+            found.forbidden(at, "may not be specified when strategy `type` is 'Recreate'");
             return;
         }
-        let mut zeros = 0;
-        for (name, amount) in [("maxUnavailable", &rolling.max_unavailable), ("maxSurge", &rolling.max_surge)] {
-            let path = format!("{at}.{name}");
-            match amount {
-                Some(IntOrString::Int(count)) if *count < 0 => {
-                    found.push(Violation::invalid(path, *count, "must be greater than or equal to 0"));
-                }
-                Some(amount @ IntOrString::String(text)) => match amount.of(100, false) {
-                    None => found.push(Violation::invalid(path, &**text, NOT_A_PERCENTAGE)),
-                    Some(percent) if percent > 100 && name == "maxUnavailable" => {
-                        found.push(Violation::invalid(path, &**text, "must not be greater than 100%"));
-                    }
-                    Some(percent) => zeros += u32::from(percent == 0),
-                },
-                Some(IntOrString::Int(count)) => zeros += u32::from(*count == 0),
-                None => {}
-            }
-        }
-        if zeros == 2 {
+        let mut amount = |name: &str, amount: &Option<IntOrPercent>| {
+            amount.as_ref()?.validate(&format!("{at}.{name}"), name == "maxSurge", found)
+        };
+        if [amount("maxUnavailable", &rolling.max_unavailable), amount("maxSurge", &rolling.max_surge)] == [Some(0); 2]
+        {
             let value = serde_json::to_value(&rolling.max_unavailable).unwrap_or_default();
-            found.push(Violation::invalid(format!("{at}.maxUnavailable"), value, "may not be 0 when `maxSurge` is 0"));
+            found.invalid(format!("{at}.maxUnavailable"), value, "may not be 0 when `maxSurge` is 0");
         }
     }
 }

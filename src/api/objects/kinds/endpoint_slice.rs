@@ -5,6 +5,8 @@ use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intake::Strategy;
+use crate::intake::paths::{each_mut, fill, part, take};
 use crate::meta::Meta;
 use crate::pod::PodIp;
 use crate::print::look::{self, Look, or_unset, strings};
@@ -12,7 +14,7 @@ use crate::print::page::{Page, line};
 use crate::print::{Printer, World, age, name, three_and_more};
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::shared::Rest;
-use crate::validation::{Flaw, Violation};
+use crate::validation::{Violation, Violations};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -76,6 +78,18 @@ impl Resource for EndpointSlice {
         subresources: &[],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy {
+        defaults: &[("ports[].name", r#""""#), ("ports[].protocol", r#""TCP""#)],
+        check: |slice| {
+            if slice["addressType"] == "IPv4" {
+                slice.format("endpoints[].addresses[]", |text| {
+                    text.parse::<std::net::Ipv4Addr>().is_err().then(|| "must be an IPv4 address".to_owned())
+                });
+            }
+        },
+        simplify,
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::Always;
     const PRINTER: Printer =
         Printer { columns: &["Name", "AddressType", "Ports", "Endpoints", "Age"], cells, describe };
@@ -88,25 +102,25 @@ impl Resource for EndpointSlice {
 
     fn validate(&self, found: &mut Vec<Violation>) {
         if self.address_type.is_empty() {
-            found.push(Violation::required("addressType"));
+            found.required("addressType", "");
         } else if !matches!(&*self.address_type, "IPv4" | "IPv6" | "FQDN") {
-            found.push(Violation::unsupported("addressType", &self.address_type, &["FQDN", "IPv4", "IPv6"]));
+            found.unsupported("addressType", &*self.address_type, &["FQDN", "IPv4", "IPv6"]);
         }
         let count = self.endpoints.len();
         if count > 1000 {
-            found.push(Violation::new(Flaw::TooMany, "endpoints", format!("{count}: must have at most 1000 items")));
+            found.too_many("endpoints", count, 1000);
         }
         for (number, endpoint) in self.endpoints.iter().enumerate() {
             if endpoint.addresses.is_empty() {
                 let why = "must contain at least 1 address";
-                found.push(Violation::new(Flaw::Required, format!("endpoints[{number}].addresses"), why));
+                found.required(format!("endpoints[{number}].addresses"), why);
             }
         }
     }
 
     fn validate_update(&self, old: &EndpointSlice, found: &mut Vec<Violation>) {
         if old.address_type != self.address_type {
-            found.push(Violation::invalid("addressType", &*self.address_type, "field is immutable"));
+            found.invalid("addressType", &*self.address_type, "field is immutable");
         }
     }
 
@@ -161,4 +175,21 @@ fn describe(slice: &Value, world: &World, page: &mut Page) {
         line!(page, 2, "Zone:\t{}", or_unset(endpoint.text("zone")));
     }
     page.events(slice, world);
+}
+
+/// The type holds only IPv4 addresses, complete references and complete conditions.
+fn simplify(document: &mut Value) {
+    if document["addressType"] != "IPv4" {
+        take(document, "endpoints");
+    }
+    each_mut(document, "endpoints[]", &mut |endpoint| {
+        fill(endpoint, "addresses", Value::Array(Vec::new()));
+        if !["kind", "namespace", "name", "uid"].iter().all(|field| endpoint["targetRef"].has(field)) {
+            take(endpoint, "targetRef");
+        }
+        let conditions = part(endpoint, "conditions");
+        fill(conditions, "ready", true.into());
+        fill(conditions, "serving", conditions["ready"].clone());
+        fill(conditions, "terminating", false.into());
+    });
 }

@@ -12,7 +12,9 @@ pub use policies::{
 pub(super) use print::or_unset;
 use serde::{Deserialize, Serialize};
 
+use crate::Object;
 use crate::condition::{Condition, Conditions};
+use crate::intake::Strategy;
 use crate::meta::{Labels, Meta, Uid, empty, zero};
 use crate::pod::PodTemplate;
 use crate::print::Printer;
@@ -190,6 +192,19 @@ impl Resource for Job {
         namespaced: true,
         subresources: &["status"],
         in_all: true,
+    };
+    const STRATEGY: Strategy = Strategy {
+        defaults: &[("spec.podFailurePolicy.rules[].onPodConditions[].status", r#""True""#)],
+        check: validation::check_selector,
+        finish_create: |sent, created| {
+            // A Job without labels shares those of its template, which have just been completed.
+            if let (Some(sent), Object::Job(job)) = (sent.as_job(), created)
+                && sent.meta.labels.ptr_eq(&sent.spec.template.meta.labels)
+            {
+                job.meta.labels = job.spec.template.meta.labels.clone();
+            }
+        },
+        ..Strategy::PLAIN
     };
     const PRINTER: Printer = print::JOB;
     const GENERATION: Option<fn(&Job, &Job) -> bool> = Some(|old, new| old.spec != new.spec);

@@ -5,6 +5,7 @@ use clustersim_base::{Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intake::Strategy;
 use crate::meta::Meta;
 use crate::print::look::Look;
 use crate::print::{Printer, World, age, generic, name};
@@ -45,6 +46,10 @@ impl Resource for Lease {
         namespaced: true,
         subresources: &[],
         in_all: false,
+    };
+    const STRATEGY: Strategy = Strategy {
+        check: |lease| lease.range("spec.leaseDurationSeconds", 1..=i64::MAX, "must be greater than 0"),
+        ..Strategy::PLAIN
     };
     const SERVED: Served = Served::Always;
     const PRINTER: Printer = Printer { columns: &["Name", "Holder", "Age"], cells, describe: generic::any };

@@ -5,13 +5,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::pod::ResourceList;
+use crate::intake::Strategy;
 use crate::meta::Meta;
 use crate::print::look::{Look, plain};
 use crate::print::page::{Page, line};
 use crate::print::{Printer, World};
 use crate::resource::{Names, Resource};
 use crate::shared::Rest;
-use crate::validation::{Flaw, Violation};
+use crate::validation::{Violation, Violations};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -68,6 +69,15 @@ impl Resource for LimitRange {
         subresources: &[],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy {
+        check: |range| {
+            range.format("spec.limits[].type", |name| {
+                let is_known = [POD, CONTAINER, CLAIM].contains(&name) || name.contains('/');
+                (!is_known).then(|| "must be a standard limit type or fully qualified".to_owned())
+            })
+        },
+        ..Strategy::PLAIN
+    };
     const PRINTER: Printer = Printer { describe, ..Printer::CREATED };
 
     fn without_effect(&self, found: &mut WithoutEffect) {
@@ -87,19 +97,19 @@ impl Resource for LimitRange {
         for (number, item) in self.spec.limits.iter().enumerate() {
             let at = format!("spec.limits[{number}]");
             if self.spec.limits[..number].iter().any(|other| other.kind == item.kind) {
-                found.push(Violation::new(Flaw::Duplicate, format!("{at}.type"), format!("\"{}\"", item.kind)));
+                found.duplicate(format!("{at}.type"), &*item.kind);
             }
             if item.kind == *POD {
                 for (field, list) in [("default", &item.default_limit), ("defaultRequest", &item.default_request)] {
                     if !list.is_empty() {
                         let why = "may not be specified when `type` is 'Pod'";
-                        found.push(Violation::new(Flaw::Forbidden, format!("{at}.{field}"), why));
+                        found.forbidden(format!("{at}.{field}"), why);
                     }
                 }
             }
             if item.kind == *CLAIM && !item.min.contains_key("storage") && !item.max.contains_key("storage") {
                 let why = "either minimum or maximum storage value is required, but neither was provided";
-                found.push(Violation::new(Flaw::Required, at.clone(), why));
+                found.required(at.clone(), why);
             }
             // Each amount must not be greater than the one after it.
             let lists = [
@@ -114,7 +124,7 @@ impl Resource for LimitRange {
                         if let Some(limit) = limits.get(resource).filter(|limit| amount > *limit) {
                             let why = format!("{low_name} value {amount} is greater than {high_name} value {limit}");
                             let at = format!("{at}.{field}[{resource}]");
-                            found.push(Violation::invalid(at, amount.to_string(), &why));
+                            found.invalid(at, amount.to_string(), &why);
                         }
                     }
                 }

@@ -42,13 +42,14 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
 use super::condition::Condition;
+use super::intake::Strategy;
 use super::meta::Meta;
 use super::pod::PodTemplate;
 use super::print::Printer;
 use super::resource::{ManifestChecker, Names, Resource, Served, Transition, Workload, WorkloadParts, group_of};
 use super::rollout::Rollout;
 use super::shared::List;
-use super::validation::{NameRule, Violation};
+use super::validation::Violation;
 use super::without_effect::WithoutEffect;
 
 /// The type of a variant of [`Object`].
@@ -401,7 +402,7 @@ struct About {
     /// The path of the pod template, and whether its restart policy must be `Always`.
     template: Option<(&'static str, bool)>,
     adds_volumes: bool,
-    name_rule: NameRule,
+    strategy: Strategy,
     printer: Printer,
 }
 
@@ -424,7 +425,7 @@ impl About {
                 None => None,
             },
             adds_volumes: T::ADDS_VOLUMES,
-            name_rule: T::NAME_RULE,
+            strategy: T::STRATEGY,
             printer: T::PRINTER,
         }
     }
@@ -593,10 +594,10 @@ impl Kind {
         }
     }
 
-    pub(super) fn name_rule(self) -> NameRule {
+    pub fn strategy(self) -> &'static Strategy {
         match self {
-            Kind::Data(kind) => kind.name_rule(),
-            modelled => modelled.about().expect("a kind with behaviour has a number").name_rule,
+            Kind::Data(kind) => kind.strategy(),
+            modelled => &modelled.about().expect("a kind with behaviour has a number").strategy,
         }
     }
 

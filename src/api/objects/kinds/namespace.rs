@@ -7,13 +7,15 @@ use serde_json::Value;
 use super::limit_range::limits;
 use super::resource_quota::used_and_hard;
 use crate::condition::Condition;
+use crate::intake::paths::{part, put, take};
+use crate::intake::{Check, Strategy};
 use crate::meta::Meta;
 use crate::print::look::Look;
 use crate::print::page::{Page, date, line};
 use crate::print::{Printer, World, age, name};
 use crate::resource::{Names, Resource, Served};
 use crate::shared::{List, Rest};
-use crate::validation::{self, NameRule};
+use crate::validation::{Violations, dns_label};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -61,9 +63,9 @@ impl Resource for Namespace {
         subresources: &["finalize", "status"],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy { name_rule: dns_label, complete, check, ..Strategy::PLAIN };
     const SERVED: Served = Served::Always;
     const PRINTER: Printer = Printer { columns: &["Name", "Status", "Age"], cells, describe };
-    const NAME_RULE: NameRule = validation::dns_label;
     const STATUS: Option<fn(&mut Namespace, &Namespace)> =
         Some(|namespace, from| namespace.status.clone_from(&from.status));
 
@@ -137,4 +139,25 @@ fn describe(namespace: &Value, world: &World, page: &mut Page) {
     page.line(0, " Type\tResource\tMin\tMax\tDefault Request\tDefault Limit\tMax Limit/Request Ratio");
     page.line(0, " ----\t--------\t---\t---\t---------------\t-------------\t-----------------------");
     ranges.iter().for_each(|range| limits(range, page, " "));
+}
+
+fn complete(namespace: &mut Value) {
+    let metadata = part(namespace, "metadata");
+    take(metadata, "deletionGracePeriodSeconds");
+    if let Some(name) = metadata.get("name").cloned() {
+        put(part(metadata, "labels"), "kubernetes.io/metadata.name", name);
+    }
+}
+
+fn check(namespace: &mut Check) {
+    let is_deleting = namespace.has("metadata.deletionTimestamp");
+    let (wanted, state) = if is_deleting { ("Terminating", "is not empty") } else { ("Active", "is empty") };
+    let phase = namespace.value.text("status.phase");
+    if namespace.old.is_some() && phase != wanted {
+        namespace.found.invalid(
+            "status.Phase",
+            phase,
+            &format!("may only be '{wanted}' if `deletionTimestamp` {state}"),
+        );
+    }
 }

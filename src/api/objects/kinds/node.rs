@@ -9,13 +9,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::condition::{Condition, Conditions};
+use crate::intake::Strategy;
+use crate::intake::paths::{each_mut, mirror, set_defaults};
 use crate::meta::{Meta, is_false};
 use crate::object::fill;
 use crate::print::Printer;
+use crate::print::look::Look;
 use crate::quantity::Quantity;
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{Flaw, Violation, label_value, qualified_name};
+use crate::validation::{Violation, Violations, label_value, qualified_name};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -122,6 +125,19 @@ impl Resource for Node {
         subresources: &["status"],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy {
+        complete: |node| each_mut(node, "spec", &mut |spec| mirror(spec, "podCIDR", "podCIDRs", None)),
+        check: |node| {
+            for (path, name) in [("spec.podCIDRs", "podCIDR"), ("spec.providerID", "providerID")] {
+                let why = format!("node updates may not change {name} except from \"\" to valid");
+                node.forbid_if(node.old.is_some_and(|old| old.has(path)) && node.is_changed(path), path, &why);
+            }
+        },
+        simplify: |node| set_defaults(node, &[("status.images[].names", "[]")]),
+        // A kubelet registers its node with a status.
+        is_created_with_status: true,
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::Always;
     const PRINTER: Printer = print::PRINTER;
     const STATUS: Option<fn(&mut Node, &Node)> = Some(|node, from| node.status.clone_from(&from.status));
@@ -150,14 +166,10 @@ impl Resource for Node {
     fn validate(&self, found: &mut Vec<Violation>) {
         for (number, taint) in self.spec.taints.iter().enumerate() {
             let at = format!("metadata.taints[{number}]");
-            if let Some(why) = qualified_name(&taint.key) {
-                found.push(Violation::invalid(format!("{at}.key"), &*taint.key, &why));
-            }
-            if let Some(why) = label_value(&taint.value) {
-                found.push(Violation::invalid(format!("{at}.value"), &*taint.value, &why));
-            }
+            found.check_text(format!("{at}.key"), &taint.key, qualified_name);
+            found.check_text(format!("{at}.value"), &taint.value, label_value);
             if self.spec.taints[..number].iter().any(|other| other.key == taint.key && other.effect == taint.effect) {
-                found.push(Violation::new(Flaw::Duplicate, at, format!("\"{}\"", taint.key)));
+                found.duplicate(at, &*taint.key);
             }
         }
     }

@@ -10,18 +10,22 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Kind, PersistentVolumeClaim};
+use crate::Object;
+use crate::intake::Strategy;
+use crate::intake::paths::{each_mut, set_defaults};
 use crate::key::Key;
 use crate::meta::{Labels, Meta, Uid};
 use crate::pod::source;
+use crate::pod::strategy::volumes;
 use crate::print::look::{Look, access_modes, or_unset, plain};
 use crate::print::page::{Page, go_list, line};
 use crate::print::{Printer, World, age, name};
 use crate::quantity::Quantity;
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::scheduling::NodeSelector;
-use crate::selector::{Operator, Requirement};
 use crate::shared::Rest;
-use crate::validation::{Flaw, Violation};
+use crate::validation::dns_subdomain;
+use crate::validation::{Flaw, Violation, Violations};
 use crate::volume::{
     AccessMode, KINDS, ReclaimPolicy, VOLUME_PROTECTION, VolumeMode, annotations, check_access_modes, check_positive,
     protect,
@@ -122,6 +126,20 @@ impl Resource for PersistentVolume {
         subresources: &["status"],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy {
+        complete: |volume| each_mut(volume, "spec", &mut |spec| set_defaults(spec, volumes::DEFAULTS)),
+        check: |volume| {
+            volume.each("spec", volumes::check_source);
+            volume.format("spec.storageClassName", dns_subdomain);
+        },
+        finish_create: |_, created| {
+            if let Object::PersistentVolume(volume) = created {
+                let now = volume.meta.creation_timestamp.map(Time::to_rfc3339);
+                volume.status.rest.insert("lastPhaseTransitionTime", now.into());
+            }
+        },
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::WithManifests(&KINDS);
     const PRINTER: Printer = Printer {
         columns: &[
@@ -164,50 +182,46 @@ impl Resource for PersistentVolume {
     fn validate(&self, found: &mut Vec<Violation>) {
         let spec = &self.spec;
         if spec.access_modes.is_empty() {
-            found.push(Violation::required("spec.accessModes"));
+            found.required("spec.accessModes", "");
         }
         check_access_modes(&spec.access_modes, "spec", found);
         if spec.capacity.is_empty() {
-            found.push(Violation::required("spec.capacity"));
+            found.required("spec.capacity", "");
         } else if !spec.capacity.contains_key("storage") {
             let given = spec.capacity.keys().next().map_or("", Name::as_str);
-            found.push(Violation::unsupported("spec.capacity", given, &["storage"]));
+            found.unsupported("spec.capacity", given, &["storage"]);
         } else {
             check_positive(self.capacity(), "spec.capacity.storage", found);
         }
         match other_sources(self).count() + usize::from(spec.csi.is_some()) {
-            0 => found.push(Violation::new(Flaw::Required, "spec", "must specify a volume type")),
+            0 => found.required("spec", "must specify a volume type"),
             1 => {}
-            _ => found.push(Violation::new(Flaw::Forbidden, "spec", "may not specify more than 1 volume type")),
+            _ => found.forbidden("spec", "may not specify more than 1 volume type"),
         }
         if let Some(csi) = &spec.csi {
             if csi.driver.is_empty() {
-                found.push(Violation::required("spec.csi.driver"));
+                found.required("spec.csi.driver", "");
             }
             if csi.volume_handle.is_empty() {
-                found.push(Violation::required("spec.csi.volumeHandle"));
+                found.required("spec.csi.volumeHandle", "");
             }
         }
         let affinity = spec.node_affinity.as_ref().and_then(|affinity| affinity.required.as_ref());
         if spec.node_affinity.is_some() && affinity.is_none() {
-            found.push(Violation::new(
-                Flaw::Required,
-                "spec.nodeAffinity.required",
-                "must specify required node constraints",
-            ));
+            found.required("spec.nodeAffinity.required", "must specify required node constraints");
         }
         if affinity.is_some_and(|required| required.node_selector_terms.is_empty()) {
             let why = "must have at least one node selector term";
-            found.push(Violation::new(Flaw::Required, "spec.nodeAffinity.required.nodeSelectorTerms", why));
+            found.required("spec.nodeAffinity.required.nodeSelectorTerms", why);
         }
         for (number, term) in affinity.into_iter().flat_map(|required| &required.node_selector_terms).enumerate() {
             for (index, requirement) in term.match_expressions.iter().enumerate() {
                 let at = format!("spec.nodeAffinity.required.nodeSelectorTerms[{number}].matchExpressions[{index}]");
-                values(requirement, &format!("{at}.values"), found);
+                requirement.validate(&at, found);
             }
         }
         if spec.rest.get("local").is_some() && spec.node_affinity.is_none() {
-            found.push(Violation::new(Flaw::Required, "spec.nodeAffinity", "Local volume requires node affinity"));
+            found.required("spec.nodeAffinity", "Local volume requires node affinity");
         }
     }
 
@@ -217,17 +231,17 @@ impl Resource for PersistentVolume {
         };
         if old.spec.csi != self.spec.csi || sources(old) != sources(self) {
             let why = "spec.persistentvolumesource is immutable after creation";
-            found.push(Violation::new(Flaw::Forbidden, "spec.persistentvolumesource", why));
+            found.forbidden("spec.persistentvolumesource", why);
         }
         if old.spec.volume_mode != self.spec.volume_mode {
-            found.push(Violation::new(Flaw::Invalid, "spec.volumeMode", "field is immutable"));
+            found.add(Flaw::Invalid, "spec.volumeMode", "field is immutable");
         }
         if old.spec.node_affinity.is_some() && old.spec.node_affinity != self.spec.node_affinity {
-            found.push(Violation::new(
+            found.add(
                 Flaw::Invalid,
                 "spec.nodeAffinity",
                 "field is immutable, except for updating from beta label to GA",
-            ));
+            );
         }
     }
 
@@ -336,21 +350,6 @@ const SOURCES: [&str; 21] = [
 /// The sources of a volume besides `csi`.
 fn other_sources(volume: &PersistentVolume) -> impl Iterator<Item = &'static str> {
     SOURCES.into_iter().filter(|source| volume.spec.rest.get(source).is_some())
-}
-
-/// Checks the number of values, which depends on the operator (ValidateNodeSelectorRequirement).
-fn values(requirement: &Requirement, at: &str, found: &mut Vec<Violation>) {
-    let (flaw, why) = match (requirement.operator, requirement.values.len()) {
-        (Operator::In | Operator::NotIn, 0) => (Flaw::Required, "must be specified when `operator` is 'In' or 'NotIn'"),
-        (Operator::Exists | Operator::DoesNotExist, 1..) => {
-            (Flaw::Forbidden, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")
-        }
-        (Operator::Gt | Operator::Lt, count) if count != 1 => {
-            (Flaw::Required, "must be specified single value when `operator` is 'Lt' or 'Gt'")
-        }
-        _ => return,
-    };
-    found.push(Violation::new(flaw, at, why));
 }
 
 fn cells(volume: &Value, world: &World) -> Vec<String> {

@@ -6,6 +6,8 @@ use clustersim_base::{Name, Time};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intake::paths::{each_mut, fill};
+use crate::intake::{Check, Strategy};
 use crate::meta::Meta;
 use crate::pod::Resources;
 use crate::print::look::{Look, access_modes, or_unset};
@@ -15,7 +17,8 @@ use crate::quantity::Quantity;
 use crate::resource::{Names, Resource, Served, Transition};
 use crate::selector::LabelSelector;
 use crate::shared::Rest;
-use crate::validation::{Flaw, Violation};
+use crate::validation::dns_subdomain;
+use crate::validation::{Violation, Violations};
 use crate::volume::{
     AccessMode, CLAIM_PROTECTION, KINDS, VolumeMode, annotations, check_access_modes, check_positive, protect,
 };
@@ -84,6 +87,7 @@ impl Resource for PersistentVolumeClaim {
         subresources: &["status"],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy { complete, check: |claim| claim.each("spec", check_spec), ..Strategy::PLAIN };
     const SERVED: Served = Served::WithManifests(&KINDS);
     const PRINTER: Printer = Printer {
         columns: &[
@@ -133,19 +137,15 @@ impl Resource for PersistentVolumeClaim {
             }
         }
         if after.resources.requests != before.resources.requests && !old.is_fully_bound() {
-            found.push(Violation::new(Flaw::Forbidden, "spec", IMMUTABLE));
+            found.forbidden("spec", IMMUTABLE);
             return;
         }
         if self.request() < old.request() {
-            found.push(Violation::new(
-                Flaw::Forbidden,
-                "spec.resources.requests.storage",
-                "field can not be less than status.capacity",
-            ));
+            found.forbidden("spec.resources.requests.storage", "field can not be less than status.capacity");
         }
         after.resources.clone_from(&before.resources);
         if after != *before {
-            found.push(Violation::new(Flaw::Forbidden, "spec", IMMUTABLE));
+            found.forbidden("spec", IMMUTABLE);
         }
     }
 
@@ -205,12 +205,12 @@ impl PersistentVolumeClaim {
 /// Checks the spec of a claim, or of a claim template in a pod. `at` is the path of the spec.
 pub(crate) fn validate_spec(spec: &PersistentVolumeClaimSpec, at: &str, found: &mut Vec<Violation>) {
     if spec.access_modes.is_empty() {
-        found.push(Violation::new(Flaw::Required, format!("{at}.accessModes"), "at least 1 access mode is required"));
+        found.required(format!("{at}.accessModes"), "at least 1 access mode is required");
     }
     check_access_modes(&spec.access_modes, at, found);
     let at = format!("{at}.resources.requests.storage");
     match spec.resources.requests.get("storage") {
-        None => found.push(Violation::required(at)),
+        None => found.required(at, ""),
         Some(size) => check_positive(*size, &at, found),
     }
 }
@@ -285,4 +285,20 @@ fn conditions(claim: &Value, page: &mut Page) {
             condition.text("message")
         );
     }
+}
+
+/// `dataSource` is the older form of `dataSourceRef`.
+fn complete(claim: &mut Value) {
+    each_mut(claim, "spec", &mut |spec| {
+        if !spec.has("dataSourceRef.namespace") {
+            fill(spec, "dataSourceRef", spec["dataSource"].clone());
+            fill(spec, "dataSource", spec["dataSourceRef"].clone());
+        }
+    });
+}
+
+/// The fields that [`validate_spec`] leaves out.
+pub(crate) fn check_spec(spec: &mut Check) {
+    spec.format("storageClassName", |name| dns_subdomain(name).filter(|_| !name.is_empty()));
+    spec.label_selector("selector");
 }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::condition::{Condition, Conditions};
-use crate::int_or_string::{IntOrPercent, IntOrString};
+use crate::int_or_string::IntOrPercent;
+use crate::intake::Strategy;
 use crate::meta::{Labels, Meta, zero};
 use crate::print::look::{self, Look};
 use crate::print::page::{Page, line};
@@ -15,7 +16,7 @@ use crate::print::{Printer, World, age, name};
 use crate::resource::{Names, Resource, Served};
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{NOT_A_PERCENTAGE, Violation};
+use crate::validation::{Violation, Violations};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -80,6 +81,7 @@ impl Resource for PodDisruptionBudget {
         subresources: &["status"],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy { check: |budget| budget.label_selector("spec.selector"), ..Strategy::PLAIN };
     const SERVED: Served = Served::Always;
     const PRINTER: Printer = Printer {
         columns: &["Name", "Min Available", "Max Unavailable", "Allowed Disruptions", "Age"],
@@ -104,27 +106,13 @@ impl Resource for PodDisruptionBudget {
         let spec = &self.spec;
         if let (Some(min), Some(_)) = (&spec.min_available, &spec.max_unavailable) {
             let value = serde_json::to_value(min).unwrap_or_default();
-            found.push(Violation::invalid(
-                "spec",
-                json!({"minAvailable": value}),
-                "minAvailable and maxUnavailable cannot be both set",
-            ));
+            found.invalid("spec", json!({"minAvailable": value}), "minAvailable and maxUnavailable cannot be both set");
         }
-        let mut amount = |name: &str, amount: &Option<IntOrPercent>| match amount {
-            Some(IntOrString::Int(count)) if *count < 0 => {
-                found.push(Violation::invalid(format!("spec.{name}"), *count, "must be greater than or equal to 0"));
-            }
-            Some(amount @ IntOrString::String(text)) => match amount.of(100, false) {
-                None => found.push(Violation::invalid(format!("spec.{name}"), &**text, NOT_A_PERCENTAGE)),
-                Some(percent) if percent > 100 => {
-                    found.push(Violation::invalid(format!("spec.{name}"), &**text, "must not be greater than 100%"));
-                }
-                Some(_) => {}
-            },
-            _ => {}
-        };
-        amount("minAvailable", &spec.min_available);
-        amount("maxUnavailable", &spec.max_unavailable);
+        for (path, amount) in
+            [("spec.minAvailable", &spec.min_available), ("spec.maxUnavailable", &spec.max_unavailable)]
+        {
+            amount.as_ref().and_then(|amount| amount.validate(path, false, found));
+        }
     }
 
     fn size(&self) -> usize {

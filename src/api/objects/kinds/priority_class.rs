@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intake::Strategy;
 use crate::meta::{Meta, is_false};
 use crate::print::look::{self, Look};
 use crate::print::page::{Page, line};
@@ -10,7 +11,7 @@ use crate::print::{Printer, World, age, name};
 use crate::resource::{Names, Resource, Served};
 use crate::scheduling::PreemptionPolicy;
 use crate::shared::Rest;
-use crate::validation::{Flaw, Violation};
+use crate::validation::{Violation, Violations};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -48,6 +49,11 @@ impl Resource for PriorityClass {
         subresources: &[],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy {
+        defaults: &[("preemptionPolicy", r#""PreemptLowerPriority""#)],
+        check: |class| class.fixed("preemptionPolicy"),
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::Always;
     const ONLY_FROM_USERS: bool = true;
     const PRINTER: Printer =
@@ -70,17 +76,17 @@ impl Resource for PriorityClass {
         }
         if self.meta.name.starts_with("system-") {
             let why = "priority class names with 'system-' prefix are reserved for system use only";
-            found.push(Violation::new(Flaw::Forbidden, "metadata.name", why));
+            found.forbidden("metadata.name", why);
         }
         if self.value > 1_000_000_000 {
             let why = "maximum allowed value of a user defined priority is 1000000000";
-            found.push(Violation::new(Flaw::Forbidden, "value", why));
+            found.forbidden("value", why);
         }
     }
 
     fn validate_update(&self, old: &PriorityClass, found: &mut Vec<Violation>) {
         if old.value != self.value {
-            found.push(Violation::new(Flaw::Forbidden, "value", "may not be changed in an update."));
+            found.forbidden("value", "may not be changed in an update.");
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::print::{Printer, World, age, name};
 use crate::resource::{Names, Resource};
 use crate::selector::Operator;
 use crate::shared::Rest;
-use crate::validation::{Violation, qualified_name};
+use crate::validation::{Violation, Violations, qualified_name};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -96,12 +96,12 @@ impl Resource for ResourceQuota {
         for (resource, amount) in &self.spec.hard {
             let at = format!("spec.hard[{resource}]");
             if let Some(why) = qualified_name(resource) {
-                found.push(Violation::invalid(at.clone(), &**resource, &why));
+                found.invalid(at.clone(), &**resource, &why);
             } else if !resource.contains('/') && !usage::is_standard(resource) {
-                found.push(Violation::invalid(at.clone(), &**resource, "must be a standard resource for quota"));
+                found.invalid(at.clone(), &**resource, "must be a standard resource for quota");
             }
             if amount.is_negative() {
-                found.push(Violation::invalid(at, amount.to_string(), "must be greater than or equal to 0"));
+                found.invalid(at, amount.to_string(), "must be greater than or equal to 0");
             }
         }
         scopes::validate(&self.spec, found);
@@ -110,7 +110,7 @@ impl Resource for ResourceQuota {
     fn validate_update(&self, old: &ResourceQuota, found: &mut Vec<Violation>) {
         let sorted = |quota: &ResourceQuota| quota.spec.scopes.iter().cloned().collect::<SortedSet<Name>>();
         if sorted(self) != sorted(old) {
-            found.push(Violation::invalid("spec.scopes", json!(self.spec.scopes), "field is immutable"));
+            found.invalid("spec.scopes", json!(self.spec.scopes), "field is immutable");
         }
     }
 }

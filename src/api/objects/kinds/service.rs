@@ -1,18 +1,20 @@
 //! Services.
 
 pub(super) mod print;
+mod strategy;
 
 use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::int_or_string::IntOrString;
+use crate::intake::Strategy;
 use crate::meta::{Labels, Meta, default_name, is_false};
 use crate::object::fill;
 use crate::print::Printer;
 use crate::resource::{Names, Resource, Served};
 use crate::shared::Rest;
-use crate::validation::{self, Flaw, NameRule, PORT_RANGE, Violation, dns_label, labels};
+use crate::validation::{PORT_RANGE, Violation, Violations, dns_label, labels};
 use crate::without_effect::WithoutEffect;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -67,10 +69,10 @@ impl Resource for Service {
         subresources: &["status"],
         in_all: true,
     };
+    const STRATEGY: Strategy = strategy::STRATEGY;
     const SERVED: Served = Served::Always;
     const ONLY_FROM_USERS: bool = true;
     const PRINTER: Printer = print::PRINTER;
-    const NAME_RULE: NameRule = validation::dns_1035_label;
     const STATUS: Option<fn(&mut Service, &Service)> = Some(|service, from| service.status.clone_from(&from.status));
 
     fn without_effect(&self, found: &mut WithoutEffect) {
@@ -107,11 +109,11 @@ impl Resource for Service {
         let spec = &self.spec;
         let headless = spec.cluster_ip == "None";
         if spec.ports.is_empty() && !headless && spec.kind != "ExternalName" {
-            found.push(Violation::required("spec.ports"));
+            found.required("spec.ports", "");
         }
         let kinds = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
         if !spec.kind.is_empty() && !kinds.contains(&&*spec.kind) {
-            found.push(Violation::unsupported("spec.type", &spec.kind, &kinds));
+            found.unsupported("spec.type", &*spec.kind, &kinds);
         }
         for (number, port) in spec.ports.iter().enumerate() {
             self.validate_port(number, port, found);
@@ -119,14 +121,14 @@ impl Resource for Service {
         labels(&spec.selector, "spec.selector", found);
         if !matches!(&*spec.cluster_ip, "" | "None") && spec.cluster_ip.parse::<std::net::Ipv4Addr>().is_err() {
             let why = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
-            found.push(Violation::invalid("spec.clusterIPs[0]", &*spec.cluster_ip, why));
+            found.invalid("spec.clusterIPs[0]", &*spec.cluster_ip, why);
         }
     }
 
     fn validate_update(&self, old: &Service, found: &mut Vec<Violation>) {
         let (before, after) = (&old.spec.cluster_ip, &self.spec.cluster_ip);
         if !before.is_empty() && before != after && self.spec.kind != "ExternalName" {
-            found.push(Violation::invalid("spec.clusterIPs[0]", json!([after]), "may not change once set"));
+            found.invalid("spec.clusterIPs[0]", json!([after]), "may not change once set");
         }
     }
 
@@ -152,32 +154,32 @@ impl Service {
     fn validate_port(&self, number: usize, port: &ServicePort, found: &mut Vec<Violation>) {
         let at = format!("spec.ports[{number}]");
         if port.name.is_empty() && self.spec.ports.len() > 1 {
-            found.push(Violation::required(format!("{at}.name")));
+            found.required(format!("{at}.name"), "");
         } else if !port.name.is_empty()
             && let Some(why) = dns_label(&port.name)
         {
-            found.push(Violation::invalid(format!("{at}.name"), &*port.name, &why));
+            found.invalid(format!("{at}.name"), &*port.name, &why);
         }
         if self.spec.ports[..number].iter().any(|other| other.name == port.name && !port.name.is_empty()) {
-            found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", port.name)));
+            found.duplicate(format!("{at}.name"), &*port.name);
         }
         if port.port == 0 {
-            found.push(Violation::invalid(format!("{at}.port"), 0, PORT_RANGE));
+            found.invalid(format!("{at}.port"), 0, PORT_RANGE);
         }
         if !matches!(&*port.protocol, "" | "TCP" | "UDP" | "SCTP") {
-            found.push(Violation::unsupported(format!("{at}.protocol"), &port.protocol, &["SCTP", "TCP", "UDP"]));
+            found.unsupported(format!("{at}.protocol"), &*port.protocol, &["SCTP", "TCP", "UDP"]);
         }
         if let Some(IntOrString::Int(target)) = &port.target_port
             && !(1..=65_535).contains(target)
         {
-            found.push(Violation::invalid(format!("{at}.targetPort"), *target, PORT_RANGE));
+            found.invalid(format!("{at}.targetPort"), *target, PORT_RANGE);
         }
         if let Some(node_port) = port.rest.get("nodePort").and_then(Value::as_u64)
             && node_port != 0
             && !(30_000..=32_767).contains(&node_port)
         {
             let why = "provided port is not in the valid range. The range of valid ports is 30000-32767";
-            found.push(Violation::invalid(format!("{at}.nodePort"), node_port, why));
+            found.invalid(format!("{at}.nodePort"), node_port, why);
         }
     }
 }

@@ -6,8 +6,11 @@ use serde_json::Value;
 
 use super::{Kind, PersistentVolumeClaim};
 use crate::condition::Condition;
-use crate::int_or_string::{IntOrPercent, IntOrString};
+use crate::int_or_string::IntOrPercent;
+use crate::intake::paths::{part, take};
+use crate::intake::{Check, Strategy};
 use crate::meta::{Meta, empty, zero};
+use crate::persistent_volume_claim::{check_spec, validate_spec};
 use crate::pod::{PodTemplate, template};
 use crate::print::look::{self, Look, containers, selects};
 use crate::print::page::{Page, date, line};
@@ -17,7 +20,8 @@ use crate::resource::{Names, Resource, ScaleParts, Served, Transition, Workload,
 use crate::rollout::Rollout;
 use crate::selector::LabelSelector;
 use crate::shared::{List, Rest, Shared};
-use crate::validation::{Flaw, NOT_A_PERCENTAGE, Violation};
+use crate::validation::{Flaw, dns_label};
+use crate::validation::{Violation, Violations};
 use crate::volume::class_of;
 use crate::without_effect::WithoutEffect;
 
@@ -153,6 +157,21 @@ impl Resource for StatefulSet {
         subresources: &["scale", "status"],
         in_all: true,
     };
+    const STRATEGY: Strategy = Strategy {
+        defaults: &[
+            ("spec.volumeClaimTemplates[].apiVersion", r#""v1""#),
+            ("spec.volumeClaimTemplates[].kind", r#""PersistentVolumeClaim""#),
+            ("spec.persistentVolumeClaimRetentionPolicy", r#"{"whenDeleted":"Retain","whenScaled":"Retain"}"#),
+        ],
+        complete: |set| {
+            // The controller sets this field with the first status.
+            if !set.has("status.updateRevision") && set["status"]["collisionCount"] == 0 {
+                take(part(set, "status"), "collisionCount");
+            }
+        },
+        check,
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::WithManifests(&[Kind::ControllerRevision, Kind::PersistentVolumeClaim]);
     const ONLY_FROM_USERS: bool = true;
     const PRINTER: Printer = Printer { columns: &["Name", "Ready", "Age", "+Containers", "+Images"], cells, describe };
@@ -206,23 +225,13 @@ impl Resource for StatefulSet {
         let Some(rolling) = &strategy.rolling_update else { return };
         if strategy.kind == SetStrategyKind::OnDelete {
             let value = serde_json::to_value(rolling).unwrap_or_default();
-            found.push(Violation::invalid(at, value, "only allowed for updateStrategy 'RollingUpdate'"));
+            found.invalid(at, value, "only allowed for updateStrategy 'RollingUpdate'");
         }
         let at = format!("{at}.maxUnavailable");
-        match &rolling.max_unavailable {
-            Some(IntOrString::Int(count)) if *count < 0 => {
-                found.push(Violation::invalid(at, *count, "must be greater than or equal to 0"));
-            }
-            Some(IntOrString::Int(0)) => found.push(Violation::invalid(at, 0, "cannot be 0")),
-            Some(amount @ IntOrString::String(text)) => match amount.of(100, false) {
-                None => found.push(Violation::invalid(at, &**text, NOT_A_PERCENTAGE)),
-                Some(0) => found.push(Violation::invalid(at, &**text, "cannot be 0")),
-                Some(percent) if percent > 100 => {
-                    found.push(Violation::invalid(at, &**text, "must not be greater than 100%"));
-                }
-                Some(_) => {}
-            },
-            Some(IntOrString::Int(_)) | None => {}
+        if let Some(amount) =
+            rolling.max_unavailable.as_ref().filter(|amount| amount.validate(&at, false, found) == Some(0))
+        {
+            found.invalid(at, serde_json::json!(amount), "cannot be 0");
         }
     }
 
@@ -234,7 +243,7 @@ impl Resource for StatefulSet {
             && new.pod_management_policy == old.pod_management_policy
             && new.rest == old.rest;
         if !unchanged {
-            found.push(Violation::new(Flaw::Forbidden, "spec", FORBIDDEN));
+            found.forbidden("spec", FORBIDDEN);
         }
     }
 
@@ -350,6 +359,26 @@ fn claim_templates(claims: &[Value], page: &mut Page) {
         let modes: Vec<String> = claim.list("spec.accessModes").iter().map(look::plain).collect();
         line!(page, 1, "Access Modes:\t[{}]", modes.join(" "));
     }
+}
+
+fn check(set: &mut Check) {
+    // The name becomes a part of host names.
+    set.format("metadata.name", |name| name.contains('.').then(|| "must not contain dots".to_owned()));
+    set.format("spec.serviceName", |name| dns_label(name).filter(|_| !name.is_empty()));
+    set.each("spec.volumeClaimTemplates[].spec", |spec| {
+        Deserialize::deserialize(spec.value)
+            .into_iter()
+            .for_each(|it| validate_spec(&it, &spec.path_of(""), spec.found));
+        check_spec(spec);
+    });
+    let claims = set.value.list("spec.volumeClaimTemplates").iter().map(|claim| &claim["metadata"]);
+    let volumes: Vec<&Value> =
+        claims.chain(set.value.list("spec.template.spec.volumes")).map(|it| &it["name"]).collect();
+    set.each("spec.template.spec.containers[]|initContainers[].volumeMounts[]|volumeDevices[].name", |name| {
+        if name.value != "" && !volumes.contains(&name.value) {
+            name.found.add(Flaw::NotFound, name.path_of(""), name.value.to_string());
+        }
+    });
 }
 
 #[cfg(test)]

@@ -4,13 +4,15 @@ use clustersim_base::Name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::intake::Strategy;
 use crate::meta::{Labels, Meta};
 use crate::print::look::{Look, label_set, plain};
 use crate::print::page::{Page, line, title_case};
 use crate::print::{Printer, World, age, name};
 use crate::resource::{Names, Resource, Served};
 use crate::shared::Rest;
-use crate::validation::{Flaw, Violation};
+use crate::validation::annotation_key;
+use crate::validation::{Flaw, Violation, Violations};
 use crate::volume::{KINDS, NO_PROVISIONER, ReclaimPolicy, annotations};
 use crate::without_effect::WithoutEffect;
 
@@ -61,6 +63,14 @@ impl Resource for StorageClass {
         subresources: &[],
         in_all: false,
     };
+    const STRATEGY: Strategy = Strategy {
+        check: |class| {
+            class.format("provisioner", |name| annotation_key(name).filter(|_| !name.is_empty()));
+            class.one_of("reclaimPolicy", &["Delete", "Retain"]);
+            class.forbid_if(class.is_changed("parameters"), "parameters", "updates to parameters are forbidden.");
+        },
+        ..Strategy::PLAIN
+    };
     const SERVED: Served = Served::WithManifests(&KINDS);
     const PRINTER: Printer = Printer {
         columns: &["Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"],
@@ -80,14 +90,12 @@ impl Resource for StorageClass {
 
     fn validate(&self, found: &mut Vec<Violation>) {
         if self.provisioner.is_empty() {
-            found.push(Violation::required("provisioner"));
+            found.required("provisioner", "");
         }
         for (number, term) in self.allowed_topologies.iter().enumerate() {
             for (index, requirement) in term.match_label_expressions.iter().enumerate() {
                 if requirement.values.is_empty() {
-                    found.push(Violation::required(format!(
-                        "allowedTopologies[{number}].matchLabelExpressions[{index}].values"
-                    )));
+                    found.required(format!("allowedTopologies[{number}].matchLabelExpressions[{index}].values"), "");
                 }
             }
         }
@@ -95,13 +103,13 @@ impl Resource for StorageClass {
 
     fn validate_update(&self, old: &StorageClass, found: &mut Vec<Violation>) {
         if old.provisioner != self.provisioner {
-            found.push(Violation::new(Flaw::Forbidden, "provisioner", "updates to provisioner are forbidden."));
+            found.forbidden("provisioner", "updates to provisioner are forbidden.");
         }
         if old.reclaim_policy != self.reclaim_policy {
-            found.push(Violation::new(Flaw::Forbidden, "reclaimPolicy", "updates to reclaimPolicy are forbidden."));
+            found.forbidden("reclaimPolicy", "updates to reclaimPolicy are forbidden.");
         }
         if old.volume_binding_mode != self.volume_binding_mode {
-            found.push(Violation::new(Flaw::Invalid, "volumeBindingMode", "field is immutable"));
+            found.add(Flaw::Invalid, "volumeBindingMode", "field is immutable");
         }
     }
 }

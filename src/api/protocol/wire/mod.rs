@@ -4,8 +4,7 @@
 //! use.
 //!
 //! An actor owns its state, receives `(now, input)` and writes effects to an [`Outbox`]. It never
-//! reads a clock, a socket, a file, a thread or a global random source. An actor may use only this
-//! module, `objects` and `base`, and on layer 4 also `client`.
+//! reads a clock, a socket, a file, a thread or a global random source.
 
 pub mod actor;
 pub mod address;

@@ -1,6 +1,7 @@
 //! Writes of REST clients: JSON documents with the options of the request.
 
 use clustersim_base::Name;
+use clustersim_objects::validation::Violation;
 use clustersim_objects::{Key, Stored};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -78,14 +79,5 @@ pub struct Details {
     pub group: String,
     /// The plural, or the kind for an invalid object.
     pub kind: String,
-    pub causes: Vec<StatusCause>,
-}
-
-/// An element of `details.causes`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct StatusCause {
-    /// For example `FieldValueRequired`.
-    pub reason: String,
-    pub message: String,
-    pub field: String,
+    pub causes: Vec<Violation>,
 }

@@ -2,8 +2,8 @@
 //! deprecated `componentstatuses` is left out.
 //!
 //! `built_in.txt` lists them in the order of discovery. A line is a group and version, or an
-//! indented kind with its `/subresources` and `@categories`. Plural, scope and short names come
-//! from the [`Kind`].
+//! indented kind with its `/subresources`, `@categories` and the `+marks` of its [`Storage`]. Plural,
+//! scope and short names come from the [`Kind`].
 
 use std::sync::{Arc, OnceLock};
 
@@ -11,7 +11,7 @@ use clustersim_base::Name;
 use clustersim_objects::Kind;
 use clustersim_objects::kinds::data::guess_plural;
 
-use super::{Backing, Resource, Subresource};
+use super::{Backing, Resource, Storage, Subresource};
 
 pub(super) const ALL_VERBS: &[&str] =
     &["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
@@ -61,7 +61,22 @@ fn resource(api_version: &str, line: &'static str) -> Resource {
         namespaced: if backing == Backing::Review { line.ends_with(" namespaced") } else { kind.namespaced() },
         verbs,
         subresources: marked('/').map(|part| subresource(name, part)).collect(),
+        storage: storage(line),
         custom: None,
+    }
+}
+
+pub(super) fn storage(marks: &str) -> Storage {
+    let has = |mark: &str| marks.split(' ').any(|word| word == mark);
+    let number = |mark: &str| marks.split(' ').find_map(|word| word.strip_prefix(mark)?.parse().ok());
+    Storage {
+        is_created_by_replace: has("+put-creates"),
+        needs_version: has("+needs-version"),
+        counts_generations: has("+generations"),
+        orphans_by_default: has("+orphans"),
+        ignores_policy: has("+no-gc"),
+        label_checks: number("+labels=").unwrap_or(4),
+        metadata_checks: number("+metadata=").unwrap_or(2),
     }
 }
 

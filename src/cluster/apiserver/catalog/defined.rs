@@ -1,13 +1,14 @@
 //! The resources that a CustomResourceDefinition defines.
 
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use clustersim_base::Name;
 use clustersim_fields::{Schema, custom};
+use clustersim_objects::kinds::data::definition::open_api;
 use clustersim_objects::{Definition, Object};
 use serde_json::{Value, json};
 
-use super::built_in::{ALL_VERBS, subresource};
+use super::built_in::{ALL_VERBS, storage, subresource};
 use super::{Backing, Resource};
 use crate::custom::elements;
 
@@ -57,9 +58,14 @@ impl Custom {
         Definition::of(&self.object).expect("a custom resource comes from a definition")
     }
 
+    /// The element of the definition's `spec.versions`.
+    pub(crate) fn version(&self) -> &Value {
+        &self.definition().versions()[self.nth]
+    }
+
     /// The `openAPIV3Schema` of the version.
     pub fn open_api(&self) -> &Value {
-        open_api(&self.definition().versions()[self.nth])
+        open_api(self.version())
     }
 
     /// The `apiVersion` in which writes of this version are stored. An object that a webhook would
@@ -92,14 +98,6 @@ impl Custom {
             fields.insert("apiVersion".to_owned(), self.api_version.as_str().into());
         }
     }
-}
-
-/// The schema of an element of `spec.versions`. The definitions of a scenario may have none, and
-/// then all fields are kept.
-fn open_api(version: &Value) -> &Value {
-    static ANYTHING: LazyLock<Value> =
-        LazyLock::new(|| json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true}));
-    Some(&version["schema"]["openAPIV3Schema"]).filter(|schema| schema.is_object()).unwrap_or(&ANYTHING)
 }
 
 /// The served versions of a definition. It has none until it is established.
@@ -137,6 +135,7 @@ pub(super) fn resources(object: &Object) -> Vec<Resource> {
             namespaced: kind.namespaced(),
             verbs: if definition.meta.is_deleting() { TERMINATING_VERBS } else { ALL_VERBS },
             subresources: parts.map(|part| subresource(kind.name(), part)).collect(),
+            storage: storage("+needs-version +generations"),
             custom: Some(Arc::new(custom)),
         }
     };

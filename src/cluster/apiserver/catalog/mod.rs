@@ -39,8 +39,29 @@ pub struct Resource {
     pub namespaced: bool,
     pub verbs: &'static [&'static str],
     pub subresources: Arc<[Subresource]>,
+    pub(crate) storage: Storage,
     /// `None` for a built-in resource.
     pub custom: Option<Arc<Custom>>,
+}
+
+/// How upstream's storage of a resource differs from that of others. Each field names its mark in
+/// `built_in.txt`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Storage {
+    /// `+put-creates`: a replace creates an object that is absent.
+    pub is_created_by_replace: bool,
+    /// `+needs-version`: a replace must have a `resourceVersion`.
+    pub needs_version: bool,
+    /// `+generations`: a kind without behaviour has a `metadata.generation`.
+    pub counts_generations: bool,
+    /// `+orphans`: a deletion without a policy leaves the dependents.
+    pub orphans_by_default: bool,
+    /// `+no-gc`: a deletion ignores its policy.
+    pub ignores_policy: bool,
+    /// `+labels=N`: how often an update checks labels and annotations. Default: 4.
+    pub label_checks: usize,
+    /// `+metadata=N`: how often it checks the other metadata. Default: 2.
+    pub metadata_checks: usize,
 }
 
 /// The part of the server that answers the requests for a resource.

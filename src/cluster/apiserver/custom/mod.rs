@@ -1,14 +1,12 @@
 //! CustomResourceDefinitions and their objects, in clusters with outside clients (upstream
 //! apiextensions-apiserver).
 //!
-//! `definition` checks a definition and `objects` a custom object, when a REST client writes one.
+//! The intake of the crate `objects` checks definitions and custom objects when they are written.
 //! `upkeep` establishes definitions and cleans up after them. `serving` keeps the catalog and the
 //! watch caches in step with the definitions.
 //!
 //! Not simulated: CEL rules and conversion webhooks. Each write that they concern gets a warning.
 
-pub(crate) mod definition;
-pub(crate) mod objects;
 mod serving;
 mod upkeep;
 

@@ -6,12 +6,12 @@
 use std::sync::Arc;
 
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
+use clustersim_objects::kinds::data::definition::{APPROVAL, default_names, is_protected};
 use clustersim_objects::{Definition, Key, Kind, Object, Stored};
 use clustersim_protocol::wire::Outbox;
 use clustersim_protocol::wire::api::{DeleteOptions, Part, Verb};
 use serde_json::{Value, json};
 
-use super::definition::{APPROVAL, default_names, is_protected};
 use super::serving::definition_in;
 use super::{elements, text};
 use crate::ApiServer;

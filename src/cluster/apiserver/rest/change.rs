@@ -4,26 +4,24 @@
 use std::sync::Arc;
 
 use clustersim_base::{Revision, Time};
+use clustersim_objects::intake::paths::{part, put, take};
+use clustersim_objects::intake::{Intake, complete};
+use clustersim_objects::kinds::data::definition::not_simulated;
 use clustersim_objects::meta::{CORRECTIONS, MANAGED_FIELDS};
 use clustersim_objects::print::look::Look;
-use clustersim_objects::validation::{Flaw, Violation};
-use clustersim_objects::{Kind, Object, Stored};
+use clustersim_objects::validation::{NOT_NEGATIVE, Violation};
+use clustersim_objects::{Object, Stored};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Part, Reason, Verb};
 use clustersim_protocol::wire::submission::{Change, Submission};
 use serde_json::Value;
 
 use super::managed::{self, Writer};
-use super::paths::{part, put, take};
-use super::{Pending, errors, exact, form, kinds, rules, values, versions, view};
+use super::{SubmittedWrite, errors, exact, storage, view};
 use crate::admission::Specs;
 use crate::write::{self, Outcome};
 
-/// The fields of the metadata that only the server sets.
-const OF_SERVER: [&str; 6] =
-    ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "resourceVersion"];
-
-impl Pending {
+impl SubmittedWrite {
     fn writer(&self, now: Time) -> Writer<'_> {
         Writer { resource: &self.resource, part: self.part, manager: &self.manager, now }
     }
@@ -33,7 +31,7 @@ impl Pending {
     pub fn creation_by(&mut self, now: Time, submission: &Submission) -> Result<Option<Verb>, ApiError> {
         let (mut document, is_applied) = match &submission.change {
             _ if self.part != Part::Main => return Ok(None),
-            Change::Replace(document) if kinds::is_created_by_replace(&self.resource) => (document.clone(), false),
+            Change::Replace(document) if self.resource.storage.is_created_by_replace => (document.clone(), false),
             Change::Apply { config, force } => {
                 let mut document = self.writer(now).apply(None, config, *force)?;
                 self.read_patched(&submission.key, &mut document)?;
@@ -51,24 +49,15 @@ impl Pending {
     }
 
     /// `document` has been read. An applied one has its `managedFields` already.
-    pub(super) fn creation(&mut self, now: Time, document: Value, is_applied: bool) -> Result<Verb, ApiError> {
+    pub(super) fn creation(&mut self, now: Time, mut document: Value, is_applied: bool) -> Result<Verb, ApiError> {
         if !self.is_dry_run && !matches!(document.text("metadata.resourceVersion"), "" | "0") {
             let why = "resourceVersion should not be set on objects to be created";
             return Err(ApiError::new(Reason::InternalError, why));
         }
-        let mut document = self.stored_form(document, &Value::Null);
-        let metadata = part(&mut document, "metadata");
-        let managers = take(metadata, MANAGED_FIELDS);
-        let generation = metadata["generation"].as_u64().filter(|_| kinds::keeps_generation(&self.resource));
-        OF_SERVER.iter().for_each(|field| drop(take(metadata, field)));
-        put(metadata, "generation", generation.into());
-        kinds::prepare_creation(&self.resource, &mut document);
-        self.admit_custom(&mut document, None)?;
-        let mut found = Vec::new();
-        rules::check(&self.resource, &document, None, &mut found);
-        let mut object = self.object(document.clone(), None, &mut found)?;
-        self.violations = found;
-        let held = view::completed(&self.resource, object.to_json());
+        self.refuse_while_terminating(&document)?;
+        let managers = take(part(&mut document, "metadata"), MANAGED_FIELDS);
+        let mut object = self.object(&mut document, None)?;
+        let held = object.to_json();
         let held = self.keep_exact(&mut object, &document, held);
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((None, held)));
         self.set_storage_version(&mut object);
@@ -85,30 +74,25 @@ impl Pending {
     ) -> Result<Outcome, ApiError> {
         let mut shown = view::whole(&self.resource, &current.object, current.revision);
         self.resource.custom.iter().for_each(|custom| custom.view(&mut shown));
-        let converted = versions::differs(&self.resource).then(|| view::in_version(&self.resource, shown.clone()));
+        let converted = (shown["apiVersion"] != *self.resource.api_version)
+            .then(|| view::in_version(&self.resource, shown.clone()));
         let live = converted.as_ref().unwrap_or(&shown);
         if self.part == Part::Scale {
             return self.change_scale(specs, now, submission, current, live);
         }
-        let (document, is_applied) = self.changed(now, submission, current, live)?;
-        let mut document = self.stored_form(document, &shown);
+        let (mut document, is_applied) = self.changed(now, submission, current, live)?;
         let managers = take(part(&mut document, "metadata"), MANAGED_FIELDS);
-        let mut found = keep_server_fields(&mut document, &shown);
-        kinds::prepare_update(&self.resource, self.part, &mut document, &shown);
-        self.admit_custom(&mut document, Some(&shown))?;
-        let mut object = self.updated(&document, &shown, current, &mut found)?;
-        let held = view::completed(&self.resource, object.as_served(current.revision));
+        let mut object = self.object(&mut document, Some((&current.object, &shown)))?;
+        let held = object.as_served(current.revision);
         let held = self.keep_exact(&mut object, &document, held);
         self.keep_managers(now, &mut object, managers, (!is_applied).then_some((Some(live), held)));
         self.set_storage_version(&mut object);
         let outcome = store(specs, now, self.part, object, current);
-        let outcome = self.with_violations(current.key.name(), outcome, &found);
-        let outcome = outcome.map_err(|error| kinds::repeat_causes(&self.resource, error));
-        let outcome = self.with_problems(current.key.name(), outcome)?;
+        let outcome = errors::with_violations(&self.resource, current.key.name(), outcome, &self.violations, true)?;
         Ok(match outcome {
             Outcome::Put(mut new) => {
                 let changed = Arc::make_mut(&mut new);
-                kinds::finish_update(&self.resource, &current.object, changed, &shown, &document);
+                storage::finish_update(&self.resource, &current.object, changed, &shown, &document);
                 managed::keep_times(&current.object, changed);
                 if new == current.object { Outcome::Unchanged } else { Outcome::Put(new) }
             }
@@ -151,8 +135,8 @@ impl Pending {
         let (sent, resource, path) =
             (document.text("metadata.resourceVersion"), &self.resource, "metadata.resourceVersion");
         match if sent.is_empty() { Ok(0) } else { sent.parse() } {
-            Ok(0) if is_replace && kinds::needs_version(resource) => {
-                let causes = errors::causes(&[Violation::invalid(path, 0, "must be specified for an update")]);
+            Ok(0) if is_replace && resource.storage.needs_version => {
+                let causes = vec![Violation::invalid(path, 0, "must be specified for an update")];
                 Err(errors::invalid(resource.group(), &resource.plural, current.key.name(), causes))
             }
             Ok(sent) if sent == 0 || Revision(sent) == current.revision => Ok(()),
@@ -179,7 +163,7 @@ impl Pending {
         let sent = scale.int("spec.replicas");
         let custom = self.scaled_custom(parent, current, sent).transpose()?;
         let Ok(replicas) = u64::try_from(sent) else {
-            let causes = errors::causes(&[Violation::invalid("spec.replicas", sent, values::NOT_NEGATIVE)]);
+            let causes = vec![Violation::invalid("spec.replicas", sent, NOT_NEGATIVE)];
             return Err(errors::invalid("autoscaling", "Scale", current.key.name(), causes));
         };
         if !is_applied {
@@ -202,67 +186,29 @@ impl Pending {
         store(specs, now, Part::Main, object, current)
     }
 
-    /// A document of the request's version in the stored version, in its normal form and with the
-    /// defaults of `defaults`.
-    fn stored_form(&self, mut document: Value, live: &Value) -> Value {
-        if versions::differs(&self.resource) {
-            self.resource.schema().inspect(|schema| form::normalize(schema, &mut document));
-            versions::to_stored(&self.resource, &mut document, live);
-        }
-        take(part(&mut document, "metadata"), "selfLink");
-        view::completed(&self.resource, document)
+    pub(super) fn intake(&self) -> Intake<'_> {
+        let mut intake = Intake::new(self.resource.kind, self.resource.custom.as_ref().map(|custom| custom.version()));
+        intake.is_of_status = self.part == Part::Status;
+        intake
     }
 
-    /// The object for the new document of an existing one. Adds the violations that `shown`, the
-    /// old document, did not have.
-    fn updated(
-        &self,
-        document: &Value,
-        shown: &Value,
-        current: &Stored,
-        found: &mut Vec<Violation>,
-    ) -> Result<Object, ApiError> {
-        let old = &*current.object;
-        let is_modelled = old.kind().number().is_some();
-        let mut stored = if is_modelled { exact::unfill(document, shown, &old.to_json()) } else { document.clone() };
-        take(part(&mut stored, "metadata"), CORRECTIONS);
-        let mut new = Vec::new();
-        let object = self.object(stored, Some(old), &mut new)?;
-        rules::check(&self.resource, document, Some(shown), &mut new);
-        if !new.is_empty() {
-            // The objects of a scenario have not passed these checks.
-            let mut before = Vec::new();
-            rules::check(&self.resource, shown, Some(shown), &mut before);
-            values::repair(&self.resource, &mut shown.clone(), &mut before);
-            found.extend(new.into_iter().filter(|violation| !before.contains(violation)));
-        }
-        Ok(object)
-    }
-
-    /// The object for a document of the stored version, with its defaults. Invalid values that the
-    /// object cannot hold are added to `found` and replaced, so that its validation can go on.
-    fn object(
-        &self,
-        mut document: Value,
-        old: Option<&Object>,
-        found: &mut Vec<Violation>,
-    ) -> Result<Object, ApiError> {
-        let (kind, name) = (self.resource.kind, document.text("metadata.name").to_owned());
-        values::repair(&self.resource, &mut document, found);
-        exact::simplify(kind, &mut document);
-        let mut object = Object::from_json_as(kind, document).map_err(|why| {
-            if found.is_empty() {
-                found.push(Violation::new(Flaw::Invalid, "spec", why));
-            }
-            self.invalid(&name, found)
-        })?;
+    /// The object for a decoded document, with its defaults. `document` becomes the stored form.
+    /// `old` is the stored object and its view. The violations are reported after admission.
+    pub(super) fn object(&mut self, document: &mut Value, old: Option<(&Object, &Value)>) -> Result<Object, ApiError> {
+        let mut intake = self.intake();
+        intake.old = old;
+        let reading = intake.read(document);
+        self.violations = reading.violations;
+        self.warnings.extend(reading.warnings);
+        self.warnings
+            .extend(self.resource.custom.iter().flat_map(|it| not_simulated(it.definition().spec, it.open_api())));
+        let Some(mut object) = reading.object else {
+            let (group, name) = (self.resource.kind.group(), document.text("metadata.name"));
+            return Err(errors::invalid(group, &self.resource.kind_name, name, self.violations.clone()));
+        };
         object.set_defaults();
-        if object.pod_spec() != old.and_then(Object::pod_spec) {
-            if let Object::Pod(pod) = &mut object {
-                pod.spec.update(|spec| spec.set_defaults(true));
-            } else if let Some(template) = object.template_mut() {
-                template.spec.update(|spec| spec.set_defaults(false));
-            }
+        if object.pod_spec() != old.and_then(|(old, _)| old.pod_spec()) {
+            object.set_all_defaults();
         }
         Ok(object)
     }
@@ -270,6 +216,7 @@ impl Pending {
     /// Stores the corrections for what `held`, the JSON of the object, lacks of its document.
     /// Returns the corrected JSON.
     fn keep_exact(&self, object: &mut Object, document: &Value, mut held: Value) -> Value {
+        complete(self.resource.kind, &mut held);
         let corrections = exact::corrections(self.resource.kind, document, &held);
         exact::correct(&mut held, &corrections);
         set(object, CORRECTIONS, corrections.into());
@@ -293,72 +240,12 @@ impl Pending {
         }
         set(object, MANAGED_FIELDS, managers);
     }
-
-    fn invalid(&self, name: &str, violations: &[Violation]) -> ApiError {
-        errors::invalid(self.resource.kind.group(), &self.resource.kind_name, name, errors::causes(violations))
-    }
-
-    /// Adds the violations of a document to the result of its object's validation.
-    pub(super) fn with_violations<T>(
-        &self,
-        name: &str,
-        result: Result<T, ApiError>,
-        violations: &[Violation],
-    ) -> Result<T, ApiError> {
-        match result {
-            Err(ApiError { reason: Reason::Invalid, details: Some(mut details), .. }) => {
-                // The simulator's kinds take an empty selector for a missing one.
-                if violations.iter().any(|violation| violation.path == "spec.selector") {
-                    let fields = ["spec.selector", "spec.template.metadata.labels"];
-                    details.causes.retain(|cause| !fields.contains(&cause.field.as_str()));
-                }
-                details.causes.extend(errors::causes(violations));
-                // Upstream reports a changed selector of a StatefulSet only as a change of the
-                // spec.
-                if self.resource.kind == Kind::StatefulSet && details.causes.iter().any(|cause| cause.field == "spec") {
-                    details.causes.retain(|cause| cause.field != "spec.selector");
-                }
-                values::as_upstream(&mut details.causes);
-                Err(errors::invalid(
-                    self.resource.kind.group(),
-                    &self.resource.kind_name,
-                    &details.name,
-                    details.causes,
-                ))
-            }
-            Ok(_) if !violations.is_empty() => {
-                let mut causes = errors::causes(violations);
-                values::as_upstream(&mut causes);
-                Err(errors::invalid(self.resource.kind.group(), &self.resource.kind_name, name, causes))
-            }
-            other => other,
-        }
-    }
 }
 
 /// Sets a list in the metadata, or removes an empty one.
 fn set(object: &mut Object, field: &str, list: Value) {
     let rest = &mut object.meta_mut().rest;
     if list.list("").is_empty() { rest.remove(field) } else { rest.insert(field, list) }
-}
-
-/// Restores the metadata that only the server sets. Returns the changes that are errors.
-fn keep_server_fields(document: &mut Value, shown: &Value) -> Vec<Violation> {
-    let mut found = Vec::new();
-    let metadata = part(document, "metadata");
-    for field in OF_SERVER {
-        let (sent, kept) = (take(metadata, field), &shown["metadata"][field]);
-        let is_refused = match field {
-            "uid" | "deletionGracePeriodSeconds" => sent != *kept,
-            "deletionTimestamp" => kept.is_null(),
-            _ => false,
-        };
-        if is_refused && !sent.is_null() {
-            found.push(Violation::invalid(format!("metadata.{field}"), sent, "field is immutable"));
-        }
-        put(metadata, field, kept.clone());
-    }
-    found
 }
 
 /// The effect of the new version of an object. Unlike the write of a simulated client, a write of

@@ -1,8 +1,10 @@
 //! Checks that a document has the fields, the kind and the name that its request promises
 //! (apiserver `endpoints/handlers`).
 
-use clustersim_fields::{Schema, check, custom};
+use clustersim_fields::Schema;
+use clustersim_fields::check::prune;
 use clustersim_objects::Key;
+use clustersim_objects::intake::paths::{part, put, take};
 use clustersim_objects::print::look::Look;
 use clustersim_objects::validation::Violation;
 use clustersim_protocol::wire::ApiError;
@@ -10,78 +12,69 @@ use clustersim_protocol::wire::api::Part;
 use clustersim_protocol::wire::submission::FieldValidation;
 use serde_json::Value;
 
-use super::Pending;
+use super::SubmittedWrite;
 use super::errors::{self, bad_request};
-use super::paths::{part, put, take};
 
 /// A server sends warnings until they have this length in all (`endpoints/filters/warning.go`).
 const WARNINGS_MAX: usize = 4096;
 
-/// The source that lists the fields of a document.
-#[derive(Clone, Copy)]
-enum Fields<'a> {
-    BuiltIn(Option<&'a Schema>),
-    /// An `openAPIV3Schema`.
-    Custom(&'a Value),
-}
-
-impl Pending {
-    /// The schema, `apiVersion` and `kind` of the request's documents.
-    fn format(&self) -> (Fields<'_>, &str, &str) {
+impl SubmittedWrite {
+    /// The `apiVersion` and `kind` of the request's documents.
+    fn format(&self) -> (&str, &str) {
         match self.part {
-            Part::Scale => (Fields::BuiltIn(Schema::of_kind("autoscaling/v1", "Scale")), "autoscaling/v1", "Scale"),
-            Part::Main | Part::Status | Part::Finalize => {
-                let custom = self.resource.custom.as_ref().map(|custom| Fields::Custom(custom.open_api()));
-                (
-                    custom.unwrap_or_else(|| Fields::BuiltIn(self.resource.schema())),
-                    &self.resource.api_version,
-                    &self.resource.kind_name,
-                )
-            }
+            Part::Scale => ("autoscaling/v1", "Scale"),
+            Part::Main | Part::Status | Part::Finalize => (&self.resource.api_version, &self.resource.kind_name),
         }
     }
 
     /// Reads the body of a create or replace.
     pub(super) fn read_object(&mut self, key: &Key, document: &mut Value) -> Result<(), ApiError> {
         self.check_custom_kind(document)?;
-        let (schema, api_version, kind) = self.format();
-        self.warnings = read(schema, api_version, kind, self.validation, document)?;
+        let (api_version, kind) = self.format();
+        self.warnings = self.read(api_version, kind, document)?;
         check_identity(key, document)
     }
 
     /// Reads the result of a patch.
     pub(super) fn read_patched(&mut self, key: &Key, document: &mut Value) -> Result<(), ApiError> {
-        let (schema, api_version, kind) = self.format();
+        let (api_version, kind) = self.format();
         let checked = check_kind(api_version, kind, document).map_err(|error| error.message);
-        let warnings = checked.and_then(|()| prune(schema, self.validation, document)).map_err(|why| {
-            let violation = Violation::invalid("patch", document.to_string(), &why);
-            errors::invalid("", "", "", errors::causes(&[violation]))
-        })?;
-        self.warnings = warnings;
+        let refuse = |why: String, document: &Value| {
+            errors::invalid("", "", "", vec![Violation::invalid("patch", document.to_string(), &why)])
+        };
+        self.warnings =
+            checked.and_then(|()| self.decode(api_version, kind, document)).map_err(|why| refuse(why, document))?;
         check_identity(key, document)
     }
 
-    /// Reads a document of another kind than the resource.
-    pub(super) fn read(&mut self, api_version: &str, kind: &str, document: &mut Value) -> Result<(), ApiError> {
-        self.warnings =
-            read(Fields::BuiltIn(Schema::of_kind(api_version, kind)), api_version, kind, self.validation, document)?;
-        Ok(())
+    /// Reads a body of the resource's kind, or of that of a subresource. Returns the warnings.
+    pub(super) fn read(&self, api_version: &str, kind: &str, document: &mut Value) -> Result<Vec<String>, ApiError> {
+        if !document.is_object() {
+            return Err(unreadable(api_version, kind, kind, "the body is not an object"));
+        }
+        check_kind(api_version, kind, document)?;
+        self.decode(api_version, kind, document).map_err(|why| unreadable(api_version, kind, kind, &why))
     }
-}
 
-/// Returns the warnings.
-fn read(
-    schema: Fields,
-    api_version: &str,
-    kind: &str,
-    validation: FieldValidation,
-    document: &mut Value,
-) -> Result<Vec<String>, ApiError> {
-    if !document.is_object() {
-        return Err(unreadable(api_version, kind, kind, "the body is not an object"));
+    /// Removes unknown fields, and returns the warnings about them.
+    fn decode(&self, api_version: &str, kind: &str, document: &mut Value) -> Result<Vec<String>, String> {
+        let is_own = self.resource.api_version == *api_version && self.resource.kind.name() == kind;
+        let decoded = match Schema::of_kind(api_version, kind).filter(|_| !is_own) {
+            Some(schema) => prune(schema, document),
+            None => self.intake().decode(document),
+        };
+        let unknown = decoded.map_err(|wrong| wrong.message)?;
+        let mut room = WARNINGS_MAX;
+        let fits = |text: &String| room.checked_sub(text.len()).inspect(|left| room = *left).is_some();
+        let texts = unknown.iter().map(|path| format!("unknown field {}", Value::from(path.as_str())));
+        match self.validation {
+            FieldValidation::Strict if !unknown.is_empty() => {
+                Err(format!("strict decoding error: {}", texts.collect::<Vec<_>>().join(", ")))
+            }
+            FieldValidation::Warn => Ok(texts.take_while(fits).collect()),
+            FieldValidation::Strict | FieldValidation::Ignore => Ok(Vec::new()),
+        }
     }
-    check_kind(api_version, kind, document)?;
-    prune(schema, validation, document).map_err(|why| unreadable(api_version, kind, kind, &why))
 }
 
 fn unreadable(api_version: &str, sent: &str, wanted: &str, why: &str) -> ApiError {
@@ -106,25 +99,6 @@ fn check_kind(api_version: &str, kind: &str, document: &mut Value) -> Result<(),
         }
     }
     Ok(())
-}
-
-/// Removes unknown fields, and returns the warnings about them.
-fn prune(schema: Fields, validation: FieldValidation, document: &mut Value) -> Result<Vec<String>, String> {
-    let unknown = match schema {
-        Fields::BuiltIn(None) => Vec::new(),
-        Fields::BuiltIn(Some(schema)) => check::prune(schema, document).map_err(|wrong| wrong.to_string())?,
-        Fields::Custom(schema) => custom::decode(schema, document)?,
-    };
-    let mut room = WARNINGS_MAX;
-    let fits = |text: &String| room.checked_sub(text.len()).inspect(|left| room = *left).is_some();
-    let texts = unknown.iter().map(|path| format!("unknown field {}", Value::from(path.as_str())));
-    match validation {
-        FieldValidation::Strict if !unknown.is_empty() => {
-            Err(format!("strict decoding error: {}", texts.collect::<Vec<_>>().join(", ")))
-        }
-        FieldValidation::Warn => Ok(texts.take_while(fits).collect()),
-        FieldValidation::Strict | FieldValidation::Ignore => Ok(Vec::new()),
-    }
 }
 
 /// The key of a create has no name.

@@ -1,9 +1,12 @@
 //! Errors with the `details` of a real server (apimachinery `pkg/api/errors`).
 
-use clustersim_objects::validation::Violation;
+use clustersim_base::Order;
+use clustersim_objects::Kind;
+use clustersim_objects::intake::merged;
+use clustersim_objects::validation::{Flaw, Violation};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::Reason;
-use clustersim_protocol::wire::submission::{Details, StatusCause};
+use clustersim_protocol::wire::submission::Details;
 
 use crate::Resource;
 
@@ -18,25 +21,15 @@ pub(crate) fn about(mut error: ApiError, group: &str, kind: &str, name: &str) ->
     error
 }
 
-pub(crate) fn with_cause(mut error: ApiError, reason: &str, field: &str, message: String) -> ApiError {
-    let cause = StatusCause { reason: reason.to_owned(), message, field: field.to_owned() };
-    error.details.get_or_insert_default().causes.push(cause);
+pub(crate) fn with_cause(mut error: ApiError, flaw: Flaw, path: &str, message: String) -> ApiError {
+    error.details.get_or_insert_default().causes.push(Violation::new(flaw, path, message));
     error
 }
 
-pub(crate) fn causes(violations: &[Violation]) -> Vec<StatusCause> {
-    let cause = |violation: &Violation| StatusCause {
-        reason: violation.flaw.names().0.to_owned(),
-        message: violation.message.clone(),
-        field: violation.path.clone(),
-    };
-    violations.iter().map(cause).collect()
-}
-
 /// The error 422. Its message has each violation once.
-pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<StatusCause>) -> ApiError {
+pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<Violation>) -> ApiError {
     let mut texts: Vec<String> = Vec::new();
-    for text in causes.iter().take(TEXTS_MAX).map(|cause| format!("{}: {}", cause.field, cause.message)) {
+    for text in causes.iter().take(TEXTS_MAX).map(Violation::to_string) {
         if !texts.contains(&text) {
             texts.push(text);
         }
@@ -48,7 +41,7 @@ pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<StatusCause>) ->
     ApiError { details: Some(Box::new(details)), ..ApiError::new(Reason::Invalid, message) }
 }
 
-/// The message names at most so many violations.
+/// The maximum number of violations in a message.
 const TEXTS_MAX: usize = 1000;
 
 /// Adds the details that the errors of simulated clients do without.
@@ -63,4 +56,75 @@ pub(super) fn completed(error: ApiError, resource: &Resource, name: &str) -> Api
         return error;
     }
     about(error, resource.group(), &resource.plural, name)
+}
+
+/// Adds the violations of a document to the result of its object's validation, in the form of a
+/// real server.
+pub(super) fn with_violations<T>(
+    resource: &Resource,
+    name: &str,
+    result: Result<T, ApiError>,
+    violations: &[Violation],
+    is_update: bool,
+) -> Result<T, ApiError> {
+    let mut causes = match result {
+        Err(ApiError { reason: Reason::Invalid, details: Some(details), .. }) => merged(details.causes, violations),
+        Ok(_) if !violations.is_empty() => violations.to_vec(),
+        other => return other,
+    };
+    // Upstream reports a changed selector of a StatefulSet only as a change of the spec.
+    if causes.iter().any(|cause| cause.path == "spec" && cause.flaw == Flaw::Forbidden) {
+        causes.retain(|cause| cause.path != "spec.selector");
+    }
+    if resource.custom.is_none() && resource.kind != Kind::DEFINITION {
+        as_upstream(&mut causes);
+    }
+    if is_update {
+        repeat_metadata(resource, &mut causes);
+    }
+    Err(invalid(resource.kind.group(), &resource.kind_name, name, causes))
+}
+
+/// Upstream checks the metadata of an update several times, and lists the causes of each check.
+fn repeat_metadata(resource: &Resource, causes: &mut Vec<Violation>) {
+    let checks = |cause: &Violation| match cause.path.as_str() {
+        "metadata.labels" | "metadata.annotations" => resource.storage.label_checks,
+        _ => resource.storage.metadata_checks,
+    };
+    let count = causes.iter().take_while(|cause| cause.path.starts_with("metadata.")).count();
+    let of_round = |round| causes[..count].iter().filter(move |cause| round < checks(cause)).cloned();
+    let repeated: Vec<Violation> = (1..resource.storage.label_checks).flat_map(of_round).collect();
+    causes.splice(count..count, repeated);
+}
+
+/// Beginnings of paths that differ in the causes of a real server. The paths of the simulator's
+/// kinds name the place in a manifest.
+const PATHS: [(&str, &str); 3] = [
+    ("spec.taints[", "metadata.taints["),
+    ("spec.strategy.type", "spec.strategy"),
+    ("spec.resources.requests.storage", "spec.resources[storage]"),
+];
+
+/// Gives the causes of the document and of the object the paths of a real server, and roughly its
+/// order: metadata, selector, volumes, containers one by one, and then the rest.
+fn as_upstream(causes: &mut [Violation]) {
+    for cause in causes.iter_mut().filter(|cause| cause.flaw != Flaw::Forbidden) {
+        if let Some((ours, theirs)) = PATHS.iter().find(|(ours, _)| cause.path.starts_with(ours)) {
+            cause.path.replace_range(..ours.len(), theirs);
+        }
+    }
+    causes.order_by_key(|Violation { path: field, .. }| {
+        let lists = ["volumes[", "containers[", "initContainers["].into_iter().enumerate();
+        let mut places = lists.filter_map(|(rank, list)| {
+            let (number, rest) = field.split_once(list)?.1.split_once(']')?;
+            Some((rank + 2, number.parse().unwrap_or(0usize), rest != ".name"))
+        });
+        let is_early = ["spec.replicas", "spec.selector", "spec.schedule"].iter().any(|start| field.starts_with(start));
+        match () {
+            () if field.starts_with("metadata.") => (0, 0, false),
+            () if is_early || field.contains("template.metadata") => (1, 0, false),
+            () if field.ends_with(".containers") => (3, 0, false),
+            () => places.next().unwrap_or((5, 0, false)),
+        }
+    });
 }

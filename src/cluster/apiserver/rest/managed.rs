@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use clustersim_base::Time;
 use clustersim_fields::apply::{self, Conflict, Request};
-use clustersim_fields::{Schema, patch};
+use clustersim_fields::{Flaw, Schema, Violations, patch};
 use clustersim_objects::meta::{CORRECTIONS, MANAGED_FIELDS};
 use clustersim_objects::{Kind, Object};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{Part, Patch, Reason, Verb};
-use clustersim_protocol::wire::submission::{Details, StatusCause};
+use clustersim_protocol::wire::submission::Details;
 use serde_json::Value;
 
 use crate::Resource;
@@ -105,7 +105,7 @@ impl Writer<'_> {
         let (subresource, ignored): (_, &[&[&str]]) = match self.part {
             Part::Main if self.resource.subresource("status").is_some() => ("", &[&["status"]]),
             Part::Main => ("", &[]),
-            Part::Status if self.resource.kind_name == *"Deployment" => {
+            Part::Status if !is_custom && self.resource.kind.strategy().kept_by_status.contains(&"labels") => {
                 ("status", &[&["spec"], &["metadata", "labels"]])
             }
             Part::Status => ("status", &[&["spec"]]),
@@ -194,12 +194,11 @@ fn conflict_error(conflicts: &[Conflict]) -> ApiError {
         lines.push(format!("conflicts with {owner}:"));
         for path in paths {
             lines.push(format!("- {path}"));
-            let message = format!("conflict with {owner}");
-            causes.push(StatusCause { reason: "FieldManagerConflict".to_owned(), message, field: path.clone() });
+            causes.add(Flaw::ManagerConflict, path, format!("conflict with {owner}"));
         }
     }
     let message = match &causes[..] {
-        [only] => format!("Apply failed with 1 conflict: {}: {}", only.message, only.field),
+        [only] => format!("Apply failed with 1 conflict: {}: {}", only.message, only.path),
         all => format!("Apply failed with {} conflicts: {}", all.len(), lines.join("\n")),
     };
     let details = Some(Box::new(Details { causes, ..Details::default() }));

@@ -5,31 +5,26 @@
 //! replace, patch or apply is translated anew for each version of the object that the transaction
 //! reads.
 //!
-//! A document takes these steps: `decode` checks its fields and identity, `form` and `defaults`
-//! complete it, `versions` converts it, `kinds` restores what a client cannot change, `values` and
-//! `rules` check what the simulator's types don't, and `exact` makes an object of it. `custom` has
-//! the steps of definitions and custom objects.
+//! `decode` checks the kind and the name of a document. The intake of the crate `objects`, which
+//! manifests pass too, then makes an object of it (`change`). `managed` records who owns which
+//! field, `exact` keeps the values that the object cannot hold, `storage` counts generations, and
+//! `errors` gives violations the paths and the order of a real server. `view` is the way back.
+//! `custom` has the further steps of definitions and custom objects, and `options` the bodies of
+//! deletions, evictions and bindings.
 
 mod change;
 mod custom;
 mod decode;
-mod defaults;
 pub(crate) mod errors;
 mod exact;
-mod form;
-mod kinds;
 pub(crate) mod managed;
 mod options;
-mod paths;
-mod rules;
-mod values;
-mod versions;
+mod storage;
 mod view;
 
 use std::sync::Arc;
 
 use clustersim_base::{Name, Time};
-use clustersim_fields::custom::Problem;
 use clustersim_objects::validation::Violation;
 use clustersim_objects::{Key, Labels, Object, Stored};
 use clustersim_protocol::wire::api::{Body, Part, Propagation, Verb};
@@ -38,7 +33,6 @@ use clustersim_protocol::wire::{ApiError, Outbox};
 pub use custom::check_scale;
 pub use errors::invalid;
 pub use options::check_delete_options;
-pub use versions::EVENT_FIELDS;
 pub use view::{scale_view, view};
 
 use super::server::Asker;
@@ -46,17 +40,15 @@ use super::write::{self, Outcome};
 use super::{ApiServer, Resource};
 
 /// What a write knows about its submission.
-pub(crate) struct Pending {
+pub(crate) struct SubmittedWrite {
     resource: Resource,
     part: Part,
     manager: Name,
     validation: FieldValidation,
     pub is_dry_run: bool,
     warnings: Vec<String>,
-    /// The violations in the document of a new object. They are reported with those of the object.
+    /// The violations in the document. They are reported with those of the object.
     violations: Vec<Violation>,
-    /// The same for a definition or a custom object, new or changed.
-    problems: Vec<Problem>,
     /// The propagation policy of a deletion, if the client has named one.
     policy: Option<Propagation>,
     /// The annotations of a binding, which its pod gets.
@@ -68,7 +60,7 @@ pub(crate) struct Pending {
 impl ApiServer {
     pub(super) fn submit(&mut self, now: Time, client: Option<Asker>, submission: Box<Submission>, out: &mut Outbox) {
         let lowered = self.resource_of(&submission).and_then(|resource| {
-            let mut pending = Box::new(Pending {
+            let mut pending = Box::new(SubmittedWrite {
                 resource,
                 part: submission.part,
                 manager: submission.manager.clone(),
@@ -76,7 +68,6 @@ impl ApiServer {
                 is_dry_run: submission.is_dry_run,
                 warnings: Vec::new(),
                 violations: Vec::new(),
-                problems: Vec::new(),
                 policy: None,
                 annotations: Labels::new(),
                 replaced: None,
@@ -91,7 +82,7 @@ impl ApiServer {
     }
 }
 
-impl Pending {
+impl SubmittedWrite {
     /// The verb for the transaction.
     fn lower(&mut self, now: Time, mut submission: Box<Submission>) -> Result<Verb, ApiError> {
         let key = submission.key.clone();
@@ -123,7 +114,7 @@ impl Pending {
             return self.change(specs, now, submission, current);
         }
         if let Verb::Delete { key, options } = verb {
-            return kinds::delete(now, key, options, self.policy, current);
+            return storage::delete(&self.resource, now, key, options, self.policy, current);
         }
         let mut outcome = write::mutate(specs, now, verb, current)?;
         if let (Outcome::Put(bound), false) = (&mut outcome, self.annotations.is_empty()) {
@@ -134,10 +125,10 @@ impl Pending {
 
     /// Completes the result of [`write::create`] for the object `sent`.
     pub fn created(&self, sent: &Object, name: &str, created: Result<Object, ApiError>) -> Result<Object, ApiError> {
-        let mut created = self.with_problems(name, self.with_violations(name, created, &self.violations))?;
+        let mut created = errors::with_violations(&self.resource, name, created, &self.violations, false)?;
         self.reserve_kind(&created)?;
-        kinds::check_priority(sent, &created)?;
-        kinds::finish_creation(&self.resource, sent, &mut created);
+        storage::check_priority(sent, &created)?;
+        storage::finish_creation(&self.resource, sent, &mut created);
         Ok(created)
     }
 

@@ -2,16 +2,16 @@
 //! `registry/core/pod/storage`).
 
 use clustersim_base::{Name, Revision};
+use clustersim_objects::intake::SECONDS_MAX;
 use clustersim_objects::print::look::Look;
-use clustersim_objects::validation::Violation;
+use clustersim_objects::validation::{Violation, Violations};
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::ApiError;
 use clustersim_protocol::wire::api::{DeleteOptions, Propagation, Reason, Verb};
 use serde_json::Value;
 
 use super::errors::{self, bad_request};
-use super::values::SECONDS_MAX;
-use super::{Pending, decode};
+use super::{SubmittedWrite, decode};
 
 /// Checks the `DeleteOptions` of a request.
 pub fn check_delete_options(options: &Value) -> Result<(), ApiError> {
@@ -38,24 +38,20 @@ fn delete_options(options: &Value) -> Result<(DeleteOptions, Option<Propagation>
     let (named, orphans) = (options["propagationPolicy"].as_str(), options["orphanDependents"].as_bool());
     if let (Some(named), Some(_)) = (named, orphans) {
         let why = "orphanDependents and deletionPropagation cannot be both set";
-        found.push(Violation::invalid("propagationPolicy", named, why));
+        found.invalid("propagationPolicy", named, why);
     }
     let policy = match (named, orphans) {
         (Some("Background"), _) | (None, Some(false)) => Some(Propagation::Background),
         (Some("Foreground"), _) => Some(Propagation::Foreground),
         (Some("Orphan"), _) | (None, Some(true)) => Some(Propagation::Orphan),
         (Some(other), _) => {
-            found.push(Violation::unsupported(
-                "propagationPolicy",
-                other,
-                &["Foreground", "Background", "Orphan", "nil"],
-            ));
+            found.unsupported("propagationPolicy", other, &["Foreground", "Background", "Orphan", "nil"]);
             None
         }
         (None, None) => None,
     };
     if !found.is_empty() {
-        return Err(errors::invalid("meta.k8s.io", "DeleteOptions", "", errors::causes(&found)));
+        return Err(errors::invalid("meta.k8s.io", "DeleteOptions", "", found));
     }
     let preconditions = &options["preconditions"];
     let options = DeleteOptions {
@@ -71,7 +67,7 @@ fn delete_options(options: &Value) -> Result<(DeleteOptions, Option<Propagation>
     Ok((options, policy))
 }
 
-impl Pending {
+impl SubmittedWrite {
     pub(super) fn deletion(&mut self, key: Key, options: &Value) -> Result<Verb, ApiError> {
         let (mut options, policy) = delete_options(options)?;
         self.policy = policy;
@@ -80,8 +76,7 @@ impl Pending {
                            remove them or set propagationPolicy=Orphan to suppress this warning";
             self.warnings.push(warning.to_owned());
         }
-        // The garbage collector ignores Events.
-        if self.resource.custom.is_none() && key.kind().name() == "Event" {
+        if self.resource.storage.ignores_policy {
             options.propagation = Propagation::Background;
         }
         Ok(Verb::Delete { key, options })
@@ -107,14 +102,17 @@ impl Pending {
         let (kind, node) = (binding.text("target.kind"), binding.text("target.name"));
         let mut found = Vec::new();
         if !matches!(kind, "" | "Node") {
-            found.push(Violation::unsupported("target.kind", kind, &["Node", "<empty>"]).to_string());
+            found.unsupported("target.kind", kind, &["Node", "<empty>"]);
         }
         if node.is_empty() {
-            found.push(Violation::required("target.name").to_string());
+            found.required("target.name", "");
         }
         if !found.is_empty() {
             // Upstream returns the list as it is, which makes it an error 500.
-            return Err(ApiError::new(Reason::InternalError, found.join(", ")));
+            return Err(ApiError::new(
+                Reason::InternalError,
+                found.iter().map(Violation::to_string).collect::<Vec<_>>().join(", "),
+            ));
         }
         let annotations = binding.pairs("metadata.annotations").into_iter();
         self.annotations = annotations.map(|(key, value)| (key.into(), value.text("").into())).collect();
@@ -125,7 +123,7 @@ impl Pending {
         if pod.kind() != Kind::Pod {
             return Err(ApiError::new(Reason::NotFound, "the server could not find the requested resource"));
         }
-        self.read(api_version, kind, body)?;
+        self.warnings = self.read(api_version, kind, body)?;
         decode::check_namespace(pod, body)?;
         if body.text("metadata.name") != pod.name() {
             return Err(bad_request(format!("name in URL does not match name in {kind} object")));

@@ -3,14 +3,14 @@
 use std::net::Ipv4Addr;
 
 use clustersim_base::{Revision, stable_hash};
-use clustersim_fields::Schema;
+use clustersim_objects::intake::paths::{fill, part, put, take};
+use clustersim_objects::intake::{complete, normalize};
 use clustersim_objects::meta::CORRECTIONS;
 use clustersim_objects::print::look::{self, Look};
 use clustersim_objects::{Kind, Object, Stored};
 use serde_json::{Value, json};
 
-use super::paths::{fill, part, put, take};
-use super::{custom, defaults, exact, form, kinds, versions};
+use super::{custom, exact};
 use crate::Resource;
 
 /// The object in the version of the resource, with all defaults of a real server. An object of
@@ -51,12 +51,13 @@ fn node_address(name: &str) -> String {
 
 /// The view in the stored version.
 pub(super) fn whole(resource: &Resource, object: &Object, revision: Revision) -> Value {
-    let mut document = completed(resource, object.as_served(revision));
+    let mut document = object.as_served(revision);
+    complete(resource.kind, &mut document);
     let metadata = part(&mut document, "metadata");
     if revision == Revision::ZERO {
         take(metadata, "resourceVersion");
     }
-    if kinds::counts_generations(resource) {
+    if resource.storage.counts_generations {
         fill(metadata, "generation", 1.into());
     }
     if let Some(Value::Array(corrections)) = object.meta().rest.get(CORRECTIONS) {
@@ -65,29 +66,16 @@ pub(super) fn whole(resource: &Resource, object: &Object, revision: Revision) ->
     document
 }
 
-/// A document of the stored version in its normal form, with the defaults that objects lack.
-pub(super) fn completed(resource: &Resource, mut document: Value) -> Value {
-    if resource.custom.is_some() {
-        form::normalize(&Schema::object_meta(), part(&mut document, "metadata"));
-        return document;
-    }
-    let schema = if versions::differs(resource) { stored_schema(resource.kind) } else { resource.schema() };
-    schema.inspect(|schema| form::normalize(schema, &mut document));
-    defaults::complete(resource.kind, &mut document);
-    document
-}
-
-pub(super) fn stored_schema(kind: Kind) -> Option<&'static Schema> {
-    Schema::of_kind(kind.api_version(), kind.name())
-}
-
 /// Converts a document of the stored version.
 pub(super) fn in_version(resource: &Resource, mut document: Value) -> Value {
     if let Some(custom) = &resource.custom {
         custom.view(&mut document);
-    } else if versions::differs(resource) {
-        versions::from_stored(resource, &mut document);
-        resource.schema().inspect(|schema| form::normalize(schema, &mut document));
+    } else if let Some(other) =
+        resource.kind.strategy().other_version.filter(|it| resource.api_version == *it.api_version)
+    {
+        put(&mut document, "apiVersion", other.api_version.into());
+        (other.from_stored)(&mut document);
+        resource.schema().inspect(|schema| normalize(schema, &mut document));
     }
     document
 }

@@ -13,8 +13,7 @@ use clustersim_objects::kinds::endpoint_slice::TargetRef;
 use clustersim_objects::pod::PodIp;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
-use clustersim_objects::validation::{Flaw, Violation};
-use clustersim_objects::{Endpoint, Key, Kind, LabelSelector, Labels, Object};
+use clustersim_objects::{Endpoint, Key, Kind, Labels, Object};
 use clustersim_protocol::wire::api::Reason;
 pub use rules::{Access, Match, Matcher, Operation, Request, Subresource};
 use serde_json::Value;
@@ -138,45 +137,6 @@ impl Webhook {
             }
         }
         if pods.is_empty() { Err(CallFailure::NoEndpoints) } else { Ok(Route::Pods(pods)) }
-    }
-
-    /// The invalid values in a configuration, among the fields that the simulation reads.
-    pub fn violations(object: &Object) -> Vec<Violation> {
-        let mut found = Vec::new();
-        for (index, webhook) in written(object).iter().enumerate() {
-            let mut require = |holds: bool, field: &str, flaw: Flaw, detail: &str| {
-                if !holds {
-                    found.push(Violation::new(flaw, format!("webhooks[{index}].{field}"), detail));
-                }
-            };
-            let is_among = |value: &Value, words: &[&str]| value.is_null() || words.iter().any(|word| value == word);
-            require(!webhook.text("name").is_empty(), "name", Flaw::Required, "");
-            let policy = is_among(&webhook["failurePolicy"], &["Fail", "Ignore"]);
-            require(policy, "failurePolicy", Flaw::NotSupported, "supported values: \"Fail\", \"Ignore\"");
-            let timeout = !webhook.has("timeoutSeconds") || (1..=30).contains(&webhook.int("timeoutSeconds"));
-            require(timeout, "timeoutSeconds", Flaw::Invalid, "the timeout value must be between 1 and 30 seconds");
-            let client = &webhook["clientConfig"];
-            let has_one = client.has("url") != client.has("service");
-            require(has_one, "clientConfig", Flaw::Required, "exactly one of url or service is required");
-            for field in ["name", "namespace"] {
-                let is_given = !client.has("service") || !client["service"].text(field).is_empty();
-                require(is_given, &format!("clientConfig.service.{field}"), Flaw::Required, "");
-            }
-            for field in ["namespaceSelector", "objectSelector"] {
-                let selector = serde_json::from_value::<Option<LabelSelector>>(webhook[field].clone());
-                require(selector.is_ok(), field, Flaw::Invalid, "must be a label selector");
-            }
-            for (index, rule) in webhook.list("rules").iter().enumerate() {
-                for field in ["operations", "apiGroups", "apiVersions", "resources"] {
-                    require(!rule.list(field).is_empty(), &format!("rules[{index}].{field}"), Flaw::Required, "");
-                }
-                let operations = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
-                let message = format!("supported values: \"{}\"", operations.join("\", \""));
-                let are_known = rule.list("operations").iter().all(|operation| is_among(operation, &operations));
-                require(are_known, &format!("rules[{index}].operations"), Flaw::NotSupported, &message);
-            }
-        }
-        found
     }
 }
 

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use clustersim_fields::Schema;
 use clustersim_fields::patch::Rule;
-use clustersim_objects::imported::{INVENTED_ADDRESS, LAST_APPLIED, REDACTED};
+use clustersim_objects::imported::{INVENTED_ADDRESS, LAST_APPLIED, may_equal};
 use clustersim_objects::meta::MANAGED_FIELDS;
 use clustersim_objects::{Object, Stored};
 use clustersim_protocol::wire::api::{Part, Verb};
@@ -73,24 +73,6 @@ fn written(manifest: Value) -> Map<String, Value> {
 /// Whether a manifest sets a field. Fields that it lacks can be written as `null`.
 fn sets(manifest: &Map<String, Value>, name: &str) -> bool {
     manifest.get(name).is_some_and(|value| !value.is_null())
-}
-
-/// Whether two values are equal, apart from those in `known` that an import has removed.
-fn may_equal(known: &Value, new: &Value) -> bool {
-    match (known, new) {
-        (Value::Array(known), Value::Array(new)) => {
-            known.len() == new.len() && known.iter().zip(new).all(|(known, new)| may_equal(known, new))
-        }
-        (Value::Object(known), Value::Object(new)) => {
-            known.len() == new.len()
-                && known.iter().all(|(name, known)| new.get(name).is_some_and(|new| may_equal(known, new)))
-        }
-        // An import keeps the beginning of some texts: `sleep 5 <redacted>`.
-        (Value::String(known), Value::String(new)) => {
-            known == new || known.strip_suffix(REDACTED).is_some_and(|beginning| new.starts_with(beginning))
-        }
-        _ => known == new || known == REDACTED,
-    }
 }
 
 /// Whether a real API server leaves out this value, so that a dump lacks it. Charts often write
@@ -225,10 +207,7 @@ mod tests {
     /// The object as the API server stores it, with defaults.
     fn stored(object: &Object) -> Stored {
         let mut object = object.clone();
-        object.set_defaults();
-        if let Some(template) = object.template_mut() {
-            template.spec.update(|spec| spec.set_defaults(false));
-        }
+        object.set_all_defaults();
         Stored::new(Revision(7), Cause::NONE, Arc::new(object))
     }
 

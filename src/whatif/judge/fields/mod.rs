@@ -6,6 +6,7 @@ mod difference;
 mod limits;
 
 use clustersim_base::{SortedMap, SortedSet};
+use clustersim_objects::intake::Intake;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Container, Key, Kind, Object};
 use clustersim_report::model::path_name;
@@ -154,13 +155,12 @@ fn shared_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding>
     Some(Finding::new(Class::Unknown, key, summary, Explanation::new("only one can listen on it")).named("ports"))
 }
 
-/// A ConfigMap or Secret whose data the real API server does not let change.
+/// A change that a real API server refuses, in a field that no simulated component reads.
 fn changed_immutable(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-    let [old, new] = [old.filter(|it| matches!(it, Object::Data(_)))?, new].map(Object::to_json);
-    let differs = ["data", "binaryData", "immutable"].iter().any(|field| old[field] != new[field]);
-    let why = Explanation::new("it is immutable").instead("create it under a new name");
-    (old.flag("immutable") && differs)
-        .then(|| Finding::new(Class::Blocked, key, format!("the change of {key} is refused"), why))
+    let old = old.filter(|old| old.meta().uid == new.meta().uid && !new.meta().is_deleting())?;
+    let change = Intake::new(key.kind(), None).forbidden_changes(old, new).into_iter().next()?;
+    let why = Explanation::new(change.to_string()).instead("create it under a new name");
+    Some(Finding::new(Class::Blocked, key, format!("the change of {key} is refused"), why))
 }
 
 /// An object of a built-in kind that is only stored, although pods can depend on it.

@@ -1,10 +1,15 @@
 //! ConfigMap, Secret and ServiceAccount.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
+use crate::intake::paths::{part, put, take};
+use crate::intake::{Check, Strategy};
 use crate::print::look::{Look, from_base64, plain};
 use crate::print::page::{Page, line};
 use crate::print::{Printer, World, age, name};
+use crate::validation::{Flaw, Violations, data_key};
 
 pub const CONFIG_MAP: Printer =
     Printer { columns: &["Name", "Data", "Age"], cells: config_map, describe: describe_config_map };
@@ -90,4 +95,68 @@ fn describe_service_account(account: &Value, world: &World, page: &mut Page) {
     page.several("Mountable secrets", names("secrets"));
     page.several("Tokens", tokens);
     page.events(account, world);
+}
+
+pub const CONFIG_MAPS: Strategy = Strategy { check: check_config_map, ..Strategy::PLAIN };
+pub const SECRETS: Strategy =
+    Strategy { defaults: &[("type", r#""Opaque""#)], complete: encode_strings, check: check_secret, ..Strategy::PLAIN };
+
+/// The limit for the values of a ConfigMap or Secret, in bytes (`MaxSecretSize`).
+const DATA_MAX: usize = 1 << 20;
+
+fn encode_strings(secret: &mut Value) {
+    for (key, text) in take(secret, "stringData").pairs("") {
+        put(part(secret, "data"), key, STANDARD.encode(text.text("")).into());
+    }
+}
+
+/// The keys, the size and the immutability. `maps` has the fields with data, and whether their
+/// values are in base64.
+fn check_data(object: &mut Check, maps: &[(&str, bool)], size_path: &str) {
+    let is_immutable = object.old.is_some_and(|old| old.flag("immutable"));
+    for field in ["immutable"].into_iter().chain(maps.iter().map(|(map, _)| *map)) {
+        object.forbid_if(is_immutable && object.is_changed(field), field, "field is immutable when `immutable` is set");
+    }
+    let mut size = 0;
+    for (map, is_encoded) in maps {
+        for (key, value) in object.value.pairs(map) {
+            object.found.check_text(format!("{map}[{key}]"), key, data_key);
+            size += if *is_encoded { value.text("").trim_end_matches('=').len() * 3 / 4 } else { value.text("").len() };
+        }
+    }
+    if size > DATA_MAX {
+        object.found.add(Flaw::TooLong, size_path, format!("may not be more than {DATA_MAX} bytes"));
+    }
+}
+
+fn check_config_map(map: &mut Check) {
+    check_data(map, &[("data", false), ("binaryData", true)], "[]");
+    for (key, _) in map.value.pairs("data").into_iter().filter(|(key, _)| map.value["binaryData"].get(key).is_some()) {
+        map.found.invalid(format!("data[{key}]"), key, "duplicate of key present in binaryData");
+    }
+}
+
+fn check_secret(secret: &mut Check) {
+    secret.fixed("type");
+    check_data(secret, &[("data", true)], "data");
+    let (data, kind) = (&secret.value["data"], secret.value.text("type"));
+    let keys: &[&str] = match kind.strip_prefix("kubernetes.io/").unwrap_or_default() {
+        "dockercfg" => &[".dockercfg"],
+        "dockerconfigjson" => &[".dockerconfigjson"],
+        "basic-auth" if data["username"].is_null() && data["password"].is_null() => &["username", "password"],
+        "ssh-auth" => &["ssh-privatekey"],
+        "tls" => &["tls.crt", "tls.key"],
+        _ => &[],
+    };
+    for key in keys {
+        let (path, text) = (format!("data[{key}]"), data[key].as_str());
+        secret.require_if(text.is_none_or(|text| text.is_empty() && *key == "ssh-privatekey"), &path, "");
+        let is_object = |text| serde_json::from_slice::<Value>(&from_base64(text)).is_ok_and(|it| it.is_object());
+        if key.starts_with(".docker") && !text.is_none_or(is_object) {
+            secret.found.invalid(path, "<secret contents redacted>", "must be a JSON object");
+        }
+    }
+    let account = "kubernetes.io/service-account.name";
+    let is_unowned = kind == TOKEN && secret["metadata"]["annotations"][account].text("").is_empty();
+    secret.require_if(is_unowned, &format!("metadata.annotations[{account}]"), "");
 }

@@ -1,6 +1,12 @@
 //! Reads CustomResourceDefinitions. They are stored as data, so any field may be missing.
 
-use serde_json::Value;
+mod validation;
+
+use std::sync::LazyLock;
+
+use serde_json::{Value, json};
+pub(super) use validation::DEFINITIONS;
+pub use validation::{APPROVAL, default_names, is_protected, kind_name, not_simulated};
 
 use super::{DataKind, guess_plural};
 use crate::kinds::{Kind, Object};
@@ -61,4 +67,12 @@ impl<'a> Definition<'a> {
     pub fn established_kind(self) -> Option<Kind> {
         if self.is("Established") { self.kind() } else { None }
     }
+}
+
+/// The schema of an element of `spec.versions`. The definitions of a scenario may have none, and
+/// then all fields are kept.
+pub fn open_api(version: &Value) -> &Value {
+    static ANYTHING: LazyLock<Value> =
+        LazyLock::new(|| json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true}));
+    Some(&version["schema"]["openAPIV3Schema"]).filter(|schema| schema.is_object()).unwrap_or(&ANYTHING)
 }

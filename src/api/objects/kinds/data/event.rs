@@ -3,9 +3,12 @@
 
 use serde_json::Value;
 
+use crate::intake::paths::{put, take};
+use crate::intake::{Check, Conversion, Strategy};
 use crate::print::age::since;
 use crate::print::look::Look;
 use crate::print::{Printer, World, generic, name};
+use crate::validation::Violations;
 
 pub const EVENT: Printer = Printer { columns: COLUMNS, cells, describe: generic::any };
 
@@ -47,4 +50,54 @@ fn source(event: &Value) -> String {
         |field: &str, newer: &str| if event.text(field).is_empty() { event.plain(newer) } else { event.plain(field) };
     let (component, host) = (or("source.component", "reportingComponent"), or("source.host", "reportingInstance"));
     if host.is_empty() { component } else { format!("{component}, {host}") }
+}
+
+const OTHER_VERSION: Conversion = Conversion {
+    api_version: "events.k8s.io/v1",
+    to_stored: |event, _| FIELDS.iter().for_each(|(stored, served)| rename(event, served, stored)),
+    from_stored: |event| FIELDS.iter().for_each(|(stored, served)| rename(event, stored, served)),
+};
+pub const EVENTS: Strategy = Strategy { check, other_version: Some(OTHER_VERSION), ..Strategy::PLAIN };
+
+/// The fields of an Event in `v1` and in `events.k8s.io/v1`.
+pub const FIELDS: [(&str, &str); 7] = [
+    ("involvedObject", "regarding"),
+    ("message", "note"),
+    ("source", "deprecatedSource"),
+    ("firstTimestamp", "deprecatedFirstTimestamp"),
+    ("lastTimestamp", "deprecatedLastTimestamp"),
+    ("count", "deprecatedCount"),
+    ("reportingComponent", "reportingController"),
+];
+
+fn rename(event: &mut Value, from: &str, to: &str) {
+    let value = take(event, from);
+    put(event, to, value);
+}
+
+/// The group `events.k8s.io` has stricter rules.
+fn check(event: &mut Check) {
+    let (subject, namespace) = (event.value.text("involvedObject.namespace"), event.text("metadata.namespace"));
+    let (has_time, is_strict) = (event.has("eventTime"), event.api_version == OTHER_VERSION.api_version);
+    let matches = match subject {
+        "" => namespace == "default" || (has_time && namespace == "kube-system"),
+        _ => has_time || subject == namespace,
+    };
+    if !matches {
+        event.found.invalid("involvedObject.namespace", subject, "does not match event.namespace");
+    }
+    if has_time {
+        event.require("reportingComponent|reportingInstance|action|reason");
+    }
+    if is_strict && event.old.is_none() {
+        event.require("eventTime");
+        let kind = event.value.text("type");
+        event.refuse_if(!matches!(kind, "Normal" | "Warning"), "type", &format!("has invalid value: {kind}"));
+        for field in ["firstTimestamp", "lastTimestamp", "count", "source"] {
+            let is_set = event.has(field) && event[field].as_object().is_none_or(|fields| !fields.is_empty());
+            event.refuse_if(is_set, field, "needs to be unset");
+        }
+    } else if is_strict {
+        ["involvedObject", "reason", "message", "type", "action", "eventTime"].iter().for_each(|it| event.fixed(it));
+    }
 }

@@ -5,12 +5,15 @@
 //! To give a kind behaviour, move its line from here to the list in [`super`] and add a file for
 //! it.
 
+mod admission;
 mod columns;
 mod config;
-mod definition;
-mod event;
+pub mod definition;
+pub mod event;
 mod network;
 mod network_policy;
+pub mod node_pool;
+mod others;
 mod rbac;
 mod workloads;
 
@@ -24,11 +27,11 @@ pub use definition::Definition;
 use serde_json::{Map, Value};
 
 use super::Kind;
+use crate::intake::Strategy;
 use crate::meta::Meta;
 use crate::print::Printer;
 use crate::resource::{Names, group_of};
 use crate::shared::Rest;
-use crate::validation::{self, NameRule};
 
 /// An object without behaviour.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -84,12 +87,13 @@ struct Entry {
     /// See [`Kind::path`](super::Kind::path).
     path: &'static str,
     printer: Printer,
+    strategy: Strategy,
 }
 
-/// Declares built-in kinds. Each line has the kind, plural, group and version, scope, short names
-/// and printer.
+/// Declares built-in kinds. Each line has the kind, plural, group and version, scope, short names,
+/// printer, and the strategy unless it is plain.
 macro_rules! built_in {
-    ($($kind:literal $plural:literal $version:literal $scope:ident $short:tt $printer:expr;)*) => {
+    ($($kind:literal $plural:literal $version:literal $scope:ident $short:tt $printer:expr $(, $strategy:expr)?;)*) => {
         static BUILT_IN: &[Entry] = &[$(Entry {
             names: Names {
                 kind: $kind,
@@ -102,6 +106,7 @@ macro_rules! built_in {
             },
             path: $plural,
             printer: $printer,
+            strategy: [$($strategy,)? Strategy::PLAIN][0],
         }),*];
     };
     (@namespaced) => { true };
@@ -111,37 +116,37 @@ macro_rules! built_in {
 // The kinds of Kubernetes 1.34 without behaviour, by group.
 built_in! {
     "Binding" "bindings" "v1" namespaced [] Printer::PLAIN;
-    "ConfigMap" "configmaps" "v1" namespaced ["cm"] config::CONFIG_MAP;
-    "Endpoints" "endpoints" "v1" namespaced ["ep"] network::ENDPOINTS;
-    "Event" "events" "v1" namespaced ["ev"] event::EVENT;
-    "PodTemplate" "podtemplates" "v1" namespaced [] workloads::POD_TEMPLATE;
-    "Secret" "secrets" "v1" namespaced [] config::SECRET;
+    "ConfigMap" "configmaps" "v1" namespaced ["cm"] config::CONFIG_MAP, config::CONFIG_MAPS;
+    "Endpoints" "endpoints" "v1" namespaced ["ep"] network::ENDPOINTS, network::ENDPOINT_LISTS;
+    "Event" "events" "v1" namespaced ["ev"] event::EVENT, event::EVENTS;
+    "PodTemplate" "podtemplates" "v1" namespaced [] workloads::POD_TEMPLATE, workloads::POD_TEMPLATES;
+    "Secret" "secrets" "v1" namespaced [] config::SECRET, config::SECRETS;
     "ServiceAccount" "serviceaccounts" "v1" namespaced ["sa"] config::SERVICE_ACCOUNT;
     "MutatingAdmissionPolicy" "mutatingadmissionpolicies" "admissionregistration.k8s.io/v1beta1" cluster [] columns::MUTATING_POLICY;
     "MutatingAdmissionPolicyBinding" "mutatingadmissionpolicybindings" "admissionregistration.k8s.io/v1beta1" cluster [] columns::POLICY_BINDING;
-    "MutatingWebhookConfiguration" "mutatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] columns::WEBHOOKS;
-    "ValidatingAdmissionPolicy" "validatingadmissionpolicies" "admissionregistration.k8s.io/v1" cluster [] columns::VALIDATING_POLICY;
-    "ValidatingAdmissionPolicyBinding" "validatingadmissionpolicybindings" "admissionregistration.k8s.io/v1" cluster [] columns::POLICY_BINDING;
-    "ValidatingWebhookConfiguration" "validatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] columns::WEBHOOKS;
-    "CustomResourceDefinition" "customresourcedefinitions" "apiextensions.k8s.io/v1" cluster ["crd", "crds"] Printer::CREATED;
-    "APIService" "apiservices" "apiregistration.k8s.io/v1" cluster [] columns::API_SERVICE;
-    "CertificateSigningRequest" "certificatesigningrequests" "certificates.k8s.io/v1" cluster ["csr"] columns::SIGNING_REQUEST;
-    "FlowSchema" "flowschemas" "flowcontrol.apiserver.k8s.io/v1" cluster [] columns::FLOW_SCHEMA;
-    "PriorityLevelConfiguration" "prioritylevelconfigurations" "flowcontrol.apiserver.k8s.io/v1" cluster [] columns::PRIORITY_LEVEL;
-    "IPAddress" "ipaddresses" "networking.k8s.io/v1" cluster ["ip"] columns::IP_ADDRESS;
-    "Ingress" "ingresses" "networking.k8s.io/v1" namespaced ["ing"] network::INGRESS;
-    "IngressClass" "ingressclasses" "networking.k8s.io/v1" cluster [] network::INGRESS_CLASS;
-    "NetworkPolicy" "networkpolicies" "networking.k8s.io/v1" namespaced ["netpol"] network_policy::NETWORK_POLICY;
+    "MutatingWebhookConfiguration" "mutatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] columns::WEBHOOKS, admission::MUTATING_WEBHOOKS;
+    "ValidatingAdmissionPolicy" "validatingadmissionpolicies" "admissionregistration.k8s.io/v1" cluster [] columns::VALIDATING_POLICY, admission::POLICIES;
+    "ValidatingAdmissionPolicyBinding" "validatingadmissionpolicybindings" "admissionregistration.k8s.io/v1" cluster [] columns::POLICY_BINDING, admission::POLICY_BINDINGS;
+    "ValidatingWebhookConfiguration" "validatingwebhookconfigurations" "admissionregistration.k8s.io/v1" cluster [] columns::WEBHOOKS, admission::WEBHOOKS;
+    "CustomResourceDefinition" "customresourcedefinitions" "apiextensions.k8s.io/v1" cluster ["crd", "crds"] Printer::CREATED, definition::DEFINITIONS;
+    "APIService" "apiservices" "apiregistration.k8s.io/v1" cluster [] columns::API_SERVICE, others::API_SERVICES;
+    "CertificateSigningRequest" "certificatesigningrequests" "certificates.k8s.io/v1" cluster ["csr"] columns::SIGNING_REQUEST, others::FREELY_NAMED;
+    "FlowSchema" "flowschemas" "flowcontrol.apiserver.k8s.io/v1" cluster [] columns::FLOW_SCHEMA, others::FLOW_SCHEMAS;
+    "PriorityLevelConfiguration" "prioritylevelconfigurations" "flowcontrol.apiserver.k8s.io/v1" cluster [] columns::PRIORITY_LEVEL, others::PRIORITY_LEVELS;
+    "IPAddress" "ipaddresses" "networking.k8s.io/v1" cluster ["ip"] columns::IP_ADDRESS, others::FREELY_NAMED;
+    "Ingress" "ingresses" "networking.k8s.io/v1" namespaced ["ing"] network::INGRESS, network::INGRESSES;
+    "IngressClass" "ingressclasses" "networking.k8s.io/v1" cluster [] network::INGRESS_CLASS, network::INGRESS_CLASSES;
+    "NetworkPolicy" "networkpolicies" "networking.k8s.io/v1" namespaced ["netpol"] network_policy::NETWORK_POLICY, network_policy::NETWORK_POLICIES;
     "ServiceCIDR" "servicecidrs" "networking.k8s.io/v1" cluster [] columns::SERVICE_CIDR;
-    "RuntimeClass" "runtimeclasses" "node.k8s.io/v1" cluster [] columns::RUNTIME_CLASS;
-    "ClusterRole" "clusterroles" "rbac.authorization.k8s.io/v1" cluster [] rbac::ROLE;
-    "ClusterRoleBinding" "clusterrolebindings" "rbac.authorization.k8s.io/v1" cluster [] rbac::BINDING;
-    "Role" "roles" "rbac.authorization.k8s.io/v1" namespaced [] rbac::ROLE;
-    "RoleBinding" "rolebindings" "rbac.authorization.k8s.io/v1" namespaced [] rbac::BINDING;
-    "VolumeAttributesClass" "volumeattributesclasses" "storage.k8s.io/v1" cluster ["vac"] columns::ATTRIBUTES_CLASS;
+    "RuntimeClass" "runtimeclasses" "node.k8s.io/v1" cluster [] columns::RUNTIME_CLASS, others::RUNTIME_CLASSES;
+    "ClusterRole" "clusterroles" "rbac.authorization.k8s.io/v1" cluster [] rbac::ROLE, rbac::ROLES;
+    "ClusterRoleBinding" "clusterrolebindings" "rbac.authorization.k8s.io/v1" cluster [] rbac::BINDING, rbac::BINDINGS;
+    "Role" "roles" "rbac.authorization.k8s.io/v1" namespaced [] rbac::ROLE, rbac::ROLES;
+    "RoleBinding" "rolebindings" "rbac.authorization.k8s.io/v1" namespaced [] rbac::BINDING, rbac::BINDINGS;
+    "VolumeAttributesClass" "volumeattributesclasses" "storage.k8s.io/v1" cluster ["vac"] columns::ATTRIBUTES_CLASS, others::ATTRIBUTES_CLASSES;
     "DeviceClass" "deviceclasses" "resource.k8s.io/v1" cluster [] Printer::PLAIN;
-    "ResourceClaim" "resourceclaims" "resource.k8s.io/v1" namespaced [] columns::RESOURCE_CLAIM;
-    "ResourceClaimTemplate" "resourceclaimtemplates" "resource.k8s.io/v1" namespaced [] Printer::PLAIN;
+    "ResourceClaim" "resourceclaims" "resource.k8s.io/v1" namespaced [] columns::RESOURCE_CLAIM, others::RESOURCE_CLAIMS;
+    "ResourceClaimTemplate" "resourceclaimtemplates" "resource.k8s.io/v1" namespaced [] Printer::PLAIN, others::RESOURCE_CLAIM_TEMPLATES;
     "ResourceSlice" "resourceslices" "resource.k8s.io/v1" cluster [] columns::RESOURCE_SLICE;
 }
 
@@ -200,11 +205,8 @@ impl DataKind {
         self.entry().path
     }
 
-    /// The names of roles and their bindings may have colons, as in `system:node` (k/k
-    /// `pkg/apis/rbac/validation`).
-    pub(super) fn name_rule(self) -> NameRule {
-        let is_of_roles = self.names().group() == "rbac.authorization.k8s.io";
-        if is_of_roles { validation::path_segment } else { validation::dns_subdomain }
+    pub(super) fn strategy(self) -> &'static Strategy {
+        &self.entry().strategy
     }
 
     pub(super) fn printer(self) -> &'static Printer {
@@ -231,7 +233,8 @@ impl DataKind {
         if let Some(place) = find(&all) {
             return Some(number(place));
         }
-        if all.len() >= CUSTOM_MAX && (group, kind, plural) != (KARPENTER, "NodePool", "nodepools") {
+        let is_node_pool = (group, kind, plural, namespaced) == (KARPENTER, "NodePool", "nodepools", false);
+        if all.len() >= CUSTOM_MAX && !is_node_pool {
             return None;
         }
         let text = |text: &str| -> &'static str { Box::leak(text.to_owned().into_boxed_str()) };
@@ -244,7 +247,8 @@ impl DataKind {
             subresources: &[],
             in_all: false,
         };
-        let entry = Entry { names, path: text(&path), printer: Printer::PLAIN };
+        let strategy = if is_node_pool { node_pool::NODE_POOLS } else { Strategy::CUSTOM };
+        let entry = Entry { names, path: text(&path), printer: Printer::PLAIN, strategy };
         all.push(Box::leak(Box::new(entry)));
         Some(number(all.len() - 1))
     }
@@ -364,8 +368,9 @@ mod tests {
 
     #[test]
     fn only_the_names_of_roles_and_bindings_may_have_colons() {
-        let accepts =
-            |kind: &str| Kind::from_name(kind).expect("the kind is built in").name_rule()("system:node").is_none();
+        let accepts = |kind: &str| {
+            (Kind::from_name(kind).expect("the kind is built in").strategy().name_rule)("system:node").is_none()
+        };
         assert_eq!(["ClusterRole", "RoleBinding", "ConfigMap"].map(accepts), [true, true, false]);
     }
 }

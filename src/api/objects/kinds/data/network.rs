@@ -2,10 +2,12 @@
 
 use serde_json::Value;
 
+use crate::intake::{Check, Strategy};
 use crate::kinds::service::print::{endpoints_of, host_and_port, ingress_addresses, slices};
 use crate::print::look::{Look, or_none, or_unset, strings};
 use crate::print::page::{Page, line};
 use crate::print::{Printer, World, age, generic, name, three_and_more};
+use crate::validation::{dns_1035_label, dns_subdomain, endpoint_address, ip_address};
 
 pub const ENDPOINTS: Printer =
     Printer { columns: &["Name", "Endpoints", "Age"], cells: endpoints, describe: describe_endpoints };
@@ -159,4 +161,82 @@ fn backend(backend: &Value, namespace: &str, world: &World) -> String {
         |port: &&Value| if by_name.is_empty() { port.int("port") == number } else { port.text("name") == by_name };
     let port = service.list("spec.ports").iter().find(is_meant).map_or("", |port| port.text("name"));
     format!("{shown} ({})", endpoints_of(&slices(world, namespace, name), port))
+}
+
+pub const ENDPOINT_LISTS: Strategy =
+    Strategy { defaults: &[("subsets[].ports[].protocol", r#""TCP""#)], check: check_endpoints, ..Strategy::PLAIN };
+pub const INGRESSES: Strategy = Strategy { check: check_ingress, ..Strategy::PLAIN };
+pub const INGRESS_CLASSES: Strategy =
+    Strategy { defaults: &[("spec.parameters.scope", r#""Cluster""#)], check: check_class, ..Strategy::PLAIN };
+
+fn check_endpoints(endpoints: &mut Check) {
+    endpoints.each("subsets[]", |subset| {
+        let is_empty = subset.count(&["addresses", "notReadyAddresses"]) == 0;
+        subset.require_if(is_empty, "", "must specify `addresses` or `notReadyAddresses`");
+        subset.format("addresses[]|notReadyAddresses[].ip", endpoint_address);
+        subset.port("ports[].port");
+        if subset.list("ports").len() > 1 {
+            subset.require("ports[].name");
+        }
+    });
+}
+
+fn check_class(class: &mut Check) {
+    class.require("spec.controller");
+    let is_bare = class.has("spec.controller") && !class.text("spec.controller").contains('/');
+    class.refuse_if(is_bare, "spec.controller", "must be a domain-prefixed path (such as \"acme.io/foo\")");
+    class.fixed("spec.controller");
+}
+
+/// A host's name, which may begin with a wildcard.
+fn host_name(host: &str) -> Option<String> {
+    dns_subdomain(host.strip_prefix("*.").unwrap_or(host))
+}
+
+fn check_ingress(ingress: &mut Check) {
+    let has_target = ingress.has("spec.rules") || ingress.has("spec.defaultBackend");
+    ingress.refuse_if(!has_target, "spec", "either `defaultBackend` or `rules` must be specified");
+    ingress.format("spec.rules[].host", |host| match ip_address(host) {
+        None => Some("must be a DNS name, not an IP address".to_owned()),
+        Some(_) => host_name(host),
+    });
+    ingress.require("spec.rules[].http.paths");
+    ingress.each("spec.rules[].http.paths[]", check_path);
+    ingress.each("spec.defaultBackend", check_backend);
+    ingress.format("spec.tls[].hosts[]", host_name);
+    ingress.format("spec.tls[].secretName", dns_subdomain);
+    ingress.format("spec.ingressClassName", dns_subdomain);
+    let classes = ingress["metadata"]["annotations"]
+        .get("kubernetes.io/ingress.class")
+        .zip(ingress["spec"].get("ingressClassName"));
+    let differ = ingress.old.is_none() && classes.is_some_and(|(old, new)| old != new);
+    let why = "must match the annotation kubernetes.io/ingress.class when both are specified";
+    ingress.refuse_if(differ, "spec.ingressClassName", why);
+}
+
+fn check_path(rule: &mut Check) {
+    let (path, kind) = (rule.value.text("path"), rule.value.text("pathType"));
+    let is_literal = matches!(kind, "Exact" | "Prefix");
+    rule.require_if(!rule.has("pathType"), "pathType", "pathType must be specified");
+    let is_checked = is_literal || (kind == "ImplementationSpecific" && !path.is_empty());
+    rule.refuse_if(is_checked && !path.starts_with('/'), "path", "must be an absolute path");
+    for part in ["//", "/./", "/../", "%2f", "%2F"] {
+        rule.refuse_if(is_literal && path.contains(part), "path", &format!("must not contain '{part}'"));
+    }
+    for end in ["/..", "/."] {
+        rule.refuse_if(is_literal && path.ends_with(end), "path", &format!("cannot end with '{end}'"));
+    }
+    rule.each("backend", check_backend);
+}
+
+fn check_backend(backend: &mut Check) {
+    let targets = backend.count(&["service", "resource"]);
+    backend.refuse_if(targets == 2, "", "cannot set both resource and service backends");
+    backend.refuse_if(targets == 0, "", "resource or service backend is required");
+    let ports = backend.count(&["service.port.name", "service.port.number"]);
+    backend.refuse_if(ports == 2, "", "cannot set both port name & port number");
+    backend.require_if(ports == 0 && backend.has("service"), "", "port name or number is required");
+    backend.require("service.name");
+    backend.format("service.name", |name| dns_1035_label(name).filter(|_| !name.is_empty()));
+    backend.port("service.port.name|number");
 }

@@ -2,9 +2,12 @@
 
 use serde_json::Value;
 
+use crate::intake::paths::{each_mut, fill};
+use crate::intake::{Check, Strategy};
 use crate::print::look::{self, Look, plain, selector};
 use crate::print::page::{Page, line};
 use crate::print::{Instant, Printer, World, age, name};
+use crate::validation::{cidr, network};
 
 pub const NETWORK_POLICY: Printer = Printer { columns: &["Name", "Pod-Selector", "Age"], cells, describe };
 
@@ -79,4 +82,38 @@ fn traffic(page: &mut Page, rules: &[Value], peers: &str, direction: &str) {
             page.line(2, "----------");
         }
     }
+}
+
+pub const NETWORK_POLICIES: Strategy = Strategy {
+    defaults: &[("spec.ingress[]|egress[].ports[].protocol", r#""TCP""#)],
+    complete: |policy| {
+        each_mut(policy, "spec", &mut |spec| {
+            let types = if spec.has("egress") { vec!["Ingress", "Egress"] } else { vec!["Ingress"] };
+            fill(spec, "policyTypes", types.into());
+        });
+    },
+    check,
+    ..Strategy::PLAIN
+};
+
+fn check(policy: &mut Check) {
+    policy.label_selector("spec.podSelector");
+    policy.each("spec.ingress[]|egress[].ports[]", |port| {
+        port.port("port|endPort");
+        let is_range = port["port"].as_i64().is_some_and(|first| first <= port.int("endPort"));
+        port.refuse_if(port.has("endPort") && !is_range, "endPort", "needs a numeric `port` that is not greater");
+    });
+    policy.each("spec.ingress[]|egress[].from[]|to[]", |peer| {
+        let (selectors, has_block) = (peer.count(&["podSelector", "namespaceSelector"]), peer.has("ipBlock"));
+        peer.require_if(selectors == 0 && !has_block, "", "must specify a peer");
+        peer.forbid_if(selectors > 0 && has_block, "", "may not specify both ipBlock and another peer");
+        peer.label_selector("podSelector|namespaceSelector");
+        peer.format("ipBlock.cidr|except[]", cidr);
+        let Some((outer, hosts)) = network(peer.text("ipBlock.cidr")) else { return };
+        peer.each("ipBlock.except[]", |except| {
+            let is_outside =
+                |(inner, fewer): (u128, u32)| fewer >= hosts || (inner ^ outer).leading_zeros() < 128 - hosts;
+            except.refuse_if(network(except.text("")).is_some_and(is_outside), "", "must be a strict subset of `cidr`");
+        });
+    });
 }

@@ -3,9 +3,12 @@
 use clustersim_base::Order;
 use serde_json::Value;
 
+use crate::intake::paths::{each_mut, fill, part, put};
+use crate::intake::{Check, Strategy};
 use crate::print::look::{Look, plain};
 use crate::print::page::{Page, go_list, line};
 use crate::print::{Printer, World, age, name};
+use crate::validation::{dns_subdomain, path_segment};
 
 pub const ROLE: Printer = Printer { describe: describe_role, ..Printer::CREATED };
 pub const BINDING: Printer = Printer {
@@ -82,4 +85,53 @@ fn describe_binding(binding: &Value, _: &World, page: &mut Page) {
     for subject in binding.list("subjects") {
         line!(page, 1, "{}\t{}\t{}", subject.text("kind"), subject.text("name"), subject.text("namespace"));
     }
+}
+
+// Names may have colons, as in `system:node` (k/k `pkg/apis/rbac/validation`).
+pub const ROLES: Strategy = Strategy { name_rule: path_segment, check: check_role, ..Strategy::PLAIN };
+pub const BINDINGS: Strategy = Strategy { complete: complete_binding, check: check_binding, ..ROLES };
+
+const GROUP: &str = "rbac.authorization.k8s.io";
+
+fn check_role(role: &mut Check) {
+    role.each("rules[]", |rule| {
+        rule.require_if(!rule.has("verbs"), "verbs", "verbs must contain at least one value");
+        let (urls, has_urls) = ("nonResourceURLs", rule.has("nonResourceURLs"));
+        rule.refuse_if(has_urls && rule.kind.namespaced(), urls, "namespaced rules cannot apply to non-resource URLs");
+        let is_mixed = has_urls && rule.count(&["apiGroups", "resources", "resourceNames"]) > 0;
+        rule.refuse_if(is_mixed, urls, "rules cannot apply to both regular resources and non-resource URLs");
+        for (field, name) in [("apiGroups", "api group"), ("resources", "resource")] {
+            let why = format!("resource rules must supply at least one {name}");
+            rule.require_if(!has_urls && !rule.has(field), field, &why);
+        }
+    });
+    role.require("aggregationRule.clusterRoleSelectors");
+    role.label_selector("aggregationRule.clusterRoleSelectors[]");
+}
+
+fn complete_binding(binding: &mut Value) {
+    if binding.text("roleRef.apiGroup").is_empty() {
+        put(part(binding, "roleRef"), "apiGroup", GROUP.into());
+    }
+    each_mut(binding, "subjects[]", &mut |subject| {
+        if matches!(subject.text("kind"), "User" | "Group") {
+            fill(subject, "apiGroup", GROUP.into());
+        }
+    });
+}
+
+fn check_binding(binding: &mut Check) {
+    binding.one_of("roleRef.apiGroup", &[GROUP]);
+    binding.one_of("roleRef.kind", &["Role", "ClusterRole"][usize::from(!binding.kind.namespaced())..]);
+    binding.require("roleRef|subjects[].name");
+    binding.each("subjects[]", |subject| {
+        subject.one_of("kind", &["ServiceAccount", "User", "Group"]);
+        let is_account = subject["kind"] == "ServiceAccount";
+        subject.one_of("apiGroup", &[if is_account { "" } else { GROUP }]);
+        if is_account {
+            subject.format("name", |name| dns_subdomain(name).filter(|_| !name.is_empty()));
+            subject.require_if(!subject.kind.namespaced() && !subject.has("namespace"), "namespace", "");
+        }
+    });
+    binding.refuse_if(binding.is_changed("roleRef"), "roleRef", "cannot change roleRef");
 }

@@ -4,6 +4,7 @@
 //! shown in the first one.
 
 mod print;
+mod strategy;
 mod validation;
 
 use clustersim_base::{Name, Time};
@@ -11,6 +12,7 @@ use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::condition::Condition;
+use crate::intake::Strategy;
 use crate::meta::{Meta, empty, zero};
 use crate::print::Printer;
 use crate::quantity::Quantity;
@@ -286,6 +288,7 @@ impl Resource for HorizontalPodAutoscaler {
         subresources: &["status"],
         in_all: true,
     };
+    const STRATEGY: Strategy = strategy::STRATEGY;
     const OLDER_VERSIONS: &'static [&'static str] = &["autoscaling/v1"];
     const ONLY_FROM_USERS: bool = true;
     const PRINTER: Printer = print::PRINTER;
@@ -295,7 +298,8 @@ impl Resource for HorizontalPodAutoscaler {
     fn check_manifest(checker: &mut impl ManifestChecker) -> bool {
         let version = if checker.is_of_version("autoscaling/v1") { "autoscaling/v1" } else { Self::NAMES.api_version };
         let accepted = checker.upstream(version, Self::NAMES.kind);
-        checker.ours::<HorizontalPodAutoscaler>(None) && accepted
+        checker.ours::<HorizontalPodAutoscaler>(None);
+        accepted
     }
 
     fn set_defaults(&mut self) {

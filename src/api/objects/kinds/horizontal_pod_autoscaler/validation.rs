@@ -1,7 +1,7 @@
 //! The rules for autoscalers (k/k `pkg/apis/autoscaling/validation/validation.go`).
 
 use super::{AutoscalerSpec, Metric, MetricKind, MetricValue, ScalingRules};
-use crate::validation::{Flaw, Violation};
+use crate::validation::{Flaw, Violation, Violations};
 
 /// The longest stabilization window, in seconds.
 const WINDOW_MAX: u64 = 3600;
@@ -11,17 +11,17 @@ const PERIOD_MAX: u64 = 1800;
 pub fn spec(spec: &AutoscalerSpec, found: &mut Vec<Violation>) {
     // The feature gate HPAScaleToZero is off in v1.34.
     if spec.min_replicas == Some(0) {
-        found.push(Violation::invalid("spec.minReplicas", 0, "must be greater than or equal to 1"));
+        found.invalid("spec.minReplicas", 0, "must be greater than or equal to 1");
     }
     if spec.max_replicas < 1 {
-        found.push(Violation::invalid("spec.maxReplicas", spec.max_replicas, "must be greater than 0"));
+        found.invalid("spec.maxReplicas", spec.max_replicas, "must be greater than 0");
     } else if spec.min_replicas.is_some_and(|least| least > spec.max_replicas) {
         let why = "must be greater than or equal to `minReplicas`";
-        found.push(Violation::invalid("spec.maxReplicas", spec.max_replicas, why));
+        found.invalid("spec.maxReplicas", spec.max_replicas, why);
     }
     for (field, value) in [("kind", &spec.scale_target_ref.kind), ("name", &spec.scale_target_ref.name)] {
         if value.is_empty() {
-            found.push(Violation::required(format!("spec.scaleTargetRef.{field}")));
+            found.required(format!("spec.scaleTargetRef.{field}"), "");
         }
     }
     for (index, metric) in spec.metrics.iter().enumerate() {
@@ -40,7 +40,7 @@ fn metric(metric: &Metric, at: &str, found: &mut Vec<Violation>) {
     let (field, name, value) = match metric.kind {
         MetricKind::Unknown => {
             let why = "must specify a metric source type";
-            return found.push(Violation::new(Flaw::Required, format!("{at}.type"), why));
+            return found.required(format!("{at}.type"), why);
         }
         MetricKind::Resource | MetricKind::ContainerResource => {
             let (field, source) = match metric.kind {
@@ -48,7 +48,7 @@ fn metric(metric: &Metric, at: &str, found: &mut Vec<Violation>) {
                 _ => ("containerResource", &metric.container_resource),
             };
             if field == "containerResource" && source.as_ref().is_some_and(|source| source.container.is_empty()) {
-                found.push(Violation::required(format!("{at}.{field}.container")));
+                found.required(format!("{at}.{field}.container"), "");
             }
             (field, source.as_ref().map(|source| ("name", &source.name)), source.as_ref().map(|source| &source.target))
         }
@@ -64,13 +64,13 @@ fn metric(metric: &Metric, at: &str, found: &mut Vec<Violation>) {
     };
     let (Some((name_field, name)), Some(target)) = (name, value) else {
         let why = "must populate information for the given metric source";
-        return found.push(Violation::new(Flaw::Required, format!("{at}.{field}"), why));
+        return found.required(format!("{at}.{field}"), why);
     };
     if name.is_empty() {
-        found.push(Violation::required(format!("{at}.{field}.{name_field}")));
+        found.required(format!("{at}.{field}.{name_field}"), "");
     }
     let at = format!("{at}.{field}.target");
-    let Some(target) = target else { return found.push(Violation::required(at)) };
+    let Some(target) = target else { return found.required(at, "") };
     amounts(metric.kind, target, &at, found);
 }
 
@@ -90,14 +90,14 @@ fn amounts(kind: MetricKind, target: &MetricValue, at: &str, found: &mut Vec<Vio
             MetricKind::Object | MetricKind::External => "either value or averageValue",
             MetricKind::Pods | MetricKind::Unknown => "averageValue",
         };
-        found.push(Violation::new(Flaw::Required, at, format!("must set {expected}")));
+        found.add(Flaw::Required, at, format!("must set {expected}"));
     }
     if target.average_utilization == Some(0) {
-        found.push(Violation::invalid(format!("{at}.averageUtilization"), 0, "must be greater than 0"));
+        found.invalid(format!("{at}.averageUtilization"), 0, "must be greater than 0");
     }
     for (field, amount) in [("value", target.value), ("averageValue", target.average_value)] {
         if let Some(amount) = amount.filter(|amount| amount.is_negative() || amount.is_zero()) {
-            found.push(Violation::invalid(format!("{at}.{field}"), amount.to_string(), "must be positive"));
+            found.invalid(format!("{at}.{field}"), amount.to_string(), "must be positive");
         }
     }
 }
@@ -105,26 +105,26 @@ fn amounts(kind: MetricKind, target: &MetricValue, at: &str, found: &mut Vec<Vio
 fn rules(rules: &ScalingRules, at: &str, found: &mut Vec<Violation>) {
     if let Some(window) = rules.stabilization_window_seconds.filter(|window| *window > WINDOW_MAX) {
         let why = format!("must be less than or equal to {WINDOW_MAX}");
-        found.push(Violation::invalid(format!("{at}.stabilizationWindowSeconds"), window, &why));
+        found.invalid(format!("{at}.stabilizationWindowSeconds"), window, &why);
     }
     if let Some(tolerance) = rules.tolerance.filter(|tolerance| tolerance.is_negative()) {
         let why = "must be greater than or equal to 0";
-        found.push(Violation::invalid(format!("{at}.tolerance"), tolerance.to_string(), why));
+        found.invalid(format!("{at}.tolerance"), tolerance.to_string(), why);
     }
     let Some(policies) = &rules.policies else { return };
     if policies.is_empty() {
-        found.push(Violation::new(Flaw::Required, format!("{at}.policies"), "must specify at least one Policy"));
+        found.required(format!("{at}.policies"), "must specify at least one Policy");
     }
     for (index, policy) in policies.iter().enumerate() {
         let at = format!("{at}.policies[{index}]");
         for (field, value) in [("value", policy.value), ("periodSeconds", policy.period_seconds)] {
             if value == 0 {
-                found.push(Violation::invalid(format!("{at}.{field}"), value, "must be greater than zero"));
+                found.invalid(format!("{at}.{field}"), value, "must be greater than zero");
             }
         }
         if policy.period_seconds > PERIOD_MAX {
             let why = format!("must be less than or equal to {PERIOD_MAX}");
-            found.push(Violation::invalid(format!("{at}.periodSeconds"), policy.period_seconds, &why));
+            found.invalid(format!("{at}.periodSeconds"), policy.period_seconds, &why);
         }
     }
 }

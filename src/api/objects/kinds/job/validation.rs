@@ -5,8 +5,12 @@ use serde_json::json;
 use super::{
     CompletionMode, ExitCodeOperator, FailureAction, Job, JobSpec, PodFailurePolicyRule, PodReplacementPolicy,
 };
+use crate::imported::REDACTED;
+use crate::intake::Check;
 use crate::pod::{PodTemplate, RestartPolicy};
-use crate::validation::{Flaw, Violation, dns_label};
+use crate::print::look::Look;
+use crate::validation::label_value;
+use crate::validation::{Flaw, IMMUTABLE, Violation, Violations, dns_label};
 
 /// Maximum parallelism of an Indexed Job (`maxParallelismForIndexedJob`).
 const INDEXED_PARALLELISM_MAX: u64 = 100_000;
@@ -17,15 +21,11 @@ impl JobSpec {
     pub(in crate::kinds) fn validate(&self, at: &str, found: &mut Vec<Violation>) {
         if self.selector.as_ref().is_some_and(|selector| !selector.matches(&self.template.meta.labels)) {
             let why = "`selector` does not match template `labels`";
-            found.push(Violation::invalid(
-                format!("{at}.template.metadata.labels"),
-                json!(&*self.template.meta.labels),
-                why,
-            ));
+            found.invalid(format!("{at}.template.metadata.labels"), json!(&*self.template.meta.labels), why);
         }
         if self.max_failed_indexes.is_some() && self.backoff_limit_per_index.is_none() {
             let message = "when maxFailedIndexes is specified";
-            found.push(Violation::new(Flaw::Required, format!("{at}.backoffLimitPerIndex"), message));
+            found.required(format!("{at}.backoffLimitPerIndex"), message);
         }
         match self.completion_mode.unwrap_or_default() {
             CompletionMode::Indexed => self.validate_indexed(at, found),
@@ -38,7 +38,7 @@ impl JobSpec {
                     found.extend(value.map(|value| Violation::invalid(format!("{at}.{field}"), value, INDEXED_ONLY)));
                 }
                 if let Some(policy) = &self.success_policy {
-                    found.push(Violation::invalid(format!("{at}.successPolicy"), json!(policy), INDEXED_ONLY));
+                    found.invalid(format!("{at}.successPolicy"), json!(policy), INDEXED_ONLY);
                 }
             }
         }
@@ -49,16 +49,16 @@ impl JobSpec {
             && self.pod_replacement_policy == Some(PodReplacementPolicy::TerminatingOrFailed)
         {
             let path = format!("{at}.podReplacementPolicy");
-            found.push(Violation::unsupported(path, "TerminatingOrFailed", &["Failed"]));
+            found.unsupported(path, "TerminatingOrFailed", &["Failed"]);
         }
         let path = format!("{at}.template.spec.restartPolicy");
         match self.template.spec.restart_policy() {
             RestartPolicy::Always => {
-                found.push(Violation::new(Flaw::Required, path, "valid values: \"OnFailure\", \"Never\""));
+                found.required(path, "valid values: \"OnFailure\", \"Never\"");
             }
             RestartPolicy::OnFailure if self.pod_failure_policy.is_some() => {
                 let why = "only \"Never\" is supported when podFailurePolicy is specified";
-                found.push(Violation::invalid(path, "OnFailure", why));
+                found.invalid(path, "OnFailure", why);
             }
             RestartPolicy::OnFailure | RestartPolicy::Never => {}
         }
@@ -67,31 +67,31 @@ impl JobSpec {
     fn validate_indexed(&self, at: &str, found: &mut Vec<Violation>) {
         let Some(completions) = self.completions else {
             let message = "when completion mode is Indexed";
-            return found.push(Violation::new(Flaw::Required, format!("{at}.completions"), message));
+            return found.required(format!("{at}.completions"), message);
         };
         if let Some(parallelism) = self.parallelism.filter(|parallelism| *parallelism > INDEXED_PARALLELISM_MAX) {
             let why =
                 format!("must be less than or equal to {INDEXED_PARALLELISM_MAX} when completion mode is Indexed");
-            found.push(Violation::invalid(format!("{at}.parallelism"), parallelism, &why));
+            found.invalid(format!("{at}.parallelism"), parallelism, &why);
         }
         if let Some(most) = self.max_failed_indexes.filter(|most| *most > completions) {
             let why = "must be less than or equal to completions";
-            found.push(Violation::invalid(format!("{at}.maxFailedIndexes"), most, why));
+            found.invalid(format!("{at}.maxFailedIndexes"), most, why);
         }
         let Some(policy) = &self.success_policy else { return };
         let at = format!("{at}.successPolicy.rules");
         if policy.rules.is_empty() {
             let message = "at least one rules must be specified when the successPolicy is specified";
-            found.push(Violation::new(Flaw::Required, &at, message));
+            found.required(&at, message);
         }
         for (number, rule) in policy.rules.iter().enumerate() {
             if rule.succeeded_count.is_none() && rule.succeeded_indexes.is_none() {
                 let message = "at least one of succeededCount or succeededIndexes must be specified";
-                found.push(Violation::new(Flaw::Required, format!("{at}[{number}]"), message));
+                found.required(format!("{at}[{number}]"), message);
             }
             if let Some(count) = rule.succeeded_count.filter(|count| *count > completions) {
                 let why = format!("must be less than or equal to {completions} (the number of specified completions)");
-                found.push(Violation::invalid(format!("{at}[{number}].succeededCount"), count, &why));
+                found.invalid(format!("{at}[{number}].succeededCount"), count, &why);
             }
         }
     }
@@ -99,7 +99,7 @@ impl JobSpec {
     fn validate_rule(&self, rule: &PodFailurePolicyRule, at: &str, found: &mut Vec<Violation>) {
         if rule.action == FailureAction::FailIndex && self.backoff_limit_per_index.is_none() {
             let why = "requires the backoffLimitPerIndex to be set";
-            found.push(Violation::invalid(format!("{at}.action"), "FailIndex", why));
+            found.invalid(format!("{at}.action"), "FailIndex", why);
         }
         let why = match (rule.on_exit_codes.is_some(), !rule.on_pod_conditions.is_empty()) {
             (true, true) => Some("specifying both OnExitCodes and OnPodConditions is not supported"),
@@ -114,17 +114,17 @@ impl JobSpec {
             && !containers.any(|container| container.name == *name)
         {
             let why = "must be one of the container or initContainer names in the pod template";
-            found.push(Violation::invalid(format!("{at}.onExitCodes.containerName"), &**name, why));
+            found.invalid(format!("{at}.onExitCodes.containerName"), &**name, why);
         }
         if codes.values.is_empty() {
             let path = format!("{at}.onExitCodes.values");
-            found.push(Violation::invalid(path, json!([]), "at least one value is required"));
+            found.invalid(path, json!([]), "at least one value is required");
         }
         if codes.operator == ExitCodeOperator::In
             && let Some(number) = codes.values.iter().position(|code| *code == 0)
         {
             let path = format!("{at}.onExitCodes.values[{number}]");
-            found.push(Violation::invalid(path, 0, "must not be 0 for the In operator"));
+            found.invalid(path, 0, "must not be 0 for the In operator");
         }
     }
 }
@@ -136,25 +136,39 @@ pub(super) fn host_names(job: &Job, found: &mut Vec<Violation>) {
     let name = format!("{}-{last}", job.meta.name);
     if !job.meta.name.is_empty() && dns_label(&name).is_some() {
         let why = format!("will not able to create pod with invalid DNS label: {name}");
-        found.push(Violation::invalid("metadata.name", &*job.meta.name, &why));
+        found.invalid("metadata.name", &*job.meta.name, &why);
+    }
+}
+
+/// The API server generates the selector of a new Job, and labels with its name, unless it has
+/// `manualSelector`.
+pub(super) fn check_selector(job: &mut Check) {
+    let has_selector = job.has("spec.selector");
+    if job.flag("spec.manualSelector") {
+        job.require_if(!has_selector, "spec.selector", "");
+    } else if job.old.is_none() {
+        let is_own = !job.pairs("spec.selector").is_empty();
+        job.refuse_if(is_own, "spec.selector", "`selector` not auto-generated");
+        job.format("metadata.name", label_value);
     }
 }
 
 /// Most fields can't change after the Job has been created.
 pub(super) fn update(old: &Job, new: &Job, found: &mut Vec<Violation>) {
-    const IMMUTABLE: &str = "field is immutable";
     let (before, after) = (&old.spec, &new.spec);
     if before.completions != after.completions {
         if !new.is_indexed() {
-            found.push(Violation::invalid("spec.completions", json!(after.completions), IMMUTABLE));
+            found.invalid("spec.completions", json!(after.completions), IMMUTABLE);
         } else if after.completions != after.parallelism {
             let why = "can only be modified in tandem with spec.parallelism";
-            found.push(Violation::invalid("spec.completions", json!(after.completions), why));
+            found.invalid("spec.completions", json!(after.completions), why);
         }
     }
     let mut fixed = |field: &str, is_same: bool, value: serde_json::Value| {
         if !is_same {
-            found.push(Violation::invalid(format!("spec.{field}"), value, IMMUTABLE));
+            // A template may have passwords in its variables.
+            let value = if field == "template" { REDACTED.to_owned() } else { value.to_string() };
+            found.add(Flaw::Invalid, format!("spec.{field}"), format!("{value}: {IMMUTABLE}"));
         }
     };
     fixed("selector", before.selector == after.selector, json!(after.selector));
@@ -193,8 +207,8 @@ mod tests {
     use clustersim_base::Time;
 
     use super::*;
-    use crate::validation::{message, validate};
-    use crate::{Kind, Object, Resource};
+    use crate::validation::validate;
+    use crate::{Object, Resource};
 
     fn job(spec: serde_json::Value) -> Job {
         let manifest = json!({"metadata": {"name": "work", "namespace": "default", "uid": "1-2"}, "spec": spec});
@@ -212,9 +226,8 @@ mod tests {
     fn pods_that_always_restart_are_refused_in_the_servers_words() {
         let violations = validate(&Object::from(job(json!({"template": template("Always")}))));
         assert_eq!(
-            message(Kind::Job, "work", &violations),
-            "Job.batch \"work\" is invalid: spec.template.spec.restartPolicy: Required value: valid values: \
-             \"OnFailure\", \"Never\""
+            violations[0].to_string(),
+            "spec.template.spec.restartPolicy: Required value: valid values: \"OnFailure\", \"Never\""
         );
         assert_eq!(validate(&Object::from(job(json!({"template": template("Never")})))), []);
     }

@@ -13,6 +13,7 @@ mod references;
 mod spec;
 mod start;
 mod status;
+pub(crate) mod strategy;
 mod validation;
 mod without_effect;
 
@@ -34,6 +35,7 @@ pub use status::{ContainerState, ContainerStatus, Phase, PodIp, PodStatus};
 
 use super::Kind;
 use crate::condition::{Condition, Conditions};
+use crate::intake::Strategy;
 use crate::key::Key;
 use crate::meta::Meta;
 use crate::object::fill;
@@ -64,6 +66,7 @@ impl Resource for Pod {
         subresources: &["binding", "eviction", "status"],
         in_all: true,
     };
+    const STRATEGY: Strategy = strategy::STRATEGY;
     const SERVED: Served = Served::Always;
     const PRINTER: Printer = Printer { columns: columns::COLUMNS, cells: columns::cells, describe: describe::pod };
     const GENERATION: Option<fn(&Pod, &Pod) -> bool> = Some(|old, new| old.spec != new.spec);
@@ -73,8 +76,9 @@ impl Resource for Pod {
     /// the positions of errors.
     fn check_manifest(checker: &mut impl ManifestChecker) -> bool {
         let accepted = checker.upstream(Self::NAMES.api_version, Self::NAMES.kind);
-        let spec = checker.ours::<PodSpec>(Some("spec"));
-        checker.ours::<PodStatus>(Some("status")) && spec && accepted
+        checker.ours::<PodSpec>(Some("spec"));
+        checker.ours::<PodStatus>(Some("status"));
+        accepted
     }
 
     fn without_effect(&self, found: &mut WithoutEffect) {

@@ -6,7 +6,7 @@ use super::{Kind, Pod, PodSpec, RestartPolicy};
 use crate::node::TaintEffect;
 use crate::persistent_volume_claim::validate_spec as validate_claim;
 use crate::scheduling::{Affinity, PodAffinityTerm, Toleration, TolerationOperator};
-use crate::validation::{Flaw, Violation, dns_label, labels, qualified_name};
+use crate::validation::{Violation, Violations, dns_label, labels, qualified_name};
 
 impl PodSpec {
     /// All violations of a spec that already has its defaults. `at` is the path of the spec in the
@@ -14,25 +14,21 @@ impl PodSpec {
     pub fn validate(&self, at: &str, kind: Kind) -> Vec<Violation> {
         let mut found = Vec::new();
         if self.containers.is_empty() {
-            found.push(Violation::required(format!("{at}.containers")));
+            found.required(format!("{at}.containers"), "");
         }
         containers::check(self, at, !kind.adds_volumes(), &mut found);
         if kind.always_restarts() && self.restart_policy() != RestartPolicy::Always {
             let policy = if self.restart_policy() == RestartPolicy::Never { "Never" } else { "OnFailure" };
-            found.push(Violation::unsupported(format!("{at}.restartPolicy"), policy, &["Always"]));
+            found.unsupported(format!("{at}.restartPolicy"), policy, &["Always"]);
         }
         if kind.always_restarts() && self.active_deadline_seconds.is_some() {
             // Deployments are checked like ReplicaSets.
             let kind = if kind == Kind::Deployment { Kind::ReplicaSet } else { kind };
             let why = format!("activeDeadlineSeconds in {kind} is not Supported");
-            found.push(Violation::new(Flaw::Forbidden, format!("{at}.activeDeadlineSeconds"), why));
+            found.forbidden(format!("{at}.activeDeadlineSeconds"), why);
         }
         if self.active_deadline_seconds == Some(0) {
-            found.push(Violation::invalid(
-                format!("{at}.activeDeadlineSeconds"),
-                0,
-                "must be between 1 and 2147483647, inclusive",
-            ));
+            found.invalid(format!("{at}.activeDeadlineSeconds"), 0, "must be between 1 and 2147483647, inclusive");
         }
         labels(&self.node_selector, &format!("{at}.nodeSelector"), &mut found);
         if let Some(resources) = &self.resources {
@@ -44,14 +40,10 @@ impl PodSpec {
         for (number, constraint) in self.topology_spread_constraints.iter().enumerate() {
             let at = format!("{at}.topologySpreadConstraints[{number}]");
             if constraint.max_skew <= 0 {
-                found.push(Violation::invalid(
-                    format!("{at}.maxSkew"),
-                    constraint.max_skew,
-                    "must be greater than zero",
-                ));
+                found.invalid(format!("{at}.maxSkew"), constraint.max_skew, "must be greater than zero");
             }
             if constraint.topology_key.is_empty() {
-                found.push(Violation::new(Flaw::Required, format!("{at}.topologyKey"), "can not be empty"));
+                found.required(format!("{at}.topologyKey"), "can not be empty");
             }
         }
         if let Some(affinity) = &self.affinity {
@@ -68,12 +60,12 @@ fn check_affinity(affinity: &Affinity, at: &str, found: &mut Vec<Violation>) {
     const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
     let check_weight = |weight: i64, at: &str, found: &mut Vec<Violation>| {
         if !(1..=100).contains(&weight) {
-            found.push(Violation::invalid(format!("{at}.weight"), weight, "must be in the range 1-100"));
+            found.invalid(format!("{at}.weight"), weight, "must be in the range 1-100");
         }
     };
     let check_term = |term: &PodAffinityTerm, at: &str, found: &mut Vec<Violation>| {
         if term.topology_key.is_empty() {
-            found.push(Violation::new(Flaw::Required, format!("{at}.topologyKey"), "can not be empty"));
+            found.required(format!("{at}.topologyKey"), "can not be empty");
         }
     };
     if let Some(nodes) = &affinity.node_affinity {
@@ -82,7 +74,7 @@ fn check_affinity(affinity: &Affinity, at: &str, found: &mut Vec<Violation>) {
         }
         if nodes.required.as_ref().is_some_and(|selector| selector.node_selector_terms.is_empty()) {
             let why = "must have at least one node selector term";
-            found.push(Violation::new(Flaw::Required, format!("{at}.nodeAffinity.{REQUIRED}.nodeSelectorTerms"), why));
+            found.required(format!("{at}.nodeAffinity.{REQUIRED}.nodeSelectorTerms"), why);
         }
     }
     for (name, pods) in [("podAffinity", &affinity.pod_affinity), ("podAntiAffinity", &affinity.pod_anti_affinity)] {
@@ -100,24 +92,18 @@ fn check_affinity(affinity: &Affinity, at: &str, found: &mut Vec<Violation>) {
 
 fn check_toleration(toleration: &Toleration, at: &str, found: &mut Vec<Violation>) {
     if !toleration.key.is_empty() {
-        if let Some(why) = qualified_name(&toleration.key) {
-            found.push(Violation::invalid(format!("{at}.key"), &*toleration.key, &why));
-        }
+        found.check_text(format!("{at}.key"), &toleration.key, qualified_name);
     } else if toleration.operator != Some(TolerationOperator::Exists) {
         let why = "operator must be Exists when `key` is empty, which means \"match all values and all keys\"";
-        found.push(Violation::invalid(format!("{at}.operator"), "Equal", why));
+        found.invalid(format!("{at}.operator"), "Equal", why);
     }
     if toleration.operator == Some(TolerationOperator::Exists) && !toleration.value.is_empty() {
-        found.push(Violation::invalid(
-            format!("{at}.operator"),
-            &*toleration.value,
-            "value must be empty when `operator` is 'Exists'",
-        ));
+        found.invalid(format!("{at}.operator"), &*toleration.value, "value must be empty when `operator` is 'Exists'");
     }
     if toleration.toleration_seconds.is_some() && toleration.effect != Some(TaintEffect::NoExecute) {
         let why = "effect must be 'NoExecute' when `tolerationSeconds` is set";
         let effect = toleration.effect.map_or(String::new(), |effect| format!("{effect:?}"));
-        found.push(Violation::invalid(format!("{at}.effect"), effect, why));
+        found.invalid(format!("{at}.effect"), effect, why);
     }
 }
 
@@ -126,22 +112,22 @@ fn check_volumes(spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
     for (number, volume) in spec.volumes.iter().enumerate() {
         let at = format!("{at}.volumes[{number}]");
         if volume.name.is_empty() {
-            found.push(Violation::required(format!("{at}.name")));
+            found.required(format!("{at}.name"), "");
         } else if let Some(why) = dns_label(&volume.name) {
-            found.push(Violation::invalid(format!("{at}.name"), &*volume.name, &why));
+            found.invalid(format!("{at}.name"), &*volume.name, &why);
         } else if spec.volumes[..number].iter().any(|other| other.name == volume.name) {
-            found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", volume.name)));
+            found.duplicate(format!("{at}.name"), &*volume.name);
         }
         let kinds = usize::from(volume.persistent_volume_claim.is_some())
             + usize::from(volume.ephemeral.is_some())
             + volume.rest.keys().count();
         match kinds {
-            0 => found.push(Violation::new(Flaw::Required, at.clone(), "must specify a volume type")),
+            0 => found.required(at.clone(), "must specify a volume type"),
             1 => {}
-            _ => found.push(Violation::new(Flaw::Forbidden, at.clone(), "may not specify more than 1 volume type")),
+            _ => found.forbidden(at.clone(), "may not specify more than 1 volume type"),
         }
         if volume.persistent_volume_claim.as_ref().is_some_and(|claim| claim.claim_name.is_empty()) {
-            found.push(Violation::required(format!("{at}.persistentVolumeClaim.claimName")));
+            found.required(format!("{at}.persistentVolumeClaim.claimName"), "");
         }
         if let Some(ephemeral) = &volume.ephemeral {
             let at = format!("{at}.ephemeral.volumeClaimTemplate.spec");
@@ -161,11 +147,7 @@ pub(super) fn update(old: &Pod, new: &Pod, found: &mut Vec<Violation>) {
         [(&mut allowed.containers, &new.spec.containers), (&mut allowed.init_containers, &new.spec.init_containers)]
     {
         if before.len() != after.len() {
-            found.push(Violation::new(
-                Flaw::Forbidden,
-                "spec.containers",
-                "pod updates may not add or remove containers",
-            ));
+            found.forbidden("spec.containers", "pod updates may not add or remove containers");
             return;
         }
         for (before, after) in before.iter_mut().zip(after) {
@@ -175,11 +157,11 @@ pub(super) fn update(old: &Pod, new: &Pod, found: &mut Vec<Violation>) {
     let path = "spec.activeDeadlineSeconds";
     match (old.spec.active_deadline_seconds, new.spec.active_deadline_seconds) {
         (Some(before), Some(after)) if after > before => {
-            return found.push(Violation::invalid(path, after, "must be less than or equal to previous value"));
+            return found.invalid(path, after, "must be less than or equal to previous value");
         }
         (Some(_), None) => {
             let why = "must not update from a positive integer to nil value";
-            found.push(Violation::invalid(path, serde_json::Value::Null, why));
+            found.invalid(path, serde_json::Value::Null, why);
         }
         _ => {}
     }
@@ -187,13 +169,13 @@ pub(super) fn update(old: &Pod, new: &Pod, found: &mut Vec<Violation>) {
     let timeless = |toleration: &Toleration| Toleration { toleration_seconds: None, ..toleration.clone() };
     if !old.spec.tolerations.iter().all(|old| new.spec.tolerations.iter().any(|new| timeless(new) == timeless(old))) {
         let why = "existing toleration can not be modified except its tolerationSeconds";
-        found.push(Violation::new(Flaw::Forbidden, "spec.tolerations", why));
+        found.forbidden("spec.tolerations", why);
     }
     allowed.tolerations.clone_from(&new.spec.tolerations);
     for (number, gate) in new.spec.scheduling_gates.iter().enumerate() {
         if !old.spec.scheduling_gates.contains(gate) {
             let why = format!("only deletion is allowed, but found new scheduling gate '{}'", gate.name);
-            found.push(Violation::new(Flaw::Forbidden, format!("spec.schedulingGates[{number}].name"), why));
+            found.forbidden(format!("spec.schedulingGates[{number}].name"), why);
         }
     }
     allowed.scheduling_gates.clone_from(&new.spec.scheduling_gates);
@@ -208,7 +190,7 @@ pub(super) fn update(old: &Pod, new: &Pod, found: &mut Vec<Violation>) {
         }
     }
     if allowed != *new.spec || old.node != new.node {
-        found.push(Violation::new(Flaw::Forbidden, "spec", POD_UPDATE));
+        found.forbidden("spec", POD_UPDATE);
     }
 }
 

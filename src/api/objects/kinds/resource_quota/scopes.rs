@@ -5,7 +5,7 @@ use crate::meta::Labels;
 use crate::pod::Pod;
 use crate::scheduling::{PodAffinity, PodAffinityTerm};
 use crate::selector::{Operator, Requirement};
-use crate::validation::{Flaw, Violation};
+use crate::validation::{Violation, Violations};
 
 const TERMINATING: &str = "Terminating";
 const NOT_TERMINATING: &str = "NotTerminating";
@@ -50,31 +50,31 @@ fn is_cross_namespace(term: &PodAffinityTerm) -> bool {
 pub fn validate(spec: &ResourceQuotaSpec, found: &mut Vec<Violation>) {
     for scope in &spec.scopes {
         if !SCOPES.contains(&&**scope) {
-            found.push(Violation::invalid("spec.scopes", &**scope, "unsupported scope"));
+            found.invalid("spec.scopes", &**scope, "unsupported scope");
         }
     }
     let has = |scope: &str| spec.scopes.iter().any(|given| *given == *scope);
     if has(BEST_EFFORT) && has(NOT_BEST_EFFORT) || has(TERMINATING) && has(NOT_TERMINATING) {
-        found.push(Violation::invalid("spec.scopes", serde_json::json!(spec.scopes), "conflicting scopes"));
+        found.invalid("spec.scopes", serde_json::json!(spec.scopes), "conflicting scopes");
     }
     for (number, expression) in spec.scope_selector.iter().flat_map(|it| &it.match_expressions).enumerate() {
         let at = format!("spec.scopeSelector.matchExpressions[{number}]");
         let (name, needs_values) =
             (&*expression.scope_name, matches!(expression.operator, Operator::In | Operator::NotIn));
         if !SCOPES.contains(&name) {
-            found.push(Violation::invalid(format!("{at}.scopeName"), name, "unsupported scope"));
+            found.invalid(format!("{at}.scopeName"), name, "unsupported scope");
         } else if name != PRIORITY_CLASS && expression.operator != Operator::Exists {
             let why = "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, \
                        ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, \
                        ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity";
-            found.push(Violation::invalid(format!("{at}.operator"), format!("{:?}", expression.operator), why));
+            found.invalid(format!("{at}.operator"), format!("{:?}", expression.operator), why);
         }
         if needs_values && expression.values.is_empty() {
             let why = "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector";
-            found.push(Violation::new(Flaw::Required, format!("{at}.values"), why));
+            found.required(format!("{at}.values"), why);
         } else if !needs_values && !expression.values.is_empty() {
             let why = "must be no value when `operator` is 'Exists' or 'DoesNotExist' for scope selector";
-            found.push(Violation::invalid(format!("{at}.values"), serde_json::json!(expression.values), why));
+            found.invalid(format!("{at}.values"), serde_json::json!(expression.values), why);
         }
     }
 }

@@ -4,7 +4,7 @@ use clustersim_base::SortedSet;
 use serde_json::Value;
 
 use super::super::{Container, Lifecycle, PodSpec, Probe, Resources};
-use crate::validation::{Flaw, PORT_RANGE, Violation, dns_label, port_name, qualified_name};
+use crate::validation::{Flaw, PORT_RANGE, Violation, Violations, dns_label, port_name, qualified_name};
 
 /// Why an init container may not have a field.
 const ONLY_SIDECARS: &str = "may not be set for init containers without restartPolicy=Always";
@@ -22,7 +22,7 @@ pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut
                 only_sidecars(container, &at, found);
             }
             if names.contains(&container.name.as_str()) {
-                found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", container.name)));
+                found.duplicate(format!("{at}.name"), &*container.name);
             }
             names.push(&container.name);
             for (number, port) in container.ports.iter().enumerate() {
@@ -31,7 +31,7 @@ pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut
                 let id = format!("{protocol}/{}/{host_port}", port.host_ip);
                 if !host_ports.insert(id.clone()) {
                     let message = format!("\"{id}\"");
-                    found.push(Violation::new(Flaw::Duplicate, format!("{at}.ports[{number}].hostPort"), message));
+                    found.add(Flaw::Duplicate, format!("{at}.ports[{number}].hostPort"), message);
                 }
             }
             check_mounts(spec, container, &at, has_all_volumes, found);
@@ -41,32 +41,32 @@ pub(super) fn check(spec: &PodSpec, at: &str, has_all_volumes: bool, found: &mut
 
 fn check_container(container: &Container, spec: &PodSpec, at: &str, found: &mut Vec<Violation>) {
     if container.image.is_empty() {
-        found.push(Violation::required(format!("{at}.image")));
+        found.required(format!("{at}.image"), "");
     }
     if container.name.is_empty() {
-        found.push(Violation::required(format!("{at}.name")));
-    } else if let Some(why) = dns_label(&container.name) {
-        found.push(Violation::invalid(format!("{at}.name"), &*container.name, &why));
+        found.required(format!("{at}.name"), "");
+    } else {
+        found.check_text(format!("{at}.name"), &container.name, dns_label);
     }
     let mut names: Vec<&str> = Vec::new();
     for (number, port) in container.ports.iter().enumerate() {
         let at = format!("{at}.ports[{number}]");
         if port.container_port == 0 {
-            found.push(Violation::required(format!("{at}.containerPort")));
+            found.required(format!("{at}.containerPort"), "");
         }
         if port.host_port == Some(0) {
-            found.push(Violation::invalid(format!("{at}.hostPort"), 0, PORT_RANGE));
+            found.invalid(format!("{at}.hostPort"), 0, PORT_RANGE);
         }
         if !port.name.is_empty() {
             if let Some(why) = port_name(&port.name) {
-                found.push(Violation::invalid(format!("{at}.name"), &*port.name, &why));
+                found.invalid(format!("{at}.name"), &*port.name, &why);
             } else if names.contains(&port.name.as_str()) {
-                found.push(Violation::new(Flaw::Duplicate, format!("{at}.name"), format!("\"{}\"", port.name)));
+                found.duplicate(format!("{at}.name"), &*port.name);
             }
             names.push(&port.name);
         }
         if !matches!(&*port.protocol, "" | "TCP" | "UDP" | "SCTP") {
-            found.push(Violation::unsupported(format!("{at}.protocol"), &port.protocol, &["SCTP", "TCP", "UDP"]));
+            found.unsupported(format!("{at}.protocol"), &*port.protocol, &["SCTP", "TCP", "UDP"]);
         }
     }
     for (name, probe) in probes(container) {
@@ -91,19 +91,19 @@ fn probes(container: &Container) -> [(&'static str, &Option<Probe>); 3] {
 
 fn only_sidecars(container: &Container, at: &str, found: &mut Vec<Violation>) {
     if container.lifecycle.is_some() {
-        found.push(Violation::new(Flaw::Forbidden, format!("{at}.lifecycle"), ONLY_SIDECARS));
+        found.forbidden(format!("{at}.lifecycle"), ONLY_SIDECARS);
     }
     for (name, _) in probes(container).iter().filter(|(_, probe)| probe.is_some()) {
-        found.push(Violation::new(Flaw::Forbidden, format!("{at}.{name}"), ONLY_SIDECARS));
+        found.forbidden(format!("{at}.{name}"), ONLY_SIDECARS);
     }
 }
 
 fn check_probe(name: &str, probe: &Probe, at: &str, found: &mut Vec<Violation>) {
     let handlers = [&probe.exec, &probe.http_get, &probe.tcp_socket, &probe.grpc].into_iter().flatten().count();
     if handlers == 0 {
-        found.push(Violation::new(Flaw::Required, at, "must specify a handler type"));
+        found.required(at, "must specify a handler type");
     } else if handlers > 1 {
-        found.push(Violation::new(Flaw::Forbidden, at, "may not specify more than 1 handler type"));
+        found.forbidden(at, "may not specify more than 1 handler type");
     }
     for (handler, fields) in [("httpGet", &probe.http_get), ("tcpSocket", &probe.tcp_socket), ("grpc", &probe.grpc)] {
         let Some(port) = fields.as_ref().and_then(|fields| fields.get("port")) else { continue };
@@ -115,12 +115,12 @@ fn check_probe(name: &str, probe: &Probe, at: &str, found: &mut Vec<Violation>) 
             }
         };
         if let Some(why) = why {
-            found.push(Violation::invalid(format!("{at}.{handler}.port"), port.clone(), &why));
+            found.invalid(format!("{at}.{handler}.port"), port.clone(), &why);
         }
     }
     if name != "readinessProbe" && probe.success_threshold.is_some_and(|successes| successes != 1) {
         let successes = probe.success_threshold.unwrap_or_default();
-        found.push(Violation::invalid(format!("{at}.successThreshold"), successes, "must be 1"));
+        found.invalid(format!("{at}.successThreshold"), successes, "must be 1");
     }
 }
 
@@ -130,7 +130,7 @@ fn check_sleeps(lifecycle: &Lifecycle, grace: u64, at: &str, found: &mut Vec<Vio
         let sleep = hook.as_ref().and_then(|hook| hook.sleep.as_ref());
         if let Some(sleep) = sleep.filter(|sleep| sleep.seconds > grace) {
             let why = format!("must be non-negative and less than terminationGracePeriodSeconds ({grace})");
-            found.push(Violation::invalid(format!("{at}.{name}.sleep"), sleep.seconds, &why));
+            found.invalid(format!("{at}.{name}.sleep"), sleep.seconds, &why);
         }
     }
 }
@@ -142,21 +142,21 @@ fn check_environment(container: &Container, at: &str, found: &mut Vec<Violation>
         let at = format!("{at}.env[{number}]");
         let name = variable["name"].as_str().unwrap_or_default();
         if name.is_empty() {
-            found.push(Violation::required(format!("{at}.name")));
+            found.required(format!("{at}.name"), "");
         } else if name.chars().any(|letter| !(' '..='~').contains(&letter) || letter == '=') {
             let why =
                 "a valid environment variable name must consist only of printable ASCII characters other than '='";
-            found.push(Violation::invalid(format!("{at}.name"), name, why));
+            found.invalid(format!("{at}.name"), name, why);
         }
         let Some(source) = variable["valueFrom"].as_object() else { continue };
         let at = format!("{at}.valueFrom");
         if variable["value"].as_str().is_some_and(|value| !value.is_empty()) {
-            found.push(Violation::invalid(at, "", "may not be specified when `value` is not empty"));
+            found.invalid(at, "", "may not be specified when `value` is not empty");
         } else if source.is_empty() {
             let why = "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`";
-            found.push(Violation::invalid(at, "", why));
+            found.invalid(at, "", why);
         } else if source.len() > 1 {
-            found.push(Violation::invalid(at, "", "may not have more than one field specified at a time"));
+            found.invalid(at, "", "may not have more than one field specified at a time");
         }
     }
 }
@@ -173,17 +173,17 @@ pub(super) fn check_resources(resources: &Resources, at: &str, found: &mut Vec<V
             let at = format!("{at}.{list}[{name}]");
             let is_known = matches!(&**name, "cpu" | "memory" | "ephemeral-storage") || name.starts_with("hugepages-");
             if let Some(why) = qualified_name(name) {
-                found.push(Violation::invalid(at.clone(), &**name, &why));
+                found.invalid(at.clone(), &**name, &why);
             } else if !name.contains('/') && !is_known {
                 let why = "must be a standard resource type or fully qualified";
-                found.push(Violation::invalid(at.clone(), &**name, why));
-                found.push(Violation::invalid(at.clone(), &**name, "must be a standard resource for containers"));
+                found.invalid(at.clone(), &**name, why);
+                found.invalid(at.clone(), &**name, "must be a standard resource for containers");
             }
             if amount.is_negative() {
                 let why = "must be greater than or equal to 0";
-                found.push(Violation::invalid(at, amount.to_string(), why));
+                found.invalid(at, amount.to_string(), why);
             } else if !is_native(name) && amount.milli_value() % 1000 != 0 {
-                found.push(Violation::invalid(at, amount.to_string(), "must be an integer"));
+                found.invalid(at, amount.to_string(), "must be an integer");
             }
         }
     }
@@ -193,15 +193,15 @@ pub(super) fn check_resources(resources: &Resources, at: &str, found: &mut Vec<V
         match resources.limits.get(name) {
             Some(limit) if is_exact && request != limit => {
                 let why = format!("must be equal to {name} limit of {limit}");
-                found.push(Violation::invalid(format!("{at}.requests"), request.to_string(), &why));
+                found.invalid(format!("{at}.requests"), request.to_string(), &why);
             }
             Some(limit) if request > limit => {
                 let why = format!("must be less than or equal to {name} limit of {limit}");
-                found.push(Violation::invalid(format!("{at}.requests"), request.to_string(), &why));
+                found.invalid(format!("{at}.requests"), request.to_string(), &why);
             }
             None if is_exact => {
                 let why = "Limit must be set for non overcommitable resources";
-                found.push(Violation::new(Flaw::Required, format!("{at}.limits"), why));
+                found.required(format!("{at}.limits"), why);
             }
             _ => {}
         }
@@ -216,15 +216,15 @@ fn check_mounts(spec: &PodSpec, container: &Container, at: &str, has_all_volumes
             let at = format!("{at}.{list}[{number}]");
             let name = mount["name"].as_str().unwrap_or("");
             if name.is_empty() {
-                found.push(Violation::required(format!("{at}.name")));
+                found.required(format!("{at}.name"), "");
             } else if has_all_volumes && !spec.volumes.iter().any(|volume| volume.name == *name) {
-                found.push(Violation::new(Flaw::NotFound, format!("{at}.name"), format!("\"{name}\"")));
+                found.add(Flaw::NotFound, format!("{at}.name"), format!("\"{name}\""));
             }
             let path = mount[target].as_str().unwrap_or("");
             if path.is_empty() {
-                found.push(Violation::required(format!("{at}.{target}")));
+                found.required(format!("{at}.{target}"), "");
             } else if !targets.insert(path) {
-                found.push(Violation::invalid(format!("{at}.{target}"), path, "must be unique"));
+                found.invalid(format!("{at}.{target}"), path, "must be unique");
             }
         }
     }

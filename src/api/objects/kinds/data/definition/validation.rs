@@ -1,17 +1,26 @@
-//! The defaults and the validation of a CustomResourceDefinition that a REST client writes.
+//! The defaults and the validation of a CustomResourceDefinition.
 //!
-//! The paths of the problems are those of upstream's internal type. It moves the schema, the
+//! The paths of the violations are those of upstream's internal type. It moves the schema, the
 //! subresources, the columns and the selectable fields to `spec` if all versions agree on them.
 
 use clustersim_base::SortedSet;
-use clustersim_fields::custom::{self, Problem};
-use clustersim_objects::validation::{dns_1035_label, dns_subdomain};
+use clustersim_fields::custom;
 use serde_json::{Map, Value, json};
 
-use super::{elements, text};
+use crate::intake::paths::{each_mut, part, set_defaults, take};
+use crate::intake::{Check, Strategy};
+use crate::print::look::Look;
+use crate::validation::{Violations, dns_1035_label, dns_subdomain};
+
+pub const DEFINITIONS: Strategy = Strategy {
+    complete: |definition| drop(take(part(definition, "metadata"), "deletionGracePeriodSeconds")),
+    prepare,
+    check,
+    ..Strategy::PLAIN
+};
 
 /// The annotation that definitions in the groups of the Kubernetes project need.
-pub(super) const APPROVAL: &str = "api-approved.kubernetes.io";
+pub const APPROVAL: &str = "api-approved.kubernetes.io";
 const COLUMN_TYPES: &str = "boolean,date,integer,number,string";
 const COLUMN_FORMATS: &str = "byte,date,date-time,double,float,int32,int64,password";
 const NO_PATH: &str = "must be a simple json path starting with .";
@@ -22,131 +31,117 @@ const WARNINGS_MAX: usize = 5;
 /// A limit of the simulator. Each version is compared with all others.
 const VERSIONS_MAX: usize = 200;
 
-pub(super) fn is_protected(group: &str) -> bool {
+pub fn is_protected(group: &str) -> bool {
     ["k8s.io", "kubernetes.io"]
         .iter()
         .any(|own| group.strip_suffix(own).is_some_and(|it| it.is_empty() || it.ends_with('.')))
 }
 
-pub(super) fn default_names(names: &mut Map<String, Value>) {
-    let kind = names.get("kind").map_or("", text).to_owned();
+pub fn default_names(names: &mut Map<String, Value>) {
+    let kind = names.get("kind").map_or("", |name| name.text("")).to_owned();
     for (field, name) in [("singular", kind.to_lowercase()), ("listKind", format!("{kind}List"))] {
-        if !kind.is_empty() && names.get(field).map_or("", text).is_empty() {
+        if !kind.is_empty() && names.get(field).map_or("", |name| name.text("")).is_empty() {
             names.insert(field.to_owned(), name.into());
         }
     }
 }
 
-/// `document` must have the types of its schema.
-pub(crate) fn set_defaults(document: &mut Value) {
-    let spec = &mut document["spec"];
-    spec["names"].as_object_mut().into_iter().for_each(default_names);
-    if spec["conversion"].is_null() {
-        spec["conversion"] = json!({"strategy": "None"});
-    }
-    if let Some(Value::Object(service)) = spec.pointer_mut("/conversion/webhook/clientConfig/service") {
-        service.entry("port").or_insert(443.into());
-    }
-}
-
-/// Sets the status after a write of the main resource. `old` is the status before it.
-pub(crate) fn set_status(document: &mut Value, old: Option<&Value>) {
+/// Sets the defaults and the status.
+fn prepare(document: &mut Value, old: Option<&Value>) {
+    each_mut(document, "spec.names", &mut |names| names.as_object_mut().into_iter().for_each(default_names));
+    let port = "spec.conversion.webhook.clientConfig.service.port";
+    set_defaults(document, &[("spec.conversion", r#"{"strategy":"None"}"#), (port, "443")]);
     let fresh = || json!({"acceptedNames": {"kind": "", "plural": ""}, "conditions": null});
-    let mut status = old.filter(|old| old.is_object()).map_or_else(fresh, Value::clone);
-    let mut stored = elements(&status["storedVersions"]).to_vec();
-    let storage = elements(&document["spec"]["versions"]).iter().find(|version| version["storage"] == true);
+    let mut status = old.map(|old| &old["status"]).filter(|old| old.is_object()).map_or_else(fresh, Value::clone);
+    let mut stored = status.list("storedVersions").to_vec();
+    let storage = document.list("spec.versions").iter().find(|version| version["storage"] == true);
     stored.extend(storage.map(|version| version["name"].clone()).filter(|name| !stored.contains(name)));
     status["storedVersions"] = if stored.is_empty() { Value::Null } else { stored.into() };
     document["status"] = status;
 }
 
-/// The result of [`check`].
-#[derive(Default)]
-pub(crate) struct Findings {
-    pub problems: Vec<Problem>,
-    pub warnings: Vec<String>,
-}
-
-/// Checks a definition that has its defaults and its status. `old` is the stored version.
-pub(crate) fn check(new: &Value, old: Option<&Value>) -> Findings {
-    let (mut found, spec) = (Findings::default(), &new["spec"]);
-    let (name, group) = (&new["metadata"]["name"], text(&spec["group"]));
-    if !text(name).is_empty() && text(name) != format!("{}.{group}", text(&spec["names"]["plural"])) {
+/// Checks a definition that has its defaults and its status.
+fn check(found: &mut Check) {
+    let (new, old, spec) = (found.value, found.old, &found.value["spec"]);
+    let (name, group) = (&new["metadata"]["name"], spec.text("group"));
+    if !name.text("").is_empty() && name.text("") != format!("{}.{group}", spec.text("names.plural")) {
         found.invalid("metadata.name", name, "must be spec.names.plural+\".\"+spec.group");
     }
-    let versions = elements(&spec["versions"]).len();
+    let versions = spec.list("versions").len();
     if versions > VERSIONS_MAX {
-        found.problems.push(Problem::too_many("spec.versions", versions, VERSIONS_MAX as u64));
-        return found;
+        found.found.too_many("spec.versions", versions, VERSIONS_MAX as u64);
+        return;
     }
     if old.is_none_or(|old| old["spec"] != *spec) {
         found.spec(spec);
     }
     if let Some(old) = old {
         let is_established = |it: &Value| it["type"] == "Established" && it["status"] == "True";
-        let fixed = if elements(&old["status"]["conditions"]).iter().any(is_established) { 0 } else { 2 };
+        let fixed = if old.list("status.conditions").iter().any(is_established) { 0 } else { 2 };
         for path in &["/spec/scope", "/spec/names/kind", "/spec/group", "/spec/names/plural"][fixed..] {
             if let Some(value) = new.pointer(path).filter(|value| old.pointer(path) != Some(value)) {
                 found.invalid(&path[1..].replace('/', "."), value, "field is immutable");
             }
         }
     }
-    found.stored_versions(&new["status"]["storedVersions"], elements(&spec["versions"]));
+    found.stored_versions(&new["status"]["storedVersions"], spec.list("versions"));
     let approval = &new["metadata"]["annotations"][APPROVAL];
     if is_protected(group) && old.is_none_or(|old| old["metadata"]["annotations"][APPROVAL] != *approval) {
         found.approval(approval);
     }
-    found
 }
 
 /// The warnings for a write of a custom object whose definition has parts that are not simulated.
-pub(super) fn not_simulated(spec: &Value, schema: &Value) -> Vec<String> {
-    let converts = spec["conversion"]["strategy"] == "Webhook" && elements(&spec["versions"]).len() > 1;
+pub fn not_simulated(spec: &Value, schema: &Value) -> Vec<String> {
+    let converts = spec["conversion"]["strategy"] == "Webhook" && spec.list("versions").len() > 1;
     let all = [
         (custom::has_rules(schema), "does not evaluate the CEL rules (x-kubernetes-validations)"),
         (converts, "changes only the apiVersion, and does not call the conversion webhook"),
     ];
-    let name = format!("{}.{}", text(&spec["names"]["plural"]), text(&spec["group"]));
+    let name = format!("{}.{}", spec.text("names.plural"), spec.text("group"));
     all.iter().filter(|(applies, _)| *applies).map(|(_, what)| format!("the simulator {what} of {name}")).collect()
 }
 
-impl Findings {
+impl Check<'_> {
     fn invalid(&mut self, field: &str, value: &Value, why: &str) {
-        self.problems.push(Problem::invalid(field, value, why));
+        self.found.invalid(field, value.clone(), why);
     }
 
     /// Reports a text that is missing. Returns whether it is present.
-    fn require(&mut self, field: &str, value: &Value, why: &str) -> bool {
-        self.problems.extend(text(value).is_empty().then(|| Problem::required(field, why)));
-        !text(value).is_empty()
+    fn is_given(&mut self, field: &str, value: &Value, why: &str) -> bool {
+        if value.text("").is_empty() {
+            self.found.required(field, why);
+        }
+        !value.text("").is_empty()
     }
 
-    fn one_of(&mut self, field: &str, value: &Value, allowed: &[&str]) {
-        if self.require(field, value, "") && !allowed.contains(&text(value)) {
-            self.problems.push(Problem::unsupported(field, value, allowed));
+    fn choice(&mut self, field: &str, value: &Value, allowed: &[&str]) {
+        if self.is_given(field, value, "") && !allowed.contains(&value.text("")) {
+            self.found.unsupported(field, value.clone(), allowed);
         }
     }
 
     fn label(&mut self, field: &str, value: &Value) {
-        dns_1035_label(text(value)).into_iter().for_each(|why| self.invalid(field, value, &why));
+        self.found.check_text(field, value.text(""), dns_1035_label);
     }
 
     fn spec(&mut self, spec: &Value) {
-        let (group, versions) = (&spec["group"], elements(&spec["versions"]));
-        if self.require("spec.group", group, "") {
-            let no_dot = || (!text(group).contains('.')).then(|| "should be a domain with at least one dot".to_owned());
-            dns_subdomain(text(group))
+        let (group, versions) = (&spec["group"], spec.list("versions"));
+        if self.is_given("spec.group", group, "") {
+            let no_dot =
+                || (!group.text("").contains('.')).then(|| "should be a domain with at least one dot".to_owned());
+            dns_subdomain(group.text(""))
                 .or_else(no_dot)
                 .into_iter()
                 .for_each(|why| self.invalid("spec.group", group, &why));
         }
-        self.one_of("spec.scope", &spec["scope"], &["Cluster", "Namespaced"]);
+        self.choice("spec.scope", &spec["scope"], &["Cluster", "Namespaced"]);
         let shared = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"]
             .map(|part| versions.windows(2).all(|pair| pair[0][part] == pair[1][part]).then_some(part));
         let is_shared = |part: &str| shared.contains(&Some(part));
         for (nth, version) in versions.iter().enumerate() {
             if !version["schema"]["openAPIV3Schema"].is_object() {
-                self.problems.push(Problem::required(&format!("spec.versions[{nth}].schema.openAPIV3Schema"), ""));
+                self.found.required(format!("spec.versions[{nth}].schema.openAPIV3Schema"), "");
             }
         }
         for (nth, version) in versions.iter().enumerate() {
@@ -158,8 +153,8 @@ impl Findings {
             }
             self.parts(spec, version, &at, &|part| !is_shared(part));
         }
-        let names = Value::from_iter(versions.iter().map(|version| text(&version["name"])));
-        if elements(&names).iter().map(text).collect::<SortedSet<_>>().len() < versions.len() {
+        let names = Value::from_iter(versions.iter().map(|version| version.text("name")));
+        if names.list("").iter().map(|name| name.text("")).collect::<SortedSet<_>>().len() < versions.len() {
             self.invalid("spec.versions", &names, "must contain unique version names");
         }
         if versions.iter().filter(|version| version["storage"] == true).count() != 1 {
@@ -179,16 +174,16 @@ impl Findings {
     fn names(&mut self, names: &Value) {
         let fields =
             ["plural", "singular", "kind", "listKind"].map(|field| (format!("spec.names.{field}"), &names[field]));
-        let present = fields.each_ref().map(|(at, name)| self.require(at, name, ""));
+        let present = fields.each_ref().map(|(at, name)| self.is_given(at, name, ""));
         for (nth, (at, name)) in fields.iter().enumerate().filter(|(nth, _)| present[*nth]) {
             if nth < 2 {
                 self.label(at, name);
-            } else if let Some(why) = kind_name(text(name)) {
+            } else if let Some(why) = kind_name(name.text("")) {
                 self.invalid(at, name, &why);
             }
         }
-        let list = |found: &mut Findings, field: &str| {
-            for (nth, name) in elements(&names[field]).iter().enumerate() {
+        let list = |found: &mut Check, field: &str| {
+            for (nth, name) in names[field].list("").iter().enumerate() {
                 found.label(&format!("spec.names.{field}[{nth}]"), name);
             }
         };
@@ -212,7 +207,7 @@ impl Findings {
                 self.invalid(&path, &Value::from(*keyword), why);
             }
             let review = custom::review(schema, &path);
-            self.problems.extend(review.problems);
+            self.found.extend(review.violations);
             let formats = review.unknown_formats.iter().map(|format| format!("unrecognized format \"{format:.100}\""));
             let patterns = review
                 .unchecked_patterns
@@ -226,12 +221,12 @@ impl Findings {
             self.scale(&version["subresources"]["scale"], &format!("{at}.subresources.scale"));
         }
         if is_wanted("additionalPrinterColumns") {
-            for (nth, column) in elements(&version["additionalPrinterColumns"]).iter().enumerate() {
+            for (nth, column) in version.list("additionalPrinterColumns").iter().enumerate() {
                 self.column(column, &format!("{at}.additionalPrinterColumns[{nth}]"));
             }
         }
         if is_wanted("selectableFields") {
-            self.selectable(elements(&version["selectableFields"]), schema, &format!("{at}.selectableFields"));
+            self.selectable(version.list("selectableFields"), schema, &format!("{at}.selectableFields"));
         }
     }
 
@@ -242,26 +237,28 @@ impl Findings {
             ("labelSelectorPath", &[".spec.", ".status."], "either .spec or .status"),
         ] {
             let (at, path) = (format!("{at}.{field}"), &scale[field]);
-            if text(path).is_empty() {
-                self.problems.extend((roots.len() == 1).then(|| Problem::required(&at, "")));
-            } else if !text(path).starts_with('.') {
+            if path.text("").is_empty() {
+                if roots.len() == 1 {
+                    self.found.required(at, "");
+                }
+            } else if !path.text("").starts_with('.') {
                 self.invalid(&at, path, NO_PATH);
-            } else if !roots.iter().any(|root| text(path).starts_with(root)) {
+            } else if !roots.iter().any(|root| path.text("").starts_with(root)) {
                 self.invalid(&at, path, &format!("should be a json path under {place}"));
             }
         }
     }
 
     fn column(&mut self, column: &Value, at: &str) {
-        self.require(&format!("{at}.name"), &column["name"], "");
-        self.require(&format!("{at}.type"), &column["type"], &format!("must be one of {COLUMN_TYPES}"));
+        self.is_given(&format!("{at}.name"), &column["name"], "");
+        self.is_given(&format!("{at}.type"), &column["type"], &format!("must be one of {COLUMN_TYPES}"));
         for (field, allowed) in [("type", COLUMN_TYPES), ("format", COLUMN_FORMATS)] {
-            if !text(&column[field]).is_empty() && allowed.split(',').all(|it| column[field] != it) {
+            if !column[field].text("").is_empty() && allowed.split(',').all(|it| column[field] != it) {
                 self.invalid(&format!("{at}.{field}"), &column[field], &format!("must be one of {allowed}"));
             }
         }
         let (at, path) = (format!("{at}.JSONPath"), &column["jsonPath"]);
-        if self.require(&at, path, "") && !text(path).starts_with('.') {
+        if self.is_given(&at, path, "") && !path.text("").starts_with('.') {
             self.invalid(&at, path, NO_PATH);
         }
     }
@@ -270,11 +267,11 @@ impl Findings {
         let mut seen = SortedSet::new();
         for (nth, field) in fields.iter().enumerate() {
             let (at, path) = (format!("{at}[{nth}].jsonPath"), &field["jsonPath"]);
-            if !self.require(&at, path, "") {
+            if !self.is_given(&at, path, "") {
                 continue;
             }
-            let Some(names) = text(path).strip_prefix('.') else {
-                self.invalid(&at, path, &format!("is an invalid path: expected [ or . but got: {}", text(path)));
+            let Some(names) = path.text("").strip_prefix('.') else {
+                self.invalid(&at, path, &format!("is an invalid path: expected [ or . but got: {}", path.text("")));
                 continue;
             };
             match names.split('.').try_fold(schema, custom::of_key) {
@@ -282,31 +279,32 @@ impl Findings {
                 Some(_) if names.starts_with("metadata.") => {
                     self.invalid(&at, path, "must not point to fields in metadata")
                 }
-                Some(own) if !["string", "boolean", "integer"].contains(&text(&own["type"])) => {
+                Some(own) if !["string", "boolean", "integer"].contains(&own.text("type")) => {
                     let why = "must point to a field of type string, boolean or integer. Enum string fields and \
                                strings with formats are allowed.";
                     self.invalid(&at, path, why);
                 }
-                Some(_) => self.problems.extend((!seen.insert(names)).then(|| Problem::duplicate(&at, path))),
+                Some(_) if !seen.insert(names) => self.found.duplicate(at, path.clone()),
+                Some(_) => {}
             }
         }
-        self.problems
-            .extend((seen.len() > SELECTABLE_MAX).then(|| Problem::too_many(at, seen.len(), SELECTABLE_MAX as u64)));
+        if seen.len() > SELECTABLE_MAX {
+            self.found.too_many(at, seen.len(), SELECTABLE_MAX as u64);
+        }
     }
 
     fn conversion(&mut self, conversion: &Value) {
-        self.one_of("spec.conversion.strategy", &conversion["strategy"], &["None", "Webhook"]);
+        self.choice("spec.conversion.strategy", &conversion["strategy"], &["None", "Webhook"]);
         let webhook = &conversion["webhook"];
         for (field, is_given, why) in [
             ("webhookClientConfig", webhook["clientConfig"].is_object(), "required when strategy is set to Webhook"),
-            ("conversionReviewVersions", !elements(&webhook["conversionReviewVersions"]).is_empty(), ""),
+            ("conversionReviewVersions", !webhook.list("conversionReviewVersions").is_empty(), ""),
         ] {
             let at = format!("spec.conversion.{field}");
             match (conversion["strategy"] == "Webhook", is_given) {
-                (true, false) => self.problems.push(Problem::required(&at, why)),
+                (true, false) => self.found.required(&at, why),
                 (false, true) => {
-                    self.problems
-                        .push(Problem::forbidden(&at, "should not be set when strategy is not set to Webhook"));
+                    self.found.forbidden(&at, "should not be set when strategy is not set to Webhook");
                 }
                 (true, true) | (false, false) => {}
             }
@@ -315,19 +313,19 @@ impl Findings {
 
     fn stored_versions(&mut self, stored: &Value, versions: &[Value]) {
         let at = "status.storedVersions";
-        if elements(stored).is_empty() {
+        if stored.list("").is_empty() {
             return self.invalid(at, stored, "must have at least one stored version");
         }
-        for version in versions.iter().filter(|it| it["storage"] == true && !elements(stored).contains(&it["name"])) {
-            self.invalid(at, stored, &format!("must have the storage version {}", text(&version["name"])));
+        for version in versions.iter().filter(|it| it["storage"] == true && !stored.list("").contains(&it["name"])) {
+            self.invalid(at, stored, &format!("must have the storage version {}", version.text("name")));
         }
-        for (nth, name) in elements(stored).iter().enumerate() {
+        for (nth, name) in stored.list("").iter().enumerate() {
             if versions.iter().all(|version| version["name"] != *name) {
                 let why = format!(
                     "missing from spec.versions; {0} was previously a storage version, and must remain in spec.versions \
                      until a storage migration ensures no data remains persisted in {0} and removes {0} from \
                      status.storedVersions",
-                    text(name)
+                    name.text("")
                 );
                 self.invalid(&format!("{at}[{nth}]"), name, &why);
             }
@@ -338,8 +336,8 @@ impl Findings {
         let at = format!("metadata.annotations[{APPROVAL}]");
         let need = format!("protected groups must have approval annotation \"{APPROVAL}\"");
         let see = "see https://github.com/kubernetes/enhancements/pull/1111";
-        let is_valid = text(approval).starts_with("unapproved") || text(approval).contains("://");
-        if self.require(&at, approval, &format!("{need}, {see}")) && !is_valid {
+        let is_valid = approval.text("").starts_with("unapproved") || approval.text("").contains("://");
+        if self.is_given(&at, approval, &format!("{need}, {see}")) && !is_valid {
             self.invalid(
                 &at,
                 approval,
@@ -350,7 +348,7 @@ impl Findings {
 }
 
 /// The reason if a text is not the name of a kind.
-pub(super) fn kind_name(name: &str) -> Option<String> {
+pub fn kind_name(name: &str) -> Option<String> {
     let why = dns_1035_label(&name.to_ascii_lowercase())?;
     Some(format!("may have mixed case, but should otherwise match: {why}"))
 }

@@ -4,11 +4,12 @@
 
 use clustersim_base::time::{rfc3339, unix_nanos};
 use clustersim_fields::{Field, Schema};
-use clustersim_objects::Quantity;
 use serde_json::{Map, Value};
 
+use crate::Quantity;
+
 /// Values of a wrong type and unknown fields stay as they are.
-pub(super) fn normalize(schema: &Schema, value: &mut Value) {
+pub fn normalize(schema: &Schema, value: &mut Value) {
     match (schema.resolved(), &mut *value) {
         (Schema::Object(shape), Value::Object(fields)) => {
             fields.retain(|name, value| match shape.field(name) {
@@ -81,4 +82,15 @@ fn quantity(text: &str) -> Value {
 /// The time in UTC.
 fn time(text: &str, decimals: usize) -> Value {
     unix_nanos(text).map_or_else(|| text.into(), |nanos| rfc3339(nanos, decimals).into())
+}
+
+pub fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(fields) => fields.retain(|_, value| {
+            drop_nulls(value);
+            !value.is_null()
+        }),
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
 }

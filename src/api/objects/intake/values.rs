@@ -1,18 +1,11 @@
 //! Checks enumerations and the ranges of numbers in a document. The simulator's types exclude
 //! invalid values, so each one is also replaced by a valid one.
 
-use clustersim_base::Order;
 use clustersim_fields::{Field, Schema};
-use clustersim_objects::validation::{Flaw, PORT_RANGE, Violation};
-use clustersim_objects::{Kind, Quantity};
-use clustersim_protocol::wire::submission::StatusCause;
 use serde_json::Value;
 
-use super::kinds::is_among;
-use super::view::stored_schema;
-use crate::Resource;
-
-pub(super) const NOT_NEGATIVE: &str = "must be greater than or equal to 0";
+use crate::Quantity;
+use crate::validation::{NOT_NEGATIVE, PORT_RANGE, Violation, Violations};
 
 /// The integer fields that may be negative, or whose range is checked elsewhere.
 const SIGNED: [&str; 10] =
@@ -27,24 +20,24 @@ const CHOICES: [(&str, &[&str]); 5] = [
     ("effect", &["NoSchedule", "PreferNoSchedule", "NoExecute"]),
 ];
 
-/// Adds the invalid values in a normalized document of the stored version to `found`, and replaces
-/// them.
-pub(super) fn repair(resource: &Resource, document: &mut Value, found: &mut Vec<Violation>) {
-    let is_exempt = resource.custom.is_some() || is_among(resource, "CustomResourceDefinition Event");
-    if let Some(schema) = stored_schema(resource.kind).filter(|_| !is_exempt) {
-        Walk { path: String::new(), is_node: resource.kind == Kind::Node, found }.value(schema, None, document);
-    }
+/// Replaces the invalid values in a normalized document. Adds them to `found`, except those of
+/// fields that it has already.
+pub(super) fn repair(schema: &Schema, document: &mut Value, found: &mut Vec<Violation>) {
+    let mut walk = Walk { path: String::new(), found: Vec::new() };
+    walk.value(schema, None, document);
+    walk.found.retain(|new| found.iter().all(|known| known.path != new.path));
+    found.append(&mut walk.found);
 }
 
 /// The components add and multiply durations and amounts in 64 bits, so they get at most these
 /// values: 100 years, which no run exceeds, a count, and a number of bytes. Views show the values
 /// of the client.
-pub(super) const SECONDS_MAX: i64 = 100 * 365 * 86_400;
+pub const SECONDS_MAX: i64 = 100 * 365 * 86_400;
 const COUNT_MAX: &str = "1G";
 const BYTES_MAX: &str = "1Pi";
 
 /// Whether a value may stand for a larger one.
-pub(super) fn is_limit(value: &Value) -> bool {
+pub fn is_limit(value: &Value) -> bool {
     *value == SECONDS_MAX || value == COUNT_MAX || value == BYTES_MAX
 }
 
@@ -55,13 +48,12 @@ fn limit_amount(resource: &str, amount: &mut Value) {
     }
 }
 
-struct Walk<'a> {
+struct Walk {
     path: String,
-    is_node: bool,
-    found: &'a mut Vec<Violation>,
+    found: Vec<Violation>,
 }
 
-impl Walk<'_> {
+impl Walk {
     /// `field` is the innermost field on the way to the value.
     fn value(&mut self, schema: &Schema, field: Option<&Field>, value: &mut Value) {
         let length = self.path.len();
@@ -102,14 +94,8 @@ impl Walk<'_> {
         let is_operator =
             ["In", "NotIn", "Exists", "DoesNotExist"].iter().chain(&field.go.choices).any(|it| it == text);
         if field.name == "operator" && self.path.contains("matchExpressions") && !is_operator {
-            self.found.push(Violation::invalid(&self.path, text.as_str(), "not a valid selector operator"));
+            self.found.invalid(&self.path, text.as_str(), "not a valid selector operator");
             "Exists".clone_into(text);
-        }
-        if field.name == "type" && self.path.starts_with("spec.metrics[") && !self.path.contains("target") {
-            let kinds = ["ContainerResource", "External", "Object", "Pods", "Resource"];
-            if !text.is_empty() && !kinds.contains(&text.as_str()) {
-                self.found.push(Violation::unsupported(&self.path, text, &kinds));
-            }
         }
         if field.go.choices.is_empty() || field.go.choices.contains(&text.as_str()) {
             return;
@@ -117,18 +103,18 @@ impl Walk<'_> {
         let ordered = CHOICES.iter().find(|(name, all)| *name == field.name && all.len() == field.go.choices.len());
         let choices = ordered.map_or(&field.go.choices[..], |(_, choices)| choices);
         // A real server accepts any text in most fields of a status.
-        if !self.path.starts_with("status.") {
-            self.found.push(match text.is_empty() {
-                true => Violation::required(&self.path),
-                false => Violation::unsupported(&self.path, text, choices),
-            });
+        match (self.path.starts_with("status."), text.is_empty()) {
+            (true, _) => {}
+            (false, true) => self.found.required(&self.path, ""),
+            (false, false) => self.found.unsupported(&self.path, text.as_str(), choices),
         }
         let harmless = ["RollingUpdate", "TCP", "NoExecute"].into_iter().find(|choice| choices.contains(choice));
         harmless.unwrap_or(choices[0]).clone_into(text);
     }
 
     fn is_of_pod_or_node(&self) -> bool {
-        self.is_node || self.path.ends_with("overhead") || self.path.contains("resources.")
+        ["status.capacity", "status.allocatable", "overhead"].iter().any(|end| self.path.ends_with(end))
+            || self.path.contains("resources.")
     }
 
     /// The replacement for a number that is invalid or too large for the simulator.
@@ -138,44 +124,12 @@ impl Walk<'_> {
         let why = match () {
             () if is_port && !(0..=65_535).contains(&number) => PORT_RANGE,
             // The server takes a negative grace period for one second.
-            () if number < 0 && self.path == "spec.terminationGracePeriodSeconds" => return Some(1),
+            () if number < 0 && self.path.ends_with("spec.terminationGracePeriodSeconds") => return Some(1),
             () if number < 0 && !SIGNED.contains(&name) && !self.path.ends_with("onExitCodes.values") => NOT_NEGATIVE,
             () if number > SECONDS_MAX && name.ends_with("econds") => return Some(SECONDS_MAX),
             () => return None,
         };
-        self.found.push(Violation::invalid(&self.path, number, why));
+        self.found.invalid(&self.path, number, why);
         Some(1)
     }
-}
-
-/// Beginnings of paths that differ in the causes of a real server. The paths of the simulator's
-/// kinds name the place in a manifest.
-const PATHS: [(&str, &str); 3] = [
-    ("spec.taints[", "metadata.taints["),
-    ("spec.strategy.type", "spec.strategy"),
-    ("spec.resources.requests.storage", "spec.resources[storage]"),
-];
-
-/// Gives the causes of the document and of the object the paths of a real server, and roughly its
-/// order: metadata, selector, volumes, containers one by one, and then the rest.
-pub(super) fn as_upstream(causes: &mut [StatusCause]) {
-    for cause in causes.iter_mut().filter(|cause| cause.reason != Flaw::Forbidden.names().0) {
-        if let Some((ours, theirs)) = PATHS.iter().find(|(ours, _)| cause.field.starts_with(ours)) {
-            cause.field.replace_range(..ours.len(), theirs);
-        }
-    }
-    causes.order_by_key(|StatusCause { field, .. }| {
-        let lists = ["volumes[", "containers[", "initContainers["].into_iter().enumerate();
-        let mut places = lists.filter_map(|(rank, list)| {
-            let (number, rest) = field.split_once(list)?.1.split_once(']')?;
-            Some((rank + 2, number.parse().unwrap_or(0usize), rest != ".name"))
-        });
-        let is_early = ["spec.replicas", "spec.selector", "spec.schedule"].iter().any(|start| field.starts_with(start));
-        match () {
-            () if field.starts_with("metadata.") => (0, 0, false),
-            () if is_early || field.contains("template.metadata") => (1, 0, false),
-            () if field.ends_with(".containers") => (3, 0, false),
-            () => places.next().unwrap_or((5, 0, false)),
-        }
-    });
 }

@@ -1,0 +1,65 @@
+//! The defaults and rules of the kinds that have only a few.
+
+use serde_json::Value;
+
+use crate::intake::Strategy;
+use crate::intake::paths::{each_mut, fill, part, put};
+use crate::print::look::Look;
+use crate::validation::{dns_label, path_segment};
+
+/// For kinds whose names need not be domains, such as the IPv6 address of an IPAddress.
+pub const FREELY_NAMED: Strategy = Strategy { name_rule: path_segment, ..Strategy::PLAIN };
+
+pub const API_SERVICES: Strategy = Strategy {
+    defaults: &[("spec.service.port", "443")],
+    check: |service| {
+        let name = format!("{}.{}", service.text("spec.version"), service.text("spec.group"));
+        let why = format!("must be `spec.version+\".\"+spec.group`: \"{name}\"");
+        service.refuse_if(service.text("metadata.name") != name, "metadata.name", &why);
+    },
+    ..FREELY_NAMED
+};
+
+pub const FLOW_SCHEMAS: Strategy = Strategy {
+    complete: |schema| {
+        if schema["spec"]["matchingPrecedence"] == 0 {
+            put(part(schema, "spec"), "matchingPrecedence", 1000.into());
+        }
+    },
+    check: |schema| schema.require("spec.priorityLevelConfiguration.name"),
+    ..Strategy::PLAIN
+};
+
+pub const PRIORITY_LEVELS: Strategy = Strategy {
+    defaults: &[
+        ("spec.limited.nominalConcurrencyShares", "30"),
+        ("spec.limited.lendablePercent", "0"),
+        ("spec.limited.limitResponse.queuing.queues", "64"),
+        ("spec.limited.limitResponse.queuing.handSize", "8"),
+        ("spec.limited.limitResponse.queuing.queueLengthLimit", "50"),
+    ],
+    ..Strategy::PLAIN
+};
+
+pub const RUNTIME_CLASSES: Strategy = Strategy {
+    check: |class| {
+        class.format("handler", dns_label);
+        class.fixed("handler");
+    },
+    ..Strategy::PLAIN
+};
+
+pub const ATTRIBUTES_CLASSES: Strategy =
+    Strategy { check: |class| class.require("driverName|parameters"), ..Strategy::PLAIN };
+pub const RESOURCE_CLAIMS: Strategy = Strategy { complete: complete_claim, ..Strategy::PLAIN };
+pub const RESOURCE_CLAIM_TEMPLATES: Strategy =
+    Strategy { complete: |template| each_mut(template, "spec", &mut complete_claim), ..Strategy::PLAIN };
+
+fn complete_claim(claim: &mut Value) {
+    each_mut(claim, "spec.devices.requests[].exactly", &mut |request| {
+        fill(request, "allocationMode", "ExactCount".into());
+        if request["allocationMode"] == "ExactCount" {
+            fill(request, "count", 1.into());
+        }
+    });
+}
