@@ -106,7 +106,7 @@ fn about_autoscalers(source: &Source) -> Vec<String> {
         Err(errors) => return errors.iter().map(|error| format!("To correct before a run: {error}")).collect(),
     };
     let plan = &experiment.plan;
-    let is_small = plan.nodes.len() <= MOST_SIMULATED_NODES || !autoscaled::is_autoscaled(plan);
+    let is_small = plan.nodes.len() <= MOST_SIMULATED_NODES || !plan.is_autoscaled();
     let simulated = is_small.then(|| experiment.left_alone().ok()).flatten();
     let (alone, assumed) = simulated.unwrap_or((vec!["not simulated here; sim whatif tells".to_owned()], Vec::new()));
     let assumed =

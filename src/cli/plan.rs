@@ -14,7 +14,6 @@ use clustersim_tools::sizing::assumptions::Assumed;
 use clustersim_tools::sizing::{Answer, Effect, Found, Group, Groups, Search, Trial, main_group};
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::change::Change;
-use clustersim_whatif::judge::autoscaled::is_autoscaled;
 use serde::Serialize;
 
 use super::cluster::{Cluster, Wanted};
@@ -201,7 +200,7 @@ impl Plan {
         let mut loaded = clustersim_scenario::load(&source, &sets)?;
         loaded.needs_cluster("add nodes to").map_err(|error| vec![error])?;
         // An autoscaler would add the nodes that the search counts, and remove the spare ones.
-        let autoscaled = is_autoscaled(&loaded.plan).then(|| loaded.plan.clone());
+        let autoscaled = loaded.plan.is_autoscaled().then(|| loaded.plan.clone());
         if autoscaled.is_some() {
             sets.push("autoscaling.use=none".to_owned());
             loaded = clustersim_scenario::load(&source, &sets)?;

@@ -252,18 +252,25 @@ pub fn in_subfolders(folder: &str) -> usize {
     count(true).saturating_sub(count(false))
 }
 
-/// The manifest files of a folder, sorted by name.
-fn in_folder(folder: &Path, recursive: bool) -> Result<Vec<PathBuf>, InputError> {
+/// Refuses a Helm chart or a kustomization. `reader` is the command that would read its output.
+pub fn check_rendered(folder: &Path, reader: &str) -> Result<(), InputError> {
     let shown = folder.display().to_string();
     for (markers, what, command) in [
         (&["Chart.yaml"][..], "a Helm chart", "helm template"),
         (&["kustomization.yaml", "kustomization.yml", "Kustomization"], "a kustomization", "kubectl kustomize"),
     ] {
         if markers.iter().any(|marker| folder.join(marker).is_file()) {
-            let message = format!("this is {what}: render it first, as in `{command} {shown} | sim run -`");
+            let message = format!("this is {what}: render it first, as in `{command} {shown} | {reader}`");
             return Err(InputError::new(&shown, None, "", message));
         }
     }
+    Ok(())
+}
+
+/// The manifest files of a folder, sorted by name.
+fn in_folder(folder: &Path, recursive: bool) -> Result<Vec<PathBuf>, InputError> {
+    check_rendered(folder, "sim run -")?;
+    let shown = folder.display().to_string();
     let entries = std::fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut entries: Vec<PathBuf> =
         entries.map_err(|error| InputError::new(&shown, None, "", format!("cannot be read: {error}")))?;

@@ -8,9 +8,11 @@ use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Finding, Verdict};
+use crate::NoAnswer;
+use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
-use crate::run::simulation::NoAnswer;
+use crate::judge::Finding;
+use crate::run::state;
 
 /// How many pieces of advice may be needed for one finding, as when several budgets block a drain.
 const MOST_STEPS: usize = 3;
@@ -158,8 +160,7 @@ fn edit(plan: &mut Plan, key: &Key, change: &dyn Fn(&mut Value)) {
 
 fn add_budget(trial: &mut Experiment, workload: &Key) {
     let Some(object) = trial.plan.manifests().find(|object| object.key() == *workload) else { return };
-    if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && crate::run::state::covers(it, object))
-    {
+    if trial.plan.manifests().any(|it| it.kind() == Kind::PodDisruptionBudget && state::covers(it, object)) {
         return;
     }
     let meta = json!({ "name": workload.name(), "namespace": workload.namespace() });

@@ -1,21 +1,15 @@
-//! Findings, and the verdict over all seeds. [`Answer`] is also the format of `--json`.
-
-use std::cmp::Reverse;
-use std::fmt::Display;
+//! The verdict over all seeds. [`Answer`] is also the format of `--json`.
 
 use clustersim_base::{Duration, Map, Order, SortedSet};
-use clustersim_objects::Key;
-use clustersim_report::model::path_name;
-use clustersim_simulator::engine::remedy::Remedy;
 use serde::Serialize;
 
+use crate::Assumption;
 use crate::change::experiment::Experiment;
-use crate::judge::assumptions::{self, Assumption};
-use crate::judge::autoscaled::FleetChange;
-use crate::judge::causes::Explanation;
-use crate::run::simulation::Measured;
+use crate::judge::{About, Class, Finding};
+use crate::run::Measured;
+use crate::run::fleet::FleetChange;
 
-/// The gravest comes first.
+/// What a change does to a cluster. The gravest comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
@@ -23,136 +17,6 @@ pub enum Verdict {
     Harm,
     Unsure,
     NoHarmFound,
-}
-
-/// The kinds of findings. The gravest comes first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Class {
-    ControlPlane,
-    Blocked,
-    SystemComponent,
-    LostPod,
-    MissingReplicas,
-    NoEndpoint,
-    NoReadyPod,
-    BelowBudget,
-    BelowStrategy,
-    FailedRequests,
-    /// Nothing fails now, but the next drain or the next pod does.
-    Latent,
-    Unknown,
-    /// Listed, but not judged.
-    Dip,
-}
-
-impl Class {
-    pub fn verdict(self) -> Verdict {
-        match self {
-            Class::Blocked => Verdict::Blocked,
-            Class::ControlPlane
-            | Class::SystemComponent
-            | Class::NoReadyPod
-            | Class::Latent
-            | Class::LostPod
-            | Class::MissingReplicas
-            | Class::NoEndpoint
-            | Class::BelowBudget
-            | Class::BelowStrategy
-            | Class::FailedRequests => Verdict::Harm,
-            Class::Unknown => Verdict::Unsure,
-            Class::Dip => Verdict::NoHarmFound,
-        }
-    }
-}
-
-/// One thing that the changes do, or may do. Its figures are those of its first seed.
-#[derive(Clone, Debug, Serialize)]
-pub struct Finding {
-    pub class: Class,
-    /// The object or change that it is about.
-    pub subject: String,
-    pub summary: String,
-    /// Empty if it is not known.
-    pub cause: String,
-    pub instead: Option<String>,
-    /// The workloads that suffer, as `NAMESPACE/NAME`.
-    pub workloads: Vec<String>,
-    pub seeds: Vec<u64>,
-    /// The name that `--accept` takes, if the finding is an unknown.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub accept: Option<String>,
-    /// The verdict of a run that follows the advice, if the advice was simulated by itself.
-    #[serde(rename = "verdictWithAdvice", skip_serializing_if = "Option::is_none")]
-    pub verdict_with_advice: Option<Verdict>,
-    #[serde(skip)]
-    pub(crate) remedy: Option<Remedy>,
-    /// The class if the real cluster has the simulated cause.
-    #[serde(skip)]
-    pub(crate) would_be: Class,
-    /// The objects whose gauges show it.
-    #[serde(skip)]
-    pub(crate) gauges: Vec<Key>,
-    /// How long nothing is ready. [`FOR_GOOD`] if that lasts until the end.
-    #[serde(skip)]
-    pub(crate) outage: Duration,
-}
-
-/// Longer than any run.
-pub(crate) const FOR_GOOD: Duration = Duration::from_secs(365 * 86_400);
-
-impl Finding {
-    pub(crate) fn new(class: Class, subject: impl Display, summary: String, why: Explanation) -> Finding {
-        let (would_be, subject) = (class, subject.to_string());
-        let class = if why.is_unsure { class.max(Class::Unknown) } else { class };
-        Finding {
-            class,
-            accept: subject.rsplit(' ').next().filter(|_| class == Class::Unknown).map(str::to_owned),
-            subject,
-            summary,
-            cause: why.cause,
-            instead: why.instead.as_ref().map(ToString::to_string),
-            verdict_with_advice: None,
-            remedy: why.instead,
-            would_be,
-            workloads: Vec::new(),
-            seeds: Vec::new(),
-            gauges: Vec::new(),
-            outage: Duration::ZERO,
-        }
-    }
-
-    /// Adds the measured object and its workloads. An object without any stands for itself.
-    pub(crate) fn of(self, key: &Key, workloads: &[&Key]) -> Finding {
-        let workloads = workloads.iter().copied().chain(workloads.is_empty().then_some(key));
-        Finding { gauges: vec![key.clone()], workloads: workloads.map(path_name).collect(), ..self }
-    }
-
-    /// Sets the name by which an unknown is accepted.
-    pub(crate) fn named(self, name: impl Display) -> Finding {
-        Finding { accept: self.accept.as_ref().map(|_| name.to_string()), ..self }
-    }
-
-    /// Whether the finding is that this workload lacks pods at the end.
-    pub(crate) fn lacks_pods_of(&self, workload: &Key) -> bool {
-        [Class::Blocked, Class::MissingReplicas].contains(&self.would_be) && self.subject == workload.to_string()
-    }
-
-    /// Whether `--accept NAME` means this finding. The namespace of an object may be left out.
-    fn answers_to(&self, name: &str) -> bool {
-        self.accept
-            .as_ref()
-            .is_some_and(|own| own == name || own.strip_suffix(name).is_some_and(|it| it.ends_with('/')))
-    }
-
-    /// The smaller, the graver. Among the harms to workloads, the longest time without any ready
-    /// pod comes first.
-    pub fn gravity(&self) -> impl Ord + use<> {
-        let is_outage = self.outage > Duration::ZERO && self.class.verdict() == Verdict::Harm;
-        let (tier, outage) =
-            if is_outage { (Class::MissingReplicas, self.outage) } else { (self.class, Duration::ZERO) };
-        (tier, Reverse(outage), self.class, Reverse(self.seeds.len()))
-    }
 }
 
 /// What the two runs of a seed have shown.
@@ -237,10 +101,8 @@ impl Answer {
             let is_accepted =
                 |finding: &Finding| experiment.question.accepted.iter().any(|name| finding.answers_to(name));
             let accepted = result.findings.extract_if(.., |finding| is_accepted(finding));
-            let names = accepted.filter_map(|finding| finding.accept).collect::<SortedSet<_>>();
-            result
-                .assumptions
-                .extend((!names.is_empty()).then(|| ("no harm comes from {} (--accept)".to_owned(), names)));
+            let names = accepted.filter_map(|finding| finding.accept);
+            result.assumptions.extend(Assumption::naming("no harm comes from {} (--accept)", names));
         }
         let findings = joined(&results);
         let mut seen = SortedSet::new();
@@ -256,7 +118,7 @@ impl Answer {
         });
         let seeds: Vec<SeedVerdict> = seeds.collect();
         let assumed: Vec<Assumption> = results.iter().flat_map(|result| result.assumptions.clone()).collect();
-        let assumptions = assumptions::sentences(assumed.iter());
+        let assumptions = Assumption::sentences(assumed.iter());
         let shown = findings.first().and_then(|first| results.iter().position(|it| it.seed == first.seeds[0]));
         let shown = results.swap_remove(shown.unwrap_or(0));
         let unused = experiment.question.unused_files.iter().chain(experiment.unused_in_changes());
@@ -293,7 +155,7 @@ impl Answer {
 fn joined(results: &[SeedResult]) -> Vec<Finding> {
     let mut all: Vec<Finding> = Vec::new();
     // The positions in `all`, by subject.
-    let mut places: Map<&str, Vec<usize>> = Map::default();
+    let mut places: Map<&About, Vec<usize>> = Map::default();
     for result in results {
         for finding in &result.findings {
             let places = places.entry(&finding.subject).or_default();

@@ -18,7 +18,7 @@ pub struct Room<'o> {
 }
 
 impl<'o> Room<'o> {
-    pub fn of(observer: &Observer, config: &'o Config) -> Room<'o> {
+    pub fn new(observer: &Observer, config: &'o Config) -> Room<'o> {
         let mut room = Room { nodes: Vec::new(), pods: Vec::new(), others: Vec::new(), config };
         for object in observer.objects().values().map(|stored| &stored.object) {
             match object.as_pod() {

@@ -235,6 +235,16 @@ impl Plan {
         self.api_servers.is_empty()
     }
 
+    /// Whether a node autoscaler is simulated that has something to scale.
+    pub fn is_autoscaled(&self) -> bool {
+        let mut groups = self.cloud.iter().flat_map(|cloud| &cloud.autoscalers.groups);
+        self.has_karpenter() || groups.any(|config| !config.groups.is_empty())
+    }
+
+    pub fn has_karpenter(&self) -> bool {
+        self.cloud.as_ref().is_some_and(|cloud| cloud.autoscalers.pools.is_some())
+    }
+
     /// The nodes that exist at the start.
     pub fn first_nodes(&self) -> impl Iterator<Item = &NodePlan> {
         self.nodes.iter().filter(|node| !node.joins_later)

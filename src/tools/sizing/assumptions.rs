@@ -11,7 +11,6 @@ use clustersim_simulator::engine::plan::{NodePlan, Plan};
 
 use super::{Found, Group, Search, groups};
 use clustersim_whatif::change::nodes::sizes_and_zones;
-use clustersim_whatif::judge::autoscaled::is_autoscaled;
 
 /// The kinds that can change how many nodes the pods need.
 const KINDS: [&str; 7] =
@@ -44,7 +43,7 @@ impl Search<'_> {
     /// `plan` has no additional nodes. `complete`: every kind was exported.
     pub fn assumed(&self, plan: &Plan, found: &Found, complete: bool) -> Assumed {
         let mut assumed = Assumed::default();
-        if is_autoscaled(plan) {
+        if plan.is_autoscaled() {
             assumed.assumptions.push(
                 "the autoscaler is off, so new nodes are like the present ones (sim whatif simulates it)".to_owned(),
             );
@@ -114,7 +113,7 @@ impl Search<'_> {
         add(
             assumptions,
             "{} adds no node",
-            knowledge.node_autoscaler.iter().filter(|_| !is_autoscaled(plan)).cloned().collect(),
+            knowledge.node_autoscaler.iter().filter(|_| !plan.is_autoscaled()).cloned().collect(),
         );
         if let Some(lose) = self.lose {
             let heads: Vec<&NodePlan> = plan.first_nodes().filter(|node| pools::is_control_plane(node)).collect();

@@ -153,7 +153,7 @@ fn suspects<'r>(plan: Plan, record: &Record, sets: SortedSet<Vec<&'r str>>) -> V
     let mut run = Run::new(Plan { duration, ..plan }, Options::default());
     run.run_until(record.scenario.end);
     let observer = run.engine.actors.observer();
-    let room = Room::of(observer, &config);
+    let room = Room::new(observer, &config);
     let owner = |pod: &Pod| observer.workload_of_pod(&Key::pod(&pod.meta.namespace, &pod.meta.name));
     let moves = |pod: &&Pod| {
         pod.meta

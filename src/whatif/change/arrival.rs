@@ -8,31 +8,24 @@ use clustersim_manifest::{InputError, Node, Step, Value};
 use clustersim_objects::imported::LAST_APPLIED;
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
-use clustersim_report::model::path_name;
-use clustersim_report::text::listed;
 use clustersim_scenario::manifest_files::{self, ManifestFile, Refused};
 use clustersim_scenario::plain;
 use clustersim_simulator::engine::plan::{Action, Plan};
 
 use super::experiment::{Experiment, PlannedChange, Question, add_step, targets};
 use super::managed::{self, Manager};
-use crate::Comparison;
-use crate::answer::{Class, Finding};
-use crate::judge::assumptions::Assumption;
-use crate::judge::causes::Explanation;
-use crate::run::state;
 
 /// An object as a file names it.
 #[derive(Clone)]
-struct Given {
+pub struct Given {
     file: String,
     kind: String,
     name: String,
-    has_namespace: bool,
+    pub has_namespace: bool,
 }
 
 impl Given {
-    fn is(&self, key: &Key) -> bool {
+    pub fn is(&self, key: &Key) -> bool {
         self.kind == key.kind().name() && self.name == key.name()
     }
 }
@@ -44,14 +37,14 @@ pub(crate) struct Arrival {
     pub skipped: Vec<(String, String)>,
     /// The files beside the manifests that have none, each with the reason.
     unused: Vec<(String, String)>,
-    given: Vec<Given>,
+    pub given: Vec<Given>,
     /// The objects whose old manifests are derived from them.
-    derived: SortedMap<Manager, SortedSet<Key>>,
+    pub derived: SortedMap<Manager, SortedSet<Key>>,
     /// The objects that only the base has, and that their manager may delete.
-    prunable: Vec<(Key, Manager)>,
+    pub prunable: Vec<(Key, Manager)>,
     /// The objects of an upgraded Helm release that the manifests lack, if there is no base. Each
     /// has the number of objects of its release that they have.
-    left_out: Vec<(Key, usize)>,
+    pub left_out: Vec<(Key, usize)>,
     /// How many paths were read.
     reads: usize,
 }
@@ -202,69 +195,5 @@ impl Experiment {
     /// The files of the changes that have no manifests, such as notes, with the reasons.
     pub fn unused_in_changes(&self) -> &[(String, String)] {
         &self.arrival.unused
-    }
-}
-
-impl Comparison<'_> {
-    /// The doubts about whether the real cluster gets the same objects.
-    pub(crate) fn doubtful_arrivals(&self) -> Vec<Finding> {
-        let arrival = &self.experiment.arrival;
-        let mut found = Vec::new();
-        for (file, why) in self.experiment.skipped() {
-            let why = Explanation::new(format!("{why}, so a part of the cluster or of the change may be missing"));
-            found.push(Finding::new(Class::Unknown, file, format!("{file} was skipped"), why).named(file));
-        }
-        for key in self.with.written.iter().filter(|key| self.with.old(key).is_none()) {
-            found.extend(self.twin(key).or_else(|| self.assumed_namespace(key)));
-        }
-        for (key, _) in arrival.left_out.iter().filter(|(_, given)| *given > 1) {
-            let why = Explanation::new("the manifests have other objects of its Helm release, but not this one")
-                .instead(format!("add --delete {} if the chart drops it, or --base", super::object_name(key)));
-            found.push(Finding::new(Class::Unknown, key, format!("Helm may delete {key}"), why));
-        }
-        for (key, manager) in &arrival.prunable {
-            let why =
-                Explanation::new(format!("only the base has it, and {} deletes it if pruning is on", manager.name()));
-            let instead = format!("add --delete {}", super::object_name(key));
-            found.push(Finding::new(Class::Unknown, key, format!("{key} may be deleted"), why.instead(instead)));
-        }
-        found
-    }
-
-    /// A new object in the namespace "default" that was probably meant for another one.
-    fn twin(&self, key: &Key) -> Option<Finding> {
-        let given = &self.experiment.arrival.given;
-        given.iter().find(|it| key.namespace() == "default" && !it.has_namespace && it.is(key))?;
-        let twins = state::all(self.end, key.kind()).map(|(other, _)| other);
-        let twins: Vec<&Key> = twins.filter(|it| it.name() == key.name() && self.with.old(it).is_some()).collect();
-        let (namespace, names) = (twins.first()?.namespace(), listed(twins.iter().map(|it| path_name(it))));
-        let why = Explanation::new(format!("its manifest has no namespace, so {names} stays as it is"))
-            .instead(format!("add -n {namespace}; or -n default, if a second one is meant"));
-        Some(Finding::new(Class::Unknown, key, format!("the change creates {key}, a twin of {names}"), why))
-    }
-
-    /// A namespace that manifests use, and that neither they nor the cluster have.
-    fn assumed_namespace(&self, key: &Key) -> Option<Finding> {
-        let is_given = self.experiment.arrival.given.iter().any(|it| it.is(key));
-        let why = Explanation::new("the API server refuses objects in a namespace that does not exist")
-            .instead("correct its name, or add the Namespace to the manifests");
-        (key.kind() == Kind::Namespace && !is_given)
-            .then(|| Finding::new(Class::Unknown, key, format!("the cluster has no namespace {}", key.name()), why))
-    }
-
-    pub(crate) fn arrival_assumptions(&self) -> Vec<Assumption> {
-        let alone = self.experiment.arrival.left_out.iter().filter(|(_, given)| *given == 1);
-        let names: SortedSet<String> = alone.map(|(key, _)| key.to_string()).collect();
-        let mut all = Vec::from_iter((!names.is_empty()).then(|| ("the Helm chart still has {}".to_owned(), names)));
-        for (manager, keys) in &self.experiment.arrival.derived {
-            let names: SortedSet<String> =
-                keys.iter().filter(|key| self.with.written.contains(*key)).map(path_name).collect();
-            let text = format!(
-                "{} has set all fields of {{}}, and removes those that the manifests lack (--base tells)",
-                manager.name()
-            );
-            all.extend((!names.is_empty()).then_some((text, names)));
-        }
-        all
     }
 }

@@ -2,6 +2,7 @@
 //! the same plan serves the runs with and without them.
 
 use std::cell::LazyCell;
+use std::path::Path;
 
 use clustersim_base::{Duration, Name, SortedMap, Time};
 use clustersim_clients::operator::in_template;
@@ -9,7 +10,7 @@ use clustersim_manifest::{InputError, Syntax, Warning};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_scenario::loss::{Domain, Loss};
-use clustersim_scenario::manifest_files::ManifestFile;
+use clustersim_scenario::manifest_files::{self, ManifestFile};
 use clustersim_scenario::units::{format_duration, parse_duration};
 use clustersim_scenario::{Loaded, Source};
 use clustersim_simulator::engine::plan::imported::Knowledge;
@@ -18,9 +19,8 @@ use serde_json::{Value, json};
 
 use super::arrival::Arrival;
 use super::bad_image::BadImage;
-use super::nodes;
-use super::{Change, find, wrong};
-use crate::judge::autoscaled::{is_autoscaled, pools};
+use super::{Change, find, nodes, wrong};
+use crate::judge::About;
 use crate::run::alone::Alone;
 use crate::run::requests;
 use crate::run::simulation::WARM_UP;
@@ -81,10 +81,20 @@ pub struct Gap {
 /// A change in the terms of the plan.
 #[derive(Clone)]
 pub(crate) struct PlannedChange {
+    /// Identifies the change in its experiment and in the trials of that.
+    pub number: usize,
+    /// `None` for a change that a trial has added.
+    pub asked: Option<Change>,
     pub description: String,
     /// The numbers of its steps. Each begins when the one before has ended.
     pub steps: Vec<u32>,
     pub loss: Option<(Loss, FaultPlan)>,
+}
+
+impl PlannedChange {
+    pub fn subject(&self) -> About {
+        About::Change(self.number, self.description.clone())
+    }
 }
 
 /// A question, ready to be simulated.
@@ -102,7 +112,7 @@ pub struct Experiment {
     pub(crate) bad_images: Vec<BadImage>,
     pub(crate) knowledge: Knowledge,
     pub(crate) arrival: Arrival,
-    /// Whether it is a variant of the user's question: see `trial.rs`.
+    /// Whether it is a variant of the user's question: see `run/trial.rs`.
     pub(crate) is_trial: bool,
     pub(crate) has_test_traffic: bool,
     /// When the scenario has applied its workload and started its traffic.
@@ -115,7 +125,7 @@ impl Experiment {
     pub fn new(source: &Source, mut question: Question) -> Result<Experiment, Vec<InputError>> {
         let (loaded, added) = load(source, &question)?;
         let Loaded { mut plan, mut warnings, assumptions, .. } = loaded;
-        question.limit = question.autoscaled_limit.filter(|_| is_autoscaled(&plan)).unwrap_or(question.limit);
+        question.limit = question.autoscaled_limit.filter(|_| plan.is_autoscaled()).unwrap_or(question.limit);
         warnings.retain(|warning| warning.concern.rank() <= clustersim_manifest::Concern::Other.rank());
         // NodePools are the only imported objects that get warnings about their fields.
         let of_pools = warnings.iter().filter(|it| it.file == source.file && it.path.starts_with("spec."));
@@ -146,7 +156,13 @@ impl Experiment {
             }
             let steps = actions.into_iter().map(|action| add_step(&mut plan, &description, action)).collect();
             let loss = if let Change::Lose(loss) = change { faults.next().map(|it| (loss.clone(), it)) } else { None };
-            changes.push(PlannedChange { description, steps, loss });
+            changes.push(PlannedChange {
+                number: changes.len(),
+                asked: Some(change.clone()),
+                description,
+                steps,
+                loss,
+            });
         }
         let arrival = added.arrival.complete(&mut plan, base, &mut changes);
         plan.expectations.clear();
@@ -183,7 +199,17 @@ impl Experiment {
             .map_err(|error| InputError { file: "--each".to_owned(), ..error })?;
         let steps = actions.into_iter().map(|action| add_step(&mut self.plan, &description, action)).collect();
         let loss = if let Change::Lose(loss) = change { fault.map(|fault| (loss.clone(), fault)) } else { None };
-        Ok(PlannedChange { description, steps, loss })
+        Ok(PlannedChange { number: self.changes.len(), asked: Some(change.clone()), description, steps, loss })
+    }
+
+    /// The actions of all changes, whether or not they begin.
+    pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
+        self.changes.iter().flat_map(|change| &change.steps).map(|step| self.action(*step))
+    }
+
+    /// The objects that the base applies.
+    pub(crate) fn base_objects(&self) -> Vec<Key> {
+        self.base.map(|step| targets(self.action(step))).unwrap_or_default()
     }
 
     pub(crate) fn action(&self, step: u32) -> &Action {
@@ -197,11 +223,11 @@ impl Experiment {
     /// Whether the runs begin with autoscalers that remove no node. A scenario with faults or steps
     /// of its own keeps its timing.
     pub(crate) fn keeps_nodes_at_first(&self) -> bool {
-        is_autoscaled(&self.plan) && (self.own_end.is_none() || self.consolidates())
+        self.plan.is_autoscaled() && (self.own_end.is_none() || self.consolidates())
     }
 
-    /// Whether that lasts until the changes have settled. Nodes that a change brings are empty at
-    /// first, and would be removed at once.
+    /// Whether the autoscalers remove no node until the changes have settled. Nodes that a change
+    /// brings are empty at first, and would be removed at once.
     pub(crate) fn postpones_removals(&self, alone: Option<&Alone>) -> bool {
         self.keeps_nodes_at_first() && (alone.is_none_or(Alone::removes_nodes) || self.brings_nodes())
     }
@@ -253,7 +279,7 @@ struct Added {
 }
 
 impl Added {
-    fn of(question: &Question) -> Result<Added, Vec<InputError>> {
+    fn read(question: &Question) -> Result<Added, Vec<InputError>> {
         let mut added = Added::default();
         let base = question.base.clone().map(Change::Apply);
         let changes = question.changes.iter().map(|change| (change.flag(), change));
@@ -266,8 +292,9 @@ impl Added {
         for (flag, change) in base.iter().map(|base| ("--base", base)).chain(changes) {
             match change {
                 Change::Apply(path) => {
-                    let read = added.arrival.read(path, question);
-                    let (files, refused) = read.map_err(|errors| for_flag(errors, flag))?;
+                    manifest_files::check_rendered(Path::new(path), &format!("sim whatif CLUSTER {flag} -"))
+                        .map_err(|error| vec![error])?;
+                    let (files, refused) = added.arrival.read(path, question)?;
                     let reasons: Vec<String> =
                         refused.iter().map(|it| format!("{}: {}", it.object, it.reason)).collect();
                     if flag == "--base" {
@@ -317,17 +344,9 @@ impl Added {
     }
 }
 
-/// Adapts the commands that errors suggest for charts and kustomizations.
-fn for_flag(mut errors: Vec<InputError>, flag: &str) -> Vec<InputError> {
-    for error in &mut errors {
-        error.message = error.message.replace("| sim run -", &format!("| sim whatif CLUSTER {flag} -"));
-    }
-    errors
-}
-
 /// Loads the scenario with further steps and faults at its end.
 fn load(source: &Source, question: &Question) -> Result<(Loaded, Added), Vec<InputError>> {
-    let added = Added::of(question)?;
+    let added = Added::read(question)?;
     let parsed = |file: &str, text: &[u8]| clustersim_manifest::parse(file, text, Syntax::of(file, text)).ok()?.pop();
     let root = match question.sets.is_empty() {
         true => parsed(&source.file, &source.text),
@@ -389,7 +408,7 @@ fn actions(
             let actions = names(selector)?.into_iter().map(|node| Action::Uncordon { node });
             (format!("uncordon {selector}"), actions.collect())
         }
-        Change::Consolidate => ("consolidate".to_owned(), pools::consolidate(plan)?),
+        Change::Consolidate => ("consolidate".to_owned(), nodes::consolidate(plan)?),
         Change::Taint(tainting) => tainting.actions(plan)?,
         Change::Lose(loss) => (format!("lose {loss}"), Vec::new()),
         Change::Delete(object) => {

@@ -1,18 +1,19 @@
-//! The changes as the command line states them, and the names of objects in them.
+//! The changes as the command line states them, and the names of objects in them. [`experiment`]
+//! turns them into a plan.
 
 pub(crate) mod arrival;
 pub(crate) mod bad_image;
+pub(crate) mod control_plane;
 pub mod experiment;
 pub(crate) mod managed;
 pub mod nodes;
 
+use bad_image::Flaw;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_manifest::{InputError, short};
 use clustersim_objects::{Key, Kind, Object};
 use clustersim_scenario::loss::Loss;
-
-use crate::change::bad_image::Flaw;
-use crate::change::nodes::Tainting;
+use nodes::Tainting;
 
 /// A change. Objects are written as `[NAMESPACE/]KIND/NAME`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -54,7 +55,7 @@ pub enum Change {
 
 /// The largest clusters that Kubernetes supports have this many pods.
 const MOST_REPLICAS: u64 = 150_000;
-/// The same for nodes.
+/// They have this many nodes.
 const MOST_NODES: u64 = 5_000;
 
 impl Change {

@@ -1,20 +1,17 @@
-//! The changes of nodes: which nodes they concern, what the operator does, and what is assumed.
+//! The changes of nodes: which nodes they concern, and what the operator does.
 
-use clustersim_base::words::count;
+use clustersim_autoscalers::karpenter::{Consolidation, NodePool};
+use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_clients::operator::TaintChange;
 use clustersim_manifest::{InputError, short, suggestion};
-use clustersim_objects::{Taint, TaintEffect, validation};
+use clustersim_objects::{Key, Taint, TaintEffect, validation};
 use clustersim_protocol::wire::NodeId;
-use clustersim_report::text::listed;
 use clustersim_scenario::node_selection;
 use clustersim_simulator::engine::plan::{Action, NodePlan, Plan};
+use serde_json::json;
 
-use super::experiment::Gap;
 use super::wrong;
-use crate::answer::{Class, Finding};
-use crate::judge::causes::Explanation;
-use crate::{Comparison, span};
 
 const FORM: &str = "SELECTOR=KEY[=VALUE]:EFFECT, as in pool=general=dedicated=db:NoSchedule; \
                     SELECTOR=KEY[:EFFECT]- removes a taint";
@@ -118,7 +115,7 @@ fn taints<'p>(plan: &'p Plan, node: &'p NodePlan) -> Vec<&'p Taint> {
     taints
 }
 
-fn node(plan: &Plan, id: NodeId) -> &NodePlan {
+pub(crate) fn node(plan: &Plan, id: NodeId) -> &NodePlan {
     &plan.nodes[id.0 as usize]
 }
 
@@ -164,79 +161,26 @@ pub fn sizes_and_zones(plan: &Plan, nodes: &[&NodePlan]) -> String {
     let zones: SortedSet<String> = nodes.iter().filter(has_zone).map(zone).collect();
     let zones = match zones.len() {
         0 => String::new(),
-        1 => format!(", in the zone {}", listed(zones.into_iter())),
-        _ => format!(", in the zones {}", listed(zones.into_iter())),
+        1 => format!(", in the zone {}", some_of(zones.into_iter())),
+        _ => format!(", in the zones {}", some_of(zones.into_iter())),
     };
     format!("{} for pods{zones}", sizes.into_iter().collect::<Vec<_>>().join(" or "))
 }
 
-impl Comparison<'_> {
-    /// The plain manifests whose pods the cluster lacks.
-    pub(crate) fn gaps_in_manifests(&self) -> Vec<Finding> {
-        let finding = |gap: &Gap| {
-            let why = Explanation::new("the change may hit these pods, and they may need room");
-            let why = Explanation { instead: gap.instead.clone().map(Into::into), ..why };
-            Finding::new(Class::Unknown, &gap.name, gap.summary.clone(), why).named(&gap.name)
-        };
-        self.experiment.question.manifests.iter().flat_map(|it| &it.gaps).map(finding).collect()
+/// The patches that let all NodePools consolidate, after the steps that the plan has so far.
+pub(crate) fn consolidate(plan: &Plan) -> Result<Vec<Action>, InputError> {
+    if !plan.is_autoscaled() {
+        let error = wrong("the cluster has no NodePools, and no node groups with known limits".to_owned());
+        return Err(error.expecting("a dump with the objects of its autoscaler; sim import --help has the command"));
     }
-
-    /// What is assumed about the cluster of plain manifests, and about new nodes.
-    pub(crate) fn about_nodes(&self) -> Vec<String> {
-        let (plan, question) = (&self.experiment.plan, &self.experiment.question);
-        let mut all: Vec<String> = question.manifests.iter().flat_map(|it| it.assumptions.clone()).collect();
-        let mut has_added = false;
-        for action in self.with.actions() {
-            let delay = span(action.provisioning());
-            if let Action::AddNodes(addition) = action {
-                let nodes: Vec<&NodePlan> = addition.nodes.iter().map(|(id, _)| node(plan, *id)).collect();
-                let sizes = sizes_and_zones(plan, &nodes);
-                all.push(format!(
-                    "added nodes have the labels and taints of their pool and {sizes}, and start in {delay}"
-                ));
-                has_added = true;
-            } else if let Action::ReplaceNodes(replacement) = action {
-                let sizes: SortedSet<String> = replacement.pairs.iter().map(|it| size(node(plan, it.new))).collect();
-                all.push(match question.node_size {
-                    None => format!("each new node has the zone, labels, taints and size of the old one, and starts in {delay}"),
-                    Some(_) => format!(
-                        "each new node has the zone, labels and taints of the old one and {} for pods, and starts in {delay}",
-                        sizes.into_iter().collect::<Vec<_>>().join(" or ")
-                    ),
-                });
-            } else if has_added && matches!(action, Action::Cordon { .. } | Action::Drain(_) | Action::Taint(_)) {
-                all.push("a selector leaves out the added nodes, unless it matches only those".to_owned());
-            }
-        }
-        if question.node_size.is_some() && plan.imported.is_some() {
-            all.push(
-                "new nodes reserve as much for the system as the old ones, and have another instance type".to_owned(),
-            );
-        }
-        all
-    }
-
-    /// What the changes have done to nodes, apart from drains and replacements.
-    pub(crate) fn effects_on_nodes(&self) -> Vec<String> {
-        let mut nodes: Vec<(&str, Vec<String>)> =
-            ["added", "cordoned", "uncordoned", "tainted", "with a taint removed"].map(|it| (it, Vec::new())).into();
-        let done = self.with.steps.iter().filter(|(_, result)| matches!(result, Some(Ok(()))));
-        let drained = |name: &Name| self.with.actions().any(|it| matches!(it, Action::Drain(it) if it.node == *name));
-        for action in done.map(|(step, _)| self.experiment.action(*step)) {
-            if let Action::AddNodes(addition) = action {
-                nodes[0].1.extend(addition.nodes.iter().map(|(_, name)| name.to_string()));
-            } else if let Action::Cordon { node } = action {
-                nodes[1].1.extend((!drained(node)).then(|| node.to_string()));
-            } else if let Action::Uncordon { node } = action {
-                nodes[2].1.push(node.to_string());
-            } else if let Action::Taint(change) = action {
-                nodes[3 + usize::from(change.remove)].1.push(change.node.to_string());
-            }
-        }
-        let effect = |(what, mut names): (&str, Vec<String>)| {
-            names.dedup();
-            (!names.is_empty()).then(|| format!("{} {what}: {}", count(names.len(), "node"), listed(names.into_iter())))
-        };
-        nodes.into_iter().filter_map(effect).collect()
-    }
+    let pools: SortedMap<Key, NodePool> =
+        plan.manifests().filter_map(|it| NodePool::of(it).map(|pool| (it.key(), pool))).collect();
+    let patch = |(key, pool): (Key, NodePool)| {
+        let policy =
+            (pool.policy == Consolidation::WhenEmpty).then_some(("consolidationPolicy", "WhenEmptyOrUnderutilized"));
+        let after = pool.consolidate_after.is_none().then_some(("consolidateAfter", "0s"));
+        let fields: serde_json::Value = policy.into_iter().chain(after).collect();
+        policy.or(after).map(|_| Action::Patch { key, fields: json!({ "spec": { "disruption": fields } }) })
+    };
+    Ok(pools.into_iter().filter(|_| plan.has_karpenter()).filter_map(patch).collect())
 }

@@ -12,16 +12,16 @@ use clustersim_objects::{Key, Object};
 use clustersim_report::model::path_name;
 use clustersim_scenario::loss::{Domain, Loss};
 use clustersim_simulator::engine::plan::{Action, Fault, FaultPlan, Machine, NodePlan, PowerLoss};
-pub use ranking::{Case, Ranking, WeakPoint};
 use rayon::prelude::*;
 use serde::Serialize;
 
-use super::answer::Answer;
-use super::change::{Change, object_name};
-use super::{NoAnswer, advice};
+use super::advice;
+use crate::answer::Answer;
 use crate::change::experiment::{Experiment, PlannedChange};
-use crate::change::nodes;
-use crate::run;
+use crate::change::{Change, nodes, object_name};
+use crate::{NoAnswer, run};
+
+pub use ranking::{Case, Ranking, WeakPoint};
 
 /// The most questions that are held in memory at a time. Each has a copy of the plan.
 const BATCH: usize = 100;
@@ -100,7 +100,7 @@ impl Survey {
         self.questions.len()
     }
 
-    /// One question alone.
+    /// The experiment of one question.
     pub(crate) fn experiment(&self, number: usize) -> Experiment {
         let (mut experiment, (_, change, planned)) = (self.common.clone(), &self.questions[number]);
         experiment.question.changes.push(change.clone());
@@ -140,10 +140,10 @@ impl Survey {
     }
 }
 
-/// The name and the change of each question. What the common changes take away is left out.
+/// The name and the change of each question. Nodes and workloads that the common changes remove
+/// are left out.
 fn changes(common: &Experiment, each: Each, by: By) -> Vec<(String, Change)> {
-    let (plan, steps) = (&common.plan, common.changes.iter().flat_map(|change| &change.steps));
-    let actions: Vec<&Action> = steps.map(|step| common.action(*step)).collect();
+    let (plan, actions) = (&common.plan, Vec::from_iter(common.actions()));
     let is_deleted = |key: &Key| actions.iter().any(|it| matches!(it, Action::Delete { key: gone, .. } if gone == key));
     let lost = common.changes.iter().filter_map(|change| change.loss.as_ref()?.1.fault.target().machines().cloned());
     let lost: Vec<_> = lost.flatten().collect();

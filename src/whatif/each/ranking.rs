@@ -9,9 +9,10 @@ use clustersim_report::model::path_name;
 use serde::Serialize;
 
 use super::{By, Each, Survey};
-use crate::answer::{Answer, Class, FOR_GOOD, Finding, Verdict};
-use crate::judge::assumptions;
-use crate::judge::autoscaled::FleetChange;
+use crate::Assumption;
+use crate::answer::{Answer, Verdict};
+use crate::judge::{Class, FOR_GOOD, Finding};
+use crate::run::fleet::FleetChange;
 
 /// Findings with the same remedy, or of the same class with the same cause or objects.
 #[derive(Debug, Serialize)]
@@ -89,7 +90,7 @@ enum Likeness<'f> {
 }
 
 impl Likeness<'_> {
-    fn of(finding: &Finding) -> Likeness<'_> {
+    fn of_finding(finding: &Finding) -> Likeness<'_> {
         let objects: Vec<&Key> = objects(finding).collect();
         let is_passing = (Class::NoEndpoint..=Class::FailedRequests).contains(&finding.class);
         match &finding.instead {
@@ -136,7 +137,7 @@ impl Ranking {
         };
         let questions: Vec<Case> = answers.iter().enumerate().map(case).collect();
         let skipped = answers.first().map(|answer| answer.skipped.clone()).unwrap_or_default();
-        let assumptions = assumptions::sentences(answers.iter().flat_map(|answer| &answer.assumed));
+        let assumptions = Assumption::sentences(answers.iter().flat_map(|answer| &answer.assumed));
         let gravest = answers.swap_remove(weak_points.first().map_or(0, |first| first.question));
         Ranking {
             format: 1,
@@ -166,7 +167,7 @@ pub(crate) fn weak_points(survey: &Survey, answers: &[Answer]) -> Vec<WeakPoint>
     all.order_by_key(|(_, (_, finding))| finding.gravity());
     let (mut points, mut places) = (Vec::<WeakPoint>::new(), SortedMap::new());
     for (question, (position, finding)) in all {
-        let key = (finding.class.verdict(), finding.outage == FOR_GOOD, Likeness::of(finding));
+        let key = (finding.class.verdict(), finding.outage == FOR_GOOD, Likeness::of_finding(finding));
         let has_cause = finding.instead.is_none() && !finding.cause.is_empty();
         let by_cause = has_cause.then(|| (key.0, key.1, Likeness::Cause(finding.class, &finding.cause)));
         let known = places.get(&key).or_else(|| places.get(by_cause.as_ref()?));

@@ -1,17 +1,17 @@
 //! Finds the requests that fail although their Service has ready endpoints, and their causes.
 
 use clustersim_base::Duration;
+use clustersim_base::words::some_of;
 use clustersim_objects::{Key, Kind, Object, Pod};
 use clustersim_report::model::path_name;
-use clustersim_report::text::listed;
 use clustersim_simulator::engine::remedy::Remedy;
 
-use super::causes::Explanation;
-use super::harm::is_worse;
-use crate::Comparison;
-use crate::answer::{Class, Finding};
+use super::causes::why_fewer;
+use super::{About, Class, Explanation, Finding};
+use crate::change::experiment::Experiment;
+use crate::run::gauges::is_worse;
 use crate::run::requests::{self, Requests};
-use crate::run::state;
+use crate::run::{Measured, ObservedRun};
 
 /// Why requests fail.
 enum Cause {
@@ -30,107 +30,93 @@ struct Failing<'c> {
     is_harm: bool,
 }
 
-impl Comparison<'_> {
-    /// One finding for each of these Services. Those that only lack a `preStop` sleep share one.
-    pub(crate) fn failed_requests(&self, services: &[&Key]) -> Vec<Finding> {
-        let (mut found, mut without_hook, mut with_hook) = (Vec::new(), Vec::new(), Vec::new());
-        for failing in services.iter().filter_map(|service| self.failing(service)) {
-            match failing.workloads.iter().find_map(|workload| self.why_failing(workload)) {
-                Some(Cause::EarlyExit { has_hook: true }) if !self.experiment.has_test_traffic => {
-                    with_hook.push(failing)
-                }
-                Some(Cause::EarlyExit { .. }) => without_hook.push(failing),
-                Some(Cause::Other(why)) => found.push(self.of_one_service(&failing, why)),
-                None => found.push(self.of_one_service(&failing, Explanation::default())),
-            }
+/// One finding for each of these Services. Those that only lack a `preStop` sleep share one.
+pub fn judge(run: &ObservedRun, without: &Measured, services: &[&Key]) -> Vec<Finding> {
+    let (mut found, mut without_hook, mut with_hook) = (Vec::new(), Vec::new(), Vec::new());
+    for failing in services.iter().filter_map(|service| worst_minute(run, without, service)) {
+        match failing.workloads.iter().find_map(|workload| why_failing(run, workload)) {
+            Some(Cause::EarlyExit { has_hook: true }) if !run.experiment.has_test_traffic => with_hook.push(failing),
+            Some(Cause::EarlyExit { .. }) => without_hook.push(failing),
+            Some(Cause::Other(why)) => found.push(of_one_service(run, &failing, why)),
+            None => found.push(of_one_service(run, &failing, Explanation::default())),
         }
-        found.extend(self.early_exits(&without_hook, false));
-        found.extend(self.early_exits(&with_hook, true));
-        found
     }
+    found.extend(early_exits(run.experiment, &without_hook, false));
+    found.extend(early_exits(run.experiment, &with_hook, true));
+    found
+}
 
-    fn failing<'c>(&'c self, service: &'c Key) -> Option<Failing<'c>> {
-        let with = self.with.measured.requests.get(service)?;
-        let without = self.without.requests.get(service).map_or(&[][..], Vec::as_slice);
-        if !is_worse(requests::sum(with).failed.into(), requests::sum(without).failed.into()) {
-            return None;
-        }
-        let (is_harm, requests) = requests::worst_minute(with, without, self.experiment.question.max_failed)?;
-        Some(Failing { service, workloads: self.behind(service), requests, is_harm })
+fn worst_minute<'r>(run: &'r ObservedRun, without: &Measured, service: &'r Key) -> Option<Failing<'r>> {
+    let with = run.measured.requests.get(service)?;
+    let without = without.requests.get(service).map_or(&[][..], Vec::as_slice);
+    if !is_worse(requests::sum(with).failed.into(), requests::sum(without).failed.into()) {
+        return None;
     }
+    let (is_harm, requests) = requests::worst_minute(with, without, run.experiment.question.max_failed)?;
+    Some(Failing { service, workloads: run.behind(service), requests, is_harm })
+}
 
-    fn of_one_service(&self, failing: &Failing, why: Explanation) -> Finding {
-        let (Requests { sent, failed }, key) = (failing.requests, failing.service);
-        let test = if self.experiment.has_test_traffic { "test " } else { "" };
-        let summary = format!("{failed} of {sent} {test}requests to {} fail in the worst minute", path_name(key));
-        let ports = self.object(key).and_then(Object::as_service).map(|service| &service.spec.ports);
-        let is_dns = ports.is_some_and(|ports| ports.iter().any(|port| port.port == 53));
-        let is_excused = is_dns && self.experiment.has_test_traffic && self.with.lost_nodes.is_empty();
-        let summary = if is_excused { format!("{summary}, but DNS clients repeat them") } else { summary };
-        let class = if failing.is_harm && !is_excused { Class::FailedRequests } else { Class::Dip };
-        Finding::new(class, key, summary, why).of(key, &failing.workloads)
-    }
+fn of_one_service(run: &ObservedRun, failing: &Failing, why: Explanation) -> Finding {
+    let (Requests { sent, failed }, key) = (failing.requests, failing.service);
+    let test = if run.experiment.has_test_traffic { "test " } else { "" };
+    let summary = format!("{failed} of {sent} {test}requests to {} fail in the worst minute", path_name(key));
+    let ports = run.object(key).and_then(Object::as_service).map(|service| &service.spec.ports);
+    let is_dns = ports.is_some_and(|ports| ports.iter().any(|port| port.port == 53));
+    let is_excused = is_dns && run.experiment.has_test_traffic && run.lost_nodes.is_empty();
+    let summary = if is_excused { format!("{summary}, but DNS clients repeat them") } else { summary };
+    let class = if failing.is_harm && !is_excused { Class::FailedRequests } else { Class::Dip };
+    Finding::new(class, key, summary, why).affecting(key, &failing.workloads)
+}
 
-    /// Whether a real program exits at once is not known, so test traffic gives only a note.
-    fn early_exits(&self, all: &[Failing], has_hooks: bool) -> Option<Finding> {
-        let (first, is_test) = (all.first()?, self.experiment.has_test_traffic);
-        let Requests { sent, failed } = requests::sum(&all.iter().map(|it| it.requests).collect::<Vec<_>>());
-        let services = listed(all.iter().map(|it| path_name(it.service)));
-        let mut workloads: Vec<&Key> = all.iter().flat_map(|it| it.workloads.iter().copied()).collect();
-        workloads.dedup();
-        let summary = match is_test {
-            true => format!("{failed} of {sent} test requests to {services} fail, for want of a preStop sleep"),
-            false => format!("{failed} of {sent} requests to {services} fail in the worst minute"),
-        };
-        let cause = format!(
-            "pods of {} end before clients stop sending to them",
-            listed(workloads.iter().map(|it| path_name(it)))
-        );
-        let remedy = Remedy::PreStopSleep { workload: (*workloads.first()?).clone() };
-        let remedy = if workloads.len() == 1 { remedy } else { Remedy::Other(remedy.to_string()) };
-        let why = match has_hooks {
-            true => Explanation::new(cause).unsure("how long their preStop hook takes is not known"),
-            false => Explanation::new(format!("{cause}, if they exit at once on SIGTERM")).instead(remedy),
-        };
-        let class = if !is_test && all.iter().any(|it| it.is_harm) { Class::FailedRequests } else { Class::Dip };
-        let finding = Finding::new(class, "preStop", summary, why).of(first.service, &workloads);
-        Some(if all.len() == 1 && !is_test {
-            Finding { subject: first.service.to_string(), ..finding }
-        } else {
-            finding
-        })
-    }
+/// Whether a real program exits at once is not known, so test traffic gives only a note.
+fn early_exits(experiment: &Experiment, all: &[Failing], has_hooks: bool) -> Option<Finding> {
+    let (first, is_test) = (all.first()?, experiment.has_test_traffic);
+    let Requests { sent, failed } = requests::sum(&all.iter().map(|it| it.requests).collect::<Vec<_>>());
+    let services = some_of(all.iter().map(|it| path_name(it.service)));
+    let mut workloads: Vec<&Key> = all.iter().flat_map(|it| it.workloads.iter().copied()).collect();
+    workloads.dedup();
+    let summary = match is_test {
+        true => format!("{failed} of {sent} test requests to {services} fail, for want of a preStop sleep"),
+        false => format!("{failed} of {sent} requests to {services} fail in the worst minute"),
+    };
+    let names = some_of(workloads.iter().map(|it| path_name(it)));
+    let cause = format!("pods of {names} end before clients stop sending to them");
+    let remedy = Remedy::PreStopSleep { workload: (*workloads.first()?).clone() };
+    let remedy = if workloads.len() == 1 { remedy } else { Remedy::Other(remedy.to_string()) };
+    let why = match has_hooks {
+        true => Explanation::new(cause).unsure("how long their preStop hook takes is not known"),
+        false => Explanation::new(format!("{cause}, if they exit at once on SIGTERM")).instead(remedy),
+    };
+    let class = if !is_test && all.iter().any(|it| it.is_harm) { Class::FailedRequests } else { Class::Dip };
+    let subject = if all.len() == 1 && !is_test { About::from(first.service) } else { "preStop".into() };
+    Some(Finding::new(class, subject, summary, why).affecting(first.service, &workloads))
+}
 
-    fn why_failing(&self, workload: &Key) -> Option<Cause> {
-        let (touched, name) = (self.with.touched.get(workload)?, path_name(workload));
-        let ended = || touched.ended.iter().filter_map(|pod| self.object(pod)?.as_pod());
-        if ended().any(|pod| self.is_on_lost_node(pod)) {
-            return Some(Cause::Other(Explanation::new(
-                "pods on a lost node get requests until the node counts as not Ready",
-            )));
-        }
-        let is_on_removed_node = |pod: &Pod| pod.node.as_ref().is_some_and(|it| state::node(self.end, it).is_none());
-        // A drain leaves these pods, so no hook of theirs runs.
-        if workload.kind() == Kind::DaemonSet && ended().any(is_on_removed_node) {
-            let why = Explanation::new(format!("pods of {name} still get requests after their node is removed"));
-            return Some(Cause::Other(why.unsure("whether the real node ends them first is not known")));
-        }
-        let containers = ended().flat_map(|pod| &pod.spec.containers);
-        let hooks: Vec<_> = containers.filter_map(|it| it.lifecycle.as_ref()?.pre_stop.as_ref()).collect();
-        let is_unprobed = self.object(workload)?.pod_spec()?.containers.iter().all(|it| it.readiness_probe.is_none());
-        let is_unprobed = is_unprobed && touched.created > 0;
-        // Pods that need time to start refuse requests for longer than pods that exit at once.
-        let is_slow = self.behaviour(workload).is_some_and(|it| it.ready_after.mean() > Duration::ZERO);
-        if !touched.ended.is_empty()
-            && hooks.iter().all(|hook| hook.sleep_seconds().is_none())
-            && !(is_unprobed && is_slow)
-        {
-            return Some(Cause::EarlyExit { has_hook: !hooks.is_empty() });
-        }
-        if is_unprobed {
-            let why = Explanation::new(format!("new pods of {name} get requests as soon as their containers start"));
-            return Some(Cause::Other(why.instead("add a readiness probe")));
-        }
-        self.why_fewer(workload).map(Cause::Other)
+fn why_failing(run: &ObservedRun, workload: &Key) -> Option<Cause> {
+    let (touched, name) = (run.touched.get(workload)?, path_name(workload));
+    let ended = || touched.ended.iter().filter_map(|pod| run.object(pod)?.as_pod());
+    if ended().any(|pod| run.is_on_lost_node(pod)) {
+        return Some(Cause::Other("pods on a lost node get requests until the node counts as not Ready".into()));
     }
+    let is_on_removed_node = |pod: &Pod| pod.node.as_ref().is_some_and(|it| run.node(it).is_none());
+    // A drain leaves these pods, so no hook of theirs runs.
+    if workload.kind() == Kind::DaemonSet && ended().any(is_on_removed_node) {
+        let why = Explanation::new(format!("pods of {name} still get requests after their node is removed"));
+        return Some(Cause::Other(why.unsure("whether the real node ends them first is not known")));
+    }
+    let containers = ended().flat_map(|pod| &pod.spec.containers);
+    let hooks: Vec<_> = containers.filter_map(|it| it.lifecycle.as_ref()?.pre_stop.as_ref()).collect();
+    let is_unprobed = run.object(workload)?.pod_spec()?.containers.iter().all(|it| it.readiness_probe.is_none());
+    let is_unprobed = is_unprobed && touched.created > 0;
+    // Pods that need time to start refuse requests for longer than pods that exit at once.
+    let is_slow = run.behaviour(workload).is_some_and(|it| it.ready_after.mean() > Duration::ZERO);
+    if !touched.ended.is_empty() && hooks.iter().all(|hook| hook.sleep_seconds().is_none()) && !(is_unprobed && is_slow)
+    {
+        return Some(Cause::EarlyExit { has_hook: !hooks.is_empty() });
+    }
+    if is_unprobed {
+        let why = Explanation::new(format!("new pods of {name} get requests as soon as their containers start"));
+        return Some(Cause::Other(why.instead("add a readiness probe")));
+    }
+    why_fewer(run, workload).map(Cause::Other)
 }

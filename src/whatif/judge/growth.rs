@@ -9,52 +9,48 @@ use clustersim_objects::node::labels::HOSTNAME;
 use clustersim_objects::{Key, Node, Object};
 use clustersim_scenario::loss::Domain;
 
-use crate::Comparison;
+use crate::change::experiment::Experiment;
 use crate::room::Room;
-use crate::run::state;
+use crate::run::{ObservedRun, state};
 
-impl Comparison<'_> {
-    /// The workloads, and pods without one, with a Pending pod that would fit on a new node.
-    pub(crate) fn helped_by_growth(&self) -> &SortedSet<Key> {
-        self.growth.get_or_init(|| self.fit_on_copies(&|_| true, &|_| true))
-    }
+/// The workloads, and pods without one, with a Pending pod that would fit on a new node.
+pub fn helped_by_growth<'r>(run: &'r ObservedRun) -> &'r SortedSet<Key> {
+    run.helped_by_growth.get_or_init(|| fit_on_copies(run, &|_| true, &|_| true))
+}
 
-    /// The same for some workloads, and for copies of some nodes.
-    pub(crate) fn fit_on_copies(
-        &self,
-        is_meant: &dyn Fn(&Key) -> bool,
-        grows: &dyn Fn(&Name) -> bool,
-    ) -> SortedSet<Key> {
-        let room = Room::of(self.end, &self.experiment.plan.timings.scheduler);
-        let with_copy = |node: &Arc<Object>| {
-            [
-                Some(Arc::clone(node)),
-                node.as_node().filter(|it| grows(&it.meta.name)).and_then(|it| self.empty_copy(it)),
-            ]
-        };
-        let nodes: Vec<Arc<Object>> = room.nodes.iter().flat_map(with_copy).flatten().collect();
-        let mut asked = SortedSet::new();
-        let pending = state::pods(self.end).filter(|(_, pod)| pod.node.is_none());
-        let pending = pending.map(|(key, pod)| (self.end.workload_of_pod(key).unwrap_or(key), pod));
-        let fitting = pending
-            .filter(|(owner, pod)| is_meant(owner) && asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
-        fitting.map(|(owner, _)| owner.clone()).collect()
-    }
+/// The workloads that are meant, and have a Pending pod that fits on a copy of a node that `grows`.
+pub fn fit_on_copies(
+    run: &ObservedRun,
+    is_meant: &dyn Fn(&Key) -> bool,
+    grows: &dyn Fn(&Name) -> bool,
+) -> SortedSet<Key> {
+    let room = Room::new(run.observer(), &run.experiment.plan.timings.scheduler);
+    let with_copy = |node: &Arc<Object>| {
+        let copy = node.as_node().filter(|it| grows(&it.meta.name)).and_then(|it| empty_copy(run.experiment, it));
+        [Some(Arc::clone(node)), copy]
+    };
+    let nodes: Vec<Arc<Object>> = room.nodes.iter().flat_map(with_copy).flatten().collect();
+    let mut asked = SortedSet::new();
+    let pending = state::pods(run.observer()).filter(|(_, pod)| pod.node.is_none());
+    let pending = pending.map(|(key, pod)| (run.observer().workload_of_pod(key).unwrap_or(key), pod));
+    let fitting = pending
+        .filter(|(owner, pod)| is_meant(owner) && asked.insert(*owner) && room.unplaced(&[pod], &nodes).is_empty());
+    fitting.map(|(owner, _)| owner.clone()).collect()
+}
 
-    /// `None` if the node's zone is lost.
-    fn empty_copy(&self, node: &Node) -> Option<Arc<Object>> {
-        let mut losses = self.experiment.changes.iter().filter_map(|change| change.loss.as_ref());
-        if losses.any(|(loss, _)| loss.domain == Domain::Zone && loss.name == node.zone()) {
-            return None;
-        }
-        let (mut copy, name) = (node.clone(), Name::from(format!("{}+", node.meta.name)));
-        copy.meta.labels.update(|labels| {
-            labels.values_mut().filter(|value| **value == node.meta.name).for_each(|value| *value = name.clone());
-            labels.insert(HOSTNAME.into(), name.clone());
-        });
-        copy.meta.name = name;
-        copy.spec.unschedulable = false;
-        copy.spec.taints.retain(|taint| !taint.key.starts_with("node.kubernetes.io/"));
-        Some(Arc::new(Object::Node(copy)))
+/// `None` if the node's zone is lost.
+fn empty_copy(experiment: &Experiment, node: &Node) -> Option<Arc<Object>> {
+    let mut losses = experiment.changes.iter().filter_map(|change| change.loss.as_ref());
+    if losses.any(|(loss, _)| loss.domain == Domain::Zone && loss.name == node.zone()) {
+        return None;
     }
+    let (mut copy, name) = (node.clone(), Name::from(format!("{}+", node.meta.name)));
+    copy.meta.labels.update(|labels| {
+        labels.values_mut().filter(|value| **value == node.meta.name).for_each(|value| *value = name.clone());
+        labels.insert(HOSTNAME.into(), name.clone());
+    });
+    copy.meta.name = name;
+    copy.spec.unschedulable = false;
+    copy.spec.taints.retain(|taint| !taint.key.starts_with("node.kubernetes.io/"));
+    Some(Arc::new(Object::Node(copy)))
 }

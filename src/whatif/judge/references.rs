@@ -8,10 +8,9 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_report::model::path_name;
 use serde_json::Value;
 
-use super::causes::Explanation;
-use crate::Comparison;
-use crate::answer::{Class, Finding};
-use crate::run::state;
+use super::{Class, Explanation, Finding};
+use crate::change::arrival::changes_manifests;
+use crate::run::{ObservedRun, state};
 
 /// An object that another one needs, or one of its keys or ports.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,12 +44,12 @@ fn needs(object: &Object) -> Vec<Need> {
     let account = named("serviceAccountName").or(named("serviceAccount")).filter(|name| *name != "default");
     all.extend(account.map(|name| need("ServiceAccount", name, None)));
     all.extend(named("runtimeClassName").map(|name| need("RuntimeClass", name, None)));
-    let lists = spec.containers.iter().chain(&spec.init_containers).filter_map(|it| it.rest.get("env")?.as_array());
+    let lists = state::containers(object).filter_map(|it| it.rest.get("env")?.as_array());
     let variables: Vec<&Value> = lists.flatten().map(|variable| &variable["valueFrom"]).collect();
     for (kind, variable, volume) in
         [("ConfigMap", "configMapKeyRef", "configMap"), ("Secret", "secretKeyRef", "secret")]
     {
-        let mounts = spec.containers.iter().chain(&spec.init_containers).filter_map(|it| it.rest.get("volumeMounts"));
+        let mounts = state::containers(object).filter_map(|it| it.rest.get("volumeMounts"));
         for mount in mounts.flat_map(|it| it.list("")).filter(|it| !it.text("subPath").is_empty()) {
             let source =
                 spec.volumes.iter().find(|it| it.name == *mount.text("name")).and_then(|it| it.rest.get(volume));
@@ -76,60 +75,58 @@ fn has_entry(object: &Object, entry: &str) -> bool {
         || json.list("spec.ports").iter().any(|port| port.plain("port") == entry || port.text("name") == entry)
 }
 
-impl Comparison<'_> {
-    pub(crate) fn missing_references(&self) -> Vec<Finding> {
-        let namespaces: SortedSet<&str> = self.with.written.iter().map(Key::namespace).collect();
-        let is_near = |key: &Key| namespaces.contains("") || namespaces.contains(key.namespace());
-        if !self.with.actions().any(crate::change::arrival::changes_manifests) {
-            return Vec::new();
-        }
-        // What was in use before exists, even if the cluster's description lacks it.
-        let used: SortedSet<Need> = self.with.before.values().flat_map(|stored| needs(&stored.object)).collect();
-        let others = self.with.written.iter().filter(|key| !key.kind().is_workload() || key.kind() == Kind::Job);
-        let others = others.filter_map(|key| Some((key, state::get(self.end, key)?)));
-        let users = state::workloads(self.end).chain(state::all(self.end, Kind::CronJob)).chain(others);
-        let mut found = Vec::new();
-        for (key, object) in users.filter(|(key, _)| is_near(key)) {
-            let mut seen = SortedSet::new();
-            let missing = needs(object).into_iter().filter_map(|need| {
-                let finding = self.missing_reference(key, &need, used.contains(&need))?;
-                seen.insert(need.object).then_some(finding)
-            });
-            found.extend(missing);
-        }
-        found
+pub fn judge(run: &ObservedRun) -> Vec<Finding> {
+    let namespaces: SortedSet<&str> = run.written.iter().map(Key::namespace).collect();
+    let is_near = |key: &Key| namespaces.contains("") || namespaces.contains(key.namespace());
+    if !run.actions().any(changes_manifests) {
+        return Vec::new();
     }
+    // What was in use before exists, even if the cluster's description lacks it.
+    let used: SortedSet<Need> = run.before.values().flat_map(|stored| needs(&stored.object)).collect();
+    let others = run.written.iter().filter(|key| !key.kind().is_workload() || key.kind() == Kind::Job);
+    let others = others.filter_map(|key| Some((key, run.get(key)?)));
+    let users = run.workloads().chain(run.all(Kind::CronJob)).chain(others);
+    let mut found = Vec::new();
+    for (key, object) in users.filter(|(key, _)| is_near(key)) {
+        let mut seen = SortedSet::new();
+        let missing = needs(object).into_iter().filter_map(|need| {
+            let finding = missing_reference(run, key, &need, used.contains(&need))?;
+            seen.insert(need.object).then_some(finding)
+        });
+        found.extend(missing);
+    }
+    found
+}
 
-    fn missing_reference(&self, user: &Key, need: &Need, was_used: bool) -> Option<Finding> {
-        let (Need { object: needed, entry }, name) = (need, path_name(user));
-        let is_written = self.with.written.contains(needed);
-        let part = if needed.kind() == Kind::Service { "port" } else { "key" };
-        let what = entry.as_ref().map_or_else(|| needed.to_string(), |entry| format!("the {part} {entry} of {needed}"));
-        let effect = if needed.kind() == Kind::Service { "its requests fail" } else { "real pods can't start" };
-        let why = Explanation::new(format!("{effect} without it"));
-        if let Some(object) = state::get(self.end, needed) {
-            let entry = entry.as_ref().filter(|_| is_written || !was_used)?;
-            // Someone else may have added the key, if only the manifests show this object.
-            let is_hidden = was_used && self.with.old(needed).is_none_or(|old| !has_entry(old, entry));
-            let starts = self.with.touched.get(user).is_some_and(|touched| touched.created > 0);
-            let class = if is_hidden {
-                Class::Unknown
-            } else if starts {
-                Class::Blocked
-            } else {
-                Class::Latent
-            };
-            let summary = format!("{name} needs {what}, which does not have it");
-            let finding = Finding::new(class, user, summary, why.instead(format!("add the {part} to {needed} first")));
-            return (!has_entry(object, entry)).then(|| finding.of(user, &[user]).named(path_name(needed)));
-        }
-        let (fate, instead) = match (is_written, self.experiment.plan.imported.is_some()) {
-            (true, _) => ("is deleted", "remove the reference first"),
-            (false, _) if was_used => return None,
-            (false, true) => ("is not in the dump", "add it to the manifests, or to the dump"),
-            (false, false) => ("no manifest creates", "add it to the manifests"),
+fn missing_reference(run: &ObservedRun, user: &Key, need: &Need, was_used: bool) -> Option<Finding> {
+    let (Need { object: needed, entry }, name) = (need, path_name(user));
+    let is_written = run.written.contains(needed);
+    let part = if needed.kind() == Kind::Service { "port" } else { "key" };
+    let what = entry.as_ref().map_or_else(|| needed.to_string(), |entry| format!("the {part} {entry} of {needed}"));
+    let effect = if needed.kind() == Kind::Service { "its requests fail" } else { "real pods can't start" };
+    let why = Explanation::new(format!("{effect} without it"));
+    if let Some(object) = run.get(needed) {
+        let entry = entry.as_ref().filter(|_| is_written || !was_used)?;
+        // Someone else may have added the key, if only the manifests show this object.
+        let is_hidden = was_used && run.old(needed).is_none_or(|old| !has_entry(old, entry));
+        let starts = run.touched.get(user).is_some_and(|touched| touched.created > 0);
+        let class = if is_hidden {
+            Class::Unknown
+        } else if starts {
+            Class::Blocked
+        } else {
+            Class::Latent
         };
-        let summary = format!("{name} needs {what}, which {fate}");
-        Some(Finding::new(Class::Unknown, user, summary, why.instead(instead)).named(path_name(needed)))
+        let summary = format!("{name} needs {what}, which does not have it");
+        let finding = Finding::new(class, user, summary, why.instead(format!("add the {part} to {needed} first")));
+        return (!has_entry(object, entry)).then(|| finding.affecting(user, &[user]).named(path_name(needed)));
     }
+    let (fate, instead) = match (is_written, run.experiment.plan.imported.is_some()) {
+        (true, _) => ("is deleted", "remove the reference first"),
+        (false, _) if was_used => return None,
+        (false, true) => ("is not in the dump", "add it to the manifests, or to the dump"),
+        (false, false) => ("no manifest creates", "add it to the manifests"),
+    };
+    let summary = format!("{name} needs {what}, which {fate}");
+    Some(Finding::unknown(user, summary, why.instead(instead)).named(path_name(needed)))
 }

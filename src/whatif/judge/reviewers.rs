@@ -1,12 +1,12 @@
 //! The webhooks and admission policies of a cluster, in one form.
 
-use std::ops::Bound;
-
 use clustersim_apiserver::webhooks::{ADMISSION_GROUP, Match, Matcher, Request, Webhook};
 use clustersim_base::SortedMap;
 use clustersim_objects::print::look::Look;
 use clustersim_objects::{Key, Kind, Object, Stored};
 use serde_json::Value;
+
+use crate::run::state;
 
 /// The domains in the names of the webhooks and policies that EKS, GKE and AKS install.
 const PROVIDERS: [&str; 7] =
@@ -14,10 +14,10 @@ const PROVIDERS: [&str; 7] =
 
 /// A webhook, or an admission policy with its bindings.
 #[derive(PartialEq)]
-pub(crate) struct Reviewer {
+pub struct Reviewer {
     /// The configuration or the policy.
     pub key: Key,
-    /// The same, and the bindings.
+    /// That object, and the bindings of a policy.
     pub parts: Vec<Key>,
     /// `None` for a policy.
     pub webhook: Option<Webhook>,
@@ -44,20 +44,14 @@ impl Reviewer {
     }
 }
 
-/// The objects of a kind, in the order of their keys.
-pub(crate) fn of_kind(objects: &SortedMap<Key, Stored>, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {
-    let from = objects.range::<str>((Bound::Included(kind.prefix().as_str()), Bound::Unbounded));
-    from.take_while(move |(key, _)| key.kind() == kind).map(|(key, stored)| (key, &*stored.object))
-}
-
 /// All webhooks, and the policies that can change or refuse a request.
-pub(crate) fn all(objects: &SortedMap<Key, Stored>) -> Vec<Reviewer> {
+pub fn all(objects: &SortedMap<Key, Stored>) -> Vec<Reviewer> {
     let mut all = Vec::new();
     for kind in Kind::built_in().filter(|kind| kind.group() == ADMISSION_GROUP) {
         let binding_kind = Kind::from_name(&format!("{}Binding", kind.name()));
-        for (key, object) in of_kind(objects, kind) {
+        for (key, object) in state::of_kind(objects, kind) {
             if let Some(binding_kind) = binding_kind {
-                all.extend(policy(key, object, of_kind(objects, binding_kind).collect()));
+                all.extend(policy(key, object, state::of_kind(objects, binding_kind).collect()));
                 continue;
             }
             let json = object.to_json();

@@ -1,15 +1,13 @@
 //! Finds the Services that lead to other pods after a change. Simulated pods serve any request.
 
 use clustersim_base::SortedSet;
+use clustersim_base::words::some_of;
 use clustersim_manifest::selection::missing_port;
 use clustersim_objects::{Key, Kind, Object, image_reference};
 use clustersim_report::model::path_name;
-use clustersim_report::text::listed;
 
-use super::causes::Explanation;
-use crate::Comparison;
-use crate::answer::{Class, Finding};
-use crate::run::state;
+use super::{Class, Explanation, Finding};
+use crate::run::{ObservedRun, state};
 
 const STRANGERS: &str = "whether these pods serve its clients is not known";
 
@@ -18,51 +16,48 @@ fn repositories(workload: &Object) -> SortedSet<String> {
     containers.map(|container| image_reference::repository(&container.image)).collect()
 }
 
-impl Comparison<'_> {
-    pub(crate) fn changed_services(&self) -> Vec<Finding> {
-        let mut found = Vec::new();
-        for key in &self.with.written {
-            let Some(new) = state::get(self.end, key) else { continue };
-            if key.kind() == Kind::Service {
-                found.extend(self.with.old(key).and_then(|old| self.redirected(key, old, new)));
-            } else if new.pod_spec().is_some() {
-                found.extend(self.joined(key, new));
-            }
+pub fn judge(run: &ObservedRun) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for key in &run.written {
+        let Some(new) = run.get(key) else { continue };
+        if key.kind() == Kind::Service {
+            found.extend(run.old(key).and_then(|old| redirected_service(run, key, old, new)));
+        } else if new.pod_spec().is_some() {
+            found.extend(joined_service(run, key, new));
         }
-        found
     }
+    found
+}
 
-    /// A Service that loses its selector, or whose new selector leads to other workloads.
-    fn redirected(&self, key: &Key, old: &Object, new: &Object) -> Option<Finding> {
-        let [before, after] = [old, new].map(|service| self.coverage.behind(std::iter::once(service)));
-        before.first()?;
-        if new.as_service()?.spec.selector.is_empty() {
-            let why = Explanation::new("its endpoints no longer follow its pods").instead("keep the selector");
-            let summary = format!("the Service {} loses its selector", path_name(key));
-            return Some(Finding::new(Class::Latent, key, summary, why).of(key, &before));
-        }
-        let gained: Vec<String> = after.iter().filter(|it| !before.contains(it)).map(|it| path_name(it)).collect();
-        gained.first()?;
-        let summary = format!("the Service {} now leads to {}", path_name(key), listed(gained.into_iter()));
-        Some(Finding::new(Class::Unknown, key, summary, Explanation::new(STRANGERS)))
+/// A Service that loses its selector, or whose new selector leads to other workloads.
+fn redirected_service(run: &ObservedRun, key: &Key, old: &Object, new: &Object) -> Option<Finding> {
+    let [before, after] = [old, new].map(|service| run.coverage().behind(std::iter::once(service)));
+    before.first()?;
+    if new.as_service()?.spec.selector.is_empty() {
+        let why = Explanation::new("its endpoints no longer follow its pods").instead("keep the selector");
+        let summary = format!("the Service {} loses its selector", path_name(key));
+        return Some(Finding::new(Class::Latent, key, summary, why).affecting(key, &before));
     }
+    let gained: Vec<String> = after.iter().filter(|it| !before.contains(it)).map(|it| path_name(it)).collect();
+    gained.first()?;
+    let summary = format!("the Service {} now leads to {}", path_name(key), some_of(gained.into_iter()));
+    Some(Finding::unknown(key, summary, STRANGERS))
+}
 
-    /// A workload that a Service of other workloads begins to select. Another version of the same
-    /// image, as in a canary release, is assumed to serve the same clients.
-    fn joined(&self, key: &Key, new: &Object) -> Option<Finding> {
-        let services = state::all(self.end, Kind::Service).filter(|(it, _)| !self.with.written.contains(*it));
-        let is_new = |service: &Object| {
-            state::covers(service, new) && !self.with.old(key).is_some_and(|old| state::covers(service, old))
-        };
-        let own = repositories(new);
-        services.filter(|(_, service)| is_new(service)).find_map(|(name, service)| {
-            let others = self.behind(name).into_iter().filter(|it| *it != key).filter_map(|it| self.with.old(it));
-            let known: SortedSet<String> = others.flat_map(repositories).collect();
-            let is_stranger = !known.is_empty() && !own.iter().any(|image| known.contains(image));
-            let port = missing_port(service.as_service()?, std::iter::once(new)).map(|port| port.to_string());
-            let cause = port.or(is_stranger.then(|| STRANGERS.to_owned()))?;
-            let summary = format!("the Service {} now also leads to {}", path_name(name), path_name(key));
-            Some(Finding::new(Class::Unknown, name, summary, Explanation::new(cause)))
-        })
-    }
+/// A workload that a Service of other workloads begins to select. Another version of the same
+/// image, as in a canary release, is assumed to serve the same clients.
+fn joined_service(run: &ObservedRun, key: &Key, new: &Object) -> Option<Finding> {
+    let services = run.all(Kind::Service).filter(|(it, _)| !run.written.contains(*it));
+    let is_new =
+        |service: &Object| state::covers(service, new) && !run.old(key).is_some_and(|old| state::covers(service, old));
+    let own = repositories(new);
+    services.filter(|(_, service)| is_new(service)).find_map(|(name, service)| {
+        let others = run.behind(name).into_iter().filter(|it| *it != key).filter_map(|it| run.old(it));
+        let known: SortedSet<String> = others.flat_map(repositories).collect();
+        let is_stranger = !known.is_empty() && !own.iter().any(|image| known.contains(image));
+        let port = missing_port(service.as_service()?, std::iter::once(new)).map(|port| port.to_string());
+        let cause = port.or(is_stranger.then(|| STRANGERS.to_owned()))?;
+        let summary = format!("the Service {} now also leads to {}", path_name(name), path_name(key));
+        Some(Finding::unknown(name, summary, cause))
+    })
 }

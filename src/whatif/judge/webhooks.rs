@@ -7,18 +7,17 @@
 
 use clustersim_apiserver::webhooks::{Access, Match, Operation, Request, Route, Subresource, Webhook};
 use clustersim_apiserver::{CallFailure, Premises, Refusal, Standard};
-use clustersim_base::{SortedMap, SortedSet};
+use clustersim_base::{Set, SortedMap, SortedSet};
 use clustersim_objects::{Key, Kind, Labels, Object, Stored};
 use clustersim_report::model::path_name;
 use clustersim_simulator::engine::plan::Action;
+use clustersim_simulator::engine::remedy::Remedy;
 
-use super::assumptions::Assumption;
-use super::causes::Explanation;
 use super::reviewers::{self, Reviewer};
-use crate::Comparison;
-use crate::answer::{Class, FOR_GOOD, Finding};
-use crate::change::experiment::targets;
-use crate::run::state;
+use super::{About, Class, Explanation, FOR_GOOD, Finding};
+use crate::Assumption;
+use crate::change::experiment::{Experiment, targets};
+use crate::run::{ObservedRun, state};
 
 /// The objects of a cluster at one instant.
 type Objects = SortedMap<Key, Stored>;
@@ -35,313 +34,301 @@ struct Write<'c> {
     words: String,
 }
 
-impl Comparison<'_> {
-    pub(crate) fn webhooks(&self) -> Vec<Finding> {
-        let mut found = self.unreachable_webhooks();
-        let (before, after) = (reviewers::all(&self.with.before), reviewers::all(self.end.objects()));
-        if !(before.is_empty() && after.is_empty()) {
-            let writes = self.writes();
-            let mut unknown: Vec<Finding> = after.iter().filter_map(|it| self.doubt(it, &before, &writes)).collect();
-            unknown.extend(before.iter().filter_map(|reviewer| self.lost_mutation(reviewer, &after)));
-            let mut seen: SortedSet<String> = found.iter().map(|finding| finding.subject.clone()).collect();
-            found.extend(unknown.into_iter().filter(|finding| seen.insert(finding.subject.clone())));
-        }
-        found.extend(self.with.written.iter().filter_map(|key| self.unknown_standard(key)));
-        found
+pub fn judge(run: &ObservedRun) -> Vec<Finding> {
+    let mut found = unreachable_webhooks(run);
+    let (before, after) = (reviewers::all(&run.before), reviewers::all(run.observer().objects()));
+    if !(before.is_empty() && after.is_empty()) {
+        let writes = all_writes(run);
+        let mut unknown: Vec<Finding> =
+            after.iter().filter_map(|it| unknown_answer(run, it, &before, &writes)).collect();
+        unknown.extend(before.iter().filter_map(|reviewer| lost_mutation(run, reviewer, &after)));
+        let mut seen: Set<About> = found.iter().map(|finding| finding.subject.clone()).collect();
+        found.extend(unknown.into_iter().filter(|finding| seen.insert(finding.subject.clone())));
     }
+    found.extend(run.written.iter().filter_map(|key| unknown_standard(run, key)));
+    found
+}
 
-    pub(crate) fn webhook_assumptions(&self) -> Vec<Assumption> {
-        let (premises, reviewers) = (self.premises(), reviewers::all(self.end.objects()));
-        let writes = if reviewers.is_empty() { Vec::new() } else { self.writes() };
-        let sees = |reviewer: &Reviewer, write: &Write| self.sees(reviewer, write, self.end.objects()) != Match::No;
-        let names = |is_meant: &dyn Fn(&Reviewer) -> bool| -> SortedSet<String> {
-            let asked = reviewers.iter().filter(|it| is_meant(it) && writes.iter().any(|write| sees(it, write)));
-            asked.map(|reviewer| reviewer.key.name().to_owned()).collect()
+pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
+    let (premises, reviewers) = (premises(run.experiment), reviewers::all(run.observer().objects()));
+    let writes = if reviewers.is_empty() { Vec::new() } else { all_writes(run) };
+    let sees = |reviewer: &Reviewer, write: &Write| sees(run, reviewer, write, run.observer().objects()) != Match::No;
+    let names = |is_meant: &dyn Fn(&Reviewer) -> bool| -> SortedSet<String> {
+        let asked = reviewers.iter().filter(|it| is_meant(it) && writes.iter().any(|write| sees(it, write)));
+        asked.map(|reviewer| reviewer.key.name().to_owned()).collect()
+    };
+    let is_repeated = |it: &Reviewer| writes.iter().any(|write| !write.is_new && sees(it, write));
+    let is_outside = |webhook: &Webhook| route(webhook, run.observer().objects()) == Ok(Route::Outside);
+    let is_unknown = |webhook: &Webhook| webhook.service.is_some() && premises.simulated_service(webhook).is_none();
+
+    let amended =
+        run.starting().filter(|key| premises.amendments.contains_key(&(key.namespace().into(), key.name().into())));
+    let all = [
+        (
+            "the webhook {} admits unchanged pods and templates again, as it has before",
+            names(&|it| it.webhook.as_ref().is_some_and(|webhook| !premises.describes(webhook)) && is_repeated(it)),
+        ),
+        (
+            "the admission policy {} admits unchanged pods and templates again, as it has before",
+            names(&|it| it.webhook.is_none() && is_repeated(it)),
+        ),
+        (
+            "the webhook {} answers: its server is outside of the cluster",
+            names(&|it| it.webhook.as_ref().is_some_and(|webhook| webhook.fails_closed && is_outside(webhook))),
+        ),
+        (
+            "the webhook {} answers, although the dump lacks its Service or its pods",
+            names(&|it| it.webhook.as_ref().is_some_and(is_unknown)),
+        ),
+        (
+            "the matchConditions of the webhook {} are met",
+            names(&|it| it.webhook.as_ref().is_some_and(|webhook| webhook.has_conditions)),
+        ),
+        ("admission changes new pods of {} as it has changed those in the dump", amended.map(path_name).collect()),
+    ];
+    all.into_iter().filter_map(|(template, names)| Assumption::naming(template, names)).collect()
+}
+
+fn premises(experiment: &Experiment) -> &Premises {
+    &experiment.plan.timings.apiserver.admission
+}
+
+/// The webhooks with `Fail` that the changes leave without a pod to call.
+fn unreachable_webhooks(run: &ObservedRun) -> Vec<Finding> {
+    let mut found: Vec<Finding> = Vec::new();
+    let is_changed = |key: &Key| run.written.contains(key) || run.touched.contains_key(key);
+    // A pod on a lost node stays an endpoint if its webhook refuses the Node's status.
+    let is_lost = |object: &&Object| object.as_pod().is_some_and(|pod| run.is_on_lost_node(pod));
+    let alive = |key: &Key| run.get(key).filter(|object| !is_lost(object));
+    for reviewer in reviewers::all(run.observer().objects()) {
+        let Some(webhook) = reviewer.webhook.as_ref().filter(|webhook| webhook.fails_closed) else { continue };
+        let mut slices = run.all(Kind::EndpointSlice).map(|(_, slice)| slice);
+        let (Some((service, _)), Err(failure)) = (&webhook.service, webhook.route(&alive, &mut slices)) else {
+            continue;
         };
-        let is_repeated = |it: &Reviewer| writes.iter().any(|write| !write.is_new && sees(it, write));
-        let is_outside = |webhook: &Webhook| route(webhook, self.end.objects()) == Ok(Route::Outside);
-        let is_unknown = |webhook: &Webhook| webhook.service.is_some() && premises.simulated_service(webhook).is_none();
-        let starting = self.with.touched.iter().filter(|(_, touched)| touched.created > 0).map(|(key, _)| key);
-        let amended =
-            starting.filter(|key| premises.amendments.contains_key(&(key.namespace().into(), key.name().into())));
-        let all = [
-            (
-                "the webhook {} admits unchanged pods and templates again, as it has before",
-                names(&|it| it.webhook.as_ref().is_some_and(|webhook| !premises.describes(webhook)) && is_repeated(it)),
-            ),
-            (
-                "the admission policy {} admits unchanged pods and templates again, as it has before",
-                names(&|it| it.webhook.is_none() && is_repeated(it)),
-            ),
-            (
-                "the webhook {} answers: its server is outside of the cluster",
-                names(&|it| it.webhook.as_ref().is_some_and(|webhook| webhook.fails_closed && is_outside(webhook))),
-            ),
-            (
-                "the webhook {} answers, although the dump lacks its Service or its pods",
-                names(&|it| it.webhook.as_ref().is_some_and(is_unknown)),
-            ),
-            (
-                "the matchConditions of the webhook {} are met",
-                names(&|it| it.webhook.as_ref().is_some_and(|webhook| webhook.has_conditions)),
-            ),
-            ("admission changes new pods of {} as it has changed those in the dump", amended.map(path_name).collect()),
-        ];
-        let all = all.into_iter().filter(|(_, names)| !names.is_empty());
-        all.map(|(text, names)| (text.to_owned(), names)).collect()
-    }
-
-    fn premises(&self) -> &Premises {
-        &self.experiment.plan.timings.apiserver.admission
-    }
-
-    /// The webhooks with `Fail` that the changes leave without a pod to call.
-    fn unreachable_webhooks(&self) -> Vec<Finding> {
-        let mut found: Vec<Finding> = Vec::new();
-        let is_changed = |key: &Key| self.with.written.contains(key) || self.with.touched.contains_key(key);
-        // A pod on a lost node stays an endpoint if its webhook refuses the Node's status.
-        let is_lost = |object: &&Object| object.as_pod().is_some_and(|pod| self.is_on_lost_node(pod));
-        let alive = |key: &Key| state::get(self.end, key).filter(|object| !is_lost(object));
-        for reviewer in reviewers::all(self.end.objects()) {
-            let Some(webhook) = reviewer.webhook.as_ref().filter(|webhook| webhook.fails_closed) else { continue };
-            let mut slices = state::all(self.end, Kind::EndpointSlice).map(|(_, slice)| slice);
-            let (Some((service, _)), Err(failure)) = (&webhook.service, webhook.route(&alive, &mut slices)) else {
-                continue;
-            };
-            let (key, workloads) = (&reviewer.key, self.behind(service));
-            let was_broken = self
-                .with
-                .old(key)
-                .map(Webhook::all_of)
-                .into_iter()
-                .flatten()
-                .any(|old| old.name == webhook.name && old.fails_closed && route(&old, &self.with.before).is_err());
-            let is_effect = is_changed(key) || is_changed(service) || workloads.iter().any(|it| is_changed(it));
-            let is_assumed = self.premises().simulated_service(webhook).is_none();
-            // The real pods of an assumed Service may be those that the changes end.
-            if !is_effect || (was_broken && !is_assumed) || found.iter().any(|it| it.subject == key.to_string()) {
-                continue;
-            }
-            let refusal = Refusal::WebhookFailed { webhook: webhook.name.clone(), url: webhook.url.clone(), failure };
-            let blocks_itself = workloads.iter().any(|workload| {
-                let write = self.object(workload).and_then(|object| new_pod(workload, object, false));
-                write.is_some_and(|write| self.sees(&reviewer, &write, self.end.objects()) == Match::Yes)
-            });
-            let what = if webhook.matcher.covers(Access::NEW_POD) { "new pod" } else { "request" };
-            let own = if blocks_itself { ", including its own" } else { "" };
-            let summary = format!("the webhook {} refuses every {what} that it covers{own}", key.name());
-            let why = match self.with.written.contains(key) || !blocks_itself {
-                true => {
-                    Explanation::new(refusal.cause()).instead("give it a ready pod, or delete its configuration first")
-                }
-                false => Explanation::new(refusal.cause()).instead(refusal.remedy()),
-            };
-            let why = if is_assumed { why.unsure("the dump may lack its Service or its pods") } else { why };
-            found.push(Finding { outage: FOR_GOOD, ..Finding::new(Class::SystemComponent, key, summary, why) });
+        let (key, workloads) = (&reviewer.key, run.behind(service));
+        let mut old = run.old(key).map(Webhook::all_of).into_iter().flatten();
+        let was_broken =
+            old.any(|old| old.name == webhook.name && old.fails_closed && route(&old, &run.before).is_err());
+        let is_effect = is_changed(key) || is_changed(service) || workloads.iter().any(|it| is_changed(it));
+        let is_assumed = premises(run.experiment).simulated_service(webhook).is_none();
+        // The real pods of an assumed Service may be those that the changes end.
+        if !is_effect || (was_broken && !is_assumed) || found.iter().any(|it| it.subject == key.into()) {
+            continue;
         }
-        found
-    }
-
-    /// Why the answer of a webhook or policy is not known, if it matters.
-    fn doubt(&self, reviewer: &Reviewer, before: &[Reviewer], writes: &[Write]) -> Option<Finding> {
-        let (name, can) = (reviewer.title(), if reviewer.is_mutating { "change or refuse" } else { "refuse" });
-        let unknown = |summary: String, cause: String| {
-            Some(Finding::new(Class::Unknown, &reviewer.key, summary, Explanation::new(cause)))
+        let refusal = Refusal::WebhookFailed { webhook: webhook.name.clone(), url: webhook.url.clone(), failure };
+        let blocks_itself = workloads.iter().any(|workload| {
+            let write = run.object(workload).and_then(|object| new_pod(workload, object, false));
+            write.is_some_and(|write| sees(run, &reviewer, &write, run.observer().objects()) == Match::Yes)
+        });
+        let what = if webhook.matcher.covers(Access::NEW_POD) { "new pod" } else { "request" };
+        let own = if blocks_itself { ", including its own" } else { "" };
+        let summary = format!("the webhook {} refuses every {what} that it covers{own}", key.name());
+        let is_direct = run.written.contains(key) || !blocks_itself;
+        let remedy = if is_direct {
+            "give it a ready pod, or delete its configuration first".into()
+        } else {
+            Remedy::from(refusal.remedy())
         };
-        if reviewer.parts.iter().any(|key| self.with.written.contains(key)) && !before.contains(reviewer) {
-            let verb = if before.iter().any(|old| old.key == reviewer.key) { "alters" } else { "adds" };
-            let cause = format!("its answers are not known: it can {can} requests from now on");
-            return unknown(format!("the change {verb} {name}"), cause);
-        }
-        if reviewer.webhook.as_ref().is_some_and(|webhook| self.premises().describes(webhook)) {
-            return None;
-        }
-        for write in writes {
-            let matched = self.sees(reviewer, write, self.end.objects());
-            let cause = match matched {
-                Match::No => continue,
-                _ if write.is_new => Some(format!("its answer is not known: it can {can} the request")),
-                _ => self.why_not_again(reviewer, write, matched),
-            };
-            if let Some(cause) = cause {
-                return unknown(format!("{name} decides about {}", write.words), cause);
-            }
-        }
-        let is_relabelled = |key: &Key| self.with.written.contains(&Key::new(Kind::Namespace, "", key.namespace()));
-        let mut relabelled = templates(self.end.objects()).filter(|(key, _)| is_relabelled(key));
-        relabelled.find_map(|(key, object)| {
-            let write = new_pod(key, object, false)?;
-            let [old, new] = [&self.with.before, self.end.objects()].map(|it| self.sees(reviewer, &write, it));
-            if new > old {
-                let cause = format!("it has not seen them before, and can {can} them");
-                unknown(format!("{name} now decides about {}", write.words), cause)
-            } else if new < old && reviewer.is_mutating {
-                unknown(format!("{name} no longer changes {}", write.words), "they may need its changes".to_owned())
-            } else {
-                None
-            }
-        })
+        let why = Explanation::new(refusal.cause()).instead(remedy);
+        let why = if is_assumed { why.unsure("the dump may lack its Service or its pods") } else { why };
+        found.push(Finding::new(Class::SystemComponent, key, summary, why).down_for(FOR_GOOD));
     }
+    found
+}
 
-    /// Why a webhook or policy may refuse a request for something that is not new.
-    fn why_not_again(&self, reviewer: &Reviewer, write: &Write, matched: Match) -> Option<String> {
-        if reviewer.is_of_provider {
-            return None;
-        }
-        let Access { operation, subresource, .. } = write.access;
-        let creation = Access { operation: Operation::Create, ..write.access };
-        let is_guard = match subresource {
-            Subresource::Eviction | Subresource::Scale => reviewer.matcher.singles_out(subresource),
-            Subresource::None | Subresource::Status | Subresource::Finalize | Subresource::Binding => {
-                operation == Operation::Delete && !reviewer.matcher.covers(creation)
-            }
+/// Why the answer of a webhook or policy is not known, if it matters.
+fn unknown_answer(run: &ObservedRun, reviewer: &Reviewer, before: &[Reviewer], writes: &[Write]) -> Option<Finding> {
+    let (name, can) = (reviewer.title(), if reviewer.is_mutating { "change or refuse" } else { "refuse" });
+    let unknown = |summary: String, cause: String| Some(Finding::unknown(&reviewer.key, summary, cause));
+    if reviewer.parts.iter().any(|key| run.written.contains(key)) && !before.contains(reviewer) {
+        let verb = if before.iter().any(|old| old.key == reviewer.key) { "alters" } else { "adds" };
+        let cause = format!("its answers are not known: it can {can} requests from now on");
+        return unknown(format!("the change {verb} {name}"), cause);
+    }
+    if reviewer.webhook.as_ref().is_some_and(|webhook| premises(run.experiment).describes(webhook)) {
+        return None;
+    }
+    for write in writes {
+        let matched = sees(run, reviewer, write, run.observer().objects());
+        let cause = match matched {
+            Match::No => continue,
+            _ if write.is_new => Some(format!("its answer is not known: it can {can} the request")),
+            _ => why_not_again(run, reviewer, write, matched),
         };
-        if is_guard {
-            return Some("its rules single out such requests, so it exists to refuse some of them".to_owned());
+        if let Some(cause) = cause {
+            return unknown(format!("{name} decides about {}", write.words), cause);
         }
-        if write.access == Access::NEW_POD && !reviewer.is_mutating && self.is_newer_than_pods(reviewer, &write.about) {
-            let workload = path_name(&write.about);
-            return Some(format!("it is newer than all pods of {workload}, so it has never admitted one"));
-        }
-        let webhook = reviewer.webhook.as_ref().filter(|webhook| webhook.fails_closed)?;
-        let (service, _) = webhook.service.as_ref()?;
-        if self.premises().simulated_service(webhook).is_none() {
-            let is_known = !self.experiment.lacks("Service") && !self.experiment.lacks("Pod");
-            let service = path_name(service);
-            return is_known
-                .then(|| format!("the dump has no pod of its Service {service}; without one, it refuses all"));
-        }
-        let loses_pods = |key: &&Key| self.with.touched.get(*key).is_some_and(|touched| !touched.ended.is_empty());
-        (matched == Match::Maybe && self.behind(service).iter().any(loses_pods))
-            .then(|| "its own pods end meanwhile, and the dump lacks the labels of the namespace".to_owned())
     }
+    let is_relabelled = |key: &Key| run.written.contains(&Key::new(Kind::Namespace, "", key.namespace()));
+    let mut relabelled = templates(run.observer().objects()).filter(|(key, _)| is_relabelled(key));
+    relabelled.find_map(|(key, object)| {
+        let write = new_pod(key, object, false)?;
+        let [old, new] = [&run.before, run.observer().objects()].map(|it| sees(run, reviewer, &write, it));
+        if new > old {
+            let cause = format!("it has not seen them before, and can {can} them");
+            unknown(format!("{name} now decides about {}", write.words), cause)
+        } else if new < old && reviewer.is_mutating {
+            unknown(format!("{name} no longer changes {}", write.words), "they may need its changes".to_owned())
+        } else {
+            None
+        }
+    })
+}
 
-    /// Whether a dump shows that a webhook or policy was created after all pods of a workload.
-    fn is_newer_than_pods(&self, reviewer: &Reviewer, workload: &Key) -> bool {
-        let plan = &self.experiment.plan;
-        // An object without a time of its own has that of the dump.
-        let created = |key: &Key| self.with.old(key)?.meta().creation_timestamp;
-        let Some(since) = created(&reviewer.key).filter(|at| plan.imported.is_some() && *at < plan.start) else {
-            return false;
+/// Why a webhook or policy may refuse a request for something that is not new.
+fn why_not_again(run: &ObservedRun, reviewer: &Reviewer, write: &Write, matched: Match) -> Option<String> {
+    if reviewer.is_of_provider {
+        return None;
+    }
+    let Access { operation, subresource, .. } = write.access;
+    let creation = Access { operation: Operation::Create, ..write.access };
+    let is_guard = match subresource {
+        Subresource::Eviction | Subresource::Scale => reviewer.matcher.singles_out(subresource),
+        Subresource::None | Subresource::Status | Subresource::Finalize | Subresource::Binding => {
+            operation == Operation::Delete && !reviewer.matcher.covers(creation)
+        }
+    };
+    if is_guard {
+        return Some("its rules single out such requests, so it exists to refuse some of them".to_owned());
+    }
+    if write.access == Access::NEW_POD && !reviewer.is_mutating && is_newer_than_pods(run, reviewer, &write.about) {
+        let workload = path_name(&write.about);
+        return Some(format!("it is newer than all pods of {workload}, so it has never admitted one"));
+    }
+    let webhook = reviewer.webhook.as_ref().filter(|webhook| webhook.fails_closed)?;
+    let (service, _) = webhook.service.as_ref()?;
+    if premises(run.experiment).simulated_service(webhook).is_none() {
+        let is_known = !run.experiment.lacks("Service") && !run.experiment.lacks("Pod");
+        let service = path_name(service);
+        return is_known.then(|| format!("the dump has no pod of its Service {service}; without one, it refuses all"));
+    }
+    let loses_pods = |key: &&Key| run.touched.get(*key).is_some_and(|touched| !touched.ended.is_empty());
+    (matched == Match::Maybe && run.behind(service).iter().any(loses_pods))
+        .then(|| "its own pods end meanwhile, and the dump lacks the labels of the namespace".to_owned())
+}
+
+/// Whether a dump shows that a webhook or policy was created after all pods of a workload.
+fn is_newer_than_pods(run: &ObservedRun, reviewer: &Reviewer, workload: &Key) -> bool {
+    let plan = &run.experiment.plan;
+    // An object without a time of its own has that of the dump.
+    let created = |key: &Key| run.old(key)?.meta().creation_timestamp;
+    let Some(since) = created(&reviewer.key).filter(|at| plan.imported.is_some() && *at < plan.start) else {
+        return false;
+    };
+    let pods = run.owners.iter().filter(|(_, owner)| *owner == workload);
+    pods.filter_map(|(pod, _)| created(pod)).max().is_some_and(|newest| newest < since)
+}
+
+/// A mutating webhook or policy of pods that the changes remove.
+fn lost_mutation(run: &ObservedRun, reviewer: &Reviewer, after: &[Reviewer]) -> Option<Finding> {
+    let is_written = reviewer.parts.iter().any(|key| run.written.contains(key));
+    if !reviewer.is_mutating || !is_written || after.contains(reviewer) {
+        return None;
+    }
+    let mut pods = templates(run.observer().objects()).filter_map(|(key, object)| new_pod(key, object, false));
+    let write = pods.find(|write| sees(run, reviewer, write, &run.before) != Match::No)?;
+    let summary = format!("{} no longer changes {}", reviewer.title(), write.words);
+    Some(Finding::unknown(&reviewer.key, summary, "they may need its changes"))
+}
+
+/// A template that asks for more privileges than before, in a namespace with unknown labels.
+fn unknown_standard(run: &ObservedRun, key: &Key) -> Option<Finding> {
+    if premises(run.experiment).knows_labels_of(key.namespace()) || !run.experiment.lacks("Namespace") {
+        return None;
+    }
+    let violations = |object: &Object| {
+        let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
+        Some(Standard::RESTRICTED.violations(premises(run.experiment).release, annotations, object.pod_spec()?))
+    };
+    let old = run.old(key).and_then(violations).unwrap_or_default();
+    let added = violations(run.get(key)?)?.into_iter().find(|it| !old.contains(it))?;
+    let why = Explanation::new(format!("the dump lacks the labels of its Namespace, which may forbid {added}"));
+    let summary = format!("Pod Security may refuse new pods of {}", path_name(key));
+    Some(Finding::unknown(key, summary, why.instead("add the Namespaces to the dump")))
+}
+
+/// Whether a webhook or policy is asked about a write, with the Namespaces in `objects`.
+fn sees(run: &ObservedRun, reviewer: &Reviewer, write: &Write, objects: &Objects) -> Match {
+    let (namespace, name) = (write.about.namespace(), write.about.name());
+    let key = Key::new(Kind::Namespace, "", namespace);
+    let object = find(objects, &key).or_else(|| run.object(&key));
+    let known = object.filter(|_| premises(run.experiment).knows_labels_of(namespace));
+    let namespace_labels = known.map(|object| &*object.meta().labels);
+    reviewer.matches(&Request { access: write.access, namespace, name, labels: write.labels, namespace_labels })
+}
+
+/// The writes of the changes, and those of controllers that matter to pods.
+fn all_writes<'r>(run: &'r ObservedRun) -> Vec<Write<'r>> {
+    let mut writes: Vec<Write> = run.written.iter().flat_map(|key| writes_to(run, key)).collect();
+    for (key, touched) in &run.touched {
+        let Some(labels) = run.object(key).and_then(Object::pod_labels) else { continue };
+        for (happens, access, what) in [
+            (touched.created > 0, Access::NEW_POD, "new pods"),
+            (touched.created > 0, Access::BINDING, "bindings of pods"),
+            (touched.is_evicted, Access::EVICTION, "evictions"),
+            (!touched.ended.is_empty(), Access::POD_DELETION, "deletions of pods"),
+        ] {
+            let (about, words) = (key.clone(), format!("{what} in {}", key.namespace()));
+            writes.extend(happens.then_some(Write { access, about, labels: [labels; 2], is_new: false, words }));
+        }
+    }
+    let nodes: SortedSet<&Key> = run.before.keys().filter(|key| key.kind() == Kind::Node).collect();
+    for key in nodes.into_iter().filter(|key| !run.written.contains(*key)) {
+        let (Some(old), new) = (run.old(key), run.node(key.name())) else { continue };
+        let (operation, what) = match old.as_node().zip(new) {
+            None => (Operation::Delete, "deletion"),
+            Some((old, new)) if old.spec.unschedulable != new.spec.unschedulable => (Operation::Update, "cordon"),
+            Some(_) => continue,
         };
-        let pods = self.with.owners.iter().filter(|(_, owner)| *owner == workload);
-        pods.filter_map(|(pod, _)| created(pod)).max().is_some_and(|newest| newest < since)
+        let access = Access { operation, kind: Kind::Node, subresource: Subresource::None };
+        let (labels, words) = ([&*old.meta().labels; 2], format!("the {what} of {key}"));
+        writes.push(Write { access, about: key.clone(), labels, is_new: false, words });
     }
+    writes
+}
 
-    /// A mutating webhook or policy of pods that the changes remove.
-    fn lost_mutation(&self, reviewer: &Reviewer, after: &[Reviewer]) -> Option<Finding> {
-        let is_written = reviewer.parts.iter().any(|key| self.with.written.contains(key));
-        if !reviewer.is_mutating || !is_written || after.contains(reviewer) {
-            return None;
+/// The write to an object that a change names, and those that a new template leads to.
+fn writes_to<'r>(run: &'r ObservedRun, key: &Key) -> Vec<Write<'r>> {
+    let (old, new) = (run.old(key), run.get(key));
+    let (Some(first), Some(last)) = (old.or(new), new.or(old)) else { return Vec::new() };
+    let actions: Vec<&Action> = run.actions().filter(|action| targets(action).contains(key)).collect();
+    let is_routine = |action: &&Action| match action {
+        Action::Delete { .. } => key.kind() == Kind::Pod,
+        Action::Scale { .. } | Action::Restart { .. } => true,
+        _ => false,
+    };
+    let is_new = !actions.iter().all(is_routine);
+    let operation = match (old, new) {
+        (None, _) => Operation::Create,
+        (_, None) => Operation::Delete,
+        _ => Operation::Update,
+    };
+    let write = |operation, kind, subresource, is_new| Write {
+        access: Access { operation, kind, subresource },
+        about: key.clone(),
+        labels: [&last.meta().labels, &first.meta().labels],
+        is_new,
+        words: format!("the change of {key}"),
+    };
+    let is_scale = |action: &&Action| matches!(action, Action::Scale { .. });
+    let mut writes = Vec::new();
+    if new.is_some() && is_new && old.is_none_or(|old| !state::same_template(old, last)) {
+        writes.extend(new_pod(key, last, true));
+        let made = [(Kind::Deployment, Kind::ReplicaSet), (Kind::CronJob, Kind::Job)];
+        for (_, kind) in made.into_iter().filter(|(maker, _)| *maker == key.kind()) {
+            let labels = last.pod_labels().unwrap_or(&last.meta().labels);
+            let labels = [labels, &*last.meta().labels];
+            writes.push(Write { labels, ..write(Operation::Create, kind, Subresource::None, true) });
         }
-        let mut pods = templates(self.end.objects()).filter_map(|(key, object)| new_pod(key, object, false));
-        let write = pods.find(|write| self.sees(reviewer, write, &self.with.before) != Match::No)?;
-        let summary = format!("{} no longer changes {}", reviewer.title(), write.words);
-        Some(Finding::new(Class::Unknown, &reviewer.key, summary, Explanation::new("they may need its changes")))
     }
-
-    /// A template that asks for more privileges than before, in a namespace with unknown labels.
-    fn unknown_standard(&self, key: &Key) -> Option<Finding> {
-        if self.premises().knows_labels_of(key.namespace()) || !self.experiment.lacks("Namespace") {
-            return None;
-        }
-        let violations = |object: &Object| {
-            let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
-            Some(Standard::RESTRICTED.violations(self.premises().release, annotations, object.pod_spec()?))
-        };
-        let old = self.with.old(key).and_then(violations).unwrap_or_default();
-        let added = violations(state::get(self.end, key)?)?.into_iter().find(|it| !old.contains(it))?;
-        let why = Explanation::new(format!("the dump lacks the labels of its Namespace, which may forbid {added}"));
-        let summary = format!("Pod Security may refuse new pods of {}", path_name(key));
-        Some(Finding::new(Class::Unknown, key, summary, why.instead("add the Namespaces to the dump")))
+    if actions.iter().any(is_scale) {
+        writes.push(write(Operation::Update, key.kind(), Subresource::Scale, false));
     }
-
-    /// Whether a webhook or policy is asked about a write, with the Namespaces in `objects`.
-    fn sees(&self, reviewer: &Reviewer, write: &Write, objects: &Objects) -> Match {
-        let (namespace, name) = (write.about.namespace(), write.about.name());
-        let key = Key::new(Kind::Namespace, "", namespace);
-        let object = find(objects, &key).or_else(|| self.object(&key));
-        let known = object.filter(|_| self.premises().knows_labels_of(namespace));
-        let namespace_labels = known.map(|object| &*object.meta().labels);
-        reviewer.matches(&Request { access: write.access, namespace, name, labels: write.labels, namespace_labels })
+    if !actions.iter().all(is_scale) {
+        writes.push(write(operation, key.kind(), Subresource::None, is_new));
     }
-
-    /// The writes of the changes, and those of controllers that matter to pods.
-    fn writes(&self) -> Vec<Write<'_>> {
-        let mut writes: Vec<Write> = self.with.written.iter().flat_map(|key| self.writes_to(key)).collect();
-        for (key, touched) in &self.with.touched {
-            let Some(labels) = self.object(key).and_then(Object::pod_labels) else { continue };
-            for (happens, access, what) in [
-                (touched.created > 0, Access::NEW_POD, "new pods"),
-                (touched.created > 0, Access::BINDING, "bindings of pods"),
-                (touched.is_evicted, Access::EVICTION, "evictions"),
-                (!touched.ended.is_empty(), Access::POD_DELETION, "deletions of pods"),
-            ] {
-                let (about, words) = (key.clone(), format!("{what} in {}", key.namespace()));
-                writes.extend(happens.then_some(Write { access, about, labels: [labels; 2], is_new: false, words }));
-            }
-        }
-        let nodes: SortedSet<&Key> = self.with.before.keys().filter(|key| key.kind() == Kind::Node).collect();
-        for key in nodes.into_iter().filter(|key| !self.with.written.contains(*key)) {
-            let (Some(old), new) = (self.with.old(key), state::node(self.end, key.name())) else { continue };
-            let (operation, what) = match old.as_node().zip(new) {
-                None => (Operation::Delete, "deletion"),
-                Some((old, new)) if old.spec.unschedulable != new.spec.unschedulable => (Operation::Update, "cordon"),
-                Some(_) => continue,
-            };
-            let access = Access { operation, kind: Kind::Node, subresource: Subresource::None };
-            let (labels, words) = ([&*old.meta().labels; 2], format!("the {what} of {key}"));
-            writes.push(Write { access, about: key.clone(), labels, is_new: false, words });
-        }
-        writes
-    }
-
-    /// The write to an object that a change names, and those that a new template leads to.
-    fn writes_to(&self, key: &Key) -> Vec<Write<'_>> {
-        let (old, new) = (self.with.old(key), state::get(self.end, key));
-        let (Some(first), Some(last)) = (old.or(new), new.or(old)) else { return Vec::new() };
-        let actions: Vec<&Action> = self.with.actions().filter(|action| targets(action).contains(key)).collect();
-        let is_routine = |action: &&Action| match action {
-            Action::Delete { .. } => key.kind() == Kind::Pod,
-            other => {
-                matches!(
-                    other,
-                    Action::Scale { .. } | Action::Restart { .. } | Action::Cordon { .. } | Action::Drain(_)
-                )
-            }
-        };
-        let is_new = !actions.iter().all(is_routine);
-        let operation = match (old, new) {
-            (None, _) => Operation::Create,
-            (_, None) => Operation::Delete,
-            _ => Operation::Update,
-        };
-        let write = |operation, kind, subresource, is_new| Write {
-            access: Access { operation, kind, subresource },
-            about: key.clone(),
-            labels: [&last.meta().labels, &first.meta().labels],
-            is_new,
-            words: format!("the change of {key}"),
-        };
-        let is_scale = |action: &&Action| matches!(action, Action::Scale { .. });
-        let mut writes = Vec::new();
-        if new.is_some() && is_new && old.is_none_or(|old| !state::same_template(old, last)) {
-            writes.extend(new_pod(key, last, true));
-            let made = [(Kind::Deployment, Kind::ReplicaSet), (Kind::CronJob, Kind::Job)];
-            for (_, kind) in made.into_iter().filter(|(maker, _)| *maker == key.kind()) {
-                let labels = last.pod_labels().unwrap_or(&last.meta().labels);
-                let labels = [labels, &*last.meta().labels];
-                writes.push(Write { labels, ..write(Operation::Create, kind, Subresource::None, true) });
-            }
-        }
-        if actions.iter().any(is_scale) {
-            writes.push(write(Operation::Update, key.kind(), Subresource::Scale, false));
-        }
-        if !actions.iter().all(is_scale) {
-            writes.push(write(operation, key.kind(), Subresource::None, is_new));
-        }
-        writes
-    }
+    writes
 }
 
 /// The creation of this pod, or of a pod of this workload.
@@ -357,11 +344,10 @@ fn find<'o>(objects: &'o Objects, key: &Key) -> Option<&'o Object> {
 /// The workloads that may create further pods, without those that belong to another one.
 fn templates(objects: &Objects) -> impl Iterator<Item = (&Key, &Object)> {
     let kinds = Kind::MODELLED.into_iter().filter(|kind| kind.template_path().is_some() && *kind != Kind::Job);
-    let all = kinds.flat_map(|kind| reviewers::of_kind(objects, kind));
+    let all = kinds.flat_map(|kind| state::of_kind(objects, kind));
     all.filter(|(_, object)| object.meta().controller().is_none_or(|owner| owner.kind != "Deployment"))
 }
 
 fn route(webhook: &Webhook, objects: &Objects) -> Result<Route, CallFailure> {
-    webhook
-        .route(&|key| find(objects, key), &mut reviewers::of_kind(objects, Kind::EndpointSlice).map(|(_, slice)| slice))
+    webhook.route(&|key| find(objects, key), &mut state::of_kind(objects, Kind::EndpointSlice).map(|(_, slice)| slice))
 }

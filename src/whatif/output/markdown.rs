@@ -3,7 +3,8 @@
 use clustersim_base::text::printable;
 
 use super::text::{advice, duration, headline, node_lists, sentence, some, summary};
-use crate::answer::{Answer, Finding};
+use crate::answer::Answer;
+use crate::judge::Finding;
 
 /// The workloads in the table. The others are folded.
 const MOST_WORKLOADS: usize = 10;

@@ -2,13 +2,11 @@
 
 use std::fmt;
 
-use clustersim_base::words::count;
+use clustersim_base::words::{count, some_of, span_rounded_up as span};
 use clustersim_base::{Duration, SortedMap};
-use clustersim_report::text::listed;
 
-use crate::judge::autoscaled::{Fleet, FleetChange, Machine, Moved};
-use crate::output::text::some;
-use crate::span;
+use super::text::some;
+use crate::run::fleet::{Fleet, FleetChange, Machine, Moved};
 
 /// `$0.58`, `$0.011`
 fn dollars(amount: f64) -> String {
@@ -131,7 +129,7 @@ impl FleetChange {
         for staying in self.staying.iter().filter(|_| self.is_asked) {
             by_reason.entry(&staying.reason).or_default().push(staying.node.to_string());
         }
-        let stays = by_reason.into_iter().map(|(why, nodes)| format!("{}: {why}", listed(nodes.into_iter())));
+        let stays = by_reason.into_iter().map(|(why, nodes)| format!("{}: {why}", some_of(nodes.into_iter())));
         [("Nodes", nodes), ("Moved", moved), ("Staying", some(&stays.collect::<Vec<_>>(), most))]
     }
 
@@ -141,9 +139,10 @@ impl FleetChange {
         let (nodes, costs) =
             (all.iter().map(|it| it.after.nodes), all.iter().filter_map(|it| it.more_dollars_per_hour));
         let (fewest, most) = (nodes.clone().min()?, nodes.max()?);
-        let (least, highest) = (more(costs.clone().reduce(f64::min)), more(costs.reduce(f64::max)));
+        let bound = |cost: Option<f64>| if cost == Some(0.0) { "the same cost".to_owned() } else { more(cost) };
+        let (least, highest) = (bound(costs.clone().reduce(f64::min)), bound(costs.reduce(f64::max)));
         let nodes = (fewest != most).then(|| format!("{fewest} to {most} nodes"));
-        let costs = (least != highest).then(|| format!("from {least} to {highest}").replace("at the", "the"));
+        let costs = (least != highest).then(|| format!("from {least} to {highest}"));
         let parts: Vec<String> = nodes.into_iter().chain(costs).collect();
         (!parts.is_empty()).then(|| format!("over all seeds: {}", parts.join(", ")))
     }

@@ -7,13 +7,14 @@ use clustersim_objects::{Key, Kind, Reference};
 use clustersim_report::Report;
 use clustersim_report::model::path_name;
 use clustersim_report::page::{Curve, Figure, Interest, Lane, Line, Millis, Page, Section, Stroke, Tone, assumed};
-use clustersim_simulator::engine::plan::Plan;
 
 use super::{picture, text};
-use crate::answer::{Answer, Class, Finding, Verdict};
+use crate::NoAnswer;
+use crate::answer::{Answer, Verdict};
 use crate::change::experiment::Experiment;
+use crate::judge::{Class, Finding};
+use crate::run::Measured;
 use crate::run::gauges::Level;
-use crate::run::simulation::{Measured, NoAnswer, Simulation};
 
 /// The most moved workloads, and reasons of staying nodes.
 const MOST_LISTED: usize = 200;
@@ -29,9 +30,7 @@ pub(crate) fn tone(verdict: Verdict) -> Tone {
 
 /// Simulates the shown seed again, since an answer keeps no facts.
 pub fn page(experiment: &Experiment, answer: &Answer) -> Result<Page, NoAnswer> {
-    let plan = Plan { seed: answer.shown_seed, ..experiment.plan.clone() };
-    let postpones = experiment.postpones_removals(crate::run::unchanged::SharedRun::new(1).alone(experiment, &plan)?);
-    let record = Simulation::run(experiment, &plan, &|run| run.make_changes(postpones))?.0.into_record();
+    let (plan, record) = (&experiment.plan, crate::record(experiment, answer.shown_seed)?);
     let (begin, first) = (answer.runs[1].begin, answer.judged_and_dips().0.first());
     let interest = Interest { since: begin, workloads: first.map_or(&[], |first| &first.workloads), live: None };
     let mut page = Page::new(&Report::new(&record), interest);

@@ -10,8 +10,8 @@ use clustersim_report::picture::legend;
 
 use super::text::headline;
 use crate::answer::Answer;
+use crate::run::Measured;
 use crate::run::gauges::{Gauge, Level};
-use crate::run::simulation::Measured;
 
 const MOST_ROWS: usize = 6;
 /// The height of a panel, and of a row with its caption.
@@ -28,7 +28,7 @@ struct Row {
 }
 
 impl Row {
-    fn of(answer: &Answer, key: &Key) -> Row {
+    fn of_object(answer: &Answer, key: &Key) -> Row {
         let unit = if key.kind() == Kind::Service {
             "endpoints"
         } else if key.kind() == Kind::Node {
@@ -83,7 +83,8 @@ fn total(run: &Measured, of: fn(&Level) -> [u64; 2]) -> Gauge {
 
 pub fn draw(answer: &Answer) -> Canvas {
     let keys = rows(answer);
-    let rows: Vec<Row> = totals(answer).into_iter().chain(keys.into_iter().map(|key| Row::of(answer, key))).collect();
+    let rows: Vec<Row> =
+        totals(answer).into_iter().chain(keys.into_iter().map(|key| Row::of_object(answer, key))).collect();
     let rows = &rows[..rows.len().min(MOST_ROWS)];
     let first = HEADER + 66.0;
     let mut canvas = Canvas::new(WIDTH, first + (rows.len() + 1) as f64 * ROW + 24.0);
@@ -132,7 +133,7 @@ pub fn draw(answer: &Answer) -> Canvas {
             canvas.rect(from, last.y(*failed as f64, most), until.max(from + 1.5), last.bottom, palette::VERMILLION);
         }
         for panel in (0..=rows.len()).map(panel) {
-            for (at, _) in &run.marks {
+            for at in &run.marks {
                 canvas.line(&[(panel.x(*at), panel.top), (panel.x(*at), panel.bottom)], palette::STEP, 2.0);
             }
         }

@@ -2,10 +2,10 @@
 
 use clustersim_report::page::{Figure, Line, Page, Section, Table, Tone};
 
+use super::page::{self, caveats, list, tone};
+use super::text::{some, word};
 use crate::NoAnswer;
 use crate::each::{Case, Ranking, Survey, WeakPoint};
-use crate::output::page::{self, caveats, list, tone};
-use crate::output::text::{some, word};
 
 /// The most names in a cell.
 const MOST_NAMES: usize = 8;
@@ -22,7 +22,8 @@ impl Survey {
         page.figures = vec![Figure::new(ranking.weak_points.len().to_string(), "weak points", tone(ranking.verdict))];
         let row = |point: &WeakPoint| {
             let (summary, parts) = ranking.parts(point, MOST_NAMES);
-            let texts = [summary].into_iter().chain(parts.iter().map(|(title, text)| format!("{title}: {text}")));
+            let parts = parts.iter().filter(|(_, text)| !text.is_empty());
+            let texts = [summary].into_iter().chain(parts.map(|(title, text)| format!("{title}: {text}")));
             let verdict = vec![word(point.verdict).to_owned()];
             (tone(point.verdict), vec![verdict, some(&point.found_in, MOST_NAMES), texts.collect()])
         };

@@ -1,15 +1,13 @@
 //! The weak points as a table, for a terminal and in Markdown.
 
 use clustersim_base::SortedSet;
-use clustersim_base::text::printable;
-use clustersim_base::words::count;
-use clustersim_report::text::listed;
+use clustersim_base::text::{printable, quoted};
+use clustersim_base::words::{count, some_of};
 
+use super::markdown::{escaped, list};
+use super::text::{some, summary_among, word};
 use crate::answer::Verdict;
 use crate::each::{By, Each, Ranking, WeakPoint};
-use crate::output::markdown::{escaped, list};
-use crate::output::text::{some, word};
-use clustersim_base::text::quoted;
 
 /// The columns of a line. Longer text goes on in the next line.
 const WIDTH: usize = 120;
@@ -69,13 +67,10 @@ impl Ranking {
         all.filter(|(_, it)| it.needed.nodes > 0).map(|(name, it)| format!("{name}: {}", it.summary)).collect()
     }
 
-    /// The summary of a weak point, and its other parts with their titles.
-    pub(crate) fn parts(&self, point: &WeakPoint, most: usize) -> (String, Vec<(&'static str, String)>) {
+    /// The summary of a weak point, and its other parts with their titles. A part may be empty.
+    pub(crate) fn parts(&self, point: &WeakPoint, most: usize) -> (String, [(&'static str, String); 4]) {
         let finding = &point.finding;
-        let summary = match (finding.seeds.len(), self.seeds.len()) {
-            (some, all) if some < all => format!("{} (in {some} of {all} seeds)", finding.summary),
-            _ => finding.summary.clone(),
-        };
+
         let accept = finding.accept.as_ref().filter(|_| finding.instead.is_none());
         let parts = [
             ("Cause", finding.cause.clone()),
@@ -83,7 +78,7 @@ impl Ranking {
             ("If it is safe", accept.map(|name| format!("--accept {}", quoted(name))).unwrap_or_default()),
             ("Likewise", some(&point.likewise, most).join(", ")),
         ];
-        (summary, parts.into_iter().filter(|(_, text)| !text.is_empty()).collect())
+        (summary_among(finding, self.seeds.len()), parts)
     }
 
     /// The name in the table: for a node without its domain, if that is unambiguous.
@@ -152,7 +147,7 @@ pub fn text(ranking: &Ranking, verbose: bool) -> String {
     lines.iter().map(|line| format!("{line}\n")).collect()
 }
 
-/// How many are safe.
+/// How many nodes, zones or workloads are safe.
 pub fn last_line(ranking: &Ranking) -> String {
     format!("{}\n", ranking.tally())
 }
@@ -179,7 +174,7 @@ fn table(ranking: &Ranking, points: &[WeakPoint], verbose: bool) -> Vec<String> 
     for (number, (point, names)) in points.iter().zip(&names).enumerate() {
         let (summary, parts) = ranking.parts(point, if verbose { usize::MAX } else { 3 });
         let mut texts = wrapped(&summary, room, 2);
-        for (title, text) in parts {
+        for (title, text) in parts.iter().filter(|(_, text)| !text.is_empty()) {
             texts.extend(wrapped(&format!("{title}: {text}"), room - 2, 2).iter().map(|text| format!("  {text}")));
         }
         let first = [(number + 1).to_string(), word(point.verdict).to_owned()];
@@ -201,15 +196,9 @@ pub fn markdown(ranking: &Ranking, command: &str) -> String {
         blocks.push(format!("**First:** {}", escaped(&ranking.changes.join(", then "))));
     }
     let row = |(number, point): (usize, &WeakPoint)| {
-        let (summary, parts) = ranking.parts(point, FEW_NAMES);
-        let part = |title: &str| parts.iter().find(|(it, _)| *it == title).map(|(_, text)| text.clone());
-        let summary = part("Likewise").map_or(summary.clone(), |others| format!("{summary}; likewise {others}"));
-        let cells = [
-            listed(point.found_in.iter().cloned()),
-            summary,
-            part("Cause").unwrap_or_default(),
-            part("Instead").unwrap_or_default(),
-        ];
+        let (summary, [(_, cause), (_, instead), _, (_, others)]) = ranking.parts(point, FEW_NAMES);
+        let summary = if others.is_empty() { summary } else { format!("{summary}; likewise {others}") };
+        let cells = [some_of(point.found_in.iter().cloned()), summary, cause, instead];
         format!("\n| {} | {} | {} |", number + 1, word(point.verdict), cells.map(|cell| escaped(&cell)).join(" | "))
     };
     if !ranking.weak_points.is_empty() {

@@ -1,14 +1,13 @@
 //! The answer for a terminal, and the sentences that all outputs share.
 
 use clustersim_base::Duration;
-use clustersim_base::text::printable;
-use clustersim_base::words::count;
+use clustersim_base::text::{printable, quoted};
+use clustersim_base::words::{count, span_rounded_up as span};
 use clustersim_simulator::engine::remedy::Remedy;
 
-use crate::answer::{Answer, Finding, SeedVerdict, Verdict};
-use crate::judge::autoscaled::FleetChange;
-use crate::span;
-use clustersim_base::text::quoted;
+use crate::answer::{Answer, SeedVerdict, Verdict};
+use crate::judge::Finding;
+use crate::run::fleet::FleetChange;
 
 /// The entries of a list that are shown without `--verbose`.
 const FEW: usize = 8;
@@ -51,10 +50,12 @@ pub(crate) fn node_lists(answer: &Answer, most: usize) -> Vec<(&'static str, Vec
 
 /// The summary of a finding, with its number of seeds unless all have it.
 pub(crate) fn summary(answer: &Answer, finding: &Finding) -> String {
-    match (finding.seeds.len(), answer.seeds.len()) {
-        (some, all) if some < all => format!("{} (in {some} of {all} seeds)", finding.summary),
-        _ => finding.summary.clone(),
-    }
+    summary_among(finding, answer.seeds.len())
+}
+
+pub(crate) fn summary_among(finding: &Finding, seeds: usize) -> String {
+    let share = (finding.seeds.len() < seeds).then(|| format!(" (in {} of {seeds} seeds)", finding.seeds.len()));
+    format!("{}{}", finding.summary, share.unwrap_or_default())
 }
 
 /// `harm: shop/web stays at 2 of 3 pods: 1 pod of shop/web stays Pending: 3 nodes lack CPU`

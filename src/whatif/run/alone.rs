@@ -9,15 +9,15 @@ use clustersim_objects::{Key, Kind, Object};
 use clustersim_simulator::engine::cloud::bill::Rental;
 use clustersim_simulator::engine::plan::Plan;
 
+use super::fleet::{self, FleetChange};
+use super::gauges::{Gauge, is_worse};
+use super::observed::Touched;
+use super::simulation::Simulation;
+use super::unchanged::is_idle;
 use super::watch::{Drains, Move, Watch, group_of, pool_of};
+use super::{Measured, ObservedRun, requests, state};
+use crate::NoAnswer;
 use crate::change::experiment::Experiment;
-use crate::judge::autoscaled::FleetChange;
-use crate::judge::coverage::Coverage;
-use crate::judge::harm::is_worse;
-use crate::run::gauges::Gauge;
-use crate::run::simulation::{Measured, NoAnswer, Simulation, Touched};
-use crate::run::state;
-use crate::run::unchanged::is_idle;
 
 /// A cluster that is not idle is left alone at least this long. Few changes take longer to settle.
 const WATCHED: Duration = Duration::from_secs(1800);
@@ -47,18 +47,19 @@ pub struct Release {
 impl Alone {
     /// `None` without an autoscaler, or if its work is the question.
     pub fn simulate(experiment: &Experiment, plan: &Plan) -> Result<Option<Alone>, NoAnswer> {
-        if !crate::judge::autoscaled::is_autoscaled(plan) || experiment.consolidates() {
+        if !plan.is_autoscaled() || experiment.consolidates() {
             return Ok(None);
         }
         let mut plan = plan.clone();
-        crate::run::requests::end_needless(experiment, &mut plan);
-        let (run, settled) =
-            Simulation::run(experiment, &plan, &|run| run.leave_to_autoscalers(earliest_end(experiment, run)))?;
+        requests::end_needless(experiment, &mut plan);
+        let (run, settled) = Simulation::run(experiment, &plan, &|simulation| {
+            simulation.leave_to_autoscalers(earliest_end(experiment, &simulation.run))
+        })?;
         let (rentals, change) = (run.rentals().to_vec(), FleetChange::left_alone(experiment, &run));
         let assumptions = plan.cloud.iter().flat_map(|it| run.recorder().ledger.assumptions(it)).cloned().collect();
         let drains = run.watch.drains(&run.recorder().ledger);
         Ok(Some(Alone {
-            orders: super::fleet::orders(&run),
+            orders: fleet::orders(&run),
             drains,
             measured: run.measured,
             rentals,
@@ -74,19 +75,19 @@ impl Alone {
     }
 
     /// Removes the autoscalers' own moves from what was measured in the run with the changes.
-    pub fn excuse(&self, with: &mut Simulation) {
+    pub fn excuse(&self, with: &mut ObservedRun) {
         let Some(release) = with.release.take().filter(|_| self.removes_nodes()) else { return };
         let unusual = self.unusual_drains(with);
         let later = with.touched.iter().filter(|(key, now)| release.touched.get(*key) != Some(*now));
         let (own, blamed): (Vec<Key>, Vec<Key>) =
             later.map(|(key, _)| key.clone()).partition(|key| self.is_own(key, with, release.at, &unusual));
         let (own, blamed) = (SortedSet::from_iter(own), SortedSet::from_iter(blamed));
-        let coverage = Coverage::of(with);
+
         let is_excused = |(_, object): &(&Key, &Object)| {
-            let behind = coverage.behind([*object].into_iter());
+            let behind = with.coverage().behind([*object].into_iter());
             behind.iter().any(|it| own.contains(*it)) && !behind.iter().any(|it| blamed.contains(*it))
         };
-        let selecting = [Kind::Service, Kind::PodDisruptionBudget].map(|kind| state::all(with.observer(), kind));
+        let selecting = [Kind::Service, Kind::PodDisruptionBudget].map(|kind| with.all(kind));
         let selecting: Vec<Key> = selecting.into_iter().flatten().filter(is_excused).map(|it| it.0.clone()).collect();
         let measured = &mut with.measured;
         for key in own.iter().chain(&selecting) {
@@ -108,8 +109,8 @@ impl Alone {
         with.excused = own;
     }
 
-    /// Whether the fate of a workload since the release is none of the changes' doing.
-    fn is_own(&self, workload: &Key, with: &Simulation, release: Time, unusual: &Drains) -> bool {
+    /// Whether the autoscalers would have done as much to a workload without the changes.
+    fn is_own(&self, workload: &Key, with: &ObservedRun, release: Time, unusual: &Drains) -> bool {
         let (gauge, usual) = (with.measured.gauges.get(workload), self.measured.gauges.get(workload));
         let lacking = |it: Option<&Gauge>| it.map_or(0, |it| it.last().wanted.saturating_sub(it.last().ready));
         if lacking(gauge).max(lacking(gauge.and_then(|it| it.until(release)).as_ref())) > lacking(usual) {
@@ -131,7 +132,7 @@ impl Alone {
     }
 
     /// The drains in the run with the changes that are unlike those of this one.
-    fn unusual_drains(&self, with: &Simulation) -> Drains {
+    fn unusual_drains(&self, with: &ObservedRun) -> Drains {
         let (mut drains, has_new_demand) = (with.watch.drains(&with.recorder().ledger), changes_demand(with, self));
         drains.retain(|kind, count| {
             self.drains.get(kind).is_none_or(|usual| has_new_demand && is_worse(*count, *usual))
@@ -142,14 +143,13 @@ impl Alone {
 }
 
 /// Whether the changes have altered more of a NodePool than its limits.
-fn has_new_rules(pool: &Key, with: &Simulation) -> bool {
-    let [old, new] =
-        [with.old(pool), state::get(with.observer(), pool)].map(|it| it.map(Object::to_json).unwrap_or_default());
+fn has_new_rules(pool: &Key, with: &ObservedRun) -> bool {
+    let [old, new] = [with.old(pool), with.get(pool)].map(|it| it.map(Object::to_json).unwrap_or_default());
     ["disruption", "template", "weight"].iter().any(|field| old["spec"][field] != new["spec"][field])
 }
 
 /// Whether the changes concern which nodes the pods need, or which of them may go.
-pub(crate) fn changes_demand(with: &Simulation, alone: &Alone) -> bool {
+pub(crate) fn changes_demand(with: &ObservedRun, alone: &Alone) -> bool {
     let has_nodes = |pool: &Key| with.rentals().iter().chain(&alone.rentals).any(|it| it.group == *pool.name());
     let demand = |object: Option<&Object>| {
         let mut spec = (**object?.pod_spec()?).clone();
@@ -160,27 +160,27 @@ pub(crate) fn changes_demand(with: &Simulation, alone: &Alone) -> bool {
     with.written.iter().any(|key| {
         [Kind::PodDisruptionBudget, Kind::Node].contains(&key.kind())
             || (key.kind() == Kind::node_pool() && has_nodes(key))
-            || demand(with.old(key)) != demand(state::get(with.observer(), key))
+            || demand(with.old(key)) != demand(with.get(key))
             || is_exposed(key, with)
     })
 }
 
-/// Until when an autoscaler that is at rest may act again by itself: the last expiry of a node
-/// within the limit, or the time in which Jobs and the like are watched.
-fn earliest_end(experiment: &Experiment, run: &Simulation) -> Time {
+/// The last time at which a resting autoscaler may act again: the last expiry of a node within the
+/// limit, or the end of [`WATCHED`] if the cluster has Jobs or other activity.
+fn earliest_end(experiment: &Experiment, run: &ObservedRun) -> Time {
     let expiry = |(_, node): (&Key, &Object)| {
         let (config, meta) = (experiment.plan.cloud.as_ref()?.autoscalers.pools.as_ref()?, node.meta());
         let of_pool = || pool_of(run.observer(), &meta.name)?.template.expire_after;
         Some(meta.creation_timestamp? + config.expire_after.get(&meta.name).copied().or_else(of_pool)?)
     };
-    let expiries = state::all(run.observer(), Kind::Node).filter_map(expiry);
-    let watched = if is_idle(experiment, run) { Duration::ZERO } else { WATCHED };
+    let expiries = run.all(Kind::Node).filter_map(expiry);
+    let watched = if is_idle(run) { Duration::ZERO } else { WATCHED };
     expiries.filter(|at| *at < run.now() + experiment.question.limit).fold(run.now() + watched, Time::max)
 }
 
 /// Whether the changes concern what protects a workload from an autoscaler.
-fn is_exposed(workload: &Key, with: &Simulation) -> bool {
-    let (old, new) = (with.old(workload), state::get(with.observer(), workload));
+fn is_exposed(workload: &Key, with: &ObservedRun) -> bool {
+    let (old, new) = (with.old(workload), with.get(workload));
     let protection = |object: &Object| {
         let annotations = object.workload().map_or(&object.meta().annotations, |it| &it.template.meta.annotations);
         let is_read = |key: &Name| key.starts_with("karpenter.sh/") || key.starts_with("cluster-autoscaler.");

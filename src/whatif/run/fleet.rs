@@ -9,9 +9,9 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::engine::cloud::bill::Rental;
 use serde::Serialize;
 
-use crate::Comparison;
+use super::ObservedRun;
+use super::alone::Alone;
 use crate::change::experiment::Experiment;
-use crate::run::simulation::Simulation;
 
 /// The nodes at one instant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -89,7 +89,7 @@ pub struct FleetChange {
 }
 
 impl Fleet {
-    fn of(rentals: &[Rental], is_meant: &dyn Fn(&Rental) -> bool) -> Fleet {
+    fn of_rentals(rentals: &[Rental], is_meant: &dyn Fn(&Rental) -> bool) -> Fleet {
         let all = || rentals.iter().filter(|rental| is_meant(rental));
         let priced: Price = all().filter_map(|rental| rental.price).sum();
         let mut unpriced: Vec<Name> =
@@ -110,7 +110,7 @@ impl Fleet {
 }
 
 impl Machine {
-    fn of(rental: &Rental, reason: String) -> Machine {
+    fn new(rental: &Rental, reason: String) -> Machine {
         Machine {
             node: rental.node.clone(),
             pool: rental.group.clone(),
@@ -128,7 +128,7 @@ fn seconds(time: Duration) -> u64 {
 }
 
 /// The workloads with evicted pods, the longest outage first.
-pub(crate) fn moved(run: &Simulation) -> Vec<(Key, Moved)> {
+pub(crate) fn moved(run: &ObservedRun) -> Vec<(Key, Moved)> {
     let mut all = Vec::new();
     for (key, moves) in &run.watch.moves {
         let spans = run.measured.gauges.get(key).into_iter().flat_map(|gauge| gauge.spans(run.measured.end));
@@ -144,13 +144,13 @@ pub(crate) fn moved(run: &Simulation) -> Vec<(Key, Moved)> {
 }
 
 /// Whether the measuring has begun, and no autoscaler has evicted a pod of this pod's workload.
-fn is_unmoved(run: &Simulation, pod: &Key, at: Time) -> bool {
+fn is_unmoved(run: &ObservedRun, pod: &Key, at: Time) -> bool {
     let moves = run.owners.get(pod).and_then(|workload| run.watch.moves.get(workload));
     at >= run.measured.begin && moves.is_none_or(|moves| at < moves[0].at)
 }
 
 /// The nodes that are ordered for each workload, unless an autoscaler has moved its pods.
-pub(crate) fn orders(run: &Simulation) -> SortedMap<Key, Vec<Name>> {
+pub(crate) fn orders(run: &ObservedRun) -> SortedMap<Key, Vec<Name>> {
     let mut orders: SortedMap<Key, Vec<Name>> = SortedMap::new();
     for rental in run.rentals() {
         if let Some((at, Need::Pods { first, .. })) = &rental.ordered
@@ -163,12 +163,13 @@ pub(crate) fn orders(run: &Simulation) -> SortedMap<Key, Vec<Name>> {
 }
 
 impl FleetChange {
-    /// Without a summary. By default, `without` is the fleet at `begin`.
-    fn of(run: &Simulation, begin: Time, without: Option<Fleet>) -> FleetChange {
+    /// The summary is left empty. By default, `without` is the fleet at `begin`.
+    fn since(run: &ObservedRun, begin: Time, without: Option<Fleet>) -> FleetChange {
         let rentals = run.rentals();
         let is_new = |it: &Rental| it.ordered.as_ref().is_some_and(|(at, _)| *at >= begin);
-        let before = Fleet::of(rentals, &|it| it.exists_at(begin) && !is_new(it));
-        let (after, without) = (Fleet::of(rentals, &|it| it.returned.is_none()), without.unwrap_or(before.clone()));
+        let before = Fleet::of_rentals(rentals, &|it| it.exists_at(begin) && !is_new(it));
+        let (after, without) =
+            (Fleet::of_rentals(rentals, &|it| it.returned.is_none()), without.unwrap_or(before.clone()));
         let added = rentals.iter().filter(|it| is_new(it));
         let removed = rentals.iter().filter_map(|it| Some((it, it.returned.filter(|(at, _)| *at >= begin)?.1)));
         let times = rentals.iter().flat_map(|it| it.joined.into_iter().chain(it.returned.map(|(at, _)| at)));
@@ -179,11 +180,11 @@ impl FleetChange {
             before,
             after,
             without,
-            needed: Fleet::of(&[], &|_| false),
+            needed: Fleet::of_rentals(&[], &|_| false),
             fits_after_seconds: None,
             took_seconds: seconds(times.fold(run.measured.begin, Time::max).since(run.measured.begin)),
-            added: added.filter_map(|it| Some(Machine::of(it, it.ordered.as_ref()?.1.to_string()))).collect(),
-            removed: removed.map(|(it, why)| Machine::of(it, why.name().to_owned())).collect(),
+            added: added.filter_map(|it| Some(Machine::new(it, it.ordered.as_ref()?.1.to_string()))).collect(),
+            removed: removed.map(|(it, why)| Machine::new(it, why.name().to_owned())).collect(),
             moved: run.moved.iter().map(|(_, moved)| moved.clone()).collect(),
             staying: staying.collect(),
             is_asked: false,
@@ -191,10 +192,10 @@ impl FleetChange {
     }
 
     /// `None` if no node comes or goes.
-    pub(crate) fn left_alone(experiment: &Experiment, run: &Simulation) -> Option<FleetChange> {
+    pub(crate) fn left_alone(experiment: &Experiment, run: &ObservedRun) -> Option<FleetChange> {
         // The Pending pods of a dump get their nodes before a change would begin.
         let begin = if experiment.plan.imported.is_some() { experiment.plan.start } else { run.measured.begin };
-        let change = Some(FleetChange::of(run, begin, None)).filter(|change| !change.is_empty())?;
+        let change = Some(FleetChange::since(run, begin, None)).filter(|change| !change.is_empty())?;
         Some(FleetChange { summary: change.summary_alone(), ..change })
     }
 
@@ -203,46 +204,41 @@ impl FleetChange {
     }
 }
 
-impl Comparison<'_> {
-    /// `None` without an autoscaler.
-    pub(crate) fn fleet_change(&self) -> Option<FleetChange> {
-        let (with, begin) = crate::judge::autoscaled::is_autoscaled(&self.experiment.plan)
-            .then_some((self.with, self.with.measured.begin))?;
-        let without = self.alone.map(|alone| {
-            let end = alone.settled.unwrap_or(Time::ZERO).max(alone.measured.begin + with.now().since(begin));
-            Fleet::of(&alone.rentals, &|rental| rental.exists_at(end))
-        });
-        let mut change = FleetChange::of(with, begin, without);
-        for (moved, (key, _)) in change.moved.iter_mut().zip(&with.moved) {
-            moved.due_to_change = with.touched.contains_key(key) && !with.excused.contains(key);
-        }
-        let is_touched = |pod: &Key| {
-            with.owners.get(pod).is_some_and(|it| it.kind() != Kind::DaemonSet && with.touched.contains_key(it))
-        };
-        let is_of_change = |pod: &Key, at: Time| is_touched(pod) && is_unmoved(with, pod, at);
-        let mut needed = SortedSet::new();
-        for (workload, nodes) in orders(with).into_iter().filter(|(workload, _)| with.touched.contains_key(workload)) {
-            let anyway = self.alone.and_then(|alone| alone.orders.get(&workload)).map_or(0, Vec::len);
-            needed.extend(nodes.into_iter().rev().skip(anyway));
-        }
-        change.needed = Fleet::of(with.rentals(), &|rental| needed.contains(&rental.node));
-        let (mut waiting, mut last) = (SortedSet::new(), begin);
-        for entry in with.recorder().facts() {
-            let (Subject::Object(pod), what) = (&entry.fact.subject, &entry.fact.what) else { continue };
-            if matches!(what, What::Unschedulable { .. }) && is_of_change(pod, entry.at) {
-                waiting.insert(pod);
-            } else if matches!(what, What::PodBound { .. } | What::Removed { .. }) && waiting.remove(&pod) {
-                last = entry.at;
-            }
-        }
-        change.fits_after_seconds = (waiting.is_empty() && change.needed.nodes > 0).then(|| seconds(last.since(begin)));
-        change.is_asked = self.is_about_pools();
-        // Where an autoscaler ends up by itself depends on chance.
-        let is_chance =
-            self.alone.is_some_and(|alone| alone.change.is_some() && !super::alone::changes_demand(with, alone))
-                && change.needed.nodes == 0
-                && change.moved.iter().all(|moved| !moved.due_to_change)
-                && !self.experiment.brings_nodes();
-        Some(FleetChange { summary: if is_chance { String::new() } else { change.summary_of_change() }, ..change })
+/// What the changes do to the nodes. `None` without an autoscaler.
+pub fn due_to_changes(run: &ObservedRun, alone: Option<&Alone>) -> Option<FleetChange> {
+    let (run, begin) = run.experiment.plan.is_autoscaled().then_some((run, run.measured.begin))?;
+    let without = alone.map(|alone| {
+        let end = alone.settled.unwrap_or(Time::ZERO).max(alone.measured.begin + run.now().since(begin));
+        Fleet::of_rentals(&alone.rentals, &|rental| rental.exists_at(end))
+    });
+    let mut change = FleetChange::since(run, begin, without);
+    for (moved, (key, _)) in change.moved.iter_mut().zip(&run.moved) {
+        moved.due_to_change = run.touched.contains_key(key) && !run.excused.contains(key);
     }
+    let is_touched =
+        |pod: &Key| run.owners.get(pod).is_some_and(|it| it.kind() != Kind::DaemonSet && run.touched.contains_key(it));
+    let is_of_change = |pod: &Key, at: Time| is_touched(pod) && is_unmoved(run, pod, at);
+    let mut needed = SortedSet::new();
+    for (workload, nodes) in orders(run).into_iter().filter(|(workload, _)| run.touched.contains_key(workload)) {
+        let anyway = alone.and_then(|alone| alone.orders.get(&workload)).map_or(0, Vec::len);
+        needed.extend(nodes.into_iter().rev().skip(anyway));
+    }
+    change.needed = Fleet::of_rentals(run.rentals(), &|rental| needed.contains(&rental.node));
+    let (mut waiting, mut last) = (SortedSet::new(), begin);
+    for entry in run.recorder().facts() {
+        let (Subject::Object(pod), what) = (&entry.fact.subject, &entry.fact.what) else { continue };
+        if matches!(what, What::Unschedulable { .. }) && is_of_change(pod, entry.at) {
+            waiting.insert(pod);
+        } else if matches!(what, What::PodBound { .. } | What::Removed { .. }) && waiting.remove(&pod) {
+            last = entry.at;
+        }
+    }
+    change.fits_after_seconds = (waiting.is_empty() && change.needed.nodes > 0).then(|| seconds(last.since(begin)));
+    change.is_asked = run.is_about_pools();
+    // Where an autoscaler ends up by itself depends on chance.
+    let is_chance = alone.is_some_and(|alone| alone.change.is_some() && !super::alone::changes_demand(run, alone))
+        && change.needed.nodes == 0
+        && change.moved.iter().all(|moved| !moved.due_to_change)
+        && !run.experiment.brings_nodes();
+    Some(FleetChange { summary: if is_chance { String::new() } else { change.summary_of_change() }, ..change })
 }

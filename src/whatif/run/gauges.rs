@@ -3,10 +3,8 @@
 //! The gauge of a drained node has the pods that the drain must evict.
 
 use clustersim_base::{Duration, Map, Name, Set, SortedMap, SortedSet, Time};
-use clustersim_controllers::deployment;
-use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::SERVICE_NAME_LABEL;
-use clustersim_objects::{IntOrPercent, Key, Kind, LabelIndex, Labels, Object, Pod, Shared, Stored};
+use clustersim_objects::{Key, Kind, LabelIndex, Labels, Object, Pod, Shared, Stored};
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::run::observer::{Changes, Observer, Tally};
 
@@ -125,9 +123,11 @@ struct DeadPod {
 
 impl Readings {
     pub fn new(experiment: &Experiment) -> Readings {
-        let steps = experiment.changes.iter().flat_map(|change| &change.steps);
-        let drains = steps.flat_map(|step| drains(experiment.action(*step)));
-        let drains = drains.map(|drain| (drain.node.clone(), (drain.clone(), Set::default()))).collect();
+        let drains = experiment
+            .actions()
+            .flat_map(drains)
+            .map(|drain| (drain.node.clone(), (drain.clone(), Set::default())))
+            .collect();
         Readings { drains, ..Readings::default() }
     }
 
@@ -223,7 +223,7 @@ impl Readings {
         let ready = ready.saturating_sub(self.dead_of.get(key).copied().unwrap_or(0));
         let is_updated = || before.get(key).is_some_and(|old| !state::same_template(&old.object, object));
         let rolls = ready < wanted && is_updated() && object.rollout().is_some_and(|it| it.is_update);
-        Some([ready, wanted, if rolls { wanted.saturating_sub(max_unavailable(object, wanted)) } else { 0 }])
+        Some([ready, wanted, if rolls { wanted.saturating_sub(state::max_unavailable(object, wanted)) } else { 0 }])
     }
 }
 
@@ -239,16 +239,8 @@ pub fn drains(action: &Action) -> Vec<&Drain> {
     if let Action::Drain(drain) = action { vec![drain] } else { Vec::new() }
 }
 
-/// How many pods the strategy of a workload allows to be missing in a roll-out.
-pub fn max_unavailable(workload: &Object, wanted: u64) -> u64 {
-    let of = |most: Option<&IntOrPercent>, up: bool| most.and_then(|most| most.of(wanted, up)).unwrap_or(1);
-    if let Some(it) = workload.as_deployment().filter(|it| it.spec.strategy.kind != StrategyKind::Recreate) {
-        deployment::scaling::max_unavailable(it)
-    } else if let Some(set) = workload.as_stateful_set() {
-        of(set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref()), false).max(1)
-    } else if let Some(set) = workload.as_daemon_set() {
-        of(set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref()), true)
-    } else {
-        wanted
-    }
+/// Whether an amount of trouble is clearly greater with the change. Trouble that both runs have
+/// differs a little by chance.
+pub fn is_worse(with: u64, without: u64) -> bool {
+    with > without + without / 4
 }

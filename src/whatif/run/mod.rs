@@ -1,28 +1,47 @@
-//! Simulates both runs of each seed, and collects their findings.
+//! Simulates both runs of each seed, and passes them to the judges.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `simulation`, `motion` | begins each change when the cluster is steady, and ends the run |
+//! | `observed`, `state`, `coverage` | the objects of a run, and the effects of the changes on them |
+//! | `gauges`, `requests` | what is measured in both runs |
+//! | `unchanged`, `trial` | the run without the changes, and variants of an experiment |
+//! | `watch`, `alone`, `fleet` | what node autoscalers do, with and without the changes |
 
 pub(crate) mod alone;
+pub(crate) mod coverage;
 pub(crate) mod fleet;
 pub(crate) mod gauges;
-pub(crate) mod motion;
+mod motion;
+mod observed;
 pub(crate) mod requests;
 pub(crate) mod simulation;
 pub(crate) mod state;
-pub(crate) mod trial;
-pub(crate) mod unchanged;
+mod trial;
+mod unchanged;
 pub(crate) mod watch;
 
-use std::cell::OnceCell;
+pub(crate) use observed::{Measured, ObservedRun};
 
+use alone::Alone;
 use clustersim_simulator::engine::plan::Plan;
-use clustersim_simulator::engine::record::ending;
+use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
+use simulation::Simulation;
+use unchanged::SharedRun;
 
-use super::Comparison;
-use super::answer::{Answer, SeedResult};
+use crate::answer::{Answer, SeedResult};
 use crate::change::experiment::Experiment;
-use crate::judge::coverage::Coverage;
-use crate::run::simulation::{NoAnswer, Simulation};
-use crate::run::unchanged::SharedRun;
+use crate::judge;
+
+/// Why there is no answer.
+#[derive(Clone, Debug)]
+pub enum NoAnswer {
+    /// The API server refused the manifests of the base.
+    Base(String),
+    /// An invariant of the simulator broke.
+    Violation(String),
+}
 
 /// The stack of a thread: as much as the main thread has on most systems, because the parsers
 /// recurse up to their depth limit.
@@ -62,38 +81,30 @@ pub fn answers(
     threads(jobs).install(|| experiments.par_iter().map(answer).collect::<Vec<_>>()).into_iter().collect()
 }
 
+/// The record of the run with the changes in one seed. An answer keeps no facts.
+pub fn record(experiment: &Experiment, seed: u64) -> Result<Record, NoAnswer> {
+    let plan = Plan { seed, ..experiment.plan.clone() };
+    let postpones = experiment.postpones_removals(Alone::simulate(experiment, &plan)?.as_ref());
+    Ok(Simulation::run(experiment, &plan, &|simulation| simulation.make_changes(postpones))?.0.simulator.finish())
+}
+
 fn compare(experiment: &Experiment, seed: u64, shared: &SharedRun) -> Result<SeedResult, NoAnswer> {
     let plan = Plan { seed, ..experiment.plan.clone() };
     let alone = shared.alone(experiment, &plan)?;
-    let (mut with, start) = Simulation::run(experiment, &plan, &|run| {
-        let start = unchanged::Start::of(experiment, run);
-        run.make_changes(experiment.postpones_removals(alone)).map(|()| start)
+    let (mut with, start) = Simulation::run(experiment, &plan, &|simulation| {
+        let start = unchanged::Start::new(&simulation.run);
+        simulation.make_changes(experiment.postpones_removals(alone)).map(|()| start)
     })?;
     alone.iter().for_each(|alone| alone.excuse(&mut with));
     let without = start.measure(experiment, plan, &with.measured, shared)?;
-    let (end, recorder) = (with.observer(), with.recorder());
-    let ending = ending::of(with.now(), end, recorder.facts(), recorder.event_objects.all());
-    let coverage = Coverage::of(&with);
-    let comparison = Comparison {
-        experiment,
-        seed,
-        coverage,
-        with: &with,
-        end,
-        ending,
-        without: &without,
-        alone,
-        growth: OnceCell::new(),
-    };
-    let findings = comparison.findings();
     Ok(SeedResult {
         seed,
-        findings,
-        effects: comparison.effects(),
-        nodes: comparison.fleet_change(),
+        findings: judge::findings(&with, &without, alone),
+        effects: judge::effects::describe(&with),
+        nodes: fleet::due_to_changes(&with, alone),
         left_alone: alone.and_then(|alone| alone.change.clone()),
         unhealthy: with.unhealthy.clone(),
-        assumptions: comparison.assumptions(),
+        assumptions: judge::assumptions::all(&with, alone),
         took: with.last_effect.since(with.measured.begin),
         is_steady: with.is_steady,
         runs: [without, with.measured],

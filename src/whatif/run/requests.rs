@@ -6,7 +6,8 @@ use clustersim_protocol::wire::MachineId;
 use clustersim_protocol::wire::usage::Level;
 use clustersim_simulator::engine::plan::{Behaviour, Machine, Plan, Traffic};
 
-use super::simulation::Measured;
+use super::Measured;
+use crate::change::experiment::Experiment;
 
 /// Test requests per second to each Service, in thousandths.
 const RATE: u64 = 5_000;
@@ -56,7 +57,7 @@ pub fn end_after_failures(plan: &mut Plan, with: &Measured) {
 }
 
 /// Removes the test traffic from a run whose requests are not judged, unless it has an effect.
-pub fn end_needless(experiment: &crate::change::experiment::Experiment, plan: &mut Plan) {
+pub fn end_needless(experiment: &Experiment, plan: &mut Plan) {
     if experiment.has_test_traffic && !plan.behaviours.values().any(needs_all_requests) {
         plan.traffic.clear();
     }

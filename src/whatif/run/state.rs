@@ -2,13 +2,20 @@
 
 use std::ops::Bound;
 
+use clustersim_base::SortedMap;
+use clustersim_controllers::deployment;
+use clustersim_objects::kinds::deployment::StrategyKind;
 use clustersim_objects::service::selects;
-use clustersim_objects::{Key, Kind, Node, Object, Pod, RolloutState};
+use clustersim_objects::{Container, IntOrPercent, Key, Kind, Node, Object, Pod, RolloutState, Stored};
 use clustersim_simulator::engine::run::observer::Observer;
 
-/// The objects of a kind, in the order of their keys.
 pub fn all(observer: &Observer, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {
-    let from = observer.objects().range::<str>((Bound::Included(kind.prefix().as_str()), Bound::Unbounded));
+    of_kind(observer.objects(), kind)
+}
+
+/// The objects of a kind, in the order of their keys.
+pub fn of_kind(objects: &SortedMap<Key, Stored>, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {
+    let from = objects.range::<str>((Bound::Included(kind.prefix().as_str()), Bound::Unbounded));
     from.take_while(move |(key, _)| key.kind() == kind).map(|(key, stored)| (key, &*stored.object))
 }
 
@@ -47,6 +54,11 @@ pub fn covers(selecting: &Object, object: &Object) -> bool {
     })
 }
 
+/// The containers and init containers of a pod, or of a workload's pods.
+pub fn containers(object: &Object) -> impl Iterator<Item = &Container> {
+    object.pod_spec().into_iter().flat_map(|spec| spec.containers.iter().chain(&spec.init_containers))
+}
+
 /// The HorizontalPodAutoscaler of a workload.
 pub fn autoscaler<'o>(observer: &'o Observer, workload: &Key) -> Option<&'o Key> {
     all(observer, Kind::HorizontalPodAutoscaler).find_map(|(key, object)| {
@@ -64,4 +76,23 @@ pub fn is_rolling(workload: &Object) -> bool {
 /// Whether both versions of a workload have the same pod template.
 pub fn same_template(old: &Object, new: &Object) -> bool {
     old.workload().map(|it| it.template) == new.workload().map(|it| it.template)
+}
+
+/// Whether a workload ends all its old pods before it starts new ones.
+pub fn recreates(workload: &Object) -> bool {
+    workload.as_deployment().is_some_and(|it| it.spec.strategy.kind == StrategyKind::Recreate)
+}
+
+/// How many pods the strategy of a workload allows to be missing in a roll-out.
+pub fn max_unavailable(workload: &Object, wanted: u64) -> u64 {
+    let of = |most: Option<&IntOrPercent>, up: bool| most.and_then(|most| most.of(wanted, up)).unwrap_or(1);
+    if let Some(it) = workload.as_deployment().filter(|_| !recreates(workload)) {
+        deployment::scaling::max_unavailable(it)
+    } else if let Some(set) = workload.as_stateful_set() {
+        of(set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref()), false).max(1)
+    } else if let Some(set) = workload.as_daemon_set() {
+        of(set.spec.update_strategy.rolling_update.as_ref().and_then(|it| it.max_unavailable.as_ref()), true)
+    } else {
+        wanted
+    }
 }

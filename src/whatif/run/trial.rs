@@ -2,9 +2,10 @@
 
 use clustersim_simulator::engine::plan::Action;
 
-use super::simulation::NoAnswer;
+use crate::NoAnswer;
 use crate::answer::Answer;
 use crate::change::experiment::{Experiment, PlannedChange, add_step};
+use crate::judge::About;
 
 impl Experiment {
     /// A copy whose findings lead to no further trials.
@@ -12,13 +13,15 @@ impl Experiment {
         Experiment { is_trial: true, ..self.clone() }
     }
 
-    /// Adds a change at this position among the others.
-    pub(crate) fn insert(&mut self, position: usize, description: &str, actions: Vec<Action>) {
+    /// Adds a change at this position among the others. Returns the subject of findings about it.
+    pub(crate) fn insert(&mut self, position: usize, description: &str, actions: Vec<Action>) -> About {
         let steps = actions.into_iter().map(|action| add_step(&mut self.plan, description, action)).collect();
-        self.changes.insert(position, PlannedChange { description: description.to_owned(), steps, loss: None });
+        let (number, description) = (self.changes.len(), description.to_owned());
+        self.changes.insert(position, PlannedChange { number, asked: None, description, steps, loss: None });
+        self.changes[position].subject()
     }
 
     pub(crate) fn in_one_seed(&self, seed: u64) -> Result<Answer, NoAnswer> {
-        crate::answer(self, &[seed], 1)
+        super::answer(self, &[seed], 1)
     }
 }

@@ -16,10 +16,11 @@ use clustersim_objects::{Key, Kind, Object, Pod, TaintEffect};
 use clustersim_protocol::wire::usage::{Level, Usage};
 use clustersim_simulator::engine::plan::{Behaviour, Network, Plan};
 
-use super::simulation::{Measured, NoAnswer, Simulation};
-use super::{requests, state};
+use super::alone::Alone;
+use super::simulation::{CALM, Simulation};
+use super::{Measured, ObservedRun, requests, state};
+use crate::NoAnswer;
 use crate::change::experiment::Experiment;
-use crate::run::alone::Alone;
 
 /// The test traffic of a shared run lasts this long after the first change would begin. That covers
 /// the failures of a drain or of a lost node, and the minute after them.
@@ -42,7 +43,7 @@ impl SharedRun {
         self.alone.get_or_init(|| Alone::simulate(experiment, plan)).as_ref().map(Option::as_ref).map_err(Clone::clone)
     }
 
-    /// `None` if the run can't stand for shorter ones: it does not tell when a pod was lost.
+    /// `None` if the run has lost a pod. The time of that is unknown, so a shorter run may lack it.
     fn get(&self, experiment: &Experiment, plan: &Plan, begin: Time) -> Option<&Measured> {
         let simulate = || {
             let mut plan = plan.clone();
@@ -60,12 +61,11 @@ pub struct Start {
 }
 
 impl Start {
-    pub fn of(experiment: &Experiment, run: &Simulation) -> Start {
-        Start { measured: run.measured.clone(), is_idle: is_idle(experiment, run) }
+    pub fn new(run: &ObservedRun) -> Start {
+        Start { measured: run.measured.clone(), is_idle: is_idle(run) }
     }
 
-    /// What is measured from here until the end of the run `with` the changes, if they are not
-    /// made.
+    /// Measures the run without the changes, for as long as the run `with` them has lasted.
     pub fn measure(
         self,
         experiment: &Experiment,
@@ -98,7 +98,7 @@ impl Start {
 }
 
 fn simulate(experiment: &Experiment, plan: &Plan, end: Time) -> Result<Measured, NoAnswer> {
-    Ok(Simulation::run(experiment, plan, &|run| run.leave_alone(end))?.0.measured)
+    Ok(Simulation::run(experiment, plan, &|simulation| simulation.leave_alone(end))?.0.measured)
 }
 
 fn has_only_test_traffic(experiment: &Experiment) -> bool {
@@ -106,11 +106,11 @@ fn has_only_test_traffic(experiment: &Experiment) -> bool {
 }
 
 /// Whether the cluster stays as it is, and answers all requests, unless it is changed.
-pub fn is_idle(experiment: &Experiment, run: &Simulation) -> bool {
-    let (plan, observer) = (&experiment.plan, run.observer());
+pub fn is_idle(run: &ObservedRun) -> bool {
+    let (experiment, plan, observer) = (run.experiment, &run.experiment.plan, run.observer());
     let is_quiet = run.was_steady
         && run.unhealthy.is_empty()
-        && !run.requests_have_failed()
+        && run.last_failure.is_none_or(|at| at + CALM.scale(1, 2) < run.now())
         && experiment.own_end.is_none()
         && has_only_test_traffic(experiment)
         && plan.etcd_load.is_empty()

@@ -7,63 +7,62 @@ use clustersim_report::model::path_name;
 use clustersim_simulator::engine::remedy::Remedy;
 
 use super::unknown;
-use crate::Comparison;
-use crate::judge::causes::Explanation;
+use crate::judge::Explanation;
+use crate::judge::growth::{fit_on_copies, helped_by_growth};
+use crate::run::ObservedRun;
 
-impl Comparison<'_> {
-    /// Adds the autoscalers' reasons to the cause of a workload's Pending pods.
-    pub(crate) fn without_new_node(&self, workload: &Key, mut why: Explanation) -> Explanation {
-        let pending = self.end.pods(workload).filter(|pod| pod.node.is_none() && pod.is_active());
-        let mut pending = pending.map(|pod| Key::pod(&pod.meta.namespace, &pod.meta.name));
-        let known = pending.find_map(|pod| self.with.watch.no_node.get(&pod));
-        let mut reasons: Vec<(Option<Owner>, NoNode)> = known.cloned().into_iter().flatten().collect();
-        for (owner, why) in reasons.iter_mut().filter(|(_, why)| *why == NoNode::BackedOff) {
-            *why = self.with.watch.refusals.get(owner).map_or(NoNode::BackedOff, |refusal| NoNode::Refused(*refusal));
-        }
-        if !reasons.is_empty() {
-            why.cause = format!("{}; {}", why.cause, Scaling::NoNode(reasons.clone()));
-        } else if self.with.awaits_machines() {
-            let cause = format!("{}; new nodes are on their way", why.cause);
-            return Explanation::new(cause).instead(Remedy::MoreTime);
-        }
-        if let Some((doubt, instead)) = self.unknown_source(workload, &reasons) {
-            return why.unsure(&doubt).instead(instead);
-        }
-        let remedies = reasons.iter().filter_map(|(owner, why)| remedy(owner.as_ref(), why));
-        let best = remedies.min_by_key(|remedy| matches!(remedy, Remedy::Other(_)));
-        let by_hand = || self.helped_by_growth().contains(workload).then_some(Remedy::AddNodes);
-        Explanation { instead: best.or_else(by_hand).or(why.instead), ..why }
+/// Adds the autoscalers' reasons to the cause of a workload's Pending pods.
+pub fn without_new_node(run: &ObservedRun, workload: &Key, mut why: Explanation) -> Explanation {
+    let pending = run.pods(workload).filter(|pod| pod.node.is_none() && pod.is_active());
+    let mut pending = pending.map(|pod| pod.key());
+    let known = pending.find_map(|pod| run.watch.no_node.get(&pod));
+    let mut reasons: Vec<(Option<Owner>, NoNode)> = known.cloned().into_iter().flatten().collect();
+    for (owner, why) in reasons.iter_mut().filter(|(_, why)| *why == NoNode::BackedOff) {
+        *why = run.watch.refusals.get(owner).map_or(NoNode::BackedOff, |refusal| NoNode::Refused(*refusal));
     }
+    if !reasons.is_empty() {
+        why.cause = format!("{}; {}", why.cause, Scaling::NoNode(reasons.clone()));
+    } else if run.awaits_machines() {
+        let cause = format!("{}; new nodes are on their way", why.cause);
+        return Explanation::new(cause).instead(Remedy::MoreTime);
+    }
+    if let Some((doubt, instead)) = unknown_source(run, workload, &reasons) {
+        return why.unsure(&doubt).instead(instead);
+    }
+    let remedies = reasons.iter().filter_map(|(owner, why)| remedy(owner.as_ref(), why));
+    let best = remedies.min_by_key(|remedy| matches!(remedy, Remedy::Other(_)));
+    let by_hand = || helped_by_growth(run).contains(workload).then_some(Remedy::AddNodes);
+    Explanation { instead: best.or_else(by_hand).or(why.instead), ..why }
+}
 
-    /// Why the real cluster may get a node all the same, and how to find out.
-    fn unknown_source(&self, workload: &Key, reasons: &[(Option<Owner>, NoNode)]) -> Option<(String, String)> {
-        let plan = Some(&self.experiment.plan).filter(|plan| plan.imported.is_some())?;
-        let config = &plan.cloud.as_ref()?.autoscalers;
-        let holds_for_all = |(owner, why): &(Option<Owner>, NoNode)| owner.is_none() && *why != NoNode::NoOwner;
-        let has_stopped = reasons.iter().any(holds_for_all) && config.groups.is_some() != config.pools.is_some();
-        if has_stopped || reasons.iter().any(|(_, why)| *why == NoNode::Refused(Refusal::Quota)) {
-            return None;
-        }
-        let pools = unknown::pools_without_limits(plan);
-        let helps = |nodes: &Vec<_>| self.fit_on_copies(&|it| it == workload, &|node| nodes.contains(&node)).len() == 1;
-        if let Some((pool, _)) = pools.iter().find(|(_, nodes)| helps(nodes)) {
-            let doubt = format!("a new node of the pool {pool} would help, and its limits are unknown");
-            return Some((doubt, unknown::how_to_give_limits(plan, pool)));
-        }
-        if let Some((group, max)) = unknown::groups_without_nodes(plan).first() {
-            let doubt = format!("the node group {group} may help, and the dump does not show its machines");
-            return Some((doubt, unknown::how_to_give_shape(group, *max)));
-        }
-        let lacks_type = |(owner, why): &(Option<Owner>, NoNode)| {
-            matches!(owner, Some(Owner::Pool(_)))
-                && (matches!(why, NoNode::TooLarge(_))
-                    || matches!(why, NoNode::Requirement(label) if is_of_provider(label)))
-        };
-        reasons.iter().any(lacks_type).then(|| {
-            let instead = "request less, or allow other types in the NodePool; --set cloud.prices=FILE adds types";
-            (unknown::FEW_TYPES.to_owned(), instead.to_owned())
-        })
+/// Why the real cluster may get a node all the same, and how to find out.
+fn unknown_source(run: &ObservedRun, workload: &Key, reasons: &[(Option<Owner>, NoNode)]) -> Option<(String, String)> {
+    let plan = Some(&run.experiment.plan).filter(|plan| plan.imported.is_some())?;
+    let config = &plan.cloud.as_ref()?.autoscalers;
+    let holds_for_all = |(owner, why): &(Option<Owner>, NoNode)| owner.is_none() && *why != NoNode::NoOwner;
+    let has_stopped = reasons.iter().any(holds_for_all) && config.groups.is_some() != config.pools.is_some();
+    if has_stopped || reasons.iter().any(|(_, why)| *why == NoNode::Refused(Refusal::Quota)) {
+        return None;
     }
+    let pools = unknown::pools_without_limits(plan);
+    let helps = |nodes: &Vec<_>| fit_on_copies(run, &|it| it == workload, &|node| nodes.contains(&node)).len() == 1;
+    if let Some((pool, _)) = pools.iter().find(|(_, nodes)| helps(nodes)) {
+        let doubt = format!("a new node of the pool {pool} would help, and its limits are unknown");
+        return Some((doubt, unknown::how_to_give_limits(plan, pool)));
+    }
+    if let Some((group, max)) = unknown::groups_without_nodes(plan).first() {
+        let doubt = format!("the node group {group} may help, and the dump does not show its machines");
+        return Some((doubt, unknown::how_to_give_shape(group, *max)));
+    }
+    let lacks_type = |(owner, why): &(Option<Owner>, NoNode)| {
+        matches!(owner, Some(Owner::Pool(_)))
+            && (matches!(why, NoNode::TooLarge(_))
+                || matches!(why, NoNode::Requirement(label) if is_of_provider(label)))
+    };
+    reasons.iter().any(lacks_type).then(|| {
+        let instead = "request less, or allow other types in the NodePool; --set cloud.prices=FILE adds types";
+        (unknown::FEW_TYPES.to_owned(), instead.to_owned())
+    })
 }
 
 fn remedy(owner: Option<&Owner>, why: &NoNode) -> Option<Remedy> {

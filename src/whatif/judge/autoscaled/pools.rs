@@ -1,47 +1,22 @@
-//! Changes of the autoscalers themselves: `--consolidate`, NodePools and settings.
+//! Judges changes of the autoscalers themselves: `--consolidate`, NodePools and settings.
 
 use clustersim_autoscalers::catalog::NODE_POOL;
-use clustersim_autoscalers::karpenter::{Consolidation, NodePool, Offers, is_of_provider, unoffered};
-use clustersim_base::words::count;
-use clustersim_base::{Name, SortedMap, SortedSet};
-use clustersim_manifest::InputError;
-use clustersim_objects::print::look::Look;
+use clustersim_autoscalers::karpenter::{NodePool, Offers, is_of_provider, unoffered};
+use clustersim_base::words::{count, span_rounded_up as span};
+use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Key, Kind, Node, Object};
 use clustersim_protocol::wire::scaling::{Blocker, Stay};
+use clustersim_simulator::engine::plan::Action;
 use clustersim_simulator::engine::plan::imported::PRIORITIES;
-use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
-use serde_json::json;
 
-use super::unknown::FEW_TYPES;
-use crate::answer::{Class, Finding};
-use crate::change::wrong;
-use crate::judge::causes::Explanation;
-use crate::run::state;
+use super::unknown::{FEW_TYPES, troubled_pool};
+use crate::change::experiment::Experiment;
+use crate::judge::later::{failed_separate_tests, next_pod};
+use crate::judge::{Class, Explanation, Finding};
+use crate::run::ObservedRun;
+use crate::run::alone::Alone;
 use crate::run::watch::{next_look, pool_of};
-use crate::{Comparison, span};
-
-pub fn has_karpenter(plan: &Plan) -> bool {
-    plan.cloud.as_ref().is_some_and(|cloud| cloud.autoscalers.pools.is_some())
-}
-
-/// The patches that let all NodePools consolidate, after the steps that the plan has so far.
-pub fn consolidate(plan: &Plan) -> Result<Vec<Action>, InputError> {
-    if !super::is_autoscaled(plan) {
-        let error = wrong("the cluster has no NodePools, and no node groups with known limits".to_owned());
-        return Err(error.expecting("a dump with the objects of its autoscaler; sim import --help has the command"));
-    }
-    let pools: SortedMap<Key, NodePool> =
-        plan.manifests().filter_map(|it| NodePool::of(it).map(|pool| (it.key(), pool))).collect();
-    let patch = |(key, pool): (Key, NodePool)| {
-        let policy =
-            (pool.policy == Consolidation::WhenEmpty).then_some(("consolidationPolicy", "WhenEmptyOrUnderutilized"));
-        let after = pool.consolidate_after.is_none().then_some(("consolidateAfter", "0s"));
-        let fields: serde_json::Value = policy.into_iter().chain(after).collect();
-        policy.or(after).map(|_| Action::Patch { key, fields: json!({ "spec": { "disruption": fields } }) })
-    };
-    Ok(pools.into_iter().filter(|_| has_karpenter(plan)).filter_map(patch).collect())
-}
 
 /// The resource whose limit leaves no room for one more node like the smallest of these.
 fn exhausted<'p>(pool: &'p NodePool, nodes: &[&Node]) -> Option<&'p Name> {
@@ -53,189 +28,172 @@ fn exhausted<'p>(pool: &'p NodePool, nodes: &[&Node]) -> Option<&'p Name> {
     (0..pool.limits.len()).find(is_reached).map(|at| &pool.limits[at].0)
 }
 
-impl Comparison<'_> {
-    /// Whether the question is what the autoscalers do.
-    pub(crate) fn is_about_pools(&self) -> bool {
-        self.experiment.consolidates() || self.with.written.iter().any(|key| key.kind() == Kind::node_pool())
-    }
-
-    pub(crate) fn changed_autoscalers(&self) -> Vec<Finding> {
-        let mut found: Vec<Finding> = self.with.written.iter().filter_map(|key| self.changed_settings(key)).collect();
-        let pools = self.with.written.iter().filter(|key| key.kind() == Kind::node_pool());
-        for key in pools.filter(|_| has_karpenter(&self.experiment.plan)) {
-            let [old, new] = [self.with.old(key), state::get(self.end, key)].map(|it| it.and_then(NodePool::of));
-            let nodes = state::all(self.end, Kind::Node).filter_map(|(_, node)| node.as_node());
-            let nodes: Vec<&Node> =
-                nodes.filter(|it| it.meta.label(NODE_POOL).is_some_and(|it| it == key.name())).collect();
-            let is_outdated = |node: &&Node| match (&old, &new) {
-                (_, None) => true,
-                (Some(old), Some(new)) => {
-                    self.with.old(&Key::node(&node.meta.name)).is_some() && new.has_drifted(old, &node.meta.labels)
-                }
-                (None, Some(_)) => false,
+pub fn judge(run: &ObservedRun, alone: Option<&Alone>) -> Vec<Finding> {
+    let mut found: Vec<Finding> = run.written.iter().filter_map(|key| changed_settings(run, key)).collect();
+    let pools = run.written.iter().filter(|key| key.kind() == Kind::node_pool());
+    for key in pools.filter(|_| run.experiment.plan.has_karpenter()) {
+        let [old, new] = [run.old(key), run.get(key)].map(|it| it.and_then(NodePool::of));
+        let nodes = run.all(Kind::Node).filter_map(|(_, node)| node.as_node());
+        let nodes: Vec<&Node> =
+            nodes.filter(|it| it.meta.label(NODE_POOL).is_some_and(|it| it == key.name())).collect();
+        let is_outdated = |node: &&Node| match (&old, &new) {
+            (_, None) => true,
+            (Some(old), Some(new)) => {
+                run.old(&Key::node(&node.meta.name)).is_some() && new.has_drifted(old, &node.meta.labels)
+            }
+            (None, Some(_)) => false,
+        };
+        found.extend(outdated_nodes(run, key, &nodes.iter().copied().filter(is_outdated).collect::<Vec<_>>()));
+        let Some(new) = new else { continue };
+        found.extend(unknown_template(key, old.as_ref(), &new));
+        found.extend(unmet_requirement(run.experiment, key, old.as_ref(), &new));
+        let Some(old) = old else { continue };
+        if let Some(resource) = exhausted(&new, &nodes).filter(|_| exhausted(&old, &nodes).is_none()) {
+            let cause = match nodes.len() {
+                0 => format!("any node would exceed limits.{resource}"),
+                all => format!("another node like its {} would exceed limits.{resource}", count(all, "node")),
             };
-            found.extend(self.outdated(key, &nodes.iter().copied().filter(is_outdated).collect::<Vec<_>>()));
-            let Some(new) = new else { continue };
-            found.extend(unknown_template(key, old.as_ref(), &new));
-            found.extend(self.unmet_requirement(key, old.as_ref(), &new));
-            let Some(old) = old else { continue };
-            if let Some(resource) = exhausted(&new, &nodes).filter(|_| exhausted(&old, &nodes).is_none()) {
-                let cause = match nodes.len() {
-                    0 => format!("any node would exceed limits.{resource}"),
-                    all => format!("another node like its {} would exceed limits.{resource}", count(all, "node")),
-                };
-                let why = Explanation::new(cause).instead("leave room for one more node");
-                found.push(Finding::new(Class::Latent, key, format!("{key} can't grow from now on"), why));
-            }
+            let why = Explanation::new(cause).instead("leave room for one more node");
+            found.push(Finding::new(Class::Latent, key, format!("{key} can't grow from now on"), why));
         }
-        found.extend(self.deferred_removals());
-        found.extend(self.unknown_prices());
-        found.extend(self.troubled_pool());
-        found.extend(self.absent_node_autoscaler());
-        found.extend(self.idle_workloads());
-        found
     }
+    found.extend(deferred_removals(run));
+    found.extend(unknown_prices(run));
+    found.extend(troubled_pool(run, alone));
+    found.extend(absent_node_autoscaler(run));
+    found.extend(idle_workloads(run));
+    found
+}
 
-    /// The nodes that a changed or deleted NodePool should have lost.
-    fn outdated(&self, pool: &Key, nodes: &[&Node]) -> Option<Finding> {
-        let summary = format!("{pool} keeps {}", count(nodes.first().map(|_| nodes.len())?, "outdated node"));
-        let stays = nodes.iter().filter_map(|it| Some((&it.meta.name, &self.with.watch.stays.get(&it.meta.name)?.1)));
-        let is_queued = |why: &Stay| matches!(why, Stay::Queued | Stay::NodeBudget { allowed: 1.. });
-        let stay = stays.min_by_key(|(_, why)| is_queued(why));
-        let cause = stay.map(|(node, why)| format!("{node} stays: {why}")).unwrap_or_default();
-        let instead = match stay.map(|(_, why)| why) {
-            _ if !self.with.is_steady => Some(Remedy::MoreTime),
-            Some(Stay::Pod { blocker: Blocker::Budget(budget), .. }) => {
-                Some(Remedy::RelaxBudget { budget: budget.clone() })
-            }
-            Some(Stay::Pod { .. }) => Some("move that pod yourself".into()),
-            Some(Stay::NoRoom { .. }) => Some("let the NodePool allow a new node for that pod".into()),
-            Some(Stay::NodeBudget { .. }) => Some("let the budgets of the NodePool allow a disruption".into()),
-            _ => None,
-        };
-        let why = match Explanation::new(cause) {
-            why if self.lacks_types(pool) => why.unsure(FEW_TYPES).instead("add types with --set cloud.prices=FILE"),
-            why => Explanation { instead, ..why },
-        };
-        Some(Finding::new(Class::Blocked, pool, summary, why))
-    }
-
-    fn offers(&self, pool: &NodePool) -> Option<Offers> {
-        Some(Offers::new(pool.clone().into(), &self.experiment.plan.cloud.as_ref()?.catalog, &SortedSet::new()))
-    }
-
-    /// Whether a NodePool asks for instance types that only the real cloud may have.
-    fn lacks_types(&self, pool: &Key) -> bool {
-        let pool = state::get(self.end, pool).and_then(NodePool::of);
-        pool.and_then(|pool| self.offers(&pool)?.conflict).is_some_and(|label| is_of_provider(&label))
-    }
-
-    /// A new requirement that no instance type meets, or whose label the types don't have.
-    fn unmet_requirement(&self, key: &Key, old: Option<&NodePool>, new: &NodePool) -> Option<Finding> {
-        let offers = self.offers(new)?;
-        if let Some(label) = offers.conflict.filter(|_| old.and_then(|old| self.offers(old)?.conflict).is_none()) {
-            let why = Explanation::new(format!("no instance type meets its requirements for {label}"));
-            let why = if is_of_provider(&label) { why.unsure(FEW_TYPES) } else { why };
-            return Some(Finding::new(Class::Latent, key, format!("{key} can order no node"), why));
+/// The nodes that a changed or deleted NodePool should have lost.
+fn outdated_nodes(run: &ObservedRun, pool: &Key, nodes: &[&Node]) -> Option<Finding> {
+    let summary = format!("{pool} keeps {}", count(nodes.first().map(|_| nodes.len())?, "outdated node"));
+    let stays = nodes.iter().filter_map(|it| Some((&it.meta.name, &run.watch.stays.get(&it.meta.name)?.1)));
+    let is_queued = |why: &Stay| matches!(why, Stay::Queued | Stay::NodeBudget { allowed: 1.. });
+    let stay = stays.min_by_key(|(_, why)| is_queued(why));
+    let cause = stay.map(|(node, why)| format!("{node} stays: {why}")).unwrap_or_default();
+    let instead = match stay.map(|(_, why)| why) {
+        _ if !run.is_steady => Some(Remedy::MoreTime),
+        Some(Stay::Pod { blocker: Blocker::Budget(budget), .. }) => {
+            Some(Remedy::RelaxBudget { budget: budget.clone() })
         }
-        let mut added = new.requirements.iter().filter(|it| old.is_none_or(|old| !old.requirements.contains(it)));
-        let label = &added.find(|it| is_of_provider(&it.key) && offers.own_labels.contains(&it.key))?.key;
-        let why = Explanation::new(format!("the simulated instance types have no label {label}"))
-            .instead("ask with a list of types or families in its place");
-        Some(
-            Finding::new(Class::Unknown, key, format!("which nodes {key} allows is not known"), why)
-                .named("requirements"),
-        )
-    }
+        Some(Stay::Pod { .. }) => Some("move that pod yourself".into()),
+        Some(Stay::NoRoom { .. }) => Some("let the NodePool allow a new node for that pod".into()),
+        Some(Stay::NodeBudget { .. }) => Some("let the budgets of the NodePool allow a disruption".into()),
+        _ => None,
+    };
+    let why = match Explanation::new(cause) {
+        why if lacks_types(run, pool) => why.unsure(FEW_TYPES).instead("add types with --set cloud.prices=FILE"),
+        why => Explanation { instead, ..why },
+    };
+    Some(Finding::new(Class::Blocked, pool, summary, why))
+}
 
-    /// The workloads that have no pod now, and whose next one needs a NodePool as it was.
-    fn idle_workloads(&self) -> Vec<Finding> {
-        let is_changed = |key: &Key| key.kind() == Kind::node_pool() && self.with.old(key).is_some();
-        if self.experiment.is_trial || !self.with.written.iter().any(is_changed) {
-            return Vec::new();
-        }
-        let idle = state::workloads(self.end).filter(|(key, it)| key.kind().is_scalable() && it.pods() == 0);
-        let idle = idle.map(|(key, _)| (key, (Action::Scale { key: key.clone(), replicas: 1 }, key.clone())));
-        let jobs = state::all(self.end, Kind::CronJob).filter_map(|(key, it)| Some((key, self.next_pod(key, it)?)));
-        self.unable_alone("start a pod", idle.chain(jobs).collect())
-    }
+fn offers_of(experiment: &Experiment, pool: &NodePool) -> Option<Offers> {
+    Some(Offers::new(pool.clone().into(), &experiment.plan.cloud.as_ref()?.catalog, &SortedSet::new()))
+}
 
-    /// A question about the autoscaler has no answer while that is down.
-    fn absent_node_autoscaler(&self) -> Option<Finding> {
-        let mut stays = self.with.watch.stays.values().filter(|_| self.is_about_pools());
-        let (_, why) = stays.find(|(_, why)| matches!(why, Stay::AutoscalerDown(_)))?;
-        let why = Explanation::new(why.to_string()).instead("start it first, with --scale");
-        Some(Finding::new(Class::Blocked, "autoscaler", "the autoscaler does not run".to_owned(), why))
-    }
+/// Whether a NodePool asks for instance types that only the real cloud may have.
+fn lacks_types(run: &ObservedRun, pool: &Key) -> bool {
+    let pool = run.get(pool).and_then(NodePool::of);
+    pool.and_then(|pool| offers_of(run.experiment, &pool)?.conflict).is_some_and(|label| is_of_provider(&label))
+}
 
-    /// The nodes whose fate the autoscaler decides only after the end of the run.
-    fn deferred_removals(&self) -> Option<Finding> {
-        let is_deferred = |(node, (_, why)): &(&Name, &(_, Stay))| {
-            let pool = state::node(self.end, node).and_then(|node| node.meta.label(NODE_POOL));
-            let pool = pool.map(|name| Key::new(Kind::node_pool(), "", name));
-            let is_asked =
-                self.experiment.consolidates() || pool.as_ref().is_some_and(|it| self.with.written.contains(it));
-            is_asked && next_look(self.end, node, why, self.with.now()).is_some()
-        };
-        let (node, (_, why)) = self.with.watch.stays.iter().find(is_deferred).filter(|_| self.with.is_steady)?;
-        let summary =
-            format!("the autoscaler may remove nodes after the limit of {}", span(self.experiment.question.limit));
-        let why = Explanation::new(format!("{node} stays: {why}")).instead("give it more time with --until");
-        Some(Finding::new(Class::Unknown, "later-removals", summary, why))
+/// A new requirement that no instance type meets, or whose label the types don't have.
+fn unmet_requirement(experiment: &Experiment, key: &Key, old: Option<&NodePool>, new: &NodePool) -> Option<Finding> {
+    let offers = offers_of(experiment, new)?;
+    if let Some(label) = offers.conflict.filter(|_| old.and_then(|old| offers_of(experiment, old)?.conflict).is_none())
+    {
+        let why = Explanation::new(format!("no instance type meets its requirements for {label}"));
+        let why = if is_of_provider(&label) { why.unsure(FEW_TYPES) } else { why };
+        return Some(Finding::new(Class::Latent, key, format!("{key} can order no node"), why));
     }
+    let mut added = new.requirements.iter().filter(|it| old.is_none_or(|old| !old.requirements.contains(it)));
+    let label = &added.find(|it| is_of_provider(&it.key) && offers.own_labels.contains(&it.key))?.key;
+    let why = Explanation::new(format!("the simulated instance types have no label {label}"))
+        .instead("ask with a list of types or families in its place");
+    Some(Finding::unknown(key, format!("which nodes {key} allows is not known"), why).named("requirements"))
+}
 
-    /// The real Karpenter knows the prices, and may replace nodes that stay here.
-    fn unknown_prices(&self) -> Option<Finding> {
-        let catalog = &self.experiment.plan.cloud.as_ref().filter(|_| self.is_about_pools())?.catalog;
-        let has_other_types = |node: &Name| {
-            pool_of(self.end, node).is_some_and(|pool| {
-                self.with.recorder().ledger.rental(node).is_some_and(|it| it.price.is_none())
-                    || pool.requirements.iter().any(|it| is_of_provider(&it.key) && !unoffered(it, catalog).is_empty())
-            })
-        };
-        let is_open = |(node, (_, why)): &(&Name, &(_, Stay))| {
-            let needs_type = matches!(
-                why,
-                Stay::NoRoom { .. }
-                    | Stay::NoCheaperNode { .. }
-                    | Stay::SeveralReplacements { .. }
-                    | Stay::FewSpotTypes { .. }
-            );
-            *why == Stay::UnknownPrice || (needs_type && has_other_types(node))
-        };
-        let nodes = self.with.watch.stays.iter().filter(is_open).count();
-        let summary = format!("whether Karpenter replaces {} is not known", count(nodes, "node"));
-        let why = Explanation::new("some instance types of their NodePools have no price")
-            .instead("give it with --set cloud.prices=FILE");
-        (nodes > 0).then(|| Finding::new(Class::Unknown, "prices", summary, why))
+/// The workloads that have no pod now, and whose next one needs a NodePool as it was.
+fn idle_workloads(run: &ObservedRun) -> Vec<Finding> {
+    let is_changed = |key: &Key| key.kind() == Kind::node_pool() && run.old(key).is_some();
+    if run.experiment.is_trial || !run.written.iter().any(is_changed) {
+        return Vec::new();
     }
+    let idle = run.workloads().filter(|(key, it)| key.kind().is_scalable() && it.pods() == 0);
+    let idle = idle.map(|(key, _)| (key, (Action::Scale { key: key.clone(), replicas: 1 }, key.clone())));
+    let jobs = run.all(Kind::CronJob).filter_map(|(key, it)| Some((key, next_pod(run, key, it)?)));
+    failed_separate_tests(run, "start a pod", idle.chain(jobs).collect())
+}
 
-    /// The simulated autoscalers have the settings of the scenario, whatever their objects become.
-    fn changed_settings(&self, key: &Key) -> Option<Finding> {
-        let plan = &self.experiment.plan;
-        let config = &plan.cloud.as_ref().filter(|_| super::is_autoscaled(plan))?.autoscalers;
-        let of_groups = config.groups.iter().flat_map(|it| &it.deployment);
-        let runs_one = of_groups.chain(config.pools.iter().flat_map(|it| &it.deployment)).any(|it| it == key);
-        let (old, new) = (self.with.old(key), state::get(self.end, key));
-        if runs_one && new.is_none_or(|it| it.pods() == 0) && old.is_some_and(|it| it.pods() > 0) {
-            let why = Explanation::new(format!("{key} runs the autoscaler, and has no pod any more"));
-            return Some(
-                Finding::new(Class::Latent, key, "no node is added from now on".to_owned(), why).of(key, &[key]),
-            );
-        }
-        let variables = |it: Option<&Object>| {
-            it.map(Object::to_json)
-                .unwrap_or_default()
-                .list("spec.template.spec.containers")
-                .iter()
-                .map(|it| it["env"].clone())
-                .collect::<Vec<_>>()
-        };
-        let why = Explanation::new("the simulated autoscaler keeps its settings")
-            .instead("try them with --set autoscaling.PATH=VALUE");
-        (key.name() == PRIORITIES || (runs_one && variables(old) != variables(new)))
-            .then(|| Finding::new(Class::Unknown, key, format!("what the change of {key} does is not known"), why))
+/// A question about the autoscaler has no answer while that is down.
+fn absent_node_autoscaler(run: &ObservedRun) -> Option<Finding> {
+    let mut stays = run.watch.stays.values().filter(|_| run.is_about_pools());
+    let (_, why) = stays.find(|(_, why)| matches!(why, Stay::AutoscalerDown(_)))?;
+    let why = Explanation::new(why.to_string()).instead("start it first, with --scale");
+    Some(Finding::new(Class::Blocked, "autoscaler", "the autoscaler does not run".to_owned(), why))
+}
+
+/// The nodes whose fate the autoscaler decides only after the end of the run.
+fn deferred_removals(run: &ObservedRun) -> Option<Finding> {
+    let is_deferred = |(node, (_, why)): &(&Name, &(_, Stay))| {
+        let pool = run.node(node).and_then(|node| node.meta.label(NODE_POOL));
+        let pool = pool.map(|name| Key::new(Kind::node_pool(), "", name));
+        let is_asked = run.experiment.consolidates() || pool.as_ref().is_some_and(|it| run.written.contains(it));
+        is_asked && next_look(run.observer(), node, why, run.now()).is_some()
+    };
+    let (node, (_, why)) = run.watch.stays.iter().find(is_deferred).filter(|_| run.is_steady)?;
+    let summary = format!("the autoscaler may remove nodes after the limit of {}", span(run.experiment.question.limit));
+    let why = Explanation::new(format!("{node} stays: {why}")).instead("give it more time with --until");
+    Some(Finding::unknown("later-removals", summary, why))
+}
+
+/// The real Karpenter knows the prices, and may replace nodes that stay here.
+fn unknown_prices(run: &ObservedRun) -> Option<Finding> {
+    let catalog = &run.experiment.plan.cloud.as_ref().filter(|_| run.is_about_pools())?.catalog;
+    let has_other_types = |node: &Name| {
+        pool_of(run.observer(), node).is_some_and(|pool| {
+            run.recorder().ledger.rental(node).is_some_and(|it| it.price.is_none())
+                || pool.requirements.iter().any(|it| is_of_provider(&it.key) && !unoffered(it, catalog).is_empty())
+        })
+    };
+    let is_open = |(node, (_, why)): &(&Name, &(_, Stay))| {
+        let needs_type = matches!(
+            why,
+            Stay::NoRoom { .. }
+                | Stay::NoCheaperNode { .. }
+                | Stay::SeveralReplacements { .. }
+                | Stay::FewSpotTypes { .. }
+        );
+        *why == Stay::UnknownPrice || (needs_type && has_other_types(node))
+    };
+    let nodes = run.watch.stays.iter().filter(is_open).count();
+    let summary = format!("whether Karpenter replaces {} is not known", count(nodes, "node"));
+    let why = Explanation::new("some instance types of their NodePools have no price")
+        .instead("give it with --set cloud.prices=FILE");
+    (nodes > 0).then(|| Finding::unknown("prices", summary, why))
+}
+
+/// The simulated autoscalers have the settings of the scenario, whatever their objects become.
+fn changed_settings(run: &ObservedRun, key: &Key) -> Option<Finding> {
+    let plan = &run.experiment.plan;
+    let config = &plan.cloud.as_ref().filter(|_| plan.is_autoscaled())?.autoscalers;
+    let of_groups = config.groups.iter().flat_map(|it| &it.deployment);
+    let runs_one = of_groups.chain(config.pools.iter().flat_map(|it| &it.deployment)).any(|it| it == key);
+    let (old, new) = (run.old(key), run.get(key));
+    if runs_one && new.is_none_or(|it| it.pods() == 0) && old.is_some_and(|it| it.pods() > 0) {
+        let why = Explanation::new(format!("{key} runs the autoscaler, and has no pod any more"));
+        return Some(Finding::of_workload(Class::Latent, key, "no node is added from now on".to_owned(), why));
     }
+    let variables = |object: Option<&Object>| {
+        let containers = object.and_then(Object::pod_spec).into_iter().flat_map(|spec| &spec.containers);
+        containers.map(|container| container.rest.get("env").cloned()).collect::<Vec<_>>()
+    };
+    let why = Explanation::new("the simulated autoscaler keeps its settings")
+        .instead("try them with --set autoscaling.PATH=VALUE");
+    (key.name() == PRIORITIES || (runs_one && variables(old) != variables(new)))
+        .then(|| Finding::unknown(key, format!("what the change of {key} does is not known"), why))
 }
 
 /// A part of a NodePool whose effect is not simulated.
@@ -251,5 +209,5 @@ fn unknown_template(key: &Key, old: Option<&NodePool>, new: &NodePool) -> Option
         return None;
     };
     let summary = format!("the effect of {field} in {key} is not known");
-    Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)).named(field))
+    Some(Finding::unknown(key, summary, cause).named(field))
 }

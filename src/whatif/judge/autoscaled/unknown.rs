@@ -1,20 +1,20 @@
-//! What a dump does not tell about its node autoscalers, and how the user can tell it.
+//! Finds what a dump does not show about its node autoscalers, and how the user can supply it.
 
 use std::sync::Arc;
 
 use clustersim_autoscalers::catalog::{NODE_POOL, offering_of};
+use clustersim_base::words::some_of;
 use clustersim_base::{Name, SortedMap, SortedSet};
 use clustersim_objects::Kind;
 use clustersim_protocol::wire::scaling::{Owner, Stay};
-use clustersim_report::text::listed;
 use clustersim_scenario::pools::is_control_plane;
 use clustersim_simulator::engine::plan::imported::{KARPENTER, PoolTrouble};
 use clustersim_simulator::engine::plan::{Assumed, NodePlan, Plan};
 
-use crate::Comparison;
-use crate::answer::{Class, Finding};
 use crate::change::experiment::Experiment;
-use crate::judge::causes::Explanation;
+use crate::judge::{Explanation, Finding};
+use crate::run::alone::Alone;
+use crate::run::{ObservedRun, fleet};
 
 pub const FEW_TYPES: &str = "the cloud has more instance types than are simulated";
 const GROUPS: &str = "autoscaling.clusterAutoscaler.groups";
@@ -62,7 +62,7 @@ pub fn assumptions(experiment: &Experiment) -> Vec<String> {
 
 /// Lets the record of a run name these assumptions.
 pub fn name_assumptions(plan: &mut Plan) {
-    let all = if super::is_autoscaled(plan) { of_plan(plan) } else { Vec::new() };
+    let all = if plan.is_autoscaled() { of_plan(plan) } else { Vec::new() };
     if let Some(cloud) = plan.cloud.as_mut().map(Arc::make_mut) {
         cloud.assumptions.extend(all.into_iter().map(|text| (Assumed::Anything, text.into())));
     }
@@ -80,21 +80,14 @@ fn words(trouble: PoolTrouble) -> &'static str {
 fn of_plan(plan: &Plan) -> Vec<String> {
     let (pools, groups, mut all) = (pools_without_limits(plan), groups_without_nodes(plan), Vec::new());
     if let Some(first) = pools.keys().next() {
-        let names = listed(pools.keys().map(ToString::to_string));
-        all.push(format!(
-            "no autoscaler resizes {names}, whose limits are unknown ({})",
-            how_to_give_limits(plan, first)
-        ));
+        let (names, how) = (some_of(pools.keys().map(ToString::to_string)), how_to_give_limits(plan, first));
+        all.push(format!("no autoscaler resizes {names}, whose limits are unknown ({how})"));
     }
     if let Some((first, max)) = groups.first() {
-        let names = listed(groups.iter().map(|(name, _)| name.to_string()));
-        all.push(format!(
-            "no node comes from {names}, whose machines are unknown ({})",
-            how_to_give_shape(first, *max)
-        ));
+        let (names, how) = (some_of(groups.iter().map(|(name, _)| name.to_string())), how_to_give_shape(first, *max));
+        all.push(format!("no node comes from {names}, whose machines are unknown ({how})"));
     }
-    let Some((imported, cloud)) =
-        plan.imported.as_ref().zip(plan.cloud.as_ref()).filter(|_| super::is_autoscaled(plan))
+    let Some((imported, cloud)) = plan.imported.as_ref().zip(plan.cloud.as_ref()).filter(|_| plan.is_autoscaled())
     else {
         return all;
     };
@@ -117,7 +110,7 @@ fn of_plan(plan: &Plan) -> Vec<String> {
     let types = plan.first_nodes().map(|node| offering_of(&node.shape.labels).instance_type);
     let unpriced: SortedSet<Name> = types.filter(|it| !it.is_empty() && cloud.catalog.find(it).is_none()).collect();
     if !unpriced.is_empty() {
-        let names = listed(unpriced.iter().map(Name::to_string));
+        let names = some_of(unpriced.iter().map(Name::to_string));
         all.push(format!("the price of {names} is unknown (--set cloud.prices=FILE)"));
     }
     all.push(match cloud.max_machines.or(cloud.max_cores) {
@@ -127,36 +120,34 @@ fn of_plan(plan: &Plan) -> Vec<String> {
     all
 }
 
-impl Comparison<'_> {
-    /// The first pool that has scaled for the changes, and may not do so in reality.
-    pub(crate) fn troubled_pool(&self) -> Option<Finding> {
-        let mut troubled = self.experiment.knowledge.troubled_pools.iter().peekable();
-        let change = troubled.peek().and_then(|_| self.fleet_change()).filter(|it| !it.summary.is_empty())?;
-        let (pool, trouble) = troubled.find(|(pool, trouble)| {
-            let removed = change.removed.iter().filter(|_| **trouble == PoolTrouble::NoController);
-            change.added.iter().chain(removed).any(|it| it.pool == ***pool)
-        })?;
-        let why = Explanation::new(format!("in the dump {}", words(*trouble)))
-            .instead("repair that first, or --set 'imported.knowledge.troubledPools={}'");
-        Some(Finding::new(Class::Unknown, "troubled-pool", format!("whether {pool} scales is not known"), why))
-    }
+/// The first pool that has scaled for the changes, and may not do so in reality.
+pub fn troubled_pool(run: &ObservedRun, alone: Option<&Alone>) -> Option<Finding> {
+    let mut troubled = run.experiment.knowledge.troubled_pools.iter().peekable();
+    let change = troubled.peek().and_then(|_| fleet::due_to_changes(run, alone)).filter(|it| !it.summary.is_empty())?;
+    let (pool, trouble) = troubled.find(|(pool, trouble)| {
+        let removed = change.removed.iter().filter(|_| **trouble == PoolTrouble::NoController);
+        change.added.iter().chain(removed).any(|it| it.pool == ***pool)
+    })?;
+    let why = Explanation::new(format!("in the dump {}", words(*trouble)))
+        .instead("repair that first, or --set 'imported.knowledge.troubledPools={}'");
+    Some(Finding::unknown("troubled-pool", format!("whether {pool} scales is not known"), why))
+}
 
-    /// The assumptions about the autoscalers, if the answer depends on these.
-    pub(crate) fn about_autoscalers(&self) -> Vec<String> {
-        let (plan, with) = (&self.experiment.plan, self.with);
-        let is_short = with.touched.keys().any(|key| self.end.pods(key).any(|it| it.is_active() && it.node.is_none()));
-        let has_acted = with.rentals().iter().any(|rental| rental.ordered.is_some() || rental.returned.is_some());
-        let is_priced = super::is_autoscaled(plan)
-            && (has_acted || self.is_about_pools() || self.alone.is_some_and(|alone| alone.change.is_some()));
-        let mut all = if is_short || is_priced { assumptions(self.experiment) } else { Vec::new() };
-        let of_cloud = plan.cloud.iter().filter(|_| is_priced).flat_map(|it| with.recorder().ledger.assumptions(it));
-        all.extend(of_cloud.map(Name::to_string));
-        let waiting = with.watch.stays.iter().filter(|(_, (_, why))| matches!(why, Stay::Waits { .. }));
-        let waiting = Some(listed(waiting.map(|(node, _)| node.to_string()))).filter(|names| !names.is_empty());
-        all.extend(waiting.map(|names| format!("no harm comes from a later removal of {names} (--until)")));
-        if self.experiment.postpones_removals(self.alone) && !self.experiment.consolidates() {
-            all.push("the autoscaler removes no node until the change has settled".to_owned());
-        }
-        all
+/// The assumptions about the autoscalers, if the answer depends on these.
+pub fn about_autoscalers(run: &ObservedRun, alone: Option<&Alone>) -> Vec<String> {
+    let plan = &run.experiment.plan;
+    let is_short = run.touched.keys().any(|key| run.pods(key).any(|it| it.is_active() && it.node.is_none()));
+    let has_acted = run.rentals().iter().any(|rental| rental.ordered.is_some() || rental.returned.is_some());
+    let is_priced = plan.is_autoscaled()
+        && (has_acted || run.is_about_pools() || alone.is_some_and(|alone| alone.change.is_some()));
+    let mut all = if is_short || is_priced { assumptions(run.experiment) } else { Vec::new() };
+    let of_cloud = plan.cloud.iter().filter(|_| is_priced).flat_map(|it| run.recorder().ledger.assumptions(it));
+    all.extend(of_cloud.map(Name::to_string));
+    let waiting = run.watch.stays.iter().filter(|(_, (_, why))| matches!(why, Stay::Waits { .. }));
+    let waiting = Some(some_of(waiting.map(|(node, _)| node.to_string()))).filter(|names| !names.is_empty());
+    all.extend(waiting.map(|names| format!("no harm comes from a later removal of {names} (--until)")));
+    if run.experiment.postpones_removals(alone) && !run.experiment.consolidates() {
+        all.push("the autoscaler removes no node until the change has settled".to_owned());
     }
+    all
 }

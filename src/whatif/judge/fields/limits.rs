@@ -5,10 +5,8 @@ use clustersim_objects::{Key, Object, Quantity};
 use clustersim_report::model::path_name;
 
 use super::containers;
-use crate::Comparison;
-use crate::answer::{Class, Finding};
-use crate::judge::causes::Explanation;
-use crate::run::state;
+use crate::judge::Finding;
+use crate::run::ObservedRun;
 
 /// A limit that is lower than before, or new.
 struct Lowered<'o> {
@@ -45,53 +43,49 @@ fn lowered<'o>(old: Option<&'o Object>, new: &'o Object) -> Vec<Lowered<'o>> {
     found
 }
 
-impl Comparison<'_> {
-    fn knows_usage(&self, workload: &Key) -> bool {
-        self.behaviour(workload).is_some_and(|it| {
-            it.usage.memory.is_some() || it.containers.values().any(|container| container.usage.memory.is_some())
-        })
-    }
+fn knows_usage(run: &ObservedRun, workload: &Key) -> bool {
+    run.behaviour(workload).is_some_and(|it| {
+        it.usage.memory.is_some() || it.containers.values().any(|container| container.usage.memory.is_some())
+    })
+}
 
-    /// Whether the verdict assumes that a workload's new limits suffice.
-    pub(super) fn has_untested_limit(&self, key: &Key, old: Option<&Object>, new: &Object) -> bool {
-        let is_limited = || containers(new).any(|it| it.resources.limits.contains_key("memory"));
-        (old.is_none() && is_limited() && !self.knows_usage(key))
-            || lowered(old, new).iter().any(|it| it.resource != "memory" || !self.knows_usage(key))
-    }
+/// Whether the verdict assumes that a workload's new limits suffice.
+pub fn has_untested_limit(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> bool {
+    let is_limited = || containers(new).any(|it| it.resources.limits.contains_key("memory"));
+    (old.is_none() && is_limited() && !knows_usage(run, key))
+        || lowered(old, new).iter().any(|it| it.resource != "memory" || !knows_usage(run, key))
+}
 
-    /// Without measurements, only a first limit that covers the old request is assumed to suffice.
-    pub(super) fn doubtful_limit(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-        let is_doubtful = |it: &Lowered| {
-            let covers_request = matches!(it.old, [None, Some(request)] if request <= it.limit);
-            !(covers_request || (it.resource == "memory" && self.knows_usage(key)))
-        };
-        let Lowered { of, resource, limit, old } = lowered(old, new).into_iter().find(is_doubtful)?;
-        let before = match old {
-            [Some(limit), _] => format!("could use {limit}"),
-            [None, Some(request)] => format!("requested {request}"),
-            [None, None] => "had no limit".to_owned(),
-        };
-        let summary = format!("the {resource} limit of {} may be too low", path_name(key));
-        let cause = format!("{of} {before}, and now gets at most {limit}; its need is not known");
-        Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)).named("limits"))
-    }
+/// Without measurements, only a first limit that covers the old request is assumed to suffice.
+pub fn doubtful_limit(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let is_doubtful = |it: &Lowered| {
+        let covers_request = matches!(it.old, [None, Some(request)] if request <= it.limit);
+        !(covers_request || (it.resource == "memory" && knows_usage(run, key)))
+    };
+    let Lowered { of, resource, limit, old } = lowered(old, new).into_iter().find(is_doubtful)?;
+    let before = match old {
+        [Some(limit), _] => format!("could use {limit}"),
+        [None, Some(request)] => format!("requested {request}"),
+        [None, None] => "had no limit".to_owned(),
+    };
+    let summary = format!("the {resource} limit of {} may be too low", path_name(key));
+    let cause = format!("{of} {before}, and now gets at most {limit}; its need is not known");
+    Some(Finding::unknown(key, summary, cause).named("limits"))
+}
 
-    /// A LimitRange that gives a new or lower default to containers without a limit of their own.
-    pub(super) fn doubtful_default(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-        let defaults = |range: &Object| -> ResourceList {
-            let items = range.as_limit_range().into_iter().flat_map(|range| &range.spec.limits);
-            items.flat_map(|item| item.default_limit.clone()).collect()
-        };
-        let before = old.map(defaults).unwrap_or_default();
-        let mut lower =
-            defaults(new).into_iter().filter(|(name, limit)| before.get(name).is_none_or(|old| limit < old));
-        lower.find_map(|(resource, limit)| {
-            let lacks = |object: &Object| containers(object).any(|it| !it.resources.limits.contains_key(&resource));
-            let (workload, _) =
-                state::workloads(self.end).find(|(it, object)| it.namespace() == key.namespace() && lacks(object))?;
-            let summary = format!("the default {resource} limit of {key} may be too low");
-            let cause = format!("new pods of {} get at most {limit}; their need is not known", path_name(workload));
-            Some(Finding::new(Class::Unknown, key, summary, Explanation::new(cause)))
-        })
-    }
+/// A LimitRange that gives a new or lower default to containers without a limit of their own.
+pub fn doubtful_default(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let defaults = |range: &Object| -> ResourceList {
+        let items = range.as_limit_range().into_iter().flat_map(|range| &range.spec.limits);
+        items.flat_map(|item| item.default_limit.clone()).collect()
+    };
+    let before = old.map(defaults).unwrap_or_default();
+    let mut lower = defaults(new).into_iter().filter(|(name, limit)| before.get(name).is_none_or(|old| limit < old));
+    lower.find_map(|(resource, limit)| {
+        let lacks = |object: &Object| containers(object).any(|it| !it.resources.limits.contains_key(&resource));
+        let (workload, _) = run.workloads().find(|(it, object)| it.namespace() == key.namespace() && lacks(object))?;
+        let summary = format!("the default {resource} limit of {key} may be too low");
+        let cause = format!("new pods of {} get at most {limit}; their need is not known", path_name(workload));
+        Some(Finding::unknown(key, summary, cause))
+    })
 }

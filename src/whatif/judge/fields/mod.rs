@@ -5,123 +5,114 @@ mod classes;
 mod difference;
 mod limits;
 
+use clustersim_base::words::some_of;
 use clustersim_base::{SortedMap, SortedSet};
 use clustersim_objects::intake::Intake;
 use clustersim_objects::print::look::Look;
-use clustersim_objects::{Container, Key, Kind, Object};
+use clustersim_objects::{Key, Kind, Object};
 use clustersim_report::model::path_name;
-use clustersim_report::text::listed;
 use clustersim_simulator::engine::plan::imported::ADMISSION_GROUP;
 use difference::Changed;
+use limits::{doubtful_default, doubtful_limit, has_untested_limit};
 
-use super::assumptions::Assumption;
-use super::causes::Explanation;
-use super::system;
-use crate::Comparison;
-use crate::answer::{Class, Finding};
-use crate::run::state;
+use super::{Class, Explanation, Finding, system};
+use crate::Assumption;
+use crate::run::ObservedRun;
+use crate::run::state::{self, containers};
 
 /// Kinds without behaviour that matter only through the objects that name them.
 const ONLY_NAMED: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "RuntimeClass"];
 /// Kinds without behaviour that no pod depends on.
 const INERT: [&str; 4] = ["Event", "PodTemplate", "CertificateSigningRequest", "Ingress"];
 
-impl Comparison<'_> {
-    /// The objects that the changes have created or altered, with their versions before.
-    fn altered(&self) -> impl Iterator<Item = (&Key, Option<&Object>, &Object)> {
-        self.with.written.iter().filter_map(|key| Some((key, self.with.old(key), state::get(self.end, key)?)))
-    }
+/// The objects that the changes have created or altered, with their versions before.
+fn altered_objects<'r>(run: &'r ObservedRun) -> impl Iterator<Item = (&'r Key, Option<&'r Object>, &'r Object)> {
+    run.written.iter().filter_map(|key| Some((key, run.old(key), run.get(key)?)))
+}
 
-    pub(crate) fn unknown_fields(&self) -> Vec<Finding> {
-        let mut found: Vec<Finding> = self.with.written.iter().filter_map(unknown_kind).collect();
-        let mut by_name: SortedMap<String, Vec<(&Key, String)>> = SortedMap::new();
-        for (key, old, new) in self.altered() {
-            let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
-            for Changed { path, name, .. } in changed(old, new).filter(is_unknown) {
-                by_name.entry(name).or_default().push((key, path));
-            }
-            found.extend(unlisted_probe_port(key, old, new));
-            found.extend(self.doubtful_limit(key, old, new));
-            found.extend(self.unknown_scaling(key, old, new));
-            found.extend(self.stopped_autoscaler(key, old, new));
-            found.extend(self.doubtful_default(key, old, new));
-            found.extend(shared_port(key, old, new));
-            found.extend(changed_immutable(key, old, new));
+pub fn judge(run: &ObservedRun) -> Vec<Finding> {
+    let mut found: Vec<Finding> = run.written.iter().filter_map(unknown_kind).collect();
+    let mut by_name: SortedMap<String, Vec<(&Key, String)>> = SortedMap::new();
+    for (key, old, new) in altered_objects(run) {
+        let is_unknown = |it: &Changed| !it.is_assumed || (!it.is_annotation && system::is_essential(new));
+        for Changed { path, name, .. } in changed(old, new).filter(is_unknown) {
+            by_name.entry(name).or_default().push((key, path));
         }
-        for (name, mut places) in by_name {
-            let (first, path) = places[0].clone();
-            places.dedup_by_key(|(key, _)| *key);
-            let objects = listed(places.iter().map(|(key, _)| key.to_string()));
-            let effect = match self.object(first).and_then(Object::pod_spec) {
-                Some(_) => "it can keep pods from starting or from getting ready",
-                None => "it can affect pods or their clients",
+        found.extend(unlisted_probe_port(key, old, new));
+        found.extend(doubtful_limit(run, key, old, new));
+        found.extend(unknown_scaling(run, key, old, new));
+        found.extend(stopped_autoscaler(run, key, old, new));
+        found.extend(doubtful_default(run, key, old, new));
+        found.extend(shared_port(key, old, new));
+        found.extend(changed_immutable(key, old, new));
+    }
+    for (name, mut places) in by_name {
+        let (first, path) = places[0].clone();
+        places.dedup_by_key(|(key, _)| *key);
+        let objects = some_of(places.iter().map(|(key, _)| key.to_string()));
+        let effect = match run.object(first).and_then(Object::pod_spec) {
+            Some(_) => "it can keep pods from starting or from getting ready",
+            None => "it can affect pods or their clients",
+        };
+        let why = Explanation::new(format!("{path} is not simulated, and {effect}"));
+        found.push(Finding::unknown(name.as_str(), format!("the effect of {name} in {objects} is not known"), why));
+    }
+    found
+}
+
+pub fn assumptions(run: &ObservedRun) -> Vec<Assumption> {
+    let (mut settings, mut annotations, mut limits) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
+    for (key, old, new) in altered_objects(run) {
+        for field in changed(old, new).filter(|it| it.is_assumed) {
+            match field.is_annotation {
+                true => annotations.insert(field.name),
+                false => settings.insert(path_name(key)),
             };
-            let why = Explanation::new(format!("{path} is not simulated, and {effect}"));
-            found.push(Finding::new(
-                Class::Unknown,
-                &name,
-                format!("the effect of {name} in {objects} is not known"),
-                why,
-            ));
         }
-        found
+        limits.extend(has_untested_limit(run, key, old, new).then(|| path_name(key)));
     }
+    let all = [
+        ("the programs of {} work with their changed settings", settings),
+        ("no program acts on the annotations {}", annotations),
+        ("the containers of {} need no more than their new limits", limits),
+    ];
+    all.into_iter().filter_map(|(template, names)| Assumption::naming(template, names)).collect()
+}
 
-    pub(crate) fn field_assumptions(&self) -> Vec<Assumption> {
-        let (mut settings, mut annotations, mut limits) = (SortedSet::new(), SortedSet::new(), SortedSet::new());
-        for (key, old, new) in self.altered() {
-            for field in changed(old, new).filter(|it| it.is_assumed) {
-                match field.is_annotation {
-                    true => annotations.insert(field.name),
-                    false => settings.insert(path_name(key)),
-                };
-            }
-            limits.extend(self.has_untested_limit(key, old, new).then(|| path_name(key)));
-        }
-        let all = [
-            ("the programs of {} work with their changed settings", settings),
-            ("no program acts on the annotations {}", annotations),
-            ("the containers of {} need no more than their new limits", limits),
-        ];
-        all.into_iter().filter(|(_, names)| !names.is_empty()).map(|(text, names)| (text.to_owned(), names)).collect()
-    }
+/// A workload that loses the requests from which its autoscaler computes the utilization.
+fn stopped_autoscaler(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let autoscaler = state::autoscaler(run.observer(), key)?;
+    let json = run.get(autoscaler)?.to_json();
+    let metrics = json.list("spec.metrics").iter().filter(|it| it.has("resource.target.averageUtilization"));
+    let lacks = |object: &Object, resource: &str| {
+        let mut all = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).map(|it| &it.resources);
+        all.any(|it| !it.requests.contains_key(resource) && !it.limits.contains_key(resource))
+    };
+    let old = old?;
+    let resource = metrics.map(|it| it.text("resource.name")).find(|it| lacks(new, it) && !lacks(old, it))?;
+    let why = Explanation::new(format!("a container has no {resource} request, so the utilization can't be computed"))
+        .instead(format!("give each container a {resource} request"));
+    Some(Finding::new(Class::Latent, autoscaler, format!("{autoscaler} stops scaling"), why).affecting(key, &[key]))
+}
 
-    /// A workload that loses the requests from which its autoscaler computes the utilization.
-    fn stopped_autoscaler(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-        let autoscaler = state::autoscaler(self.end, key)?;
-        let json = state::get(self.end, autoscaler)?.to_json();
-        let metrics = json.list("spec.metrics").iter().filter(|it| it.has("resource.target.averageUtilization"));
-        let lacks = |object: &Object, resource: &str| {
-            let mut all = object.pod_spec().into_iter().flat_map(|spec| &spec.containers).map(|it| &it.resources);
-            all.any(|it| !it.requests.contains_key(resource) && !it.limits.contains_key(resource))
-        };
-        let old = old?;
-        let resource = metrics.map(|it| it.text("resource.name")).find(|it| lacks(new, it) && !lacks(old, it))?;
-        let why =
-            Explanation::new(format!("a container has no {resource} request, so the utilization can't be computed"))
-                .instead(format!("give each container a {resource} request"));
-        Some(Finding::new(Class::Latent, autoscaler, format!("{autoscaler} stops scaling"), why).of(key, &[key]))
-    }
-
-    /// An autoscaler whose decisions change. A dump has no load to simulate them with.
-    fn unknown_scaling(&self, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
-        let target = &new.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
-        let [old, new] = [old, Some(new)].map(|it| it.map(Object::to_json).unwrap_or_default());
-        let differs = |field: &&str| old["spec"][*field] != new["spec"][*field];
-        let scaled = Kind::from_name(&target.kind).map(|kind| Key::new(kind, key.namespace(), &target.name));
-        let cause = if differs(&"scaleTargetRef") && scaled.is_none_or(|it| self.end.get(&it).is_none()) {
-            format!("its target, the {} {}, is not in the cluster", target.kind, target.name)
-        } else {
-            let field = ["metrics", "behavior"].into_iter().find(differs);
-            let field = field.filter(|_| self.experiment.plan.imported.is_some() && old.has("spec"))?;
-            format!("spec.{field} is changed, and a dump has no load")
-        };
-        Some(Finding::new(Class::Unknown, key, format!("what {key} does is not known"), Explanation::new(cause)))
-    }
+/// An autoscaler whose decisions change. A dump has no load to simulate them with.
+fn unknown_scaling(run: &ObservedRun, key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
+    let target = &new.as_horizontal_pod_autoscaler()?.spec.scale_target_ref;
+    let [old, new] = [old, Some(new)].map(|it| it.map(Object::to_json).unwrap_or_default());
+    let differs = |field: &&str| old["spec"][*field] != new["spec"][*field];
+    let scaled = Kind::from_name(&target.kind).map(|kind| Key::new(kind, key.namespace(), &target.name));
+    let cause = if differs(&"scaleTargetRef") && scaled.is_none_or(|it| run.get(&it).is_none()) {
+        format!("its target, the {} {}, is not in the cluster", target.kind, target.name)
+    } else {
+        let field = ["metrics", "behavior"].into_iter().find(differs);
+        let field = field.filter(|_| run.experiment.plan.imported.is_some() && old.has("spec"))?;
+        format!("spec.{field} is changed, and a dump has no load")
+    };
+    Some(Finding::unknown(key, format!("what {key} does is not known"), cause))
 }
 
 /// Whether a program that can affect pods acts on this annotation.
-pub(crate) fn is_unknown_annotation(key: &str) -> bool {
+pub fn is_unknown_annotation(key: &str) -> bool {
     classes::of_annotation(key) == classes::FieldClass::Unknown
 }
 
@@ -138,10 +129,9 @@ fn changed(old: Option<&Object>, new: &Object) -> impl Iterator<Item = Changed> 
 fn shared_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding> {
     let shared = |object: &Object| {
         let (mut owners, mut twice) = (SortedMap::new(), SortedSet::new());
-        let spec = object.pod_spec().into_iter();
-        for container in
-            spec.flat_map(|it| it.init_containers.iter().filter(|it| it.is_sidecar()).chain(&it.containers))
-        {
+        let sidecars =
+            object.pod_spec().into_iter().flat_map(|spec| &spec.init_containers).filter(|it| it.is_sidecar());
+        for container in sidecars.chain(object.pod_spec().into_iter().flat_map(|spec| &spec.containers)) {
             for port in &container.ports {
                 let owner = owners.insert((port.container_port, port.protocol.clone()), container.name.clone());
                 twice.extend(owner.filter(|it| *it != container.name).map(|_| port.container_port));
@@ -152,7 +142,7 @@ fn shared_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<Finding>
     let before = old.map(shared).unwrap_or_default();
     let port = shared(new).into_iter().find(|port| !before.contains(port))?;
     let summary = format!("two containers of {} list the port {port}", path_name(key));
-    Some(Finding::new(Class::Unknown, key, summary, Explanation::new("only one can listen on it")).named("ports"))
+    Some(Finding::unknown(key, summary, "only one can listen on it").named("ports"))
 }
 
 /// A change that a real API server refuses, in a field that no simulated component reads.
@@ -175,16 +165,7 @@ fn unknown_kind(key: &Key) -> Option<Finding> {
         (_, "rbac.authorization.k8s.io") => ("programs", "permissions are not modelled".to_owned()),
         (name, _) => ("pods", format!("the kind {name} is only stored")),
     };
-    Some(Finding::new(
-        Class::Unknown,
-        key,
-        format!("what {key} does to {summary} is not known"),
-        Explanation::new(cause),
-    ))
-}
-
-fn containers(object: &Object) -> impl Iterator<Item = &Container> {
-    object.pod_spec().into_iter().flat_map(|spec| spec.containers.iter().chain(&spec.init_containers))
+    Some(Finding::unknown(key, format!("what {key} does to {summary} is not known"), cause))
 }
 
 /// The probes that ask a port which no container lists, as container, probe and port.
@@ -216,5 +197,5 @@ fn unlisted_probe_port(key: &Key, old: Option<&Object>, new: &Object) -> Option<
     let (container, probe, port) = unlisted_ports(new).into_iter().find(|it| !before.contains(it))?;
     let summary = format!("the {probe} of {} asks the port {port}, which no container lists", path_name(key));
     let why = Explanation::new(format!("unless {container} listens there, the probe never succeeds"));
-    Some(Finding::new(Class::Unknown, key, summary, why).named(format!("{probe}.port")))
+    Some(Finding::unknown(key, summary, why).named(format!("{probe}.port")))
 }

@@ -278,6 +278,10 @@ impl Pod {
     /// The annotation of mirror pods: the hash of the static pod's manifest.
     pub const MIRROR: &str = "kubernetes.io/config.mirror";
 
+    pub fn key(&self) -> Key {
+        Key::pod(&self.meta.namespace, &self.meta.name)
+    }
+
     /// Whether the pod only shows the state of a kubelet's static pod.
     pub fn is_mirror(&self) -> bool {
         self.meta.annotation(Pod::MIRROR).is_some()

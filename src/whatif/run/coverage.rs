@@ -1,19 +1,20 @@
 //! Finds the workloads that a Service or budget selects, and the reverse, without reading all of
 //! them. A large change has findings about each.
 
+use std::sync::Arc;
+
 use clustersim_base::{Name, SortedSet};
 use clustersim_objects::{Key, Kind, LabelIndex, Object, SelectorIndex};
 
-use crate::run::simulation::Simulation;
-use crate::run::state;
+use super::{ObservedRun, state};
 
 /// Indexes of a run at its end.
-pub struct Coverage<'c> {
+pub struct Coverage {
     /// The workloads, each with a pod for each set of labels that its pods have or had.
-    samples: Vec<(&'c Key, &'c Object)>,
+    samples: Vec<(Key, Arc<Object>)>,
     by_label: LabelIndex<usize>,
     /// The Services and budgets.
-    selecting: Vec<&'c Object>,
+    selecting: Vec<Arc<Object>>,
     by_selector: SelectorIndex<usize>,
 }
 
@@ -24,14 +25,14 @@ fn required(selecting: &Object) -> Vec<(&Name, &Name)> {
     of_service.chain(budget.into_iter().flat_map(|selector| selector.required())).collect()
 }
 
-impl<'c> Coverage<'c> {
-    pub fn of(run: &'c Simulation) -> Coverage<'c> {
-        let end = run.observer();
-        let pods = run.owners.iter().filter_map(|(pod, owner)| Some((owner, state::get(end, pod).or(run.old(pod))?)));
-        let mut samples: Vec<_> = pods.collect();
-        samples.dedup_by_key(|(owner, pod)| (*owner, pod.pod_labels()));
-        let selecting = state::all(end, Kind::Service).chain(state::all(end, Kind::PodDisruptionBudget));
-        let selecting: Vec<&Object> = selecting.map(|(_, object)| object).collect();
+impl Coverage {
+    pub fn new(run: &ObservedRun) -> Coverage {
+        let object = |key: &Key| Some(Arc::clone(&run.observer().get(key).or(run.before.get(key))?.object));
+        let mut samples: Vec<_> =
+            run.owners.iter().filter_map(|(pod, owner)| Some((owner.clone(), object(pod)?))).collect();
+        samples.dedup_by(|a, b| a.0 == b.0 && a.1.pod_labels() == b.1.pod_labels());
+        let selecting = run.all(Kind::Service).chain(run.all(Kind::PodDisruptionBudget));
+        let selecting: Vec<_> = selecting.filter_map(|(key, _)| object(key)).collect();
         let (mut by_label, mut by_selector) = (LabelIndex::default(), SelectorIndex::default());
         for (number, (_, pod)) in samples.iter().enumerate() {
             by_label.insert(&pod.meta().namespace, &pod.meta().labels, &number);
@@ -43,11 +44,11 @@ impl<'c> Coverage<'c> {
     }
 
     /// The workloads with a pod that one of these Services or budgets selects, in key order.
-    pub fn behind<'o>(&self, selecting: impl Iterator<Item = &'o Object>) -> Vec<&'c Key> {
+    pub fn behind<'o>(&self, selecting: impl Iterator<Item = &'o Object>) -> Vec<&Key> {
         let mut found = SortedSet::new();
         for object in selecting {
             let candidates = self.by_label.candidates(&object.meta().namespace, required(object));
-            let samples = candidates.map(|number| self.samples[*number]);
+            let samples = candidates.map(|number| &self.samples[*number]);
             found.extend(samples.filter(|(_, pod)| state::covers(object, pod)).map(|(owner, _)| owner));
         }
         found.into_iter().collect()
@@ -57,7 +58,7 @@ impl<'c> Coverage<'c> {
     pub fn has(&self, kind: Kind, object: &Object) -> bool {
         let Some(labels) = object.pod_labels() else { return false };
         let mut candidates =
-            self.by_selector.candidates(&object.meta().namespace, labels).map(|it| self.selecting[*it]);
+            self.by_selector.candidates(&object.meta().namespace, labels).map(|it| &self.selecting[*it]);
         candidates.any(|selecting| selecting.kind() == kind && state::covers(selecting, object))
     }
 }

@@ -1,0 +1,232 @@
+//! The result of a judge: one harm or unknown, with its cause and its remedy.
+
+use std::cmp::Reverse;
+use std::fmt::Display;
+
+use clustersim_base::Duration;
+use clustersim_objects::Key;
+use clustersim_report::model::path_name;
+use clustersim_simulator::engine::obstacle::Obstacle;
+use clustersim_simulator::engine::remedy::Remedy;
+use serde::Serialize;
+
+use crate::answer::Verdict;
+
+/// The kinds of findings. The gravest comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Class {
+    ControlPlane,
+    Blocked,
+    SystemComponent,
+    LostPod,
+    MissingReplicas,
+    NoEndpoint,
+    NoReadyPod,
+    BelowBudget,
+    BelowStrategy,
+    FailedRequests,
+    /// Nothing fails now, but the next drain or the next pod does.
+    Latent,
+    Unknown,
+    /// Listed, but not judged.
+    Dip,
+}
+
+impl Class {
+    pub fn verdict(self) -> Verdict {
+        match self {
+            Class::Blocked => Verdict::Blocked,
+            Class::ControlPlane
+            | Class::SystemComponent
+            | Class::NoReadyPod
+            | Class::Latent
+            | Class::LostPod
+            | Class::MissingReplicas
+            | Class::NoEndpoint
+            | Class::BelowBudget
+            | Class::BelowStrategy
+            | Class::FailedRequests => Verdict::Harm,
+            Class::Unknown => Verdict::Unsure,
+            Class::Dip => Verdict::NoHarmFound,
+        }
+    }
+}
+
+/// What a finding is about. Findings of two runs correspond if their subjects are equal.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum About {
+    Object(Key),
+    /// The number of a change in its experiment, and its description.
+    Change(usize, String),
+    /// A file, a field, or a fixed name such as `limit`.
+    Topic(String),
+}
+
+impl From<&Key> for About {
+    fn from(key: &Key) -> About {
+        About::Object(key.clone())
+    }
+}
+
+impl From<&str> for About {
+    fn from(topic: &str) -> About {
+        About::Topic(topic.to_owned())
+    }
+}
+
+impl Serialize for About {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            About::Object(key) => serializer.collect_str(key),
+            About::Change(_, text) | About::Topic(text) => serializer.serialize_str(text),
+        }
+    }
+}
+
+/// One thing that the changes do, or may do. Its figures are those of its first seed.
+#[derive(Clone, Debug, Serialize)]
+pub struct Finding {
+    pub class: Class,
+    pub subject: About,
+    pub summary: String,
+    /// Empty if it is not known.
+    pub cause: String,
+    pub instead: Option<String>,
+    /// The workloads that suffer, as `NAMESPACE/NAME`.
+    pub workloads: Vec<String>,
+    pub seeds: Vec<u64>,
+    /// The name that `--accept` takes, if the finding is an unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accept: Option<String>,
+    /// The verdict of a run that follows the advice, if the advice was simulated by itself.
+    #[serde(rename = "verdictWithAdvice", skip_serializing_if = "Option::is_none")]
+    pub verdict_with_advice: Option<Verdict>,
+    #[serde(skip)]
+    pub(crate) remedy: Option<Remedy>,
+    /// The class that the finding has if the simulated cause is certain.
+    #[serde(skip)]
+    pub(crate) would_be: Class,
+    /// The objects whose gauges show the finding.
+    #[serde(skip)]
+    pub(crate) gauges: Vec<Key>,
+    /// How long nothing is ready. [`FOR_GOOD`] if that lasts until the end.
+    #[serde(skip)]
+    pub(crate) outage: Duration,
+}
+
+/// Longer than any run.
+pub(crate) const FOR_GOOD: Duration = Duration::from_secs(365 * 86_400);
+
+impl Finding {
+    pub(crate) fn new(
+        class: Class,
+        subject: impl Into<About>,
+        summary: String,
+        why: impl Into<Explanation>,
+    ) -> Finding {
+        let (would_be, subject, why) = (class, subject.into(), why.into());
+        let class = if why.is_unsure { class.max(Class::Unknown) } else { class };
+        let name = match &subject {
+            About::Object(key) => path_name(key),
+            About::Change(_, description) => description.rsplit(' ').next().unwrap_or_default().to_owned(),
+            About::Topic(topic) => topic.clone(),
+        };
+        Finding {
+            class,
+            accept: (class == Class::Unknown).then_some(name),
+            subject,
+            summary,
+            cause: why.cause,
+            instead: why.instead.as_ref().map(ToString::to_string),
+            verdict_with_advice: None,
+            remedy: why.instead,
+            would_be,
+            workloads: Vec::new(),
+            seeds: Vec::new(),
+            gauges: Vec::new(),
+            outage: Duration::ZERO,
+        }
+    }
+
+    pub(crate) fn unknown(subject: impl Into<About>, summary: String, why: impl Into<Explanation>) -> Finding {
+        Finding::new(Class::Unknown, subject, summary, why)
+    }
+
+    /// A finding about a workload that suffers itself.
+    pub(crate) fn of_workload(class: Class, key: &Key, summary: String, why: impl Into<Explanation>) -> Finding {
+        Finding::new(class, key, summary, why).affecting(key, &[])
+    }
+
+    /// Sets how long nothing is ready.
+    pub(crate) fn down_for(self, outage: Duration) -> Finding {
+        Finding { outage, ..self }
+    }
+
+    /// Adds the measured object and its workloads. An object without any stands for itself.
+    pub(crate) fn affecting(self, key: &Key, workloads: &[&Key]) -> Finding {
+        let workloads = workloads.iter().copied().chain(workloads.is_empty().then_some(key));
+        Finding { gauges: vec![key.clone()], workloads: workloads.map(path_name).collect(), ..self }
+    }
+
+    /// Sets the name by which an unknown is accepted.
+    pub(crate) fn named(self, name: impl Display) -> Finding {
+        Finding { accept: self.accept.as_ref().map(|_| name.to_string()), ..self }
+    }
+
+    /// Whether the finding is that this workload lacks pods at the end.
+    pub(crate) fn lacks_pods_of(&self, workload: &Key) -> bool {
+        [Class::Blocked, Class::MissingReplicas].contains(&self.would_be) && self.subject == workload.into()
+    }
+
+    /// Whether `--accept NAME` means this finding. The namespace of an object may be left out.
+    pub(crate) fn answers_to(&self, name: &str) -> bool {
+        let rest = self.accept.as_ref().and_then(|own| own.strip_suffix(name));
+        rest.is_some_and(|namespace| namespace.is_empty() || namespace.ends_with('/'))
+    }
+
+    /// A sort key that puts the gravest first. Among harms to workloads, that is the longest time
+    /// without any ready pod.
+    pub fn gravity(&self) -> impl Ord + use<> {
+        let is_outage = self.outage > Duration::ZERO && self.class.verdict() == Verdict::Harm;
+        let (tier, outage) =
+            if is_outage { (Class::MissingReplicas, self.outage) } else { (self.class, Duration::ZERO) };
+        (tier, Reverse(outage), self.class, Reverse(self.seeds.len()))
+    }
+}
+
+/// The cause of a finding.
+#[derive(Clone, Debug, Default)]
+pub struct Explanation {
+    pub cause: String,
+    pub instead: Option<Remedy>,
+    /// Whether the real cluster may not have this cause.
+    pub is_unsure: bool,
+    /// Whether it is known that time does not remove the cause.
+    pub is_lasting: bool,
+}
+
+impl Explanation {
+    pub fn new(cause: impl Into<String>) -> Explanation {
+        Explanation { cause: cause.into(), ..Explanation::default() }
+    }
+
+    pub fn instead(self, remedy: impl Into<Remedy>) -> Explanation {
+        Explanation { instead: Some(remedy.into()), ..self }
+    }
+
+    pub fn unsure(self, why: &str) -> Explanation {
+        Explanation { cause: format!("{}; {why}", self.cause), is_unsure: true, instead: None, ..self }
+    }
+
+    /// Adds the remedy for the obstacle of a workload's pods, and whether it lasts.
+    pub fn due_to(self, obstacle: &Obstacle, workload: &Key) -> Explanation {
+        Explanation { instead: obstacle.remedy(workload), is_lasting: !obstacle.may_pass(), ..self }
+    }
+}
+
+impl<T: Into<String>> From<T> for Explanation {
+    fn from(cause: T) -> Explanation {
+        Explanation::new(cause)
+    }
+}

@@ -1,0 +1,436 @@
+//! Follows the effects of the changes in one run, through the causes of facts. This is what the
+//! judges read.
+
+use std::cell::OnceCell;
+
+use clustersim_base::{FactId, Name, Set, SortedMap, SortedSet, Time};
+use clustersim_objects::{Key, Kind, Node, Object, Phase, Pod, Stored};
+use clustersim_protocol::wire::Address;
+use clustersim_protocol::wire::fact::{Subject, What};
+use clustersim_protocol::wire::scaling::Scaling;
+use clustersim_report::model::path_name;
+use clustersim_simulator::engine::cloud::bill::Rental;
+use clustersim_simulator::engine::obstacle::Finder;
+use clustersim_simulator::engine::plan::{Action, Behaviour};
+use clustersim_simulator::engine::record::recorder::Recorder;
+use clustersim_simulator::engine::record::{Ending, ending};
+use clustersim_simulator::engine::run::observer::{Observer, Tally};
+use clustersim_simulator::host::sim::Run;
+
+use super::alone::Release;
+use super::coverage::Coverage;
+use super::fleet::{self, Moved};
+use super::gauges::Gauges;
+use super::requests::{self, RequestLog, Requests};
+use super::state;
+use super::watch::Watch;
+use crate::change::experiment::{Experiment, PlannedChange};
+
+/// What is measured in both runs.
+#[derive(Clone, Debug, Default)]
+pub struct Measured {
+    /// When the first change began, or would have.
+    pub begin: Time,
+    pub end: Time,
+    pub gauges: Gauges,
+    pub requests: RequestLog,
+    /// The pods without a controller that ran before the first change, and not at the end.
+    pub lost_pods: SortedSet<Key>,
+    /// When each change began.
+    pub marks: Vec<Time>,
+}
+
+/// The pods of one workload that the changes have touched.
+#[derive(Clone, Default, PartialEq)]
+pub struct Touched {
+    pub created: usize,
+    pub ended: SortedSet<Key>,
+    /// The description of the change that touched the first pod.
+    pub by: Name,
+    /// Whether a drain has evicted one of the pods.
+    pub is_evicted: bool,
+    /// A pod for which the scheduler has preempted one of the pods.
+    pub preempted_for: Option<Key>,
+}
+
+/// A run, and what the changes have done in it so far.
+pub struct ObservedRun<'e> {
+    pub experiment: &'e Experiment,
+    pub(super) simulator: Run,
+    /// The requests of each client, in each second since the first change.
+    requests: Vec<Vec<Requests>>,
+    /// The end of the last second in which a request has failed.
+    pub(super) last_failure: Option<Time>,
+    /// The number of facts that were read.
+    read: usize,
+    /// The facts that the changes have caused.
+    effects: Set<FactId>,
+    /// When something was last under way.
+    pub(super) last_motion: Time,
+    pub measured: Measured,
+    /// The objects before the first change.
+    pub before: SortedMap<Key, Stored>,
+    /// For each pod that has existed since the first change: its workload, or the pod itself.
+    pub owners: SortedMap<Key, Key>,
+    /// The nodes, workloads and pods that were unhealthy before the first change, in words.
+    pub unhealthy: Vec<String>,
+    /// The steps that have begun, with their results once they have ended.
+    pub steps: SortedMap<u32, Option<Result<(), Name>>>,
+    /// The changes that have begun, in that order, and those that never will.
+    pub begun: Vec<&'e PlannedChange>,
+    pub skipped: Vec<&'e PlannedChange>,
+    /// The objects that the changes have created, altered or deleted.
+    pub written: SortedSet<Key>,
+    /// The written workloads that have not had all their pods since they were written.
+    pub goals: SortedSet<Key>,
+    /// By workload, or pod without one.
+    pub touched: SortedMap<Key, Touched>,
+    /// The Jobs and CronJobs that the changes have made fail.
+    pub failed_jobs: SortedSet<Key>,
+    pub lost_nodes: SortedSet<Name>,
+    pub last_effect: Time,
+    /// Whether the cluster was steady before the first change, and at the end.
+    pub was_steady: bool,
+    pub is_steady: bool,
+    pub watch: Watch,
+    /// Set once the autoscalers are free, if they have waited for the changes.
+    pub release: Option<Release>,
+    /// The workloads whose pods the autoscalers have evicted. Set at the end.
+    pub moved: Vec<(Key, Moved)>,
+    /// The workloads for whose moves the changes are not blamed.
+    pub excused: SortedSet<Key>,
+    coverage: OnceCell<Coverage>,
+    ending: OnceCell<Ending>,
+    /// The cache of `judge/growth.rs`.
+    pub helped_by_growth: OnceCell<SortedSet<Key>>,
+}
+
+impl<'e> ObservedRun<'e> {
+    pub(super) fn new(experiment: &'e Experiment, simulator: Run) -> ObservedRun<'e> {
+        ObservedRun {
+            experiment,
+            requests: vec![Vec::new(); simulator.plan.traffic.len()],
+            last_failure: None,
+            simulator,
+            read: 0,
+            effects: Set::default(),
+            last_motion: experiment.ready_at,
+            measured: Measured { begin: Time::NEVER, ..Measured::default() },
+            before: SortedMap::new(),
+            owners: SortedMap::new(),
+            unhealthy: Vec::new(),
+            steps: SortedMap::new(),
+            begun: Vec::new(),
+            skipped: Vec::new(),
+            written: SortedSet::new(),
+            goals: SortedSet::new(),
+            touched: SortedMap::new(),
+            failed_jobs: SortedSet::new(),
+            lost_nodes: SortedSet::new(),
+            last_effect: Time::ZERO,
+            was_steady: false,
+            is_steady: false,
+            watch: Watch::default(),
+            release: None,
+            moved: Vec::new(),
+            excused: SortedSet::new(),
+            coverage: OnceCell::new(),
+            ending: OnceCell::new(),
+            helped_by_growth: OnceCell::new(),
+        }
+    }
+
+    pub fn seed(&self) -> u64 {
+        self.simulator.plan.seed
+    }
+
+    pub fn now(&self) -> Time {
+        self.simulator.engine.now()
+    }
+
+    pub fn observer(&self) -> &Observer {
+        self.simulator.engine.actors.observer()
+    }
+
+    pub fn recorder(&self) -> &Recorder {
+        &self.simulator.engine.recorder
+    }
+
+    pub fn rentals(&self) -> &[Rental] {
+        &self.recorder().ledger.rentals
+    }
+
+    /// Whether a machine that an autoscaler has ordered is still to join.
+    pub fn awaits_machines(&self) -> bool {
+        self.rentals().iter().any(|it| it.owner.is_some() && it.is_awaited() && it.returned.is_none())
+    }
+
+    /// An object as it was before the first change.
+    pub fn old(&self, key: &Key) -> Option<&Object> {
+        self.before.get(key).map(|stored| &*stored.object)
+    }
+
+    /// The actions that have begun.
+    pub fn actions(&self) -> impl DoubleEndedIterator<Item = &'e Action> {
+        self.steps.keys().map(|step| self.experiment.action(*step))
+    }
+
+    /// An object as it is now.
+    pub fn get(&self, key: &Key) -> Option<&Object> {
+        state::get(self.observer(), key)
+    }
+
+    /// An object as it is now, or before the first change if it is gone.
+    pub fn object(&self, key: &Key) -> Option<&Object> {
+        self.get(key).or_else(|| self.old(key))
+    }
+
+    pub fn all(&self, kind: Kind) -> impl Iterator<Item = (&Key, &Object)> {
+        state::all(self.observer(), kind)
+    }
+
+    pub fn workloads(&self) -> impl Iterator<Item = (&Key, &Object)> {
+        state::workloads(self.observer())
+    }
+
+    pub fn node(&self, name: &str) -> Option<&Node> {
+        state::node(self.observer(), name)
+    }
+
+    pub fn pods(&self, workload: &Key) -> impl Iterator<Item = &Pod> {
+        self.observer().pods(workload)
+    }
+
+    pub fn tally(&self, workload: &Key) -> Tally {
+        self.observer().tally(workload)
+    }
+
+    /// The manifests that the changes have begun to apply.
+    pub fn applied(&self) -> impl Iterator<Item = &Object> {
+        let objects = |action: &'e Action| if let Action::Apply(objects) = action { &objects[..] } else { &[] };
+        self.actions().flat_map(objects).map(|object| &**object)
+    }
+
+    /// The workloads that have created pods because of the changes.
+    pub fn starting(&self) -> impl Iterator<Item = &Key> {
+        self.touched.iter().filter(|(_, touched)| touched.created > 0).map(|(key, _)| key)
+    }
+
+    /// The pods of a workload that the changes have ended, as they were before.
+    pub fn ended_pods(&self, workload: &Key) -> impl Iterator<Item = &Pod> {
+        let ended = self.touched.get(workload).into_iter().flat_map(|touched| &touched.ended);
+        ended.filter_map(|pod| self.old(pod)?.as_pod())
+    }
+
+    pub fn is_on_lost_node(&self, pod: &Pod) -> bool {
+        pod.node.as_ref().is_some_and(|node| self.lost_nodes.contains(node))
+    }
+
+    /// Whether the question is what the autoscalers do.
+    pub fn is_about_pools(&self) -> bool {
+        self.experiment.consolidates() || self.written.iter().any(|key| key.kind() == Kind::node_pool())
+    }
+
+    /// How the containers of a workload behave, if the scenario says so.
+    pub fn behaviour(&self, key: &Key) -> Option<&Behaviour> {
+        let all = &self.experiment.plan.behaviours;
+        all.get(path_name(key).as_str()).or_else(|| all.get(key.name()))
+    }
+
+    /// Only for a run that has ended.
+    pub fn coverage(&self) -> &Coverage {
+        self.coverage.get_or_init(|| Coverage::new(self))
+    }
+
+    /// The workloads, and pods without one, that a Service or a budget selects or has selected.
+    pub fn behind(&self, key: &Key) -> Vec<&Key> {
+        self.coverage().behind(self.get(key).into_iter().chain(self.old(key)))
+    }
+
+    pub fn has_budget(&self, workload: &Object) -> bool {
+        self.coverage().has(Kind::PodDisruptionBudget, workload)
+    }
+
+    pub fn finder(&self) -> Finder<'_> {
+        Finder::new(self.now(), self.observer(), self.recorder().facts(), self.recorder().event_objects.all())
+    }
+
+    /// Only for a run that has ended.
+    pub fn ending(&self) -> &Ending {
+        let (facts, events) = (self.recorder().facts(), &self.recorder().event_objects);
+        self.ending.get_or_init(|| ending::of(self.now(), self.observer(), facts, events.all()))
+    }
+
+    /// Reads the facts that are new since the last call.
+    pub(super) fn read_facts(&mut self) {
+        while self.read < self.recorder().facts().len() {
+            self.read_fact();
+            self.read += 1;
+        }
+    }
+
+    pub(super) fn begin_measuring(&mut self) {
+        let (now, observer) = (self.now(), self.simulator.engine.actors.observer());
+        (self.measured.begin, self.last_effect) = (now, now);
+        self.before = observer.objects().clone();
+        self.written.clear();
+        self.goals.clear();
+        let nodes =
+            state::all(observer, Kind::Node).filter(|(_, it)| it.as_node().is_some_and(|node| !node.is_ready()));
+        self.unhealthy = nodes.map(|(key, _)| format!("node {} (not Ready)", key.name())).collect();
+        for (key, object) in state::workloads(observer) {
+            let tally = observer.tally(key);
+            if tally.ready < tally.wanted {
+                self.unhealthy.push(format!("{} ({} of {} ready)", path_name(key), tally.ready, tally.wanted));
+            } else if state::is_rolling(object) {
+                self.unhealthy.push(format!("{} (roll-out not finished)", path_name(key)));
+            }
+        }
+        for (key, pod) in state::pods(observer) {
+            let owner = observer.workload_of_pod(key).unwrap_or(key);
+            self.owners.insert(key.clone(), owner.clone());
+
+            if (owner == key && !pod.is_ready()) || (owner.kind().is_finite() && pod.node.is_none()) {
+                let state = pod.waiting_reasons().next().unwrap_or("not Ready");
+                self.unhealthy.push(format!("{} ({state})", path_name(key)));
+            }
+        }
+        // The simulated scheduler may have found room for a pod that the real one has not placed.
+        for known in self.experiment.knowledge.unhealthy.iter().filter(|known| known.object.kind == "Pod") {
+            let key = Key::pod(&known.object.namespace, &known.object.name);
+            if known.reason == "Pending" && self.old(&key).and_then(Object::as_pod).is_some_and(Pod::is_ready) {
+                self.unhealthy.push(format!("{} (Pending in the dump, but runs here)", path_name(&key)));
+            }
+        }
+    }
+
+    pub(super) fn end_measuring(&mut self) {
+        let (now, observer) = (self.now(), self.simulator.engine.actors.observer());
+        self.measured.end = now;
+        self.moved = fleet::moved(self);
+        for (service, requests) in self.simulator.engine.actors.traffic_services().into_iter().zip(&self.requests) {
+            if !requests.is_empty() {
+                requests::add(self.measured.requests.entry(service).or_default(), requests);
+            }
+        }
+        for (key, stored) in &self.before {
+            let is_bare = stored.object.meta().controller().is_none();
+            let Some(old) = stored.object.as_pod().filter(|pod| is_bare && pod.is_active()) else { continue };
+            let Some(node) = old.node.as_ref().filter(|_| !old.is_mirror()) else { continue };
+            let pod = state::get(observer, key).and_then(Object::as_pod);
+            let lives = pod.is_some_and(|pod| pod.is_active() || pod.status.phase == Phase::Succeeded);
+            if !lives || self.lost_nodes.contains(node) {
+                self.measured.lost_pods.insert(key.clone());
+            }
+        }
+    }
+
+    fn read_fact(&mut self) {
+        let entry = &self.simulator.engine.recorder.facts()[self.read];
+        let (subject, what, begin) = (&entry.fact.subject, &entry.fact.what, self.measured.begin);
+        if let (Subject::Actor(Address::Traffic(client)), What::Traffic { until, sent, ok, .. }) = (subject, what) {
+            if ok < sent {
+                self.last_failure = Some(*until);
+            }
+            if *until > begin {
+                let seconds = &mut self.requests[*client as usize];
+                let second = (until.since(begin).as_secs() as usize).saturating_sub(1);
+                seconds.resize(seconds.len().max(second + 1), Default::default());
+                seconds[second].sent += sent;
+                seconds[second].failed += sent - ok;
+            }
+            return;
+        }
+        if let Some(fact) = what.scaling() {
+            self.watch.note(entry.at, subject, fact, &self.owners);
+        }
+        let mut end_step = |step: &u32, result: Result<(), Name>| {
+            self.steps.get_mut(step).map(|known| known.get_or_insert(result)).is_some()
+        };
+        let is_own = match what {
+            What::StepDone { step, .. } => end_step(step, Ok(())),
+            What::StepFailed { step, error } => end_step(step, Err(error.clone())),
+            What::StepBegan { step, .. } => self.steps.contains_key(step),
+            What::FaultInjected { fault, .. } => *fault as usize >= self.experiment.plan.faults.len(),
+            _ => false,
+        };
+        if let (Subject::Object(key), What::Created { owner, .. }) = (subject, what)
+            && key.kind() == Kind::Pod
+            && entry.at >= begin
+        {
+            self.owners.insert(key.clone(), owner.as_ref().unwrap_or(key).clone());
+        }
+        if is_own {
+            self.last_motion = entry.at;
+        }
+        let is_effect = is_own || entry.cause.is_some_and(|cause| self.effects.contains(&cause));
+        if entry.at < begin || !(is_effect || self.is_reaction(subject, what)) {
+            return;
+        }
+        self.effects.insert(entry.id);
+        let moves = matches!(
+            what,
+            What::Created { .. } | What::DeletionMarked { .. } | What::Removed { .. } | What::PodBound { .. }
+        );
+        if moves {
+            self.last_motion = entry.at;
+        }
+        if moves || is_own || matches!(what, What::PodReady { .. }) {
+            self.last_effect = entry.at;
+        }
+        if let (Subject::Object(job), What::JobFinished { succeeded: false, .. }) = (subject, what) {
+            let owner = self.old(job).and_then(|old| old.meta().controller()?.key(job.namespace()));
+            self.failed_jobs.extend(owner.into_iter().chain([job.clone()]));
+        }
+        if let Subject::Object(key) = subject
+            && key.kind() == Kind::Pod
+        {
+            self.touch(&key.clone(), &what.clone());
+        }
+    }
+
+    /// Whether a pod begins or ends because of the changes, although its chain of causes starts at
+    /// a timer, such as that of an autoscaler. A steady dump does nothing else but run CronJobs.
+    fn is_reaction(&self, subject: &Subject, what: &What) -> bool {
+        if let Some(Scaling::Removing { .. }) = what.scaling() {
+            return self.experiment.keeps_nodes_at_first();
+        }
+        let (Subject::Object(pod), What::Created { .. } | What::DeletionMarked { .. }) = (subject, what) else {
+            return false;
+        };
+        let is_idle = self.was_steady && self.experiment.plan.imported.is_some() && self.experiment.own_end.is_none();
+        self.owners
+            .get(pod)
+            .is_some_and(|owner| !owner.kind().is_finite() && (is_idle || self.touched.contains_key(owner)))
+    }
+
+    /// Notes an effect of the changes on a pod.
+    fn touch(&mut self, pod: &Key, what: &What) {
+        let drains = matches!(self.actions().next_back(), Some(Action::Drain(_) | Action::ReplaceNodes(_)));
+        match what {
+            What::Created { .. } => self.touched_with(pod).into_iter().for_each(|touched| touched.created += 1),
+            What::DeletionMarked { .. } | What::Removed { .. } => {
+                if let Some(touched) = self.touched_with(pod).filter(|touched| !touched.ended.contains(pod)) {
+                    touched.is_evicted |= drains;
+                    touched.ended.insert(pod.clone());
+                }
+            }
+            What::Scaling(fact) if fact.is_move() => {
+                self.touched_with(pod).into_iter().for_each(|touched| touched.is_evicted = true);
+            }
+            What::Nominated { victims, .. } => {
+                for victim in victims {
+                    self.touched_with(victim).into_iter().for_each(|it| it.preempted_for = Some(pod.clone()));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The entry of a pod's workload. `None` if the pod had ended before the first change.
+    fn touched_with(&mut self, pod: &Key) -> Option<&mut Touched> {
+        let by = &self.begun.last()?.description;
+        let new = || Touched { by: Name::new(by), ..Touched::default() };
+        Some(self.touched.entry(self.owners.get(pod)?.clone()).or_insert_with(new))
+    }
+}
