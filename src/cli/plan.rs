@@ -11,7 +11,7 @@ use clustersim_scenario::loss::Lose;
 use clustersim_scenario::{InputError, Loaded, plain};
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_tools::sizing::assumptions::Assumed;
-use clustersim_tools::sizing::{Answer, Effect, Found, Group, Groups, Search, Trial, main_group};
+use clustersim_tools::sizing::{Answer, EffectOfMore, Group, Groups, Search, Sizing, Trial, main_group};
 use clustersim_tools::sweep::plan::Seeds;
 use clustersim_whatif::change::Change;
 use serde::Serialize;
@@ -264,7 +264,7 @@ impl Plan {
     }
 
     /// The last lines: the answer, and what helps instead of more nodes.
-    fn conclusion(&self, found: &Found, groups: &[Group], has_gaps: bool) -> String {
+    fn conclusion(&self, found: &Sizing, groups: &[Group], has_gaps: bool) -> String {
         let group = listed(&groups.iter().map(|group| group.name.as_str()).collect::<Vec<_>>());
         let count: u64 = groups.iter().map(|group| group.nodes).sum();
         let each = if groups.len() > 1 { " in each" } else { "" };
@@ -296,11 +296,11 @@ impl Plan {
                 };
                 let tried = count + tried;
                 let help = match effect {
-                    Effect::None => format!("more nodes don't help against what failed (tried: up to {tried})"),
-                    Effect::Luck => {
+                    EffectOfMore::None => format!("more nodes don't help against what failed (tried: up to {tried})"),
+                    EffectOfMore::Luck => {
                         format!("with {tried} nothing fails, but only since no fault or step hits the pods")
                     }
-                    Effect::Some => format!("more nodes help against what failed, but {tried} are not enough"),
+                    EffectOfMore::Some => format!("more nodes help against what failed, but {tried} are not enough"),
                 };
                 format!("{group}: everything fits with {nodes}; {help}\n")
             }
@@ -319,7 +319,7 @@ impl Plan {
             text.push_str(&format!("more nodes don't help {names}; {rest}"));
         }
         if let (Some(lose), Some(_)) = (self.lose, found.answer.more_to_fit()) {
-            let trial = found.trials.iter().find(|trial| trial.added == found.added && trial.remedies.is_empty());
+            let trial = found.trials.iter().find(|trial| trial.added == found.added && trial.fixes.is_empty());
             let lost = trial.map(|trial| trial.lost.iter().cloned().collect::<Vec<_>>().join(", "));
             let lost =
                 lost.filter(|lost| !lost.is_empty()).unwrap_or_else(|| "none, since no node has a pod".to_owned());
@@ -342,8 +342,8 @@ fn reservations(assumed: &Assumed) -> String {
 }
 
 /// What helps instead of more nodes, as settings to repeat it with, and what doesn't.
-fn helps(found: &Found, best: Option<usize>) -> String {
-    let tried: Vec<&Trial> = found.trials.iter().filter(|trial| !trial.remedies.is_empty()).collect();
+fn helps(found: &Sizing, best: Option<usize>) -> String {
+    let tried: Vec<&Trial> = found.trials.iter().filter(|trial| !trial.fixes.is_empty()).collect();
     let Some(best) = best.map(|best| &found.trials[best]) else {
         let names: Vec<String> = tried.iter().map(|trial| changes(trial)).collect();
         return match names.is_empty() {
@@ -356,9 +356,9 @@ fn helps(found: &Found, best: Option<usize>) -> String {
         false => format!("then {} left", plain_count(best.failed.len(), "failure")),
     };
     let mut text = format!("what helps: {}; {left}\n", changes(best));
-    for remedy in &best.remedies {
-        text.push_str(&format!("  ({})\n", remedy.why()));
-        for set in &remedy.sets {
+    for fix in &best.fixes {
+        text.push_str(&format!("  ({})\n", fix.why));
+        for set in &fix.sets {
             text.push_str(&format!("  --set {}\n", quoted(set)));
         }
     }
@@ -366,7 +366,7 @@ fn helps(found: &Found, best: Option<usize>) -> String {
 }
 
 fn changes(trial: &Trial) -> String {
-    trial.remedies.iter().map(|remedy| &*remedy.what).collect::<Vec<_>>().join(" and ")
+    trial.fixes.iter().map(|fix| &*fix.what).collect::<Vec<_>>().join(" and ")
 }
 
 fn waiting(pods: usize) -> String {
@@ -396,7 +396,7 @@ fn line(trial: &Trial, groups: &[Group]) -> String {
         let runs = if trial.runs == 1 { String::new() } else { format!(" (in {runs} of {} runs)", trial.runs) };
         parts.push(format!("{} did not hold: {first}{runs}", trial.failed.len()));
     }
-    let changes = if trial.remedies.is_empty() { String::new() } else { format!("with {}: ", changes(trial)) };
+    let changes = if trial.fixes.is_empty() { String::new() } else { format!("with {}: ", changes(trial)) };
     let growing = groups.iter().zip(&trial.added).filter(|(_, more)| **more > 0);
     let more = match groups.len() > 1 && trial.more > 0 {
         true => growing.map(|(group, more)| format!("+{more} {}", group.name)).collect::<Vec<_>>().join(", "),
@@ -407,7 +407,7 @@ fn line(trial: &Trial, groups: &[Group]) -> String {
 }
 
 fn json<'a>(
-    found: &'a Found,
+    found: &'a Sizing,
     loaded: &'a Loaded,
     groups: &'a [Group],
     assumed: &'a Assumed,
@@ -429,8 +429,8 @@ fn json<'a>(
             .iter()
             .map(|loss| JsonLoss { nodes: &loss.nodes, waiting: loss.waiting, why: loss.why.as_deref() })
             .collect(),
-        changes: trial.remedies.iter().map(|remedy| remedy.what.as_str()).collect(),
-        sets: trial.remedies.iter().flat_map(|remedy| &remedy.sets).map(String::as_str).collect(),
+        changes: trial.fixes.iter().map(|fix| fix.what.as_str()).collect(),
+        sets: trial.fixes.iter().flat_map(|fix| &fix.sets).map(String::as_str).collect(),
         added: &trial.added,
     };
     let is_answered = found.answer.more_to_fit().is_some() || !found.beyond_help.is_empty();
@@ -452,12 +452,7 @@ fn json<'a>(
         probes: found.trials.iter().map(probe).collect(),
         seeds: seeds.count,
         more_to_fit: found.answer.more_to_fit(),
-        helps: best
-            .into_iter()
-            .flat_map(|best| &best.remedies)
-            .flat_map(|remedy| &remedy.sets)
-            .map(String::as_str)
-            .collect(),
+        helps: best.into_iter().flat_map(|best| &best.fixes).flat_map(|fix| &fix.sets).map(String::as_str).collect(),
         groups: groups.iter().zip(&found.added).map(group).collect(),
         beyond_help: found.beyond_help.iter().map(path_name).collect(),
         unknown: &assumed.gaps,

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use clustersim_objects::{Key, Kind, Object};
+use clustersim_manifest::{Node, parse_path};
+use clustersim_objects::{Container, Key, Kind, Object};
 use clustersim_protocol::wire::api::Propagation;
 use clustersim_simulator::engine::plan::{Action, Plan};
 use clustersim_simulator::engine::remedy::Remedy;
@@ -16,6 +17,9 @@ use crate::run::state;
 
 /// How many pieces of advice may be needed for one finding, as when several budgets block a drain.
 const MOST_STEPS: usize = 3;
+
+/// The seconds of a preStop sleep. Endpoints usually reach all clients within a few seconds.
+pub const SLEEP: u64 = 5;
 
 /// By how much the maximum size of a node group is raised.
 const MORE_NODES: usize = 1000;
@@ -63,11 +67,8 @@ pub fn try_others(experiment: &Experiment, answer: &mut Answer) -> Result<(), No
         |finding: &Finding| is_harm(&finding) && finding.remedy.as_ref().is_some_and(|it| followed.contains(it));
     if answer.findings.iter().skip(1).any(is_followed) {
         let after = trial.in_one_seed(seed)?;
-        for finding in
-            answer.findings.iter_mut().skip(1).filter(|it| is_followed(it) && remaining(it, &after).is_some())
-        {
-            finding.instead = None;
-        }
+        let unhelped = |finding: &&mut Finding| is_followed(finding) && remaining(finding, &after).is_some();
+        answer.findings.iter_mut().skip(1).filter(unhelped).for_each(|finding| finding.instead = None);
     }
     Ok(())
 }
@@ -89,41 +90,16 @@ fn is_made_worse(finding: &Finding, before: &[Finding], after: &Answer) -> bool 
 
 /// Changes an experiment as the advice says. Returns false if it can't be simulated.
 fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
-    let rolling = |plan: &mut Plan, workload: &Key, limits: Value| {
-        let field = if workload.kind() == Kind::Deployment { "strategy" } else { "updateStrategy" };
-        edit(plan, workload, &|spec| spec[field] = json!({ "type": "RollingUpdate", "rollingUpdate": limits }));
-    };
-    let plan = &mut trial.plan;
     match remedy {
-        Remedy::MaxUnavailable { workload, n } if workload.kind() == Kind::Deployment => {
-            rolling(plan, workload, json!({ "maxUnavailable": n, "maxSurge": "25%" }));
-        }
-        Remedy::MaxUnavailable { workload, n } => rolling(plan, workload, json!({ "maxUnavailable": n })),
-        Remedy::SurgeFirst { workload } => rolling(plan, workload, json!({ "maxUnavailable": 0, "maxSurge": 1 })),
-        Remedy::RollingUpdate { workload } => {
-            rolling(plan, workload, json!({ "maxUnavailable": "25%", "maxSurge": "25%" }))
-        }
-        Remedy::Recreate { workload } => edit(plan, workload, &|spec| spec["strategy"] = json!({ "type": "Recreate" })),
-        Remedy::Scale { workload, n } => edit(plan, workload, &|spec| spec["replicas"] = json!(n)),
-        Remedy::RelaxBudget { budget } => {
-            edit(plan, budget, &|spec| *spec = json!({ "selector": spec["selector"], "maxUnavailable": 1 }));
-        }
-        Remedy::RaiseQuota { quota } => edit(plan, quota, &|spec| spec["hard"] = json!({})),
-        Remedy::RaiseLimits { pool } => edit(plan, pool, &|spec| spec["limits"] = json!({})),
         Remedy::RaiseMaximum { group } => {
-            let configs = plan.cloud.iter_mut().flat_map(|cloud| &mut Arc::make_mut(cloud).autoscalers.groups);
+            let configs = trial.plan.cloud.iter_mut().flat_map(|cloud| &mut Arc::make_mut(cloud).autoscalers.groups);
             let groups = configs.flat_map(|config| &mut config.groups);
             groups.filter(|it| it.name == *group).for_each(|it| it.max += MORE_NODES);
         }
-        Remedy::PreStopSleep { workload } => edit(plan, workload, &|spec| {
-            let containers = spec.pointer_mut("/template/spec/containers").and_then(Value::as_array_mut);
-            for container in containers.into_iter().flatten() {
-                container["lifecycle"]["preStop"] = json!({ "sleep": { "seconds": 5 } });
-            }
-        }),
+
         Remedy::AddBudget { workload } => add_budget(trial, workload),
         Remedy::TwoReplicas { workload } => {
-            edit(plan, workload, &|spec| spec["replicas"] = json!(2));
+            edit(&mut trial.plan, &Remedy::Scale { workload: workload.clone(), n: 2 });
             add_budget(trial, workload);
         }
         Remedy::CreateStorageClass { class } => {
@@ -135,27 +111,74 @@ fn follow(trial: &mut Experiment, remedy: &Remedy) -> bool {
                 Action::Delete { key: Key::node(node), grace_seconds: None, propagation: Propagation::Background };
             trial.insert(trial.changes.len(), "delete the Node", vec![delete]);
         }
-        // The advice to add nodes is only given after the scheduler has placed the pod on one.
-        Remedy::AddNodes | Remedy::DrainForce | Remedy::MoreTime | Remedy::Other(_) => return false,
+        // Advice that edits no object is not simulated. The advice to add nodes is only given after
+        // the scheduler has placed the pod on one.
+        other => return edit(&mut trial.plan, other),
     }
     true
 }
 
-/// Changes the spec of an object in the cluster, and in each manifest of it.
-fn edit(plan: &mut Plan, key: &Key, change: &dyn Fn(&mut Value)) {
+/// The fields that a remedy sets in an object, each with its path as `--set` takes it. Empty if the
+/// remedy is not about this object.
+pub fn settings(remedy: &Remedy, object: &Object) -> Vec<(String, Value)> {
+    let is = |key: &Key| object.kind() == key.kind() && object.key() == *key;
+    let is_deployment = object.kind() == Kind::Deployment;
+    let strategy = if is_deployment { "strategy" } else { "updateStrategy" };
+    let rolling = |unavailable: Value, surge: Value| {
+        let mut limits = json!({ "maxUnavailable": unavailable });
+        if is_deployment {
+            limits["maxSurge"] = surge;
+        }
+        (strategy, json!({ "type": "RollingUpdate", "rollingUpdate": limits }))
+    };
+    let (field, value) = match remedy {
+        Remedy::MaxUnavailable { workload, n } if is(workload) => rolling(json!(n), json!("25%")),
+        Remedy::SurgeFirst { workload } if is(workload) => rolling(json!(0), json!(1)),
+        Remedy::RollingUpdate { workload } if is(workload) => rolling(json!("25%"), json!("25%")),
+        Remedy::Recreate { workload } if is(workload) => (strategy, json!({ "type": "Recreate" })),
+        Remedy::Scale { workload, n } if is(workload) => ("replicas", json!(n)),
+        Remedy::RaiseQuota { quota } if is(quota) => ("hard", json!({})),
+        Remedy::RaiseLimits { pool } if is(pool) => ("limits", json!({})),
+        Remedy::RelaxBudget { budget } if is(budget) => {
+            return vec![(
+                "spec".to_owned(),
+                json!({ "selector": object.to_json()["spec"]["selector"], "maxUnavailable": 1 }),
+            )];
+        }
+        Remedy::PreStopSleep { workload, seconds } if is(workload) => {
+            let template = object.kind().template_path().map(|path| format!("{path}.")).unwrap_or_default();
+            let path = |server: &Container| format!("{template}spec.containers[{}].lifecycle.preStop", server.name);
+            return servers(object).map(|server| (path(server), json!({ "sleep": { "seconds": seconds } }))).collect();
+        }
+        _ => return Vec::new(),
+    };
+    vec![(format!("spec.{field}"), value)]
+}
+
+/// The containers that may get requests: those with a port, or all if none has one.
+pub fn servers(workload: &Object) -> impl Iterator<Item = &Container> {
+    let all = workload.pod_spec().into_iter().flat_map(|spec| &spec.containers);
+    let has_ports = all.clone().any(|container| !container.ports.is_empty());
+    all.filter(move |container| !has_ports || !container.ports.is_empty())
+}
+
+/// Makes the [`settings`] in the cluster, and in each manifest. Returns whether any object changes.
+fn edit(plan: &mut Plan, remedy: &Remedy) -> bool {
     let applied = plan.steps.iter_mut().filter_map(|step| match &mut step.action {
         Action::Apply(objects) => Some(objects),
         _ => None,
     });
     let imported = plan.imported.iter_mut().flat_map(|imported| &mut imported.objects);
-    let is_meant = |object: &&mut Arc<Object>| object.kind() == key.kind() && object.key() == *key;
-    for object in imported.chain(&mut plan.workload).chain(applied.flatten()).filter(is_meant) {
-        let mut json = object.to_json();
-        change(&mut json["spec"]);
-        if let Ok(changed) = Object::from_json_as(key.kind(), json) {
-            *object = Arc::new(changed);
+    let edited = |object: &Object| {
+        let settings = Some(settings(remedy, object)).filter(|settings| !settings.is_empty())?;
+        let mut manifest = Node::from_json(&object.to_json());
+        for (path, value) in settings {
+            clustersim_manifest::set(&mut manifest, &parse_path(&path).ok()?, Node::from_json(&value)).ok()?;
         }
-    }
+        Object::from_json_as(object.kind(), manifest.to_json()).ok()
+    };
+    let objects = imported.chain(&mut plan.workload).chain(applied.flatten());
+    objects.filter_map(|object| edited(object).map(|new| *object = Arc::new(new))).count() > 0
 }
 
 fn add_budget(trial: &mut Experiment, workload: &Key) {

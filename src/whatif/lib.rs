@@ -35,4 +35,5 @@ pub mod room;
 mod run;
 
 pub use assumption::Assumption;
+pub use run::state::covers;
 pub use run::{NoAnswer, STACK, answer, record, threads};

@@ -5,7 +5,7 @@ use clustersim_base::{KubernetesVersion, Name, Time};
 use clustersim_objects::kinds::lease::NODE_LEASES;
 use clustersim_objects::node::{NodeImage, NodeStatus};
 use clustersim_objects::pod::PodIp;
-use clustersim_objects::{Lease, LeaseSpec, Meta, Node, PodStatus, Shared, Stored};
+use clustersim_objects::{Lease, LeaseSpec, Meta, Node, PodStatus, Stored};
 use clustersim_protocol::wire::container::{ContainerInfo, Exit, NewContainer, PodIdentity, SandboxInfo};
 
 use super::eviction::Pressure;
@@ -18,14 +18,7 @@ use super::{Config, NodeShape};
 /// A registered Node that has been Ready since `at`. The API server adds the fields that it sets on
 /// every new object.
 pub fn ready_node(shape: &NodeShape, version: KubernetesVersion, at: Time) -> Node {
-    let mut node = Node { meta: Meta::named("", &shape.name), ..Node::default() };
-    node.meta.labels = Shared::new(shape.labels.clone());
-    node.spec.taints.clone_from(&shape.taints);
-    node.status = NodeStatus {
-        capacity: shape.capacity.clone(),
-        allocatable: shape.allocatable.clone(),
-        ..NodeStatus::default()
-    };
+    let mut node = shape.node();
     node.status.rest.insert("nodeInfo", NodeStatus::info(version));
     set_conditions(&mut node.status.conditions, None, Pressure::default(), at);
     node

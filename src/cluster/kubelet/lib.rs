@@ -68,7 +68,7 @@ use std::sync::Arc;
 
 use clustersim_base::random::Seed;
 use clustersim_base::{Cause, Duration, Incarnation, KubernetesVersion, Name, SortedMap, Stream, Time};
-use clustersim_objects::{Key, Kind, Labels, Pod, Quantity, Shared, Stored, Taint, Uid};
+use clustersim_objects::{Key, Kind, Labels, Meta, Node, Pod, Quantity, Shared, Stored, Taint, Uid};
 use clustersim_protocol::client::{Informers, Reply, Session, SessionConfig, SessionOutput};
 use clustersim_protocol::wire::api::{Body, Scope, Verb};
 use clustersim_protocol::wire::container::{ContainerEvent, ImageGc};
@@ -201,6 +201,14 @@ pub struct NodeShape {
 }
 
 impl NodeShape {
+    /// The Node with this name, labels, taints and resources. It has no conditions.
+    pub fn node(&self) -> Node {
+        let mut node = Node { meta: Meta::named("", &self.name), ..Node::default() };
+        (node.meta.labels, node.spec.taints) = (Shared::new(self.labels.clone()), self.taints.clone());
+        (node.status.capacity, node.status.allocatable) = (self.capacity.clone(), self.allocatable.clone());
+        node
+    }
+
     /// The platform of the images that the node runs, such as `linux/amd64`.
     pub fn platform(&self) -> Name {
         let label = |name: &str| self.labels.get(name).cloned().unwrap_or_default();

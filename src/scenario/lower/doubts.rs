@@ -39,8 +39,9 @@ impl Lowering<'_> {
         cluster: &file::Cluster,
         written: &[file::Step],
         steps: &[Step],
+        scheduler: &clustersim_scheduler::Config,
     ) -> SortedSet<Key> {
-        let (unfit, unbound) = (self.unfit_pods(steps), self.unbound_claims());
+        let (unfit, unbound) = (self.unfit_pods(steps, scheduler), self.unbound_claims());
         let unplaced = unfit.iter().chain(&unbound).map(|doubt| doubt.key.clone()).collect();
         let mut others = std::mem::take(&mut self.warnings);
         for mut found in

@@ -244,7 +244,7 @@ impl Lowering<'_> {
         self.registries(&cluster.images, &scenario.steps, &mut parts.images);
         self.image_settings(&timings.kubelet);
         self.assume_new_images(&scenario.steps, &parts.images);
-        let unplaced = self.warn_of_mistakes(cluster, &scenario.steps, &steps[..written_steps]);
+        let unplaced = self.warn_of_mistakes(cluster, &scenario.steps, &steps[..written_steps], &timings.scheduler);
         let mut traffic = self.traffic(&scenario.traffic, &behaviours);
         let mut metrics = self.metrics(&scenario.metrics);
         self.autoscalers(&behaviours, &traffic, &mut metrics);

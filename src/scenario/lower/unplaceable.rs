@@ -1,7 +1,8 @@
 //! Finds pods that no node takes: they are too large, ask for labels that no node has, tolerate no
 //! node's taints, or wait for a volume that nothing provides.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::sync::Arc;
 
 use clustersim_base::{Name, SortedSet};
 use clustersim_kubelet::NodeShape;
@@ -9,8 +10,10 @@ use clustersim_manifest::suggestion;
 use clustersim_objects::node::labels;
 use clustersim_objects::selector::Operator;
 use clustersim_objects::{
-    Key, Kind, Object, PersistentVolumeClaim, PodSpec, Quantity, Reference, StorageClass, Taint, TaintEffect,
+    Key, Kind, Object, PersistentVolumeClaim, Pod, PodSpec, Reference, StorageClass, Taint, TaintEffect,
 };
+use clustersim_scheduler::plugins::{Cycle, PluginId};
+use clustersim_scheduler::{Config, Filters, PodInfo, ProfileConfig, Profiles, Snapshot};
 use clustersim_simulator::engine::obstacle::Obstacle;
 use clustersim_simulator::engine::plan::{Action, Step};
 
@@ -20,42 +23,49 @@ use super::doubts::{Doubt, containers};
 /// 100 cores. Whoever writes `cpu: 100` or more usually means thousandths.
 const MANY_CORES_MILLI: i64 = 100_000;
 
-type Amounts = BTreeMap<Name, Quantity>;
+/// The scheduler's filters that don't depend on other pods, in the order in which they are blamed.
+const CHECKS: [PluginId; 3] = [PluginId::NodeAffinity, PluginId::TaintToleration, PluginId::NodeResourcesFit];
 
 impl Lowering<'_> {
     /// Pods that fit on no node. If steps change the nodes, their labels and taints are unknown.
-    pub(super) fn unfit_pods(&self, steps: &[Step]) -> Vec<Doubt> {
+    pub(super) fn unfit_pods(&self, steps: &[Step], scheduler: &Config) -> Vec<Doubt> {
         let changes_nodes = steps.iter().any(|step| match &step.action {
             Action::Patch { key, .. } => key.kind() == Kind::Node,
             Action::Apply(objects) => objects.iter().any(|object| object.as_node().is_some()),
             _ => false,
         });
         let all: Vec<&NodeShape> = self.topology.nodes.iter().map(|node| &node.shape).collect();
-        let nodes = distinct(&all);
-        if nodes.is_empty() || self.grows() {
+        if all.is_empty() || self.grows() {
             return Vec::new();
         }
-        let mut found = Vec::new();
+        let (nodes, every_node) = (Nodes::new(distinct(&all)), LazyCell::new(|| Nodes::new(all.clone())));
+        let [by_size, by_all] = [&CHECKS[2..], &CHECKS].map(|checks| {
+            let only = |profile: &ProfileConfig| {
+                let filters = checks.iter().copied().filter(|check| profile.filters.contains(check)).collect();
+                ProfileConfig { filters, ..profile.clone() }
+            };
+            Profiles::new(&scheduler.profiles.iter().map(only).collect::<Vec<_>>())
+        });
+        let (mut found, mut pods) = (Vec::new(), Snapshot::default());
         for (key, object) in self.written_objects() {
             let Some(spec) = object.pod_spec() else { continue };
-            let named = object.workload().and_then(|it| it.template.node());
-            let message = match changes_nodes {
-                // The scheduler does not see these pods.
-                _ if let Some(name) = named => match all.iter().find(|node| node.name == *name) {
-                    Some(node) => too_large(spec, &[node], all.len()),
+            let mut pod = Object::Pod(Pod { spec: spec.clone(), ..Pod::default() });
+            pod.set_defaults();
+            let pod = pods.pod_info(&Arc::new(pod));
+            let message = match object.workload().and_then(|workload| workload.template.node()) {
+                // Only the kubelet of that node sees these pods.
+                Some(name) => match all.iter().find(|node| node.name == *name) {
+                    Some(node) => Nodes::new(vec![*node]).refuse(&pod, &by_size, all.len()),
                     None => {
                         let near = suggestion(name, all.iter().map(|node| node.name.as_str()));
                         Some(format!("{}{near}", Obstacle::NoSuchNode(name.into())))
                     }
                 },
-                true => too_large(spec, &nodes, nodes.len()),
+                None if changes_nodes => nodes.refuse(&pod, &by_size, nodes.shapes.len()),
                 // A pod may ask for a single node by its name.
-                false => misplaced(spec, &nodes).and_then(|message| {
-                    match spec.node_selector.is_empty() && spec.affinity.is_none() {
-                        true => Some(message),
-                        false => misplaced(spec, &all),
-                    }
-                }),
+                None => nodes
+                    .refuse(&pod, &by_all, nodes.shapes.len())
+                    .and_then(|_| every_node.refuse(&pod, &by_all, all.len())),
             };
             found.extend(message.map(|message| Doubt::mistake(key, format!("{}: {message}", Reference::to(key)))));
         }
@@ -138,25 +148,43 @@ fn distinct<'n>(all: &[&'n NodeShape]) -> Vec<&'n NodeShape> {
     nodes
 }
 
-/// Why none of the nodes takes a pod.
-fn misplaced(spec: &PodSpec, nodes: &[&NodeShape]) -> Option<String> {
-    let matching: Vec<&NodeShape> =
-        nodes.iter().copied().filter(|node| spec.selects_node(&node.name, &node.labels)).collect();
-    if matching.is_empty() {
-        return Some(format!("no node matches {}", wanted(spec, nodes)));
+/// Empty nodes as the scheduler sees them.
+struct Nodes<'n> {
+    shapes: Vec<&'n NodeShape>,
+    snapshot: Snapshot,
+}
+
+impl<'n> Nodes<'n> {
+    fn new(shapes: Vec<&'n NodeShape>) -> Nodes<'n> {
+        let nodes: Vec<_> = shapes.iter().map(|shape| Arc::new(Object::Node(shape.node()))).collect();
+        Nodes { shapes, snapshot: Snapshot::from_objects(&nodes, [], []) }
     }
-    let tolerated = |taint: &Taint| taint.effect == TaintEffect::PreferNoSchedule || spec.tolerates(taint);
-    let open: Vec<&NodeShape> = matching.iter().copied().filter(|node| node.taints.iter().all(tolerated)).collect();
-    if open.is_empty() {
-        let taint = matching[0].taints.iter().find(|taint| !tolerated(taint))?;
-        let value = if taint.value.is_empty() { String::new() } else { format!("={}", taint.value) };
-        let which = if matching.len() == nodes.len() { "every node" } else { "every node that matches" };
-        return Some(format!(
-            "it lacks a toleration: {which} has a taint such as {}{value}:{:?}",
-            taint.key, taint.effect
-        ));
+
+    /// Why none of the nodes takes a pod. `all` is the number of the cluster's nodes.
+    fn refuse(&self, pod: &PodInfo, profiles: &Profiles, all: usize) -> Option<String> {
+        let (spec, table) = (pod.spec(), self.snapshot.nodes());
+        let profile = profiles.of(spec).or_else(|| profiles.of(&PodSpec::default()))?;
+        let mut rejected: [Vec<&NodeShape>; 3] = Default::default();
+        // Only a contradictory node affinity is rejected without a look at the nodes.
+        if let Ok(mut filters) = Filters::of(profile, Cycle { pod, snapshot: &self.snapshot }) {
+            for shape in &self.shapes {
+                let plugin = filters.rejects(table.info(table.slot(&shape.name)?))?.plugin;
+                rejected[CHECKS.iter().position(|check| *check == plugin)?].push(shape);
+            }
+        }
+        let [_, tainted, small] = rejected;
+        if !small.is_empty() {
+            return Some(too_large(spec, &small, small.len() == all));
+        }
+        let Some(node) = tainted.first() else {
+            return Some(format!("no node matches {}", wanted(spec, &self.shapes)));
+        };
+        let repels = |taint: &&Taint| taint.effect != TaintEffect::PreferNoSchedule && !spec.tolerates(taint);
+        let Taint { key, value, effect, .. } = node.taints.iter().find(repels)?;
+        let which = if tainted.len() == all { "every node" } else { "every node that matches" };
+        let equals = if value.is_empty() { "" } else { "=" };
+        Some(format!("it lacks a toleration: {which} has a taint such as {key}{equals}{value}:{effect:?}"))
     }
-    too_large(spec, &open, nodes.len())
 }
 
 /// The labels that a pod's nodeSelector and node affinity ask for, with the nearest one that a node
@@ -181,34 +209,15 @@ fn wanted(spec: &PodSpec, nodes: &[&NodeShape]) -> String {
     format!("{field} {}{near}", pairs.join(","))
 }
 
-/// Why a pod is too large for all nodes that it may use. `all`: the number of the cluster's nodes.
-fn too_large(spec: &PodSpec, nodes: &[&NodeShape], all: usize) -> Option<String> {
-    // A container without a request gets its limit as the request.
-    let requests = spec.requests_with(|container| {
-        let mut amounts = container.resources.limits.clone();
-        amounts.extend(container.resources.requests.iter().map(|(name, amount)| (name.clone(), *amount)));
-        amounts
+/// Why a pod is too large for the nodes that it may use. `of_all`: these are all nodes.
+fn too_large(spec: &PodSpec, nodes: &[&NodeShape], of_all: bool) -> String {
+    let too_much = spec.requests().into_iter().find_map(|(resource, request)| {
+        let most = nodes.iter().filter_map(|node| node.allocatable.get(&resource)).max().copied().unwrap_or_default();
+        let is_in_cores = resource == *"cpu" && request.milli_value() >= MANY_CORES_MILLI;
+        let hint = if is_in_cores { format!(" (did you mean {request}m?)") } else { String::new() };
+        (request > most).then(|| format!("{}{hint}", Obstacle::TooLarge { resource, request, most, of_all }))
     });
-    let fits = |node: &&NodeShape| {
-        requests.iter().all(|(name, amount)| node.allocatable.get(name).copied().unwrap_or_default() >= *amount)
-    };
-    if nodes.iter().any(fits) {
-        return None;
-    }
-    Some(why_unfit(&requests, nodes, nodes.len() == all))
-}
-
-fn why_unfit(requests: &Amounts, nodes: &[&NodeShape], of_all: bool) -> String {
-    for (name, amount) in requests {
-        let most = nodes.iter().filter_map(|node| node.allocatable.get(name)).max().copied().unwrap_or_default();
-        if most >= *amount {
-            continue;
-        }
-        let is_in_cores = &**name == "cpu" && amount.milli_value() >= MANY_CORES_MILLI;
-        let hint = if is_in_cores { format!(" (did you mean {amount}m?)") } else { String::new() };
-        return format!("{}{hint}", Obstacle::TooLarge { resource: name.clone(), request: *amount, most, of_all });
-    }
-    "a pod requests more than any single node has".to_owned()
+    too_much.unwrap_or_else(|| "a pod requests more than any single node has".to_owned())
 }
 
 /// Amounts of CPU that are too large to be meant, although a node may have them.

@@ -40,9 +40,10 @@ pub enum Remedy {
     TwoReplicas {
         workload: Key,
     },
-    /// A preStop sleep of 5 s.
+    /// A preStop hook that sleeps for this long.
     PreStopSleep {
         workload: Key,
+        seconds: u64,
     },
     AddNodes,
     /// Raise the maximum size of a node group.
@@ -96,7 +97,7 @@ impl fmt::Display for Remedy {
             Remedy::RelaxBudget { .. } => "relax the budget, so that it allows one eviction",
             Remedy::AddBudget { .. } => "add a disruption budget",
             Remedy::TwoReplicas { .. } => "run two replicas on different nodes, with a disruption budget",
-            Remedy::PreStopSleep { .. } => "add a preStop sleep of 5 s",
+            Remedy::PreStopSleep { seconds, .. } => return write!(f, "add a preStop sleep of {seconds} s"),
             Remedy::AddNodes => "add nodes first",
             Remedy::RaiseQuota { .. } => "raise the quota first",
             Remedy::DeleteNode { .. } => "delete the Node, or taint it node.kubernetes.io/out-of-service",

@@ -44,7 +44,7 @@ pub struct Loss {
 
 /// Simulates the scenario again for each loss. `source` has all settings. `record` is the run of
 /// its `plan`, at whose end some pods were `waiting` already.
-pub(super) fn play(
+pub(super) fn simulate(
     lose: Lose,
     source: &Source,
     plan: Plan,

@@ -21,16 +21,21 @@ pub mod scaling;
 pub mod trial;
 mod waiting;
 
+use std::mem::discriminant;
+
 use clustersim_base::SortedSet;
 use clustersim_manifest::InputError;
 use clustersim_objects::Key;
 use clustersim_scenario::Source;
 use clustersim_scenario::loss::Lose;
 pub use groups::{Group, Groups};
-pub use remedy::Remedy;
+pub use remedy::Fix;
 pub use trial::Trial;
 
 use crate::sweep::plan::Seeds;
+
+/// The result of something that loads the scenario with further settings.
+type Loads<T> = Result<T, Vec<InputError>>;
 
 /// The default for the most nodes to add.
 pub const MOST: u64 = 1024;
@@ -56,7 +61,7 @@ pub struct Search<'s> {
 }
 
 /// The result of a search.
-pub struct Found {
+pub struct Sizing {
     /// In the order in which they were simulated.
     pub trials: Vec<Trial>,
     pub answer: Answer,
@@ -80,7 +85,7 @@ pub enum Answer {
         /// The largest number with which the expectations were tried.
         tried: u64,
         /// What the additional nodes change.
-        effect: Effect,
+        effect: EffectOfMore,
         /// The trial with other changes that left the fewest failures, if they helped at all.
         best: Option<usize>,
     },
@@ -88,7 +93,7 @@ pub enum Answer {
 
 /// What more nodes do against failures that are no lack of room.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Effect {
+pub enum EffectOfMore {
     None,
     /// Nothing fails, but only because some fault or step then hits none of the pods.
     Luck,
@@ -116,11 +121,11 @@ impl Answer {
 
 impl Search<'_> {
     /// Searches. `watch` is called after each trial.
-    pub fn run(&self, watch: &mut dyn FnMut(&Trial)) -> Result<Found, Vec<InputError>> {
+    pub fn run(&self, watch: &mut dyn FnMut(&Trial)) -> Loads<Sizing> {
         let added = vec![0; self.groups.all.len()];
-        let mut played = Played { search: self, trials: Vec::new(), added, beyond_help: SortedSet::new(), watch };
-        let answer = played.answer()?;
-        Ok(Found { trials: played.trials, answer, added: played.added, beyond_help: played.beyond_help })
+        let mut trials = Trials { search: self, trials: Vec::new(), added, beyond_help: SortedSet::new(), watch };
+        let answer = trials.answer()?;
+        Ok(Sizing { trials: trials.trials, answer, added: trials.added, beyond_help: trials.beyond_help })
     }
 }
 
@@ -130,39 +135,39 @@ pub fn main_group(added: &[u64]) -> usize {
 }
 
 /// The trials so far. Each number of nodes is simulated once.
-struct Played<'a, 's> {
+struct Trials<'a, 's> {
     search: &'a Search<'s>,
     trials: Vec<Trial>,
-    /// See [`Found`].
+    /// See [`Sizing`].
     added: Vec<u64>,
     beyond_help: SortedSet<Key>,
     watch: &'a mut dyn FnMut(&Trial),
 }
 
-impl Played<'_, '_> {
+impl Trials<'_, '_> {
     /// Simulates a trial and returns its index.
-    fn play_with(&mut self, added: &[u64], remedies: &[Remedy]) -> Result<usize, Vec<InputError>> {
-        let known = self.trials.iter().position(|trial| trial.added == added && trial.remedies == remedies);
+    fn try_with(&mut self, added: &[u64], fixes: &[Fix]) -> Loads<usize> {
+        let known = self.trials.iter().position(|trial| trial.added == added && trial.fixes == fixes);
         if let Some(known) = known {
             return Ok(known);
         }
-        let trial = self.search.play(added, remedies)?;
+        let trial = self.search.simulate(added, fixes)?;
         (self.watch)(&trial);
         self.trials.push(trial);
         Ok(self.trials.len() - 1)
     }
 
-    /// The same with `more` nodes in all. Those beyond `added` go to the main group.
-    fn play(&mut self, more: u64, remedies: &[Remedy]) -> Result<usize, Vec<InputError>> {
+    /// Simulates a trial with `more` nodes in all. Those beyond `added` go to the main group.
+    fn try_more(&mut self, more: u64, fixes: &[Fix]) -> Loads<usize> {
         let mut added = self.added.clone();
         added[main_group(&self.added)] += more - self.added.iter().sum::<u64>();
-        self.play_with(&added, remedies)
+        self.try_with(&added, fixes)
     }
 
-    fn answer(&mut self) -> Result<Answer, Vec<InputError>> {
+    fn answer(&mut self) -> Loads<Answer> {
         if let Some(too_few) = self.fit(&SortedSet::new())? {
             if matches!(too_few, Answer::TooFew { is_hopeless: true, .. }) {
-                let last = self.play_with(&self.added.clone(), &[])?;
+                let last = self.try_with(&self.added.clone(), &[])?;
                 let short = self.trials[last].short.clone();
                 if !short.is_empty() && self.fit(&short)?.is_none() {
                     self.beyond_help = short;
@@ -171,23 +176,23 @@ impl Played<'_, '_> {
             return Ok(too_few);
         }
         let more = self.added.iter().sum();
-        let trial = self.play(more, &[])?;
+        let trial = self.try_more(more, &[])?;
         if self.trials[trial].holds() { Ok(Answer::Enough { more }) } else { self.for_expectations(more, trial) }
     }
 
     /// Sets `added` to the fewest nodes on which all but the `excused` workloads fit. If there is
     /// no such number, returns [`Answer::TooFew`].
-    fn fit(&mut self, excused: &SortedSet<Key>) -> Result<Option<Answer>, Vec<InputError>> {
+    fn fit(&mut self, excused: &SortedSet<Key>) -> Loads<Option<Answer>> {
         let (groups, most) = (self.added.len(), self.search.most.unwrap_or(MOST));
         // New nodes that are lost again can't help.
         let lost = if let Some(Lose::Nodes(count)) = self.search.lose { count as u64 - 1 } else { 0 };
         let (mut last, mut is_hopeless) = (0, false);
         let fits = least(0, most, &mut |more| {
-            let trial = self.play_with(&vec![more; groups], &[])?;
+            let trial = self.try_with(&vec![more; groups], &[])?;
             let trial = &self.trials[trial];
             last = more;
             if trial.fits_without(excused) {
-                return Ok::<Verdict, Vec<InputError>>(Verdict::Enough);
+                return Ok(Verdict::Enough);
             }
             let half =
                 self.trials.iter().find(|other| other.added == vec![more / 2; groups]).unwrap_or(&self.trials[0]);
@@ -207,17 +212,17 @@ impl Played<'_, '_> {
 
     /// Reduces `added` group by group, beginning with the least preferred one. If one group can
     /// take the place of the others without more nodes, only it grows.
-    fn take_back(&mut self, excused: &SortedSet<Key>) -> Result<(), Vec<InputError>> {
+    fn take_back(&mut self, excused: &SortedSet<Key>) -> Loads<()> {
         let mut added = self.added.clone();
-        let mut is_enough = |added: &[u64]| {
-            let trial = self.play_with(added, &[])?;
-            Ok::<bool, Vec<InputError>>(self.trials[trial].fits_without(excused))
+        let mut judge = |added: &[u64]| -> Loads<Verdict> {
+            let trial = self.try_with(added, &[])?;
+            Ok(if self.trials[trial].fits_without(excused) { Verdict::Enough } else { Verdict::TooFew })
         };
         for group in (0..added.len()).rev() {
             let most = added[group];
             let fewest = least(0, most, &mut |more| {
                 added[group] = more;
-                is_enough(&added).map(|is| if is { Verdict::Enough } else { Verdict::TooFew })
+                judge(&added)
             })?;
             added[group] = fewest.unwrap_or(most);
         }
@@ -225,10 +230,8 @@ impl Played<'_, '_> {
         let total: u64 = added.iter().sum();
         for group in growing.iter().filter(|_| growing.len() > 1) {
             let alone = |more: u64| (0..added.len()).map(|it| if it == *group { more } else { 0 }).collect::<Vec<_>>();
-            if is_enough(&alone(total))? {
-                let judge =
-                    &mut |more| is_enough(&alone(more)).map(|is| if is { Verdict::Enough } else { Verdict::TooFew });
-                added = alone(least(added[*group], total, judge)?.unwrap_or(total));
+            if judge(&alone(total))? == Verdict::Enough {
+                added = alone(least(added[*group], total, &mut |more| judge(&alone(more)))?.unwrap_or(total));
                 break;
             }
         }
@@ -237,53 +240,53 @@ impl Played<'_, '_> {
     }
 
     /// Everything fits with `more` nodes, but not everything holds in that trial.
-    fn for_expectations(&mut self, more: u64, trial: usize) -> Result<Answer, Vec<InputError>> {
+    fn for_expectations(&mut self, more: u64, trial: usize) -> Loads<Answer> {
         let nodes = self.trials[trial].nodes;
         let most = self.search.most.unwrap_or_else(|| (more + nodes * (MOST_TIMES - 1)).min(MOST)).max(more);
         let (hurt, unharmed) = (self.trials[trial].hurt.clone(), self.trials[trial].unharmed);
-        let (mut tried, mut effect) = (more, Effect::None);
+        let (mut tried, mut effect) = (more, EffectOfMore::None);
         let enough = least(more, most, &mut |more| {
-            let trial = self.play(more, &[])?;
+            let trial = self.try_more(more, &[])?;
             let trial = &self.trials[trial];
             tried = tried.max(more);
-            Ok::<Verdict, Vec<InputError>>(if !trial.holds() {
+            Ok(if !trial.holds() {
                 if trial.unharmed > unharmed {
-                    effect = Effect::Some;
+                    effect = EffectOfMore::Some;
                 }
                 Verdict::TooFew
             } else if hurt.is_subset(&trial.hurt) {
                 Verdict::Enough
             } else {
-                effect = Effect::Luck;
+                effect = EffectOfMore::Luck;
                 Verdict::Hopeless
             })
         })?;
         if let Some(more) = enough {
-            let trial = self.play(more, &[])?;
+            let trial = self.try_more(more, &[])?;
             self.added = self.trials[trial].added.clone();
             return Ok(Answer::Enough { more });
         }
-        let best = self.with_remedies(more, trial)?;
+        let best = self.with_fixes(more, trial)?;
         Ok(Answer::OnlyFits { more, tried, effect, best })
     }
 
     /// Tries other changes than more nodes, and keeps those that help. Returns the best trial.
-    fn with_remedies(&mut self, more: u64, without: usize) -> Result<Option<usize>, Vec<InputError>> {
+    fn with_fixes(&mut self, more: u64, without: usize) -> Loads<Option<usize>> {
         let plan = clustersim_scenario::load(self.search.source, &self.search.sets)?.plan;
         let (mut best, mut kept) = (without, Vec::new());
         loop {
             let before = best;
-            for remedy in remedy::candidates(&plan, &self.trials[before]) {
+            for fix in remedy::candidates(&plan, &self.trials[before]) {
                 if self.trials[best].holds() {
                     break;
                 }
-                let mut remedies: Vec<Remedy> = kept.clone();
-                remedies.retain(|other| other.kind != remedy.kind);
-                remedies.push(remedy);
+                let mut fixes: Vec<Fix> = kept.clone();
+                fixes.retain(|other| discriminant(&other.remedy) != discriminant(&fix.remedy));
+                fixes.push(fix);
                 // Some changes are not possible, for example if a step applies the object.
-                let Ok(trial) = self.play(more, &remedies) else { continue };
+                let Ok(trial) = self.try_more(more, &fixes) else { continue };
                 if self.trials[trial].failures() < self.trials[best].failures() {
-                    (best, kept) = (trial, remedies);
+                    (best, kept) = (trial, fixes);
                 }
             }
             // One change may uncover what another one helps against: a drain that goes on ends
@@ -307,7 +310,7 @@ enum Verdict {
 
 /// The smallest sufficient number from `from` to `most`, assuming that larger ones are sufficient,
 /// too. Doubles the distance until it is sufficient, and then searches by bisection.
-fn least<E>(from: u64, most: u64, judge: &mut impl FnMut(u64) -> Result<Verdict, E>) -> Result<Option<u64>, E> {
+fn least(from: u64, most: u64, judge: &mut dyn FnMut(u64) -> Loads<Verdict>) -> Loads<Option<u64>> {
     let (mut too_few, mut tried, mut step) = (from, from, 1);
     loop {
         match judge(tried)? {
@@ -334,7 +337,7 @@ mod tests {
 
     #[test]
     fn the_least_number_is_found_with_few_trials() {
-        let enough = |is: bool| Ok::<Verdict, ()>(if is { Verdict::Enough } else { Verdict::TooFew });
+        let enough = |is: bool| Ok(if is { Verdict::Enough } else { Verdict::TooFew });
         for (from, needed) in (0..40).flat_map(|needed| [(0, needed), (needed / 2, needed)]) {
             let mut trials = 0;
             let found = least(from, 1024, &mut |more| {
@@ -349,7 +352,7 @@ mod tests {
         let mut tried = Vec::new();
         let hopeless = least(0, 1024, &mut |more| {
             tried.push(more);
-            Ok::<Verdict, ()>(if more < 4 { Verdict::TooFew } else { Verdict::Hopeless })
+            Ok(if more < 4 { Verdict::TooFew } else { Verdict::Hopeless })
         });
         assert_eq!((hopeless, tried), (Ok(None), vec![0, 1, 2, 4]));
     }

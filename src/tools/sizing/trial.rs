@@ -1,19 +1,24 @@
 //! Simulates one number of nodes with several seeds.
 
 use clustersim_base::{Duration, Order, SortedMap, SortedSet, Time};
-use clustersim_manifest::InputError;
+
 use clustersim_objects::{Key, Kind};
 use clustersim_protocol::wire::fact::{Subject, What};
-use clustersim_report::model::Model;
+use clustersim_report::model::{Bucket, Model};
+use clustersim_report::origin::Origin;
 use clustersim_scenario::Source;
 use clustersim_scheduler::Unschedulable;
-use clustersim_simulator::engine::plan::memory;
+use clustersim_simulator::engine::plan::{Plan, memory};
 use clustersim_simulator::engine::record::Record;
 use rayon::prelude::*;
 
 use super::loss::{self, Loss};
-use super::waiting::{self, Waiting};
-use super::{Remedy, Search};
+use super::waiting;
+use super::{Fix, Loads, Search};
+
+/// Identifies a fault or step with any number of nodes: its planned time, and how many of the
+/// faults or steps from it on have that time.
+type Planned = (Time, usize);
 
 /// The results of a number of nodes, with all seeds.
 #[derive(Default)]
@@ -24,7 +29,7 @@ pub struct Trial {
     /// The additional nodes of each group.
     pub added: Vec<u64>,
     /// The other changes to the scenario.
-    pub remedies: Vec<Remedy>,
+    pub fixes: Vec<Fix>,
     pub runs: usize,
     /// The most pods that had no node at the end of a run.
     pub waiting: usize,
@@ -46,7 +51,7 @@ pub struct Trial {
     /// Expectations, steps and invariants that failed, each with the number of runs.
     pub failed: Vec<(String, usize)>,
     /// The faults and steps that ended pods, or made them unready, in some run.
-    pub hurt: SortedSet<String>,
+    pub hurt: SortedSet<Planned>,
     /// The runs in which faults or steps hit pods, and nothing failed.
     pub unharmed: usize,
     /// The Services with failed requests.
@@ -61,7 +66,7 @@ impl Trial {
         self.waiting == 0 && self.losses.is_empty()
     }
 
-    /// The same for all but these workloads.
+    /// Whether everything but these workloads fits.
     pub fn fits_without(&self, excused: &SortedSet<Key>) -> bool {
         self.everything_fits() || (!self.short.is_empty() && self.short.is_subset(excused))
     }
@@ -79,27 +84,37 @@ impl Trial {
     pub fn failures(&self) -> usize {
         self.lacking() + self.failed.iter().map(|(_, runs)| runs).sum::<usize>()
     }
-}
 
-/// What one run says about the nodes.
-#[derive(Default)]
-struct Run {
-    waiting: Waiting,
-    waited: Duration,
-    placed: usize,
-    losses: Vec<Loss>,
-    failed: Vec<String>,
-    hurt: SortedSet<String>,
-    troubled: SortedSet<Key>,
-    is_blocked: bool,
+    /// Adds the results of another seed.
+    fn add(&mut self, run: Trial) {
+        if run.waiting > self.waiting {
+            (self.waiting, self.why) = (run.waiting, run.why);
+        }
+        self.unharmed += usize::from(run.waiting == 0 && run.failed.is_empty() && !run.hurt.is_empty());
+        self.short.extend(run.short);
+        self.uncreated.extend(run.uncreated);
+        self.waited = self.waited.max(run.waited);
+        self.placed += run.placed;
+        self.lost.extend(run.losses.iter().map(|loss| loss.nodes.clone()));
+        self.losses.extend(run.losses.into_iter().filter(|loss| loss.waiting > 0));
+        let mut places: SortedMap<String, usize> = self.failed.iter().map(|(what, _)| what.clone()).zip(0..).collect();
+        for (what, runs) in run.failed {
+            let place = *places.entry(what.clone()).or_insert(self.failed.len());
+            self.failed.extend((place == self.failed.len()).then_some((what, 0)));
+            self.failed[place].1 += runs;
+        }
+        self.hurt.extend(run.hurt);
+        self.troubled.extend(run.troubled);
+        self.is_blocked |= run.is_blocked;
+    }
 }
 
 impl Search<'_> {
     /// Simulates all seeds with these additional nodes and these changes.
-    pub(super) fn play(&self, added: &[u64], remedies: &[Remedy]) -> Result<Trial, Vec<InputError>> {
+    pub(super) fn simulate(&self, added: &[u64], fixes: &[Fix]) -> Loads<Trial> {
         let mut sets = self.sets.clone();
         sets.extend(self.groups.settings(added));
-        sets.extend(remedies.iter().flat_map(|remedy| remedy.sets.iter().cloned()));
+        sets.extend(fixes.iter().flat_map(|fix| fix.sets.iter().cloned()));
         let loaded = clustersim_scenario::load(self.source, &sets)?;
         let each = memory::estimate(&loaded.plan).max(1);
         let (file, folder) = (self.source.file.clone(), self.source.folder.clone());
@@ -108,52 +123,49 @@ impl Search<'_> {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let fitting = self.memory.map_or(usize::MAX, |memory| usize::try_from(memory / each).unwrap_or(usize::MAX));
         let jobs = cores.min(seeds.len()).min(fitting).max(1);
-        let runs: Vec<Result<Run, Vec<InputError>>> = clustersim_whatif::threads(jobs)
+        let runs: Vec<Loads<Trial>> = clustersim_whatif::threads(jobs)
             .install(|| seeds.par_iter().map(|seed| self.run_once(&source, *seed)).collect());
-        let runs: Vec<Run> = runs.into_iter().collect::<Result<_, _>>()?;
-        Ok(summed(added, self.groups.all.iter().map(|group| group.nodes).sum(), remedies, runs))
+        let (more, nodes) = (added.iter().sum(), self.groups.all.iter().map(|group| group.nodes).sum::<u64>());
+        let (added, fixes) = (added.to_vec(), fixes.to_vec());
+        let mut trial = Trial { more, nodes: nodes + more, added, fixes, runs: runs.len(), ..Trial::default() };
+        runs.into_iter().try_for_each(|run| run.map(|run| trial.add(run)))?;
+        // The worst loss comes first.
+        trial.losses.order_by(|a, b| b.waiting.cmp(&a.waiting).then_with(|| a.nodes.cmp(&b.nodes)));
+        Ok(trial)
     }
 
-    fn run_once(&self, source: &Source, seed: u64) -> Result<Run, Vec<InputError>> {
+    fn run_once(&self, source: &Source, seed: u64) -> Loads<Trial> {
         let plan = waiting::load(source, &[format!("seed={seed}")])?;
         let (record, waiting) = match waiting::simulate(plan.clone()) {
-            Ok(played) => played,
-            Err(words) => {
-                let failed = vec![format!("the simulator panicked: {words}")];
-                return Ok(Run { failed, ..Run::default() });
+            Ok(simulated) => simulated,
+            Err(panic) => {
+                return Ok(Trial { failed: vec![(format!("the simulator panicked: {panic}"), 1)], ..Trial::default() });
             }
         };
-        let mut run = Run::of(&record, waiting);
-        if let Some(lose) = self.lose {
-            run.losses = loss::play(lose, source, plan, &record, &run.waiting)?;
-        }
-        Ok(run)
-    }
-}
-
-impl Run {
-    fn of(record: &Record, waiting: Waiting) -> Run {
-        let model = Model::new(record);
-        let kind = |workload: usize| model.workloads[workload].key.kind();
+        let model = Model::new(&record);
         let is_replica = |kind: Kind| kind.is_workload() && kind != Kind::DaemonSet;
-        let placed =
-            model.pods.iter().filter(|pod| pod.bound.is_some() && pod.workload.map(kind).is_some_and(is_replica));
-        let failed_expectations = record.expectations.iter().filter(|verdict| verdict.failed());
-        let mut failed: Vec<String> = failed_expectations.map(|verdict| verdict.description.to_string()).collect();
-        failed.extend(record.broken_steps().map(|(step, happened)| format!("{} {happened}", step.description)));
-        failed.extend(record.violations.iter().map(ToString::to_string));
-        let is_troubled =
-            |traffic: &&clustersim_report::model::Traffic| traffic.buckets.iter().any(|bucket| bucket.failed() > 0);
-        Run {
-            waiting,
-            waited: waited(record),
-            placed: placed.count(),
-            losses: Vec::new(),
-            failed,
-            hurt: hurt(&model),
-            troubled: model.traffic.iter().filter(is_troubled).map(|traffic| traffic.service.clone()).collect(),
+        let placed = model.pods.iter().filter(|pod| pod.bound.is_some()).filter_map(|pod| pod.workload);
+        let failed = record.expectations.iter().filter(|verdict| verdict.failed()).map(|it| it.description.to_string());
+        let failed =
+            failed.chain(record.broken_steps().map(|(step, happened)| format!("{} {happened}", step.description)));
+        let troubled = model.traffic.iter().filter(|traffic| traffic.sum(Bucket::failed) > 0);
+        let hurt = hurt(&model, &plan);
+        let losses = self.lose.map(|lose| loss::simulate(lose, source, plan, &record, &waiting));
+        let losses = losses.transpose()?.unwrap_or_default();
+        Ok(Trial {
+            waiting: waiting.pods(),
+            why: waiting.why(),
+            short: waiting.workloads().chain(losses.iter().flat_map(|loss| &loss.short)).cloned().collect(),
+            uncreated: waiting.uncreated,
+            waited: waited(&record),
+            placed: placed.filter(|workload| is_replica(model.workloads[*workload].key.kind())).count(),
+            losses,
+            failed: failed.chain(record.violations.iter().map(ToString::to_string)).map(|what| (what, 1)).collect(),
+            hurt,
+            troubled: troubled.map(|traffic| traffic.service.clone()).collect(),
             is_blocked: record.broken_steps().next().is_some(),
-        }
+            ..Trial::default()
+        })
     }
 }
 
@@ -177,56 +189,18 @@ fn waited(record: &Record) -> Duration {
 }
 
 /// The faults and steps that ended pods, or made them unready.
-fn hurt(model: &Model) -> SortedSet<String> {
-    let of_pod = |fact: &&usize| match &model.record.facts[**fact].fact.subject {
-        Subject::Object(key) => key.kind() == Kind::Pod,
-        _ => false,
-    };
+fn hurt(model: &Model, plan: &Plan) -> SortedSet<Planned> {
+    let is_pod = |fact: &&usize| matches!(&model.record.facts[**fact].fact.subject, Subject::Object(key) if key.kind() == Kind::Pod);
     let ends = model.pods.iter().flat_map(|pod| pod.deleted.iter().map(|deleted| &deleted.fact).chain(&pod.exits));
-    let facts = ends.chain(model.reactions.iter().filter(of_pod));
-    let cause = |fact: &usize| match model.root(*fact) {
-        What::FaultInjected { description, .. } | What::StepBegan { description, .. } => Some(description.to_string()),
-        _ => None,
+    let origins: SortedSet<Origin> =
+        ends.chain(model.reactions.iter().filter(is_pod)).map(|fact| model.origin(*fact)).collect();
+    let planned = |origin: Origin| {
+        let times: Vec<Time> = match origin {
+            Origin::Fault(number) => model.faults().iter().skip(number).map(|fault| fault.at).collect(),
+            Origin::Step(number) => plan.steps.iter().skip(number as usize).map(|step| step.at).collect(),
+            Origin::Start | Origin::Autoscaler | Origin::Unknown => Vec::new(),
+        };
+        Some((*times.first()?, times.iter().filter(|at| **at == times[0]).count()))
     };
-    facts.filter_map(cause).collect()
-}
-
-/// `nodes` is their number without the `added` ones.
-fn summed(added: &[u64], nodes: u64, remedies: &[Remedy], runs: Vec<Run>) -> Trial {
-    let more = added.iter().sum();
-    let mut trial = Trial {
-        more,
-        nodes: nodes + more,
-        added: added.to_vec(),
-        remedies: remedies.to_vec(),
-        runs: runs.len(),
-        ..Trial::default()
-    };
-    let mut places: SortedMap<String, usize> = SortedMap::new();
-    for run in runs {
-        let waiting = run.waiting.pods();
-        if waiting > trial.waiting {
-            (trial.waiting, trial.why) = (waiting, run.waiting.why());
-        }
-        trial.short.extend(run.waiting.workloads().chain(run.losses.iter().flat_map(|loss| &loss.short)).cloned());
-        trial.uncreated.extend(run.waiting.uncreated);
-        trial.waited = trial.waited.max(run.waited);
-        trial.placed += run.placed;
-        trial.unharmed += usize::from(waiting == 0 && run.failed.is_empty() && !run.hurt.is_empty());
-        trial.lost.extend(run.losses.iter().map(|loss| loss.nodes.clone()));
-        trial.losses.extend(run.losses.into_iter().filter(|loss| loss.waiting > 0));
-        for what in run.failed {
-            let place = *places.entry(what).or_insert_with_key(|what| {
-                trial.failed.push((what.clone(), 0));
-                trial.failed.len() - 1
-            });
-            trial.failed[place].1 += 1;
-        }
-        trial.hurt.extend(run.hurt);
-        trial.troubled.extend(run.troubled);
-        trial.is_blocked |= run.is_blocked;
-    }
-    // The worst loss comes first.
-    trial.losses.order_by(|a, b| b.waiting.cmp(&a.waiting).then_with(|| a.nodes.cmp(&b.nodes)));
-    trial
+    origins.into_iter().filter_map(planned).collect()
 }

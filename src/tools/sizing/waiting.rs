@@ -37,18 +37,18 @@ pub(super) fn load(source: &Source, sets: &[String]) -> Result<Plan, Vec<InputEr
 /// since its duration is not the user's choice. The error has the words of a panic.
 pub(super) fn simulate(mut plan: Plan) -> Result<(Record, Waiting), String> {
     let record = sweep::simulate(plan.clone())?;
-    let waiting = Waiting::of(&record);
+    let waiting = Waiting::at_end(&record);
     if plan.imported.is_none() || waiting.uncreated.iter().all(|key| key.kind() != Kind::StatefulSet) {
         return Ok((record, waiting));
     }
     plan.duration += PATIENCE;
     let record = sweep::simulate(plan)?;
-    let waiting = Waiting::of(&record);
+    let waiting = Waiting::at_end(&record);
     Ok((record, waiting))
 }
 
 impl Waiting {
-    fn of(record: &Record) -> Waiting {
+    fn at_end(record: &Record) -> Waiting {
         let model = Model::new(record);
         let refusals = record.facts.iter().filter_map(|entry| match (&entry.fact.subject, &entry.fact.what) {
             (Subject::Object(key), What::Unschedulable { message }) => Some((key, message)),

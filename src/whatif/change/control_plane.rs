@@ -17,6 +17,7 @@ pub fn nodes(plan: &Plan) -> SortedSet<&Name> {
     nodes.map(|node| &node.shape.name).collect()
 }
 
+/// Whether etcd stops if it loses `gone` of `all` members.
 pub fn lacks_majority(gone: usize, all: usize) -> bool {
     gone > 0 && gone * 2 >= all
 }
@@ -30,4 +31,9 @@ pub fn fault(plan: &Plan, loss: &FaultPlan, lost: &SortedSet<Name>) -> FaultPlan
     let own = [&plan.etcd, &plan.api_servers, &plan.managers, &plan.schedulers].into_iter().flatten();
     let on: SortedSet<MachineId> = loss.fault.target().machines().into_iter().flatten().chain(own).copied().collect();
     FaultPlan { fault: Fault::from(PowerLoss { on: on.into_iter().collect() }), ..loss.clone() }
+}
+
+/// `2 of its 3 nodes`
+pub fn share(gone: usize, all: usize, what: &str) -> String {
+    if all == 1 { format!("its only {what}") } else { format!("{gone} of its {all} {what}s") }
 }

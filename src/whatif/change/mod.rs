@@ -3,7 +3,7 @@
 
 pub(crate) mod arrival;
 pub(crate) mod bad_image;
-pub(crate) mod control_plane;
+pub mod control_plane;
 pub mod experiment;
 pub(crate) mod managed;
 pub mod nodes;

@@ -5,12 +5,8 @@ use clustersim_protocol::wire::MachineId;
 use clustersim_simulator::engine::plan::Action;
 
 use super::{Class, Explanation, Finding};
-use crate::change::control_plane::{self, lacks_majority};
+use crate::change::control_plane::{self, lacks_majority, share};
 use crate::run::ObservedRun;
-
-fn share(gone: usize, all: usize, what: &str) -> String {
-    if all == 1 { format!("its only {what}") } else { format!("{gone} of its {all} {what}s") }
-}
 
 /// `None` if the control plane still works after the losses.
 pub fn stopped(run: &ObservedRun) -> Option<Finding> {

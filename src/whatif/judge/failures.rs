@@ -8,6 +8,7 @@ use clustersim_simulator::engine::remedy::Remedy;
 
 use super::causes::why_fewer;
 use super::{About, Class, Explanation, Finding};
+use crate::advice::SLEEP;
 use crate::change::experiment::Experiment;
 use crate::run::gauges::is_worse;
 use crate::run::requests::{self, Requests};
@@ -81,7 +82,7 @@ fn early_exits(experiment: &Experiment, all: &[Failing], has_hooks: bool) -> Opt
     };
     let names = some_of(workloads.iter().map(|it| path_name(it)));
     let cause = format!("pods of {names} end before clients stop sending to them");
-    let remedy = Remedy::PreStopSleep { workload: (*workloads.first()?).clone() };
+    let remedy = Remedy::PreStopSleep { workload: (*workloads.first()?).clone(), seconds: SLEEP };
     let remedy = if workloads.len() == 1 { remedy } else { Remedy::Other(remedy.to_string()) };
     let why = match has_hooks {
         true => Explanation::new(cause).unsure("how long their preStop hook takes is not known"),

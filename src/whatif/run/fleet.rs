@@ -206,7 +206,7 @@ impl FleetChange {
 
 /// What the changes do to the nodes. `None` without an autoscaler.
 pub fn due_to_changes(run: &ObservedRun, alone: Option<&Alone>) -> Option<FleetChange> {
-    let (run, begin) = run.experiment.plan.is_autoscaled().then_some((run, run.measured.begin))?;
+    let begin = run.experiment.plan.is_autoscaled().then_some(run.measured.begin)?;
     let without = alone.map(|alone| {
         let end = alone.settled.unwrap_or(Time::ZERO).max(alone.measured.begin + run.now().since(begin));
         Fleet::of_rentals(&alone.rentals, &|rental| rental.exists_at(end))

@@ -122,9 +122,7 @@ impl SimCloud {
 
     fn planned_instance(&self, planned: &NodePlan, ordered: Time) -> Instance {
         let (shape, settings) = (&planned.shape, self.settings());
-        let mut node = Node { meta: Meta::named("", &shape.name), ..Node::default() };
-        (node.meta.labels, node.spec.taints) = (Shared::new(shape.labels.clone()), shape.taints.clone());
-        (node.status.capacity, node.status.allocatable) = (shape.capacity.clone(), shape.allocatable.clone());
+        let node = shape.node();
         let offering =
             Offering { zone: self.table.machine(planned.machine).zone.clone(), ..offering_of(&shape.labels) };
         let owner = settings.owners.get(&shape.name).cloned();
