@@ -311,7 +311,7 @@ impl Plan {
             );
         }
         if !found.beyond_help.is_empty() {
-            let names = clustersim_report::text::listed(found.beyond_help.iter().map(path_name));
+            let names = clustersim_base::words::some_of(found.beyond_help.iter().map(path_name));
             let rest = match found.added.iter().all(|more| *more == 0) {
                 true => "no other workload needs more nodes\n".to_owned(),
                 false => format!("for the other workloads:\n{}", needed()),

@@ -29,6 +29,8 @@
 #[doc(hidden)]
 pub mod audit;
 #[doc(hidden)]
+pub mod availability;
+#[doc(hidden)]
 pub mod causes;
 #[doc(hidden)]
 pub mod clients;

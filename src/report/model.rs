@@ -11,6 +11,8 @@ use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_protocol::wire::scaling::{Removal, Scaling};
 use clustersim_simulator::engine::record::{FaultInfo, Record};
 
+use crate::availability::{Shortage, shortages};
+
 /// The timelines of a record.
 pub struct Model<'r> {
     pub record: &'r Record,
@@ -39,6 +41,8 @@ pub struct Model<'r> {
     pub(crate) first_removal: Time,
     /// For each workload, the indexes of its pods.
     pods_by_workload: Vec<Vec<usize>>,
+    /// For each workload, the times with fewer available pods than wanted.
+    shortages: Vec<Vec<Shortage>>,
     /// The beginning and the number of each fault, sorted.
     fault_starts: Vec<(Time, usize)>,
     /// The position in [`Model::faults`] of each fault, by its number in the plan.
@@ -290,6 +294,7 @@ impl<'r> Model<'r> {
             nodes,
             pods_by_workload: vec![Vec::new(); workloads.len()],
             workloads,
+            shortages: Vec::new(),
             traffic: Vec::new(),
             reactions: Vec::new(),
             failed_requests: Vec::new(),
@@ -305,6 +310,9 @@ impl<'r> Model<'r> {
             node_index,
         };
         model.read_facts();
+        let counts =
+            |workload: &Workload| Vec::from_iter(workload.steps.iter().map(|it| (it.at, it.available, it.wanted)));
+        model.shortages = model.workloads.iter().map(|workload| shortages(&counts(workload), model.end)).collect();
         model
     }
 
@@ -340,6 +348,12 @@ impl<'r> Model<'r> {
     /// The pods of a workload, in order of creation.
     pub fn pods_of(&self, workload: usize) -> impl Iterator<Item = &Pod<'r>> + Clone {
         self.pods_by_workload[workload].iter().map(|&pod| &self.pods[pod])
+    }
+
+    /// The shortages of a workload, in order of time. Their spans have indexes of its `steps`.
+    #[doc(hidden)]
+    pub fn shortages(&self, workload: usize) -> &[Shortage] {
+        &self.shortages[workload]
     }
 
     /// The nodes that a fault affects. Its targets are names of nodes, kubelets or zones.

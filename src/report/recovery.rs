@@ -12,14 +12,15 @@
 //! What clients saw is in [`Recovery::requests`]: the failed requests to the Service that has the
 //! name of the workload. Those to other Services have rows of their own.
 
-mod harm;
+mod hits;
 
 use clustersim_base::{Duration, Order, SortedMap, Time};
 use clustersim_protocol::wire::fact::{Subject, What};
 use clustersim_simulator::engine::record::FaultInfo;
 
+use super::availability::{self, SLOW, Shortage, Span};
 use super::failures::{self, ByOrigin, Failures};
-use super::model::{Model, Pod, Replicas, path_name};
+use super::model::{Model, Pod, path_name};
 use super::origin::Origin;
 
 /// How long a workload must have all its replicas before it counts as ready again. The value is our
@@ -86,21 +87,21 @@ fn take_requests(model: &Model, row: &Recovery, failed: &mut ByOrigin) -> Option
 
 fn of_faults(model: &Model) -> Vec<Recovery> {
     let mut rows = Vec::new();
-    for ((number, fault), harm) in model.faults().iter().enumerate().zip(harm::by_fault(model)) {
+    for ((number, fault), hit) in model.faults().iter().enumerate().zip(hits::by_fault(model)) {
         if fault.at > model.end {
             continue;
         }
         let origin = Origin::Fault(number);
         let before = rows.len();
-        for (&workload, pods) in &harm.workloads {
+        for (&workload, pods) in &hit.workloads {
             let mut row = Recovery { workload: Some(workload), ..Recovery::new(origin, fault.at, None) };
             count_replacements(model, &mut row, pods.iter().map(|&pod| &model.pods[pod]));
-            measure_shortfall(model, &mut row);
+            measure_shortages(model, &mut row, workload, fault.at);
             // Every run of a Job lacks its pods while they start.
-            let is_usual =
-                model.workloads[workload].key.kind().is_finite() && !has_long_shortfall(model, workload, &row);
+            let mut spans = caused_by(model, origin, workload, fault.at).flat_map(|(_, spans)| spans);
+            let is_usual = model.workloads[workload].key.kind().is_finite() && spans.all(|span| span.length() <= SLOW);
             if !pods.is_empty() || row.unavailable > 0 && !is_usual {
-                row.detected = harm.detected(model, workload, fault.at);
+                row.detected = hit.detected(model, workload, fault.at);
                 rows.push(row);
             }
         }
@@ -111,35 +112,23 @@ fn of_faults(model: &Model) -> Vec<Recovery> {
     rows
 }
 
-/// Whether the workload made no progress towards its pods for more than a minute.
-fn has_long_shortfall(model: &Model, workload: usize, row: &Recovery) -> bool {
-    let spans = shortfalls(model, &model.workloads[workload].steps, row);
-    spans.iter().any(|span| span.ours && span.until.since(span.from) > Duration::from_secs(60))
-}
-
-/// The steps after which a workload had fewer available replicas than before, and fewer than it
-/// should have had before and after.
+/// The rows of the steps that made a workload lose pods that it wanted.
 fn of_steps(model: &Model) -> Vec<Recovery> {
     // The first loss of each workload because of each step.
     let mut hurt: SortedMap<(Origin, usize), Time> = SortedMap::new();
     // The pods of a Job stop being available when their work is done.
     for (workload, of) in model.workloads.iter().enumerate().filter(|(_, of)| !of.key.kind().is_finite()) {
-        for pair in of.steps.windows(2) {
-            let lost =
-                pair[1].available < pair[0].available && pair[1].available < pair[0].wanted && pair[1].shortfall() > 0;
-            if let (true, origin @ (Origin::Step(_) | Origin::Autoscaler)) = (lost, model.origin(pair[1].fact)) {
-                hurt.entry((origin, workload)).or_insert(pair[1].at);
+        for span in model.shortages(workload).iter().flat_map(|shortage| &shortage.spans).filter(|span| span.is_loss) {
+            if let origin @ (Origin::Step(_) | Origin::Autoscaler) = model.origin(of.steps[span.index].fact) {
+                hurt.entry((origin, workload)).or_insert(span.from);
             }
         }
     }
     let row = |((origin, workload), first)| {
-        let began = model.began(origin);
-        let mut row = Recovery { workload: Some(workload), ..Recovery::new(origin, began, None) };
+        let mut row = Recovery { workload: Some(workload), ..Recovery::new(origin, model.began(origin), None) };
         count_replacements(model, &mut row, model.pods_of(workload));
         // Replicas that the step itself added are not missing before they start.
-        row.at = first;
-        measure_shortfall(model, &mut row);
-        row.at = began;
+        measure_shortages(model, &mut row, workload, first);
         row
     };
     hurt.into_iter().map(row).collect()
@@ -227,68 +216,35 @@ fn count_replacements<'m>(model: &Model, row: &mut Recovery, pods: impl Iterator
     row.replaced = successors.get(row.lost - 1).copied();
 }
 
-/// Fills `ready_again`, `unavailable` and `down`.
-fn measure_shortfall(model: &Model, row: &mut Recovery) {
-    let Some(workload) = row.workload else { return };
-    let mut short_since = None;
-    let mut whole_since: Option<Time> = None;
-    for Span { from, until, step, ours } in shortfalls(model, &model.workloads[workload].steps, row) {
-        let lasting = until.since(from);
-        if step.shortfall() == 0 {
-            if short_since.is_some() && step.wanted > 0 {
-                let since = *whole_since.get_or_insert(from);
-                if row.ready_again.is_none() && until.since(since) >= STEADY {
-                    row.ready_again = Some(since);
-                }
-            }
-            continue;
-        }
-        whole_since = None;
-        if ours {
-            short_since.get_or_insert(from);
-            // The autoscaler's row stands for all its removals.
-            row.ready_again.take_if(|_| row.origin == Origin::Autoscaler);
-            row.unavailable += u128::from(step.shortfall()) * u128::from(lasting.nanos());
-            if step.available == 0 {
-                row.down += lasting;
-            }
-        }
+/// Fills `ready_again`, `unavailable` and `down` from the shortages since `from`.
+fn measure_shortages(model: &Model, row: &mut Recovery, workload: usize, from: Time) {
+    let mut first = None;
+    for (number, spans) in caused_by(model, row.origin, workload, from) {
+        let pod_time = |span: &Span| u128::from(span.missing()) * u128::from(span.length().nanos());
+        row.unavailable += spans.iter().map(pod_time).sum::<u128>();
+        row.down += availability::length(spans.iter().filter(|span| span.has == 0));
+        // The autoscaler's row stands for all its removals, so it recovers after the last one.
+        first = first.filter(|_| row.origin != Origin::Autoscaler).or(Some(number));
     }
+    let is_steady = |shortage: &&Shortage| shortage.recovered_for.is_some_and(|time| time >= STEADY);
+    row.ready_again = first.and_then(|first| model.shortages(workload)[first..].iter().find(is_steady)?.until);
 }
 
-/// Replica counts that hold from `from` to `until`, and whether this fault or step caused the
-/// shortfall in them.
-struct Span {
+/// The parts of a workload's shortages since `from` that belong to a fault or step, each with the
+/// number of its shortage. A part lasts from when the origin begins or deepens the shortage until
+/// all replicas are available again.
+fn caused_by<'m>(
+    model: &'m Model,
+    origin: Origin,
+    workload: usize,
     from: Time,
-    until: Time,
-    step: Replicas,
-    ours: bool,
-}
-
-/// The replica counts of a workload from the fault or step to the end of the run. A shortfall
-/// belongs to the fault that began it until all replicas are available again.
-fn shortfalls(model: &Model, steps: &[Replicas], row: &Recovery) -> Vec<Span> {
-    let first = steps.partition_point(|step| step.at <= row.at).saturating_sub(1);
-    let mut spans = Vec::new();
-    let mut ours = None;
-    for (index, step) in steps.iter().enumerate().skip(first) {
-        let until = steps.get(index + 1).map_or(model.end, |next| next.at);
-        if step.shortfall() == 0 {
-            ours = None;
-        } else if step.at >= row.at {
-            // A shortfall that another fault began belongs to this one as soon as this one makes it
-            // worse.
-            let worse = index > 0 && step.shortfall() > steps[index - 1].shortfall();
-            if ours.is_none() || (worse && ours == Some(false)) {
-                ours = Some(model.responsible(step.fact) == row.origin);
-            }
-        } else {
-            ours = Some(false);
-        }
-        let from = step.at.max(row.at);
-        if until > from {
-            spans.push(Span { from, until, step: *step, ours: ours == Some(true) });
-        }
-    }
-    spans
+) -> impl Iterator<Item = (usize, &'m [Span])> {
+    let (steps, all) = (&model.workloads[workload].steps, model.shortages(workload));
+    let earlier = all.partition_point(|shortage| shortage.until.is_some_and(|until| until <= from));
+    (earlier..all.len()).filter_map(move |number| {
+        let spans = &all[number].spans;
+        let is_worse = |at: usize| at == 0 || spans[at].is_loss || spans[at].missing() > spans[at - 1].missing();
+        let is_due = |at: &usize| is_worse(*at) && model.responsible(steps[spans[*at].index].fact) == origin;
+        Some((number, &spans[(spans.partition_point(|span| span.from < from)..spans.len()).find(is_due)?..]))
+    })
 }

@@ -55,6 +55,7 @@ mod scenarios;
 mod scheduling;
 mod secrets;
 mod serve;
+mod shortages;
 mod sizing;
 mod stories;
 mod summaries;

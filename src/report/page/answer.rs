@@ -171,7 +171,7 @@ fn figures(report: &Report, interest: Interest) -> Vec<Figure> {
         figures.extend(noticed.map(|at| Figure::new(span(at.since(row.at)), "until noticed", Tone::Plain)));
     }
     if model.workloads.len() > 1 {
-        let short = model.workloads.iter().filter(|workload| harm::was_short(workload)).count();
+        let short = (0..model.workloads.len()).filter(|workload| harm::was_short(model, *workload)).count();
         let label = format!("of {} short", count(model.workloads.len(), "workload"));
         figures.push(Figure::new(grouped(short as u64), &label, if short > 0 { Tone::Warn } else { Tone::Plain }));
     }

@@ -10,15 +10,12 @@ use clustersim_simulator::engine::record::FaultInfo;
 use super::items::Items;
 use super::{FactNumber, Interest, ItemId, Look, Millis, Tone, details, facts, truth};
 use crate::Report;
+use crate::availability::{self, SLOW};
 use crate::failures::Failures;
-use crate::model::{Bucket, Workload, path_name};
+use crate::model::{Bucket, Model, Workload, path_name};
 use crate::origin::Origin;
 use crate::story::{self, Narrator};
 
-/// A shortage that ends sooner is no harm.
-const BRIEF: Duration = Duration::from_secs(1);
-/// A workload may take this long to grow.
-const SLOW: Duration = Duration::from_secs(60);
 /// A pod may be stuck for this long, if it recovers.
 const PASSING: Duration = Duration::from_secs(10);
 
@@ -43,8 +40,8 @@ pub struct Harm {
     pub at: Millis,
 }
 
-/// A time in which a workload had fewer available pods than before, or lacked some until the end.
-struct Shortage {
+/// The part of a shortage that counts as harm.
+struct Lack {
     workload: usize,
     fact: usize,
     from: Time,
@@ -124,54 +121,36 @@ fn conclusion(items: &Items, id: Option<ItemId>, at: Time) -> Vec<String> {
     topic.map(|topic| Narrator::new(record, at).conclusion(topic)).unwrap_or_default()
 }
 
-/// `now` is set if the run goes on.
-fn shortages(number: usize, workload: &Workload, now: Option<Time>) -> Vec<Shortage> {
-    let (mut found, mut whole) = (Vec::<Shortage>::new(), 0);
-    let complete: Vec<Time> = workload.steps.iter().filter(|step| step.shortfall() == 0).map(|step| step.at).collect();
-    for step in &workload.steps {
-        // A start is no shortage unless it never ends, and growth is none unless it is slow.
-        let is_late = match complete.get(complete.partition_point(|at| *at < step.at)) {
-            Some(reached) => whole > 0 && reached.since(step.at) > SLOW,
-            None => now.is_none_or(|now| now.since(step.at) > SLOW),
-        };
-        if step.shortfall() == 0 || is_late {
-            whole = step.wanted;
-        }
-        let worst = (step.wanted.min(whole).saturating_sub(step.available), step.wanted);
-        match found.last_mut().filter(|last| last.until.is_none()) {
-            Some(last) if worst.0 == 0 => last.until = Some(step.at),
-            Some(last) => last.worst = last.worst.max(worst),
-            None if worst.0 > 0 => {
-                found.push(Shortage { workload: number, fact: step.fact, from: step.at, until: None, worst })
-            }
-            None => {}
-        }
-    }
-    found.retain(|it| !workload.key.kind().is_finite() && it.until.is_none_or(|until| until.since(it.from) >= BRIEF));
-    found
+/// The harm in a workload's shortages: each loss, a slow growth, and a start that fails.
+fn lacks<'m>(model: &'m Model, workload: usize, is_live: bool) -> impl Iterator<Item = Lack> + 'm {
+    let Workload { key, steps } = &model.workloads[workload];
+    model.shortages(workload).iter().filter(|_| !key.kind().is_finite()).filter_map(move |shortage| {
+        let is_start = !shortage.had_all && shortage.recovered_for.is_some();
+        let is_late =
+            (shortage.until.is_none() && !is_live) || (!is_start && availability::length(&shortage.spans) > SLOW);
+        let spans = if is_late { &shortage.spans } else { shortage.loss() };
+        let (first, worst) = (spans.first()?, spans.iter().map(|span| (span.missing(), span.wanted)).max()?);
+        Some(Lack { workload, fact: steps[first.index].fact, from: first.from, until: shortage.until, worst })
+    })
 }
 
-pub fn was_short(workload: &Workload) -> bool {
-    !shortages(0, workload, None).is_empty()
+pub fn was_short(model: &Model, workload: usize) -> bool {
+    lacks(model, workload, false).next().is_some()
 }
 
 /// The first shortage, and the worst if that is far worse. A live page begins with the latest.
 fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
     let model = items.model;
-    let all = model
-        .workloads
-        .iter()
-        .enumerate()
-        .flat_map(|(number, workload)| shortages(number, workload, interest.live.map(|_| model.end)));
-    let all: Vec<Shortage> = all.filter(|it| it.until.is_none_or(|until| until > interest.since)).collect();
-    let is_other = |it: &Shortage| !interest.workloads.contains(&model.workload_name(it.workload));
+    let all = (0..model.workloads.len()).flat_map(|workload| lacks(model, workload, interest.live.is_some()));
+    let all: Vec<Lack> = all.filter(|it| it.until.is_none_or(|until| until > interest.since)).collect();
+    let is_other = |it: &Lack| !interest.workloads.contains(&model.workload_name(it.workload));
     let first = match interest.live {
         Some(_) => all.iter().max_by_key(|it| (it.until.is_none(), it.from)),
         None => all.iter().min_by_key(|it| (is_other(it), it.from < interest.since, it.from)),
     };
     let Some(first) = first else { return Vec::new() };
-    let length = |it: &Shortage| it.until.unwrap_or(model.end).since(it.from);
-    let sentence = |it: &Shortage| {
+    let length = |it: &Lack| it.until.unwrap_or(model.end).since(it.from);
+    let sentence = |it: &Lack| {
         let (name, (missing, wanted)) = (model.workload_name(it.workload), it.worst);
         match model.workloads[it.workload].steps.last().filter(|_| it.until.is_none()) {
             Some(last) => {
@@ -210,14 +189,14 @@ fn of_workloads(items: &Items, interest: Interest) -> Vec<Harm> {
     let state = || conclusion(items, Some(items.workload(first.workload)), middle).into_iter().next();
     harm.why.extend(of_node.or_else(|| Some(format!("{when}{}", state()?))));
     // The summary has a line about each shortage that lasts until the end.
-    let weight = |it: &Shortage| u128::from(it.worst.0) * u128::from(length(it).nanos());
+    let weight = |it: &Lack| u128::from(it.worst.0) * u128::from(length(it).nanos());
     let others = all.iter().filter(|it| it.until.is_some() || interest.live.is_some());
     let worst = others.max_by_key(|it| weight(it)).filter(|worst| weight(worst) > 2 * weight(first));
     [harm].into_iter().chain(worst.map(|it| at_fact(items, Class::Workloads, it.fact, Some(sentence(it))))).collect()
 }
 
 /// The first fact during a shortage that keeps one of the workload's pods from starting.
-fn obstacle(items: &Items, shortage: &Shortage) -> Option<usize> {
+fn obstacle(items: &Items, shortage: &Lack) -> Option<usize> {
     let facts = &items.model.record.facts;
     let mut during = (shortage.fact..facts.len()).take_while(|it| shortage.until.is_none_or(|end| facts[*it].at < end));
     during.find(|fact| {

@@ -106,7 +106,7 @@ fn workloads(items: &Items) -> Vec<Lane> {
         Lane { curves, children, open, note: items[id].kind.to_owned(), ..Lane::of(id, &items[id]) }
     };
     let (troubled, others): (Vec<usize>, Vec<usize>) = (0..model.workloads.len()).partition(|number| {
-        harm::was_short(&model.workloads[*number]) || pods_of(*number).iter().any(|pod| items[*pod].is_troubled())
+        harm::was_short(model, *number) || pods_of(*number).iter().any(|pod| items[*pod].is_troubled())
     });
     let of = |label: &str, numbers: &[usize]| group(label, numbers.len(), &mut numbers.iter().map(lane));
     let mut lanes = flat(of("Workloads in trouble", &troubled));

@@ -1,13 +1,14 @@
 //! The lines of the summary about workloads that lacked pods when the run ended, with the reason.
 
 use clustersim_base::words::{count, grouped, some_of};
-use clustersim_base::{Duration, SortedSet, Time};
+use clustersim_base::{SortedSet, Time};
 use clustersim_objects::Key;
 use clustersim_simulator::engine::record::WaitingPods;
 use clustersim_simulator::engine::record::ending::{CREATING, NOT_READY, READY, TERMINATING};
 
 use super::line::Line;
 use super::{restarts, rollouts};
+use crate::availability::SLOW;
 use crate::model::{Workload, path_name};
 use crate::{Report, waiting};
 
@@ -18,15 +19,18 @@ const FEW: usize = 2;
 /// nodes`, and a line about pods without such a workload.
 pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec<Line>) {
     let (model, record) = (&report.model, report.model.record);
-    // Other lines describe Jobs.
-    let servers = || model.workloads.iter().filter(|workload| !workload.key.kind().is_finite());
-    let had_all = |workload: &&Workload| workload.steps.iter().any(|step| step.wanted > 0 && step.shortfall() == 0);
-    let lacks = |workload: &&Workload| workload.steps.last().is_some_and(|last| last.shortfall() > 0);
-    let wants_pods = |workload: &&Workload| workload.steps.iter().any(|step| step.wanted > 0);
     let unfinished = rollouts::unfinished(report);
-    let (later, never): (Vec<&Workload>, Vec<&Workload>) =
-        servers().filter(|workload| wants_pods(workload) && !unfinished.contains(workload.key)).partition(had_all);
-    let later: Vec<&Workload> = later.into_iter().filter(lacks).collect();
+    let (mut later, mut never) = (Vec::<&Workload>::new(), Vec::new());
+    // Other lines describe Jobs and unfinished roll-outs.
+    let is_own =
+        |(_, workload): &(usize, &Workload)| !workload.key.kind().is_finite() && !unfinished.contains(workload.key);
+    for (number, workload) in model.workloads.iter().enumerate().filter(is_own) {
+        match model.shortages(number).last() {
+            Some(last) if !last.had_all && last.recovered_for.is_none() => never.push(workload),
+            Some(last) if last.until.is_none() => later.push(workload),
+            Some(_) | None => {}
+        }
+    }
     let mut because = |workload: &Workload| {
         let (why, restarts) =
             (waiting::of_workload(record, workload.key), restarts::take_suffix(restarts, workload.key));
@@ -85,6 +89,6 @@ pub(super) fn add(report: &Report, restarts: &mut restarts::All, lines: &mut Vec
 
 /// Whether nothing is known to be wrong with these pods.
 fn is_starting(group: &WaitingPods, end: Time) -> bool {
-    let is_late = group.since.is_some_and(|since| end.since(since) > Duration::from_secs(60));
+    let is_late = group.since.is_some_and(|since| end.since(since) > SLOW);
     !is_late && (group.reason.is_empty() || matches!(&*group.state, NOT_READY | READY | TERMINATING | CREATING))
 }

@@ -134,7 +134,7 @@ fn is_kept_out(run: &ObservedRun, pod: &Pod) -> bool {
         let sets = |action: &Action| {
             matches!(action, Action::Taint(it) if it.node == node.meta.name && it.taint.key == taint.key)
         };
-        run.actions().any(sets) && !pod.spec.tolerations.iter().any(|it| it.tolerates(taint))
+        run.actions().any(sets) && !pod.spec.tolerates(taint)
     })
 }
 

@@ -5,6 +5,7 @@
 use clustersim_base::{Duration, Map, Name, Set, SortedMap, SortedSet, Time};
 use clustersim_objects::service::SERVICE_NAME_LABEL;
 use clustersim_objects::{Key, Kind, LabelIndex, Labels, Object, Pod, Shared, Stored};
+use clustersim_report::availability::{self, Shortage};
 use clustersim_simulator::engine::plan::{Action, Drain};
 use clustersim_simulator::engine::run::observer::{Changes, Observer, Tally};
 
@@ -18,7 +19,7 @@ pub struct Level {
     pub wanted: u64,
     /// Fewer ready pods are harm.
     pub needed: u64,
-    /// The most ready pods so far. Pods that an object has never had are no loss.
+    /// The most ready pods so far.
     pub peak: u64,
 }
 
@@ -69,18 +70,19 @@ impl Gauge {
         self.levels.iter().zip(ends).map(|((from, level), until)| (*from, until, *level))
     }
 
-    /// When pods were lost and fewer than `least` were ready. `None` if never.
+    /// The losses in the shortages below `least` ready pods. `None` if there are none.
     pub fn dip(&self, end: Time, least: fn(&Level) -> u64) -> Option<Dip> {
-        let is_low = |level: &Level| level.ready < least(level).min(level.peak);
-        let low = || self.spans(end).filter(|(.., level)| is_low(level));
-        let lowest = low().map(|(.., level)| level).min_by_key(|level| level.ready)?;
-        let add = |sum: Duration, (from, until, _): (Time, Time, Level)| sum + until.since(from);
+        let counts: Vec<_> = self.levels.iter().map(|(at, level)| (*at, level.ready, least(level))).collect();
+        let shortages = availability::shortages(&counts, end);
+        let spans = || shortages.iter().flat_map(Shortage::loss);
+        let lowest = self.levels[spans().min_by_key(|span| span.has)?.index].1;
+        let is_over = spans().all(|span| span.index + 1 < counts.len());
         Some(Dip {
             lowest,
-            lowest_lasts: low().filter(|(.., level)| level.ready == lowest.ready).fold(Duration::ZERO, add),
-            lasts: low().fold(Duration::ZERO, add),
-            ends_lowest: is_low(&self.last()) && self.last().ready == lowest.ready,
-            is_over: !is_low(&self.last()),
+            lowest_lasts: availability::length(spans().filter(|span| span.has == lowest.ready)),
+            lasts: availability::length(spans()),
+            ends_lowest: !is_over && self.last().ready == lowest.ready,
+            is_over,
         })
     }
 

@@ -10,7 +10,7 @@ use crate::origin::Origin;
 
 /// The workloads that one fault may have hurt, and the reactions of the control plane to it.
 #[derive(Default)]
-pub(super) struct Harm<'r> {
+pub(super) struct Hit<'r> {
     /// The workloads that have affected pods or lacked replicas because of the fault, each with
     /// those pods. A pod is affected if the fault hit its node, or made one of its containers exit.
     pub workloads: SortedMap<usize, SortedSet<usize>>,
@@ -20,7 +20,7 @@ pub(super) struct Harm<'r> {
     pods_not_ready: Map<&'r Key, Time>,
 }
 
-impl Harm<'_> {
+impl Hit<'_> {
     /// When the control plane noticed that a workload had lost something that it needs: one of its
     /// pods is not ready, or the node of one is not Ready. The fault began at `began`.
     pub fn detected(&self, model: &Model, workload: usize, began: Time) -> Option<Time> {
@@ -31,18 +31,18 @@ impl Harm<'_> {
     }
 }
 
-/// The harm of each fault, in the order of their numbers.
-pub(super) fn by_fault<'r>(model: &Model<'r>) -> Vec<Harm<'r>> {
-    let mut harms: Vec<Harm> = model.faults().iter().map(|_| Harm::default()).collect();
-    if !harms.is_empty() {
-        add_pods(model, &mut harms);
-        add_shortfalls(model, &mut harms);
-        add_reactions(model, &mut harms);
+/// What each fault has hit, in the order of their numbers.
+pub(super) fn by_fault<'r>(model: &Model<'r>) -> Vec<Hit<'r>> {
+    let mut hits: Vec<Hit> = model.faults().iter().map(|_| Hit::default()).collect();
+    if !hits.is_empty() {
+        add_pods(model, &mut hits);
+        add_shortfalls(model, &mut hits);
+        add_reactions(model, &mut hits);
     }
-    harms
+    hits
 }
 
-fn add_pods(model: &Model, harms: &mut [Harm]) {
+fn add_pods(model: &Model, hits: &mut [Hit]) {
     let faults = model.faults();
     let mut faults_of_node = vec![Vec::new(); model.nodes.len()];
     for (number, fault) in faults.iter().enumerate() {
@@ -54,33 +54,33 @@ fn add_pods(model: &Model, harms: &mut [Harm]) {
         let of_node = pod.bound.iter().flat_map(|&(_, node)| &faults_of_node[node]).copied();
         let of_exits = pod.exits.iter().filter_map(|&exit| model.fault_of(exit));
         for fault in of_node.filter(|&fault| was_there(pod, faults[fault].at)).chain(of_exits) {
-            if let Some(harm) = harms.get_mut(fault) {
-                harm.workloads.entry(workload).or_default().insert(index);
+            if let Some(hit) = hits.get_mut(fault) {
+                hit.workloads.entry(workload).or_default().insert(index);
             }
         }
     }
 }
 
-fn add_shortfalls(model: &Model, harms: &mut [Harm]) {
+fn add_shortfalls(model: &Model, hits: &mut [Hit]) {
     for (number, workload) in model.workloads.iter().enumerate() {
         for step in workload.steps.iter().filter(|step| step.shortfall() > 0) {
             if let Some(fault) = responsible_fault(model, step.fact) {
-                harms[fault].workloads.entry(number).or_default();
+                hits[fault].workloads.entry(number).or_default();
             }
         }
     }
 }
 
-fn add_reactions<'r>(model: &Model<'r>, harms: &mut [Harm<'r>]) {
+fn add_reactions<'r>(model: &Model<'r>, hits: &mut [Hit<'r>]) {
     for &index in &model.reactions {
         let entry = &model.record.facts[index];
         let (Subject::Object(key), Some(fault)) = (&entry.fact.subject, responsible_fault(model, index)) else {
             continue;
         };
         if let What::NodeReady { .. } = entry.fact.what {
-            harms[fault].nodes_not_ready.entry(key.name()).or_insert(entry.at);
+            hits[fault].nodes_not_ready.entry(key.name()).or_insert(entry.at);
         } else if let What::PodReady { .. } = entry.fact.what {
-            harms[fault].pods_not_ready.entry(key).or_insert(entry.at);
+            hits[fault].pods_not_ready.entry(key).or_insert(entry.at);
         }
     }
 }

@@ -1,0 +1,80 @@
+//! When a workload lacked pods. The summary, `recovery.csv`, the page and `sim whatif` all judge
+//! these periods, so they agree about the times.
+//!
+//! A *shortage* lasts while there are fewer pods than wanted. It may be a start or a growth. Its
+//! *loss* is the part from the first moment at which a pod went away, however brief that is.
+
+use clustersim_base::{Duration, Time};
+
+/// A pod that is missing for longer is no longer just starting.
+pub const SLOW: Duration = Duration::from_secs(60);
+
+/// A time with too few pods, in which their numbers don't change.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Span {
+    pub from: Time,
+    pub until: Time,
+    pub has: u64,
+    pub wanted: u64,
+    /// The position of these numbers in the input of [`shortages`].
+    pub index: usize,
+    /// Whether there are fewer pods than just before.
+    pub is_loss: bool,
+}
+
+impl Span {
+    pub fn missing(&self) -> u64 {
+        self.wanted - self.has
+    }
+
+    pub fn length(&self) -> Duration {
+        self.until.since(self.from)
+    }
+}
+
+/// An uninterrupted time with too few pods.
+#[derive(Clone, Debug)]
+pub struct Shortage {
+    /// At least one.
+    pub spans: Vec<Span>,
+    /// `None` if the shortage lasts until the end.
+    pub until: Option<Time>,
+    /// Whether all wanted pods were there at some time before.
+    pub had_all: bool,
+    /// For how long all wanted pods were there afterwards. `None` if they never came.
+    pub recovered_for: Option<Duration>,
+}
+
+impl Shortage {
+    /// The spans from the first loss of a pod on. Empty for an undisturbed start or growth.
+    pub fn loss(&self) -> &[Span] {
+        &self.spans[self.spans.iter().position(|span| span.is_loss).unwrap_or(self.spans.len())..]
+    }
+}
+
+/// The total length of some spans.
+pub fn length<'s>(spans: impl IntoIterator<Item = &'s Span>) -> Duration {
+    spans.into_iter().fold(Duration::ZERO, |sum, span| sum + span.length())
+}
+
+/// Finds the shortages in the present and wanted numbers of pods, each pair from its time on.
+pub fn shortages(counts: &[(Time, u64, u64)], end: Time) -> Vec<Shortage> {
+    let (mut found, mut had_all) = (Vec::<Shortage>::new(), false);
+    for (index, &(from, has, wanted)) in counts.iter().enumerate() {
+        let until = counts.get(index + 1).map_or(end, |(next, ..)| *next);
+        let span = Span { from, until, has, wanted, index, is_loss: index > 0 && has < counts[index - 1].1 };
+        match found.last_mut() {
+            Some(last) if has >= wanted => {
+                last.until.get_or_insert(from);
+                if wanted > 0 {
+                    *last.recovered_for.get_or_insert(Duration::ZERO) += span.length();
+                }
+            }
+            Some(last) if last.until.is_none() => last.spans.push(span),
+            _ if has < wanted => found.push(Shortage { spans: vec![span], until: None, had_all, recovered_for: None }),
+            _ => {}
+        }
+        had_all |= wanted > 0 && has >= wanted;
+    }
+    found
+}
