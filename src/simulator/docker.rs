@@ -2,11 +2,12 @@
 
 pub(crate) mod hosts;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use clustersim_base::digest::Digester;
 use clustersim_base::random::Seed;
-use clustersim_base::{Name, SortedSet, Time};
+use clustersim_base::{Name, SortedMap, SortedSet, Time};
 use clustersim_containers::docker::host::{HostPlan, UpResult, What};
 use clustersim_containers::docker::hosts::on_host;
 use clustersim_containers::docker::results::{HostResults, Requests};
@@ -119,15 +120,12 @@ fn steps(
     results: &HostResults,
     until: Time,
 ) -> (Vec<UnfinishedStep>, Vec<UnfinishedStep>) {
-    let mut answers: Vec<(&Name, &String, i32, &String)> = results
-        .record
-        .facts
-        .iter()
-        .filter_map(|fact| match &fact.what {
-            What::Answer { command, code, stderr, .. } => Some((&fact.subject, command, *code, stderr)),
-            _ => None,
-        })
-        .collect();
+    let mut answers: SortedMap<(String, String), VecDeque<(Time, i32)>> = SortedMap::new();
+    for fact in &results.record.facts {
+        if let What::Answer { command, code, .. } = &fact.what {
+            answers.entry((fact.subject.to_string(), command.clone())).or_default().push_back((fact.at, *code));
+        }
+    }
     let (mut failed, mut unfinished) = (Vec::new(), Vec::new());
     let own = |description: &str, reason: &str| UnfinishedStep {
         at: plan.start,
@@ -147,16 +145,14 @@ fn steps(
             may_fail: command.may_fail,
         };
         let subject = on_host(&command.host, "");
-        match answers.iter().position(|(host, line, ..)| **host == subject && **line == command.line) {
+        match answers.get_mut(&(subject.to_string(), command.line.clone())).and_then(VecDeque::pop_front) {
             None => unfinished.push(step("it was still waiting".to_owned())),
-            Some(place) => {
-                let (.., code, stderr) = answers.remove(place);
-                // Pulls and builds print their progress before the error.
-                let is_error = |line: &&str| ["docker: ", "Error", "ERROR"].iter().any(|start| line.starts_with(start));
-                let reason = stderr.lines().find(is_error).or(stderr.lines().next()).filter(|line| !line.is_empty());
-                if code != 0 {
-                    failed.push(step(reason.map_or_else(|| format!("exit code {code}"), str::to_owned)));
-                }
+            Some((_, 0)) => {}
+            Some((at, code)) => {
+                let mut failures = results.record.story.failures.iter();
+                let failure = failures.find(|it| it.at == at && it.host == subject && it.command == command.line);
+                let reason = failure.map(|failure| failure.reason.clone()).filter(|reason| !reason.is_empty());
+                failed.push(step(reason.unwrap_or_else(|| format!("exit code {code}"))));
             }
         }
     }

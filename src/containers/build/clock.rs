@@ -46,6 +46,12 @@ impl<'a> Clock<'a> {
         Clock { steps, builder, twins, times, around, upload }
     }
 
+    /// A clock for steps whose times are known.
+    pub fn with_times(steps: &'a [Step], builder: Builder, times: &[Duration]) -> Self {
+        let times = times.iter().map(|time| (*time, true)).collect();
+        Clock { steps, builder, twins: twins(steps), times, around: Duration::ZERO, upload: Duration::ZERO }
+    }
+
     /// The time of a step. One that repeats an earlier step of the build takes none.
     pub fn of(&self, at: usize) -> Time {
         self.times[at]

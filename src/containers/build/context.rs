@@ -96,6 +96,15 @@ impl Context {
         Context::new(files)
     }
 
+    /// The context that the classic builder gets with a Dockerfile from outside it. The client adds
+    /// that file under a random name, and writes the name into `.dockerignore` (docker/cli#3921).
+    /// `build` stands for the name. `None` if no step can see `.dockerignore`.
+    pub fn with_outer_dockerfile(&self, build: u64) -> Option<Context> {
+        let Found::Entry(mut rules) = self.files.find(".dockerignore") else { return None };
+        rules.node = Node::File { size: rules.size()?, content: Digest(build.into()) };
+        Some(self.with([(".dockerignore".to_owned(), Some(altered(".dockerignore", &rules)))].into()))
+    }
+
     /// All files with their paths.
     pub fn tree(&self) -> Tree {
         self.files.below("").unwrap_or_default()

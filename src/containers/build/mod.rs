@@ -16,7 +16,7 @@ pub mod archive;
 pub mod buildkit;
 pub mod change;
 pub mod classic;
-mod clock;
+pub(crate) mod clock;
 pub mod config;
 pub mod context;
 mod copy;
@@ -42,6 +42,7 @@ pub mod series;
 mod since;
 pub mod stages;
 pub mod store;
+#[cfg(any(test, feature = "fuzzing"))]
 pub mod texts;
 pub mod times;
 

@@ -101,6 +101,16 @@ impl Question {
         }
 
         let is_change = !matches!(self.change, Change::None) || !self.changed_arguments.is_empty();
+        if let Some(context) =
+            after.contexts[0].with_outer_dockerfile(0).filter(|_| is_change && self.adds_dockerfile())
+        {
+            after.contexts[0] = context;
+            notes.lines.push(
+                "Note: the client changes .dockerignore in every classic build whose Dockerfile is outside the context \
+                 (list .dockerignore in itself)"
+                    .to_owned(),
+            );
+        }
         let outlook = match is_change {
             true => change::compare(&before.sources(&contents), &after.sources(&contents), self.kept),
             false => change::plan(&after.sources(&contents)).map(Outlook::of),
@@ -130,6 +140,12 @@ impl Question {
             notes: notes.lines.into_iter().chain(built.warnings.iter().cloned()).collect(),
         };
         Ok(Answer { text: report.text(), json: report.json() })
+    }
+
+    /// Whether the client has to add the Dockerfile to the context.
+    fn adds_dockerfile(&self) -> bool {
+        let paths = self.dockerfile.canonicalize().ok().zip(self.context.canonicalize().ok());
+        self.options.builder == Builder::Classic && paths.is_none_or(|(file, context)| !file.starts_with(context))
     }
 
     fn dialect(&self) -> Dialect {

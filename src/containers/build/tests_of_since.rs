@@ -179,3 +179,20 @@ fn submodules_are_compared_file_by_file() {
         assert_eq!(fates(&since(folder.path(), "HEAD")), expected);
     }
 }
+
+#[test]
+fn an_outer_dockerfile_changes_the_ignore_file_of_each_classic_build() {
+    for (builder, rules, expected) in [
+        (Builder::Classic, Some("*.log"), "crr"),
+        (Builder::Classic, Some(".dockerignore"), "ccc"),
+        (Builder::Classic, None, "ccc"),
+        (Builder::BuildKit, Some("*.log"), "ccc"),
+    ] {
+        let folder = context(&[("Dockerfile", "FROM busybox\nCOPY . .\nRUN echo built\n"), ("app/main.txt", "1")]);
+        write(folder.path(), &Vec::from_iter(rules.map(|rules| ("app/.dockerignore", rules))));
+        commit(folder.path());
+        let (context, options) = (folder.path().join("app"), Options { builder, ..Options::default() });
+        let asked = Question { context, options, ..since(folder.path(), "HEAD") };
+        assert_eq!(fates(&asked), expected, "{builder:?} {rules:?}");
+    }
+}

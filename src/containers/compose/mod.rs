@@ -132,6 +132,7 @@ pub fn load<'a>(
 }
 
 /// Reads a project that has only a `compose.yaml` and a `.env`, from memory and without a shell.
+#[cfg(any(test, feature = "fuzzing"))]
 pub fn load_texts(compose: &[u8], env: &[u8]) -> Result<Project, Vec<InputError>> {
     let request =
         Request { files: vec!["compose.yaml".to_owned()], folder_name: "app".to_owned(), ..Request::default() };

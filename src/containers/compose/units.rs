@@ -2,6 +2,8 @@
 
 use clustersim_base::{Duration, go_duration};
 
+use crate::docker::numbers;
+
 /// Reads a duration such as `1m30s`, `1.5s` or `500ms`. Compose adds days and weeks to Go's units.
 pub fn duration(text: &str) -> Result<Duration, String> {
     go_duration::parse(text, &[("d", 86_400e9), ("w", 604_800e9)])
@@ -16,29 +18,9 @@ pub fn flag(text: &str) -> Result<bool, String> {
     }
 }
 
-/// Reads a size such as `512m`, `1.5gb` or `1073741824`. Units are powers of 1024. The error has
-/// the words of go-units' `RAMInBytes`.
+/// Reads a size such as `512m`. A negative number means no limit.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    // A negative number means no limit.
-    if text.parse::<i64>().is_ok_and(|number| number < 0) {
-        return Ok(0);
-    }
-    let invalid = || format!("invalid size: '{text}'");
-    let end = text.rfind(|letter: char| letter.is_ascii_digit() || matches!(letter, '.' | ' ')).ok_or_else(invalid)?;
-    let (digits, unit) = (&text[..=end], text[end + 1..].to_lowercase());
-    let number = digits.strip_suffix(' ').unwrap_or(digits).parse::<f64>();
-    let number = number.ok().filter(|number| *number >= 0.0).ok_or_else(invalid)?;
-    let prefix = unit.strip_suffix("ib").filter(|prefix| !prefix.is_empty()).or(unit.strip_suffix('b'));
-    let power = match prefix.unwrap_or(&unit) {
-        "" => 0,
-        "k" => 1,
-        "m" => 2,
-        "g" => 3,
-        "t" => 4,
-        "p" => 5,
-        _ => return Err(format!("invalid suffix: '{unit}'")),
-    };
-    Ok((number * (1u64 << (10 * power)) as f64) as u64)
+    if text.parse::<i64>().is_ok_and(|number| number < 0) { Ok(0) } else { Ok(numbers::bytes(text)? as u64) }
 }
 
 #[cfg(test)]

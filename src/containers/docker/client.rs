@@ -11,6 +11,26 @@ use super::query::Query;
 use super::spec::{ContainerSpec, DockerVersion};
 use super::state::Status;
 
+/// What a command prints, and its exit code.
+#[derive(Debug, Default)]
+pub(super) struct Printed {
+    pub code: i32,
+    pub stdout: Vec<String>,
+    /// Errors, and the progress of pulls and builds.
+    pub stderr: Vec<String>,
+    /// The first error.
+    pub error: Option<String>,
+}
+
+impl Printed {
+    /// Adds an error, and sets the exit code to 1.
+    pub fn fail(&mut self, error: impl Into<String>) {
+        self.code = 1;
+        self.stderr.push(error.into());
+        self.error = self.error.take().or(self.stderr.last().cloned());
+    }
+}
+
 /// A command that waits for answers.
 #[derive(Debug)]
 struct Call {
@@ -19,9 +39,7 @@ struct Call {
     left: VecDeque<Name>,
     /// Requests without an answer.
     open: usize,
-    stdout: Vec<String>,
-    stderr: Vec<String>,
-    code: i32,
+    printed: Printed,
     /// Containers that could not be started.
     not_started: Vec<String>,
     /// The requests of `docker run` that follow.
@@ -44,9 +62,7 @@ impl Client {
         let mut call = Call {
             left: VecDeque::new(),
             open: 0,
-            stdout: Vec::new(),
-            stderr: Vec::new(),
-            code: 0,
+            printed: Printed::default(),
             not_started: Vec::new(),
             then: VecDeque::new(),
             first_fact: engine.facts.len(),
@@ -56,9 +72,8 @@ impl Client {
             Verb::Create(spec) | Verb::Run { spec, .. } => return self.create(engine, now, number, spec.clone(), call),
             Verb::Image(command) => return engine.image_command(now, &call.command.line, command),
             Verb::Query(query) => {
-                let printed = engine.query(now, query);
-                (call.code, call.stdout, call.stderr) = (printed.code, printed.stdout, printed.stderr);
-                if let (Query::Logs { container, follows: true, .. }, 0) = (query, call.code) {
+                call.printed = engine.query(now, query);
+                if let (Query::Logs { container, follows: true, .. }, 0) = (query, call.printed.code) {
                     call.left.push_back(container.clone());
                 }
             }
@@ -69,7 +84,7 @@ impl Client {
             }
             Verb::Attach(container) => match engine.check_attach(container) {
                 Ok(()) => (call.left, call.then) = ([container.clone()].into(), [Api::Wait].into()),
-                Err(text) => (call.code, call.stderr) = (1, vec![text]),
+                Err(text) => call.printed.fail(text),
             },
             Verb::Start { attached, .. } => {
                 call.then = if *attached { [Api::Start, Api::Wait].into() } else { VecDeque::new() };
@@ -141,10 +156,7 @@ impl Client {
             self.calls.insert(number, call);
         } else {
             let call = call.complete(engine);
-            let subject = Name::default();
-            let (stdout, stderr) = (call.stdout.join("\n"), call.stderr.join("\n"));
-            let what = What::Answer { command: call.command.line, code: call.code, stdout, stderr };
-            engine.fact(now, &subject, what);
+            engine.answer(now, call.command.line, call.printed);
         }
     }
 
@@ -152,7 +164,7 @@ impl Client {
     pub fn answered(&mut self, engine: &mut Engine, now: Time, token: u64, answer: &Result<Answer, Failure>) -> bool {
         let Some((number, container)) = self.requests.remove(&token) else { return false };
         let Some(call) = self.calls.get_mut(&number) else { return true };
-        call.stderr.extend(engine.shelf.pulls_printed.remove(&token).unwrap_or_default());
+        call.printed.stderr.extend(engine.shelf.pulls_printed.remove(&token).unwrap_or_default());
         let mut next = None;
         match answer {
             Ok(answer) => {
@@ -168,7 +180,7 @@ impl Client {
         match next {
             Some(api) => {
                 // A container without a name was given one; its id is known.
-                let id = call.stdout.first().map(|id| Name::new(id));
+                let id = call.printed.stdout.first().map(|id| Name::new(id));
                 let container = if container.is_empty() { id.unwrap_or(container) } else { container };
                 self.send(engine, now, number, container, api);
             }
@@ -206,76 +218,63 @@ fn api(verb: &Verb) -> Option<Api> {
 impl Call {
     fn succeed(&mut self, container: &Name, answer: &Answer) {
         match (&self.command.verb, answer) {
-            (_, Answer::Id(id)) => self.stdout.push(id.clone()),
-            (Verb::Wait(_), Answer::Code(code)) => self.stdout.push(code.to_string()),
+            (_, Answer::Id(id)) => self.printed.stdout.push(id.clone()),
+            (Verb::Wait(_), Answer::Code(code)) => self.printed.stdout.push(code.to_string()),
             (Verb::Exec { detached: true, .. } | Verb::Rename { .. } | Verb::Network { .. } | Verb::Query(_), _) => {}
             (_, Answer::Exec { code, output }) => {
-                self.code = *code;
-                self.stdout.extend(output.lines().map(str::to_owned));
+                self.printed.code = *code;
+                self.printed.stdout.extend(output.lines().map(str::to_owned));
             }
-            (_, Answer::Code(code)) => self.code = *code,
+            (_, Answer::Code(code)) => self.printed.code = *code,
             (Verb::Attach(_) | Verb::Run { .. } | Verb::Start { attached: true, .. }, Answer::Done) => {}
-            (_, Answer::Done) => self.stdout.push(container.to_string()),
+            (_, Answer::Done) => self.printed.stdout.push(container.to_string()),
         }
     }
 
     /// Notes an error in the client's words. `creating`: the container of `docker run` was not
     /// made.
-    fn fail(&mut self, version: DockerVersion, container: &Name, failure: Failure, creating: bool) {
-        let Failure { mut text, kind } = failure;
-        if let (Verb::Restart { .. }, FailureKind::Start(_) | FailureKind::NotAFolder) = (&self.command.verb, kind) {
-            text = format!("Cannot restart container {container}: {text}");
+    fn fail(&mut self, version: DockerVersion, container: &Name, mut failure: Failure, creating: bool) {
+        let (verb, printed, kind) = (&self.command.verb, &mut self.printed, failure.kind);
+        if let (Verb::Restart { .. }, FailureKind::Start(_) | FailureKind::NotAFolder) = (verb, kind) {
+            failure.text = format!("Cannot restart container {container}: {}", failure.text);
         }
-        let answer = match text.starts_with("Cannot connect") {
-            true => text,
-            false => format!("Error response from daemon: {text}"),
-        };
-        self.code = 1;
-        match (&self.command.verb, kind) {
+        let (answer, is_old) = (failure.message(), version == DockerVersion::V20_10);
+        match (verb, kind) {
             (Verb::Run { .. }, FailureKind::Start(code)) => {
-                self.code = if code == 128 { 125 } else { code };
-                self.stderr.push(format!("docker: {answer}."));
-            }
-            (Verb::Run { .. }, FailureKind::NotAFolder) => {
-                self.code = 125;
-                self.stderr.push(format!("docker: {answer}."));
+                printed.fail(format!("docker: {answer}."));
+                printed.code = if code == 128 { 125 } else { code };
             }
             (Verb::Run { .. }, _) => {
-                self.code = 125;
-                let help = match version {
-                    DockerVersion::V20_10 => "See 'docker run --help'.",
-                    DockerVersion::Current => "\nRun 'docker run --help' for more information",
-                };
-                self.stderr.push(format!("docker: {answer}."));
-                if creating {
-                    self.stderr.push(help.to_owned());
-                }
+                printed.fail(format!("docker: {answer}."));
+                printed.code = 125;
+                let help =
+                    if is_old { "See 'docker run --help'." } else { "\nRun 'docker run --help' for more information" };
+                printed.stderr.extend((creating && kind != FailureKind::NotAFolder).then(|| help.to_owned()));
             }
             (Verb::Remove { force, .. }, FailureKind::NoContainer) => {
-                self.code = i32::from(!force);
-                let old = version == DockerVersion::V20_10;
-                self.stderr.push(if old { format!("Error: No such container: {container}") } else { answer });
+                printed.fail(if is_old { format!("Error: No such container: {container}") } else { answer });
+                printed.code = i32::from(!force);
             }
             // The client looks for the container before it asks for a process in it.
-            (Verb::Exec { .. }, FailureKind::NoContainer) if version == DockerVersion::V20_10 => {
-                self.stderr.push(format!("Error: No such container: {container}"));
+            (Verb::Exec { .. }, FailureKind::NoContainer) if is_old => {
+                printed.fail(format!("Error: No such container: {container}"));
             }
             (Verb::Kill { .. }, FailureKind::NoContainer) => {
-                let cause = format!("Cannot kill container: {container}: No such container: {container}");
-                self.stderr.push(format!("Error response from daemon: {cause}"));
+                printed.fail(Failure::new(format!("Cannot kill container: {container}: {}", failure.text)).message());
             }
             (Verb::Exec { detached: false, .. }, FailureKind::Start(code)) => {
-                self.code = code;
-                self.stdout.push(answer.trim_start_matches("Error response from daemon: ").to_owned());
+                (printed.code, printed.error) = (code, Some(failure.text.clone()));
+                printed.stdout.push(failure.text);
             }
             (Verb::Rename { .. }, _) => {
-                self.stderr.extend([answer, format!("Error: failed to rename container named {container}")]);
+                printed.fail(answer);
+                printed.fail(format!("Error: failed to rename container named {container}"));
             }
             (Verb::Start { attached: false, .. }, _) => {
                 self.not_started.push(container.to_string());
-                self.stderr.push(answer);
+                printed.fail(answer);
             }
-            _ => self.stderr.push(answer),
+            _ => printed.fail(answer),
         }
     }
 
@@ -283,19 +282,20 @@ impl Call {
     fn complete(mut self, engine: &Engine) -> Call {
         if !self.not_started.is_empty() {
             let names = std::mem::take(&mut self.not_started).join(", ");
-            self.stderr.push(format!("Error: failed to start containers: {names}"));
+            self.printed.stderr.push(format!("Error: failed to start containers: {names}"));
         }
         if let Verb::Stop { containers, .. } | Verb::Kill { containers, .. } | Verb::Remove { containers, .. } =
             &self.command.verb
         {
             // The client prints the results in the order of its arguments.
-            let done: SortedSet<String> = std::mem::take(&mut self.stdout).into_iter().collect();
-            self.stdout = containers.iter().map(Name::to_string).filter(|name| done.contains(name)).collect();
+            let done: SortedSet<String> = std::mem::take(&mut self.printed.stdout).into_iter().collect();
+            self.printed.stdout = containers.iter().map(Name::to_string).filter(|name| done.contains(name)).collect();
         }
         // A detached run prints only the id; one in the foreground prints what the container does.
         let attached = match &self.command.verb {
             Verb::Run { detached: false, spec, .. } if spec.name.is_empty() => {
-                let created = engine.containers.iter().rfind(|container| Some(&container.id) == self.stdout.first());
+                let created =
+                    engine.containers.iter().rfind(|container| Some(&container.id) == self.printed.stdout.first());
                 Some(created.map_or(&spec.name, |container| &container.spec.name))
             }
             Verb::Run { detached: false, spec, .. } => Some(&spec.name),
@@ -313,9 +313,9 @@ impl Call {
                 _ => None,
             });
             if !matches!(self.command.verb, Verb::Query(_)) {
-                self.stdout.clear();
+                self.printed.stdout.clear();
             }
-            self.stdout.extend(printed);
+            self.printed.stdout.extend(printed);
         }
         self
     }

@@ -169,7 +169,7 @@ pub(super) struct Reader<'a> {
     pub names_container: bool,
 }
 
-pub(super) type Options = [(&'static str, String)];
+pub(crate) type Options = [(&'static str, String)];
 
 pub(super) fn last<'a>(options: &'a Options, name: &str) -> Option<&'a str> {
     options.iter().rev().find(|(given, _)| *given == name).map(|(_, value)| value.as_str())

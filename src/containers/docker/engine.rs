@@ -12,6 +12,7 @@ use clustersim_base::random::Seed;
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 use clustersim_objects::image_reference::is_bare;
 
+use super::client::Printed;
 use super::container::Container;
 use super::endpoints::Leases;
 use super::exec::{Exec, Process};
@@ -30,7 +31,7 @@ use super::signal::Signal;
 use super::spec::{ContainerSpec, DockerVersion, Grace, Image, RestartPolicy};
 use super::state::{EngineEvent, EventKind};
 use super::steps::Step;
-use super::story::{NoteId, Story};
+use super::story::{FailedCommand, NoteId, Story};
 use super::timing::{Phase, Timing};
 
 /// What the client says if no engine answers.
@@ -82,6 +83,8 @@ pub struct Failure {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureKind {
+    /// No engine answers.
+    NoEngine,
     /// There is no container with this name.
     NoContainer,
     /// The container exists, but it could not be started. Has Docker's exit code.
@@ -98,6 +101,16 @@ impl Failure {
 
     pub fn start(code: i32, text: impl Into<String>) -> Failure {
         Failure { text: text.into(), kind: FailureKind::Start(code) }
+    }
+
+    pub fn no_engine() -> Failure {
+        Failure { text: NO_ENGINE.to_owned(), kind: FailureKind::NoEngine }
+    }
+
+    /// The error as a client prints it.
+    pub fn message(&self) -> String {
+        let origin = if self.kind == FailureKind::NoEngine { "" } else { "Error response from daemon: " };
+        format!("{origin}{}", self.text)
     }
 
     pub fn no_container(name: &Name) -> Failure {
@@ -223,7 +236,7 @@ impl Engine {
             containers: Vec::new(),
             requests: SortedMap::new(),
             execs: SortedMap::new(),
-            timing: Timing::new(plan.seed, plan.measured.clone(), plan.calibration.clone()),
+            timing: Timing::new(plan),
             power: Power::On,
             starts_again: false,
             networks: ["bridge", "host", "none"].map(Name::new).into(),
@@ -248,7 +261,7 @@ impl Engine {
         self.causes.insert(token, self.cause);
         self.begin_sample(now);
         if self.power != Power::On {
-            return self.answers.push((token, Err(Failure::new(NO_ENGINE))));
+            return self.answers.push((token, Err(Failure::no_engine())));
         }
         if let Api::Create(spec) = api {
             let Some(mut spec) = self.with_image(token, spec) else { return };
@@ -322,7 +335,7 @@ impl Engine {
         self.timers.clear();
         self.execs.clear();
         for (_, request) in std::mem::take(&mut self.requests) {
-            self.answers.extend(request.token.map(|token| (token, Err(Failure::new(NO_ENGINE)))));
+            self.answers.extend(request.token.map(|token| (token, Err(Failure::no_engine()))));
         }
     }
 
@@ -377,6 +390,22 @@ impl Engine {
 
     pub(super) fn fact(&mut self, at: Time, subject: &Name, what: What) {
         self.facts.push(HostFact { at, subject: subject.clone(), what });
+    }
+
+    /// Records that a command has returned.
+    pub(super) fn answer(&mut self, now: Time, command: String, printed: Printed) {
+        let Printed { code, stdout, stderr, error } = printed;
+        if code != 0 {
+            let reason = error.as_deref().and_then(|error| error.lines().next()).unwrap_or_default().to_owned();
+            self.story.failures.push(FailedCommand {
+                at: now,
+                host: Name::default(),
+                command: command.clone(),
+                reason,
+            });
+        }
+        let (stdout, stderr) = (stdout.join("\n"), stderr.join("\n"));
+        self.fact(now, &Name::default(), What::Answer { command, code, stdout, stderr });
     }
 
     pub(super) fn add_event(

@@ -60,6 +60,7 @@ pub struct Exec {
     at: usize,
     asked: Process,
     /// The time of its `exec_die` event, if a recording is repeated.
+    #[cfg(test)]
     recorded_end: Option<Time>,
     purpose: Purpose,
     /// Its number in the container, while it runs.
@@ -93,11 +94,17 @@ impl Engine {
         let id = [("execID", format!("{exec:016x}"))];
         self.event(now, at, &format!("exec_create: {text}"), &id);
         self.event(now, at, &format!("exec_start: {text}"), &id);
-        let recorded_end = self.timing.recorded(&self.containers[at].spec.name, Phase::ExecExit);
-        self.execs.insert(
-            exec,
-            Exec { at, asked, recorded_end, purpose, process: None, timed_out: false, output: String::new() },
-        );
+        let begun = Exec {
+            at,
+            asked,
+            #[cfg(test)]
+            recorded_end: self.timing.recorded(&self.containers[at].spec.name, Phase::ExecExit),
+            purpose,
+            process: None,
+            timed_out: false,
+            output: String::new(),
+        };
+        self.execs.insert(exec, begun);
         let ready = now + self.draw(at, Phase::Exec);
         self.at(ready, Timer::ExecReady { exec });
         exec
@@ -165,8 +172,12 @@ impl Engine {
     /// A process that an exec started has ended; the engine learns it a moment later.
     pub(super) fn exec_process_ended(&mut self, now: Time, at: usize, process: u32, code: i32) {
         let found = self.execs.iter().find(|(_, exec)| exec.at == at && exec.process == Some(process));
-        let Some((exec, recorded)) = found.map(|(number, exec)| (*number, exec.recorded_end)) else { return };
-        let learnt = recorded.map_or_else(|| now + self.draw(at, Phase::ExecExit), |end| end.max(now));
+        let Some(exec) = found.map(|(number, _)| *number) else { return };
+        #[cfg(test)]
+        if let Some(end) = self.execs[&exec].recorded_end {
+            return self.at(end.max(now), Timer::ExecEnded { exec, code });
+        }
+        let learnt = now + self.draw(at, Phase::ExecExit);
         self.at(learnt, Timer::ExecEnded { exec, code });
     }
 

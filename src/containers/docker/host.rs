@@ -1,27 +1,6 @@
 //! A whole Docker host: containers that `docker compose up` creates and starts, and commands at
 //! given times.
 //!
-//! ```ignore
-//! let program = Program::Behaviour(Behaviour::default());
-//! let mut web = ContainerSpec::new("shop-web-1", "nginx", program);
-//! web.restart = RestartPolicy::Always;
-//! let plan = HostPlan {
-//!     services: vec![
-//!         Service { name: Name::new("db"), containers: vec![db], ..Service::default() },
-//!         Service {
-//!             name: Name::new("web"),
-//!             containers: vec![web],
-//!             depends_on: vec![Dependency::new("db", Condition::Healthy)],
-//!             ..Service::default()
-//!         },
-//!     ],
-//!     acts: vec![(Time::from_secs(30), Act::parse("docker kill shop-db-1", version)?)],
-//!     until: Time::from_secs(120),
-//!     ..HostPlan::default()
-//! };
-//! let played = play(&plan);
-//! ```
-//!
 //! Time starts at `Time::ZERO`, when `up` begins. [`HostRecord::facts`] has everything that
 //! happened in order of time; [`HostRecord::containers`] has the state of each container at the
 //! end. Equal plans give equal records.
@@ -43,7 +22,7 @@ use super::signal::Signal;
 use super::spec::{DockerVersion, Image};
 use super::state::{ContainerState, EngineEvent};
 use super::story::{NoteId, Story};
-use super::timing::{Calibration, Measured, Phase};
+use super::timing::{Calibration, Phase};
 use super::up::{ComposeCommand, Up};
 pub use super::up::{Dependency, Service};
 
@@ -65,8 +44,9 @@ pub struct HostPlan {
     pub managed: Option<Arc<ImagePlan>>,
     /// The behaviour of containers that commands create, by name.
     pub behaviours: BTreeMap<Name, Conduct>,
-    /// Measured times, for repeating a real run. Usually empty.
-    pub measured: Measured,
+    /// Measured times, for repeating a real run.
+    #[cfg(test)]
+    pub measured: super::timing::Measured,
     /// The latencies of a user's host, instead of the recorded ones.
     pub calibration: Option<Calibration>,
     /// The end of the run.
@@ -85,7 +65,8 @@ impl Default for HostPlan {
             acts: Vec::new(),
             images: SortedMap::new(),
             behaviours: BTreeMap::new(),
-            measured: Measured::new(),
+            #[cfg(test)]
+            measured: SortedMap::new(),
             calibration: None,
             until: Time::from_secs(60),
         }

@@ -32,6 +32,7 @@ pub fn join(records: Vec<(Name, HostRecord)>, causes: &SortedMap<HostNote, HostN
         }
         all.containers.extend(record.containers);
         all.tags.extend(record.tags);
+        all.story.failures.extend(record.story.failures);
         all.story.services.extend(record.story.services);
         notes.extend(record.story.notes.into_iter().enumerate().map(|(id, note)| ((number, id), note)));
         if number > 0 {
@@ -65,6 +66,7 @@ fn rename(host: &str, record: &mut HostRecord) {
             note.container = on_host(host, &note.container);
         }
     }
+    record.story.failures.iter_mut().for_each(|failure| failure.host = on_host(host, ""));
     let names = record.containers.iter_mut().map(|(name, _)| name);
     names.chain(record.tags.iter_mut().map(|change| &mut change.name)).for_each(|name| *name = on_host(host, name));
     let services = record.story.services.iter().map(|(name, service)| (on_host(host, name), on_host(host, service)));

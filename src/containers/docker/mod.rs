@@ -11,6 +11,7 @@
 //! ([`spec::DockerVersion`]).
 
 mod changing;
+mod checks;
 pub mod client;
 pub mod command;
 #[cfg(test)]
@@ -34,7 +35,7 @@ pub mod listing;
 pub mod logs;
 mod memory;
 mod network;
-mod numbers;
+pub(crate) mod numbers;
 pub mod options;
 pub mod pace;
 pub mod program;

@@ -7,7 +7,7 @@
 use clustersim_base::{Name, SortedMap, SortedSet, Time};
 
 use super::container::Container;
-use super::engine::{Engine, Failure, NO_ENGINE, Power};
+use super::engine::{Engine, Failure, Power};
 use super::host::What;
 use super::program::{BehaviourRun, Need, Program};
 use super::spec::DockerVersion;
@@ -299,7 +299,7 @@ impl Engine {
 
     pub(super) fn create_network(&mut self, network: &Name) -> Result<(), Failure> {
         if self.power != Power::On {
-            Err(Failure::new(NO_ENGINE))
+            Err(Failure::no_engine())
         } else if self.networks.insert(network.clone()) {
             Ok(())
         } else {

@@ -62,15 +62,23 @@ fn go_error(function: &str, text: &str, error: &ParseIntError) -> String {
     )
 }
 
-/// `16m`, `1.5g`, `16MiB` (docker/go-units, `RAMInBytes`).
+/// A size such as `16m`, `1.5gb` or `16MiB`, in powers of 1024 (docker/go-units, `RAMInBytes`).
+pub(crate) fn bytes(text: &str) -> Result<f64, String> {
+    let invalid = || format!("invalid size: '{text}'");
+    let end = text.rfind(|letter: char| letter.is_ascii_digit() || matches!(letter, '.' | ' ')).ok_or_else(invalid)?;
+    let (digits, unit) = (&text[..=end], text[end + 1..].to_lowercase());
+    let number = digits.strip_suffix(' ').unwrap_or(digits).parse::<f64>();
+    let number = number.ok().filter(|number| *number >= 0.0).ok_or_else(invalid)?;
+    let prefix = unit.strip_suffix("ib").filter(|prefix| !prefix.is_empty()).or(unit.strip_suffix('b'));
+    let power = ["", "k", "m", "g", "t", "p"].iter().position(|known| *known == prefix.unwrap_or(&unit));
+    Ok(number * (1_u64 << (10 * power.ok_or_else(|| format!("invalid suffix: '{unit}'"))?)) as f64)
+}
+
+/// The size in an option. The recorded client takes neither `.5g` nor `1e9`.
 pub(super) fn size(text: &str) -> Result<i64, String> {
-    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len()));
-    let unit = unit.trim_start().to_ascii_lowercase();
-    let unit = unit.strip_suffix('b').unwrap_or(&unit);
-    let power = ["", "k", "m", "g", "t", "p"].iter().position(|it| *it == unit.strip_suffix('i').unwrap_or(unit));
-    let number = number.parse::<f64>().ok().filter(|_| !number.starts_with('.') && !number.ends_with('.'));
-    let bytes = power.zip(number).map(|(power, number)| number * (1_u64 << (10 * power)) as f64);
-    bytes.filter(|bytes| *bytes < i64::MAX as f64).map(|bytes| bytes as i64).ok_or(format!("invalid size: '{text}'"))
+    let is_plain = text.starts_with(|first: char| first.is_ascii_digit()) && !text.contains(['e', 'E']);
+    let size = bytes(text).ok().filter(|size| is_plain && *size < i64::MAX as f64);
+    size.map(|size| size as i64).ok_or_else(|| format!("invalid size: '{text}'"))
 }
 
 /// `time.ParseDuration`.

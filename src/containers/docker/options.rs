@@ -14,8 +14,8 @@ use super::program::Program;
 use super::publishing::PortConfig;
 use super::resources::Resources;
 use super::signal::Signal;
-use super::spec::{ContainerSpec, Grace, HealthCheck, RestartPolicy};
-use super::{numbers, values};
+use super::spec::{ContainerSpec, DockerVersion, Grace, HealthCheck, RestartPolicy};
+use super::{checks, numbers, values};
 
 /// The options of a container that only its start and `docker inspect` read.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -90,6 +90,14 @@ pub(super) fn has_label(labels: &SortedMap<String, String>, wanted: &str) -> boo
 pub(super) fn grace(options: &Options, name: &str) -> Option<Grace> {
     let span = |seconds| Grace::For(Duration::from_secs(1) * seconds);
     number(options, name).map(|seconds| u64::try_from(seconds).map_or(Grace::Forever, span))
+}
+
+/// Why the container of a Compose service cannot be created. `options` are those of `docker
+/// create` that say the same as the service.
+pub(crate) fn refusal_of_service(options: &Options) -> Option<String> {
+    let reader = Reader { verb: "compose", version: DockerVersion::Current, names_container: false };
+    let invalid = options.iter().find_map(|(name, value)| values::check(name, value).err());
+    invalid.or_else(|| Some(reader.health(options).and_then(|_| reader.config(options)).err()?.text))
 }
 
 impl Reader<'_> {
@@ -170,9 +178,6 @@ impl Reader<'_> {
         if let Some(value) = number(options, "memory-swappiness").filter(|value| !(-1..=100).contains(value)) {
             return Err(self.conflict(&format!("invalid value: {value}. Valid memory swappiness range is 0-100.")));
         }
-        if let Some(value) = number(options, "oom-score-adj").filter(|value| !(-1000..=1000).contains(value)) {
-            return Err(self.rejected(format!("Invalid value {value}, range for oom score adj is [-1000, 1000]")));
-        }
         if let Some(text) = last(options, "mac-address").filter(|it| !it.is_empty() && !values::is_mac_address(it)) {
             return Err(self.conflict(&format!("{text} is not a valid mac address.")));
         }
@@ -180,17 +185,15 @@ impl Reader<'_> {
         if last(options, "pid").is_some_and(|mode| !matches!(mode, "" | "host") && !is_shared(mode)) {
             return Err(self.conflict("--pid: invalid PID mode."));
         }
-        let (tty, interactive) = (is_set(options, "tty"), is_set(options, "interactive"));
-        let workdir = last(options, "workdir").unwrap_or_default().to_owned();
-        if !workdir.is_empty() && !workdir.starts_with('/') {
-            let text = format!("the working directory '{workdir}' is invalid, it needs to be an absolute path");
+        if let Some(text) = checks::refusal(options) {
             return Err(self.rejected(text));
         }
+        let (tty, interactive) = (is_set(options, "tty"), is_set(options, "interactive"));
         Ok(Config {
             entrypoint: usize::from(last(options, "entrypoint").is_some_and(|path| !path.is_empty())),
             environment: all(options, "env"),
             labels: pairs(options, "label").into_iter().collect(),
-            workdir,
+            workdir: last(options, "workdir").unwrap_or_default().to_owned(),
             groups: all(options, "group-add"),
             hostname: last(options, "hostname").map(str::to_owned),
             tty,

@@ -2,6 +2,7 @@
 
 use clustersim_base::{Name, Time};
 
+use super::client::Printed;
 use super::command::{Reader, Refusal, is_set, last, names};
 use super::engine::{Engine, NO_ENGINE, Power};
 use super::listing::Listing;
@@ -30,21 +31,6 @@ pub enum Query {
         port: Option<String>,
     },
     List(Listing),
-}
-
-/// The exit code of a command, and its lines.
-#[derive(Debug, Default)]
-pub struct Printed {
-    pub code: i32,
-    pub stdout: Vec<String>,
-    pub stderr: Vec<String>,
-}
-
-impl Printed {
-    fn fail(&mut self, text: String) {
-        self.code = 1;
-        self.stderr.push(text);
-    }
 }
 
 impl Query {

@@ -26,7 +26,7 @@ pub struct Resources {
 }
 
 impl Resources {
-    pub(super) fn of_options(options: &Options) -> Resources {
+    pub(crate) fn of_options(options: &Options) -> Resources {
         let value = |name| number(options, name).unwrap_or(0);
         Resources {
             memory: value("memory"),

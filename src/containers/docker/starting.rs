@@ -113,7 +113,7 @@ impl Engine {
         match failure.kind {
             FailureKind::Start(code) => container.state.exit_code = code,
             FailureKind::NotAFolder => container.state.exit_code = 127,
-            FailureKind::NoContainer | FailureKind::Other => {}
+            FailureKind::NoEngine | FailureKind::NoContainer | FailureKind::Other => {}
         }
         let removes = container.spec.auto_remove;
         self.unlock(now, at);

@@ -24,6 +24,21 @@ pub struct Story {
     pub notes: Vec<Note>,
     /// The Compose service of each container that has one.
     pub services: BTreeMap<Name, Name>,
+    /// The commands that returned an exit code other than 0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failures: Vec<FailedCommand>,
+}
+
+/// A command that failed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FailedCommand {
+    /// The time at which it returned.
+    pub at: Time,
+    /// `HOST/`, or empty if the only host has no name.
+    pub host: Name,
+    pub command: String,
+    /// The first line of its first error. Empty if it only passed on the exit code of a process.
+    pub reason: String,
 }
 
 /// A sentence about a container, or a command or fault.
@@ -40,7 +55,7 @@ pub struct Note {
 
 impl Story {
     pub fn is_empty(&self) -> bool {
-        self.notes.is_empty() && self.services.is_empty()
+        self.notes.is_empty() && self.services.is_empty() && self.failures.is_empty()
     }
 
     /// The causes of a note, the nearest first.

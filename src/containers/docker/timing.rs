@@ -4,10 +4,10 @@
 //! `docs/internals/fidelity.md`), split where `docker events` shows a boundary. Draws come from one
 //! stream per container, so that another container changes nothing.
 
-use std::collections::VecDeque;
-
 use clustersim_base::random::Seed;
 use clustersim_base::{Duration, Name, SortedMap, Stream, Time};
+
+use super::host::HostPlan;
 
 /// A part of an operation that takes time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -60,10 +60,12 @@ const STARTS: [(u64, u64); 4] = [(1, 1000), (2, 1190), (4, 1980), (8, 3520)];
 
 /// The times at which the phases of a real run ended, in the order of their use. They replace the
 /// draws. The name for [`Phase::OutOfMemory`] is `CONTAINER/RUN`.
-pub type Measured = SortedMap<(Name, Phase), VecDeque<Time>>;
+#[cfg(test)]
+pub type Measured = SortedMap<(Name, Phase), std::collections::VecDeque<Time>>;
 
 /// The longest time that a measurement may put between the end of a process and its `die` event,
 /// or between a kill for memory and its `oom` event. More would hide a wrong result.
+#[cfg(test)]
 const LATEST_NOTICE: Duration = Duration::from_millis(2500);
 
 /// Latencies of whole operations on a user's host, from `sim calibrate`. No list is empty.
@@ -96,39 +98,51 @@ impl Calibration {
 
 #[derive(Debug)]
 pub struct Timing {
-    /// The engine's time, from which measured phases last.
+    /// The engine's time.
     pub now: Time,
     calibration: Option<Calibration>,
     seed: Seed,
     streams: SortedMap<Name, Stream>,
+    #[cfg(test)]
     measured: Measured,
 }
 
 impl Timing {
-    pub fn new(seed: Seed, measured: Measured, calibration: Option<Calibration>) -> Timing {
-        Timing { now: Time::ZERO, calibration, seed, streams: SortedMap::new(), measured }
+    pub fn new(plan: &HostPlan) -> Timing {
+        Timing {
+            now: Time::ZERO,
+            calibration: plan.calibration.clone(),
+            seed: plan.seed,
+            streams: SortedMap::new(),
+            #[cfg(test)]
+            measured: plan.measured.clone(),
+        }
     }
 
     /// Takes the measured end of the next such phase.
+    #[cfg(test)]
     pub fn recorded(&mut self, container: &Name, phase: Phase) -> Option<Time> {
         self.measured.get_mut(&(container.clone(), phase))?.pop_front()
     }
 
     /// Draws the length of a phase. Without a calibration: the median less 5 %, plus up to 25 %.
     pub fn draw(&mut self, container: &Name, phase: Phase) -> Duration {
-        let longest = if phase == Phase::Exit { LATEST_NOTICE } else { Duration::MAX };
-        let measured = self.recorded(container, phase).map(|end| end.since(self.now).min(longest));
         let stream = self.streams.entry(container.clone());
         let stream = stream.or_insert_with(|| self.seed.stream(&format!("docker/timing/{container}")));
         let calibrated = self.calibration.as_ref().and_then(|it| it.draw(phase, stream));
         let drawn = calibrated.unwrap_or_else(|| stream.jitter(phase.median().scale(95, 100), 250));
-        measured.unwrap_or(drawn)
+        #[cfg(test)]
+        if let Some(end) = self.recorded(container, phase) {
+            return end.since(self.now).min(if phase == Phase::Exit { LATEST_NOTICE } else { Duration::MAX });
+        }
+        drawn
     }
 
     /// When the engine learns of a kill for memory in a run, or `None` if it never does. The
     /// message races with the exit of process 1: 2 of 12 recorded runs missed it.
-    pub fn out_of_memory(&mut self, container: &Name, run: u32, ends_run: bool) -> Option<Duration> {
-        if let Some(learnt) = self.recorded(&Name::new(&format!("{container}/{run}")), Phase::OutOfMemory) {
+    pub fn out_of_memory(&mut self, container: &Name, _run: u32, ends_run: bool) -> Option<Duration> {
+        #[cfg(test)]
+        if let Some(learnt) = self.recorded(&Name::new(&format!("{container}/{_run}")), Phase::OutOfMemory) {
             return Some(learnt.since(self.now).min(LATEST_NOTICE));
         }
         let stream = self.streams.entry(Name::new(&format!("{container}/oom")));
@@ -138,7 +152,10 @@ impl Timing {
 
     /// Draws the set-up of a start while `starts` containers, this one included, are starting.
     pub fn draw_set_up(&mut self, container: &Name, starts: u64) -> Duration {
-        let is_measured = self.measured.get(&(container.clone(), Phase::SetUp)).is_some_and(|left| !left.is_empty());
+        #[cfg(test)]
+        if self.measured.get(&(container.clone(), Phase::SetUp)).is_some_and(|left| !left.is_empty()) {
+            return self.draw(container, Phase::SetUp);
+        }
         let alone = self.draw(container, Phase::SetUp);
         let levels = self.calibration.as_ref().map_or(&STARTS[..], |it| &it.starts);
         let at = levels.partition_point(|(count, _)| *count <= starts).max(1) - 1;
@@ -147,6 +164,6 @@ impl Timing {
             Some((next, slower)) => slowdown + slower.saturating_sub(slowdown) * (starts - count) / (next - count),
             None => slowdown * starts / count,
         };
-        if is_measured { alone } else { alone.scale(slowdown, 1000) }
+        alone.scale(slowdown, 1000)
     }
 }

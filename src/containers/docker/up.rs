@@ -14,8 +14,9 @@ use clustersim_base::{Name, Time};
 pub use self::command::{ComposeCommand, ComposeVerb};
 use self::operation::{End, Operation, Project};
 pub use self::stack::{Dependency, Moment, Service, Stack, Towards};
+use super::client::Printed;
 use super::engine::{Answer, Engine, Failure};
-use super::host::{UpResult, What};
+use super::host::UpResult;
 use super::timing::Phase;
 
 /// The commands of Docker Compose that run.
@@ -108,12 +109,8 @@ impl<'a> Up<'a> {
             if let Some(End { code, stderr, .. }) = &operation.end
                 && !std::mem::replace(is_reported, true)
             {
-                let (command, stdout) = (operation.command.line.clone(), operation.stdout.join("\n"));
-                engine.fact(
-                    now,
-                    &Name::default(),
-                    What::Answer { command, code: *code, stdout, stderr: stderr.clone() },
-                );
+                let (stdout, stderr, error) = (operation.stdout.clone(), vec![stderr.clone()], Some(stderr.clone()));
+                engine.answer(now, operation.command.line.clone(), Printed { code: *code, stdout, stderr, error });
             }
         }
         self.later.retain(|step| !step.is_reported || step.operation.is_asking());

@@ -24,9 +24,22 @@ use super::faults::reboot;
 use super::{Lowering, at, compose};
 use crate::file::{self, DockerContainer, DockerHost, DockerState, Scenario};
 
+/// The most entries of each list of a scenario. The time of a run grows with their square.
+const MAX_ENTRIES: usize = 5000;
+
 impl Lowering<'_> {
     pub fn docker(&mut self, scenario: &Scenario, written: &DockerHost) -> Plan {
         self.nothing_of_kubernetes(scenario);
+        let nothing =
+            Plan::nothing(Name::new(&scenario.name), Name::new(&scenario.description), scenario.seed, self.start);
+        let Scenario { steps, faults, traffic, expectations, .. } = scenario;
+        let counts = [steps.len(), faults.len(), traffic.len(), expectations.len()];
+        let mut lists = ["steps", "faults", "traffic", "expectations"].into_iter().zip(counts);
+        if let Some((list, count)) = lists.find(|(_, count)| *count > MAX_ENTRIES) {
+            let message = format!("{count} entries are more than the limit of {MAX_ENTRIES} for a Docker host");
+            self.error(list, message, |error| error);
+            return nothing;
+        }
         let usual = Machine::default();
         let version = written.docker_version.0;
         let hosts = self.host_names(written);
@@ -98,7 +111,7 @@ impl Lowering<'_> {
             duration: self.duration,
             expectations,
             docker: Some(Arc::new(DockerPlan { host, other_hosts, shared, commands, requests, acts: words })),
-            ..Plan::nothing(Name::new(&scenario.name), Name::new(&scenario.description), scenario.seed, self.start)
+            ..nothing
         }
     }
 

@@ -16,13 +16,14 @@ use super::inspect::{Source, step_container};
 use super::runner::HostRunner;
 use super::transfers::{Message, Prints, Shipped, TransferError, Transferred, full_name};
 use super::words::{self, long, short};
-use super::workdir::Cost;
+use super::workdir::{Cost, relative};
 use super::{BuildRun, HostImages, Job, Made, Progress, Wait, from_daemon};
+use crate::build::clock::Clock;
 use crate::build::context::Context;
 use crate::build::dockerfile::{Dockerfile, parse_named};
 use crate::build::evaluate::Metadata;
 use crate::build::files::{Layer, NoContents, combine, digest_texts};
-use crate::build::outcome::{Built, Failure, Input, Kind, Step};
+use crate::build::outcome::{Built, Failure, Kind, Step};
 use crate::build::report::bytes;
 use crate::build::runner::{Bases, Sources};
 use crate::build::store::{Store, Stored};
@@ -131,10 +132,10 @@ impl HostImages {
         step.layer.as_ref().map_or(Some(0), |layer| self.cost(step).size.or(layer.size()))
     }
 
-    /// The time of each step, and that of the build. BuildKit runs a step when its inputs are done.
+    /// The time of each step, and that of the build.
     fn times(&mut self, attempt: &Attempt, builder: Builder) -> (Vec<Duration>, Duration) {
         let mut measured = attempt.runner.times.iter().copied();
-        let (mut times, mut ends) = (Vec::new(), Vec::<Duration>::new());
+        let mut times = Vec::new();
         for step in attempt.steps() {
             let ran = if step.kind == Kind::Run && step.ran { measured.next() } else { None };
             let time = match (self.cost(step).takes, ran) {
@@ -148,16 +149,10 @@ impl HostImages {
                 }
                 (None, None) => STEP + self.disk_time(self.layer_size(step).unwrap_or(ASSUMED_SIZE)),
             };
-            let before = step.inputs.iter().filter_map(|input| match input {
-                Input::Below(_) if step.linked => None,
-                Input::Below(step) | Input::Stage { step, .. } => ends.get((*step)?),
-                Input::Text(_) | Input::Source(..) | Input::Variable(..) | Input::Files(_) => None,
-            });
-            let begins = if builder == Builder::Classic { ends.last() } else { before.max() };
-            ends.push(begins.copied().unwrap_or_default() + time);
             times.push(time);
         }
-        (times, ends.into_iter().max().unwrap_or_default())
+        let (whole, _) = Clock::with_times(attempt.steps(), builder, &times).whole();
+        (times, whole)
     }
 
     /// Gives the layers of a build their sizes, and its new images their times.
@@ -254,7 +249,10 @@ impl Engine {
         let (options, path) = (&request.options, &request.dockerfile);
         let is_classic = options.builder == Builder::Classic;
         let prefix = if is_classic { "" } else { "ERROR: " };
-        let context = self.shelf.context(request).map_err(|error| format!("{prefix}{error}"))?;
+        let mut context = self.shelf.context(request).map_err(|error| format!("{prefix}{error}"))?;
+        if is_classic && relative(path, &request.context).is_none() {
+            context = context.with_outer_dockerfile(job.number).unwrap_or(context);
+        }
         let text = self.shelf.text_of(path).ok_or_else(|| match is_classic {
             true => format!("unable to prepare context: unable to evaluate symlinks in Dockerfile path: lstat {path}: no such file or directory"),
             false => format!("ERROR: failed to solve: failed to read dockerfile: open {path}: no such file or directory"),

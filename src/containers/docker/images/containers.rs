@@ -9,7 +9,7 @@ use super::transfers::{TransferError, Transferred};
 use super::usage::{Mounted, PullPolicy};
 use super::words::{self, long, short};
 use super::written;
-use super::{HostImages, Job, Output, Wait, from_daemon};
+use super::{HostImages, Job, Printed, Wait, from_daemon};
 use crate::build::DEFAULT_PLATFORM;
 use crate::build::config::{Config, HealthConfig, Nothing};
 use crate::build::files::{Entry, Found, Layer, Snapshot, clean, digest_texts, is_within};
@@ -359,7 +359,7 @@ impl Engine {
         format!("{} (virtual {})", words::size(own, 3), words::size(all, 3))
     }
 
-    pub(super) fn volume_command(&mut self, command: &VolumeCommand, output: &mut Output) {
+    pub(super) fn volume_command(&mut self, command: &VolumeCommand, output: &mut Printed) {
         match command {
             VolumeCommand::Create(name) => {
                 self.shelf.volumes.entry(name.clone()).or_default();

@@ -4,7 +4,7 @@ use clustersim_base::{Digest, Duration, SortedMap};
 use serde_json::json;
 
 use super::words::long;
-use super::{Output, from_daemon};
+use super::{Printed, from_daemon};
 use crate::build::DEFAULT_PLATFORM;
 use crate::build::config::{Config, Nothing};
 use crate::build::files::digest_texts;
@@ -144,7 +144,7 @@ impl Engine {
         Some(Data::fields("types.ImageInspect", first.into_iter().chain(container).chain(rest)))
     }
 
-    pub(super) fn inspect_images(&self, names: &[String], format: Option<&str>, output: &mut Output) {
+    pub(super) fn inspect_images(&self, names: &[String], format: Option<&str>, output: &mut Printed) {
         let mut found = Vec::new();
         for name in names {
             match self.inspected_image(name) {

@@ -35,6 +35,7 @@ use self::command::ImageCommand;
 use self::transfers::{Message, Shipped};
 use self::words::{long, short};
 use self::workdir::{Cost, WorkFile, Workdir};
+use super::client::Printed;
 use super::engine::{Engine, Failure, NO_ENGINE, Power};
 use super::host::What;
 use super::spec::{ContainerSpec, DockerVersion};
@@ -89,27 +90,12 @@ struct Made {
     source: Option<Arc<inspect::Source>>,
 }
 
-/// What a command prints, and its exit code.
-#[derive(Debug, Default)]
-struct Output {
-    code: i32,
-    stdout: Vec<String>,
-    stderr: Vec<String>,
-}
-
-impl Output {
-    fn fail(&mut self, error: impl Into<String>) {
-        self.code = 1;
-        self.stderr.push(error.into());
-    }
-}
-
 /// A command in progress.
 struct Job {
     number: u64,
     line: String,
     cause: Option<NoteId>,
-    output: Output,
+    output: Printed,
 }
 
 /// What a job waits for.
@@ -256,7 +242,7 @@ fn from_daemon(text: impl std::fmt::Display) -> String {
 }
 
 impl Engine {
-    /// Begins a command. It ends with a fact [`What::Answer`].
+    /// Begins a command. It ends with [`Engine::answer`].
     pub(super) fn image_command(&mut self, now: Time, line: &str, command: &ImageCommand) {
         self.begin_sample(now);
         let mut job = self.new_job(line);
@@ -272,7 +258,7 @@ impl Engine {
     }
 
     fn new_job(&mut self, line: &str) -> Job {
-        Job { number: self.number(), line: line.to_owned(), cause: self.cause, output: Output::default() }
+        Job { number: self.number(), line: line.to_owned(), cause: self.cause, output: Printed::default() }
     }
 
     fn begin_job(&mut self, now: Time, job: &mut Job, command: &ImageCommand) -> Progress {
@@ -313,9 +299,7 @@ impl Engine {
             Ok(None) => {}
             Err(error) => job.output.fail(error),
         }
-        let Output { code, stdout, stderr } = job.output;
-        let answer = What::Answer { command: job.line, code, stdout: stdout.join("\n"), stderr: stderr.join("\n") };
-        self.fact(now, &Name::default(), answer);
+        self.answer(now, job.line, job.output);
     }
 
     /// Continues the jobs whose time has come.
@@ -344,7 +328,7 @@ impl Engine {
         self.shelf.messages.push(Message::EngineEnded);
         for (job, wait) in std::mem::take(&mut self.shelf.jobs).into_values() {
             if let Wait::Create { token, .. } = wait {
-                self.answers.push((token, Err(Failure::new(NO_ENGINE))));
+                self.answers.push((token, Err(Failure::no_engine())));
             } else {
                 self.settle_job(now, job, Err(NO_ENGINE.to_owned()));
             }

@@ -6,7 +6,7 @@ use clustersim_objects::image_reference::{self, canonical};
 use super::command::Prune;
 use super::transfers::Message;
 use super::words::{self, long, short};
-use super::{Job, Output, Progress, Wait, from_daemon};
+use super::{Job, Printed, Progress, Wait, from_daemon};
 use crate::build::store::Removed;
 use crate::docker::engine::Engine;
 use crate::docker::options::has_label;
@@ -36,7 +36,7 @@ impl Engine {
         now: Time,
         names: &[String],
         (force, prune): (bool, bool),
-        output: &mut Output,
+        output: &mut Printed,
     ) {
         for name in names {
             let id = match self.shelf.named(name) {

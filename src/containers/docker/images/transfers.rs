@@ -8,7 +8,7 @@ use clustersim_base::{Digest, Duration, SortedSet, Time};
 use clustersim_objects::image_reference::{DEFAULT_HOST, canonical, host, is_official, repository};
 
 use super::words::{long, short};
-use super::{Archive, BuildRun, HostImages, Job, Made, Output, Progress, Wait, from_daemon, written};
+use super::{Archive, BuildRun, HostImages, Job, Made, Printed, Progress, Wait, from_daemon, written};
 use crate::build::config::History;
 use crate::build::files::{Layer, Node, Snapshot, combine, digest_texts};
 use crate::build::report::bytes;
@@ -192,7 +192,7 @@ impl Transferred {
 }
 
 impl HostImages {
-    pub(super) fn log_in(&mut self, registry: &str, logs_in: bool, output: &mut Output) {
+    pub(super) fn log_in(&mut self, registry: &str, logs_in: bool, output: &mut Printed) {
         if logs_in {
             self.logins.insert(registry.to_owned());
             output.stdout.push("Login Succeeded".to_owned());

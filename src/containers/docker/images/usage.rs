@@ -35,7 +35,7 @@ pub struct ImageUse {
 
 /// What is mounted at a path of a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Mounted {
+pub(in crate::docker) enum Mounted {
     Volume(String),
     AnonymousVolume,
     /// A folder of the host, or memory.
@@ -74,7 +74,7 @@ impl ImageUse {
 }
 
 /// The mounts of a command line, each with the text that describes it.
-fn mounted(options: &Options) -> impl Iterator<Item = ((Mounted, String), String)> {
+pub(in crate::docker) fn mounted(options: &Options) -> impl Iterator<Item = ((Mounted, String), String)> {
     let in_memory: fn(&str) -> _ = |text| (Mounted::Other, text.split(':').next().unwrap_or(text).to_owned());
     let readers = [("tmpfs", in_memory), ("volume", volume), ("mount", mount)];
     readers.into_iter().flat_map(|(name, read)| all(options, name).into_iter().map(move |text| (read(&text), text)))

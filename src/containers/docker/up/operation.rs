@@ -408,8 +408,7 @@ impl Operation {
     ) -> bool {
         let Some((at, lane)) = self.requests.remove(&token) else { return false };
         match answer {
-            Err(failure) if engine.power == Power::Off => self.fail(now, failure.text.clone()),
-            Err(failure) => self.fail(now, format!("Error response from daemon: {}", failure.text)),
+            Err(failure) => self.fail(now, failure.message()),
             Ok(Answer::Id(id)) => {
                 let Some(container) = engine.containers.iter().rposition(|it| it.id == *id) else { return true };
                 project.containers[at].push(container);

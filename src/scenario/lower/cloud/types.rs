@@ -18,6 +18,9 @@ use crate::lower::{Lowering, short};
 
 pub type Amounts = BTreeMap<Name, Quantity>;
 
+/// The most instance types of a file or a list. A provider has about 1,000.
+const MAX_TYPES: usize = 50_000;
+
 /// How a cell becomes the value of its field, and what it must be.
 type Column = (&'static str, fn(&str) -> Option<Value>, &'static str);
 
@@ -131,7 +134,11 @@ impl Lowering<'_> {
         let shipped = self.type_rows("the shipped table".to_owned(), table).into_iter();
         let shipped = shipped.map(|(fields, ..)| (fields.name.clone(), Entry { fields, ..Entry::default() }));
         let mut entries: SortedMap<String, Entry> = shipped.collect();
-        let inline = written.instance_types.iter().enumerate().map(|(index, it)| {
+        if written.instance_types.len() > MAX_TYPES {
+            let message = format!("{} types are more than the limit of {MAX_TYPES}", written.instance_types.len());
+            self.error("cloud.instanceTypes", message, |error| error);
+        }
+        let inline = written.instance_types.iter().take(MAX_TYPES).enumerate().map(|(index, it)| {
             let path = format!("cloud.instanceTypes[{index}]");
             let (file, place) = self.place(&path);
             (it.clone(), InputError::new(&file, place, &path, String::new()))
@@ -164,6 +171,11 @@ impl Lowering<'_> {
         let Some(table) = self.table(&Text { shown, stem: String::new(), text: lines.join("\n") }) else {
             return Vec::new();
         };
+        if let Some(row) = table.rows.get(MAX_TYPES) {
+            let message = format!("{} rows are more than the limit of {MAX_TYPES}", table.rows.len());
+            self.errors.push(InputError::new(&table.shown, Some(row.place(0)), "", message));
+            return Vec::new();
+        }
         let is_required = |name| name == "name" || (name == "price" && table.find("spotPrice").is_none());
         let wanted =
             COLUMNS.map(|(name, ..)| if is_required(name) { Wanted::required(name) } else { Wanted::optional(name) });
